@@ -87,27 +87,29 @@ fn read(text: &str, now: i64) -> Option<i64> {
         // Milliseconds have 13 digits from 2001 to 2286.
         return if text.len() >= 12 { Some(number) } else { number.checked_mul(SECOND) };
     }
-    let today = now.div_euclid(DAY);
     let is_number = text.starts_with(|c: char| c.is_ascii_digit());
     let parts = if is_number { text.split_once([' ', 't']) } else { text.split_once(' ') };
+    let is_day = |text: &str| {
+        matches!(text, "today" | "yesterday")
+            || text.matches('-').count() == 2 && !text.contains(':')
+    };
     let (day, time) = match parts {
-        Some(("today", time)) => (Some(today), time),
-        Some(("yesterday", time)) => (Some(today - 1), time),
-        Some((date, time)) if date.contains('-') => (Some(date_from(date)?), time),
-        _ if text == "today" => (Some(today), "00:00"),
-        _ if text == "yesterday" => (Some(today - 1), "00:00"),
-        _ if text.matches('-').count() == 2 && !text.contains(':') => {
-            (Some(date_from(&text)?), "00:00")
-        }
+        Some((day, time)) if is_day(day) => (Some(day), time),
+        _ if is_day(&text) => (Some(&*text), "00:00"),
         _ => (None, &*text),
     };
     let (time, offset) = split_offset(time.trim())?;
     let of_day = time_of_day(time)?;
-    match day {
-        Some(day) => day.checked_mul(DAY)?.checked_add(of_day - offset),
+    // The day changes at midnight of the time zone.
+    let today = now.checked_add(offset)?.div_euclid(DAY);
+    let day = match day {
+        Some("today") => today,
+        Some("yesterday") => today - 1,
+        Some(date) => date_from(date)?,
         // The latest such time that is not after now.
-        None => Some(now - (now - (of_day - offset)).rem_euclid(DAY)),
-    }
+        None => return Some(now - (now - (of_day - offset)).rem_euclid(DAY)),
+    };
+    day.checked_mul(DAY)?.checked_add(of_day - offset)
 }
 
 /// Parses a length of time such as `5m`, `1h30m` or `90 min`. `None` if it is none, or zero.
@@ -251,6 +253,9 @@ mod tests {
             ("Yesterday 10:42", "2026-12-21 10:42:00"),
             ("yesterday", "2026-12-21 00:00:00"),
             ("today 10:42", "2026-12-22 10:42:00"),
+            // In this time zone, it is still 21 December.
+            ("today 22:30-10:00", "2026-12-22 08:30:00"),
+            ("yesterday 22:30-10:00", "2026-12-21 08:30:00"),
             ("-2h", "2026-12-22 07:00:00"),
             ("-1h30m", "2026-12-22 07:30:00"),
             ("90 min ago", "2026-12-22 07:30:00"),
