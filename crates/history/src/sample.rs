@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_core::{Failure, LatencyCode, Wall};
+use canary_core::{Failure, LatencyCode, Wall, is_slow};
 
 /// A minute of the wall clock, counted from the Unix epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,6 +47,8 @@ pub struct Sample {
     pub failure: Option<Failure>,
     /// Whether the host accepted connections then, although its bot did not answer.
     pub is_accepted: bool,
+    /// The usual latency that the source knew then, if the median is slower than that.
+    pub usual: Option<LatencyCode>,
 }
 
 /// The latencies of a minute.
@@ -82,6 +84,8 @@ impl Sample {
                 .map(|latency| latency.worst)
                 .fold(latency.worst, LatencyCode::max),
         });
+        let is_exceeded =
+            |usual: &LatencyCode| latency.is_some_and(|latency| is_slow(latency.median, *usual));
         Self {
             attempts: self.attempts.saturating_add(later.attempts),
             failures: self.failures.saturating_add(later.failures),
@@ -89,6 +93,7 @@ impl Sample {
             latency,
             failure: later.failure,
             is_accepted: later.is_accepted,
+            usual: later.usual.or(self.usual).filter(is_exceeded),
         }
     }
 }

@@ -32,6 +32,8 @@ mod kind {
     pub(super) const NODES: u8 = 4;
     pub(super) const NOTE: u8 = 5;
     pub(super) const MEMBERS: u8 = 6;
+    /// The usual latencies of the slow pairs in the row that is the next record.
+    pub(super) const USUAL: u8 = 7;
 }
 
 /// The parts of a sample's first byte. Its upper half is the change of the median.
@@ -111,6 +113,14 @@ pub enum Record {
 }
 
 impl Record {
+    /// The node that measured. `None` if the record is no measurement.
+    pub fn source(&self) -> Option<&NodeName> {
+        match self {
+            Self::Row(Row { source, .. }) | Self::Change(Change { source, .. }) => Some(source),
+            Self::Nodes(_) | Self::Note(_) | Self::Members(_) => None,
+        }
+    }
+
     /// The minute that the record is about.
     pub(crate) fn minute(&self) -> Minute {
         match self {
@@ -225,7 +235,10 @@ impl Writer {
                 let mut body = Vec::new();
                 put(&mut body, note.at.unix_millis());
                 body.extend(note.text.as_bytes());
-                self.append(kind::NOTE, &body);
+                // A longer record would end the segment for every reader.
+                if body.len() < RECORD_BYTES_MAX {
+                    self.append(kind::NOTE, &body);
+                }
             }
             Record::Members(members) => self.append(kind::MEMBERS, &members.pack()),
         }
@@ -237,6 +250,7 @@ impl Writer {
             row.samples.iter().map(|(target, sample)| (self.place(target), *sample)).collect();
         places.sort_unstable_by_key(|(place, _)| *place);
         places.dedup_by_key(|(place, _)| *place);
+        self.put_usual(&places);
         let mut body = Vec::new();
         put(&mut body, source.into());
         put(&mut body, row.minute.0.into());
@@ -253,6 +267,19 @@ impl Writer {
             }
         }
         self.append(kind::ROW, &body);
+    }
+
+    fn put_usual(&mut self, samples: &[(u32, Sample)]) {
+        let (mut body, mut next) = (Vec::new(), 0);
+        for (place, sample) in samples {
+            let Some(usual) = sample.usual else { continue };
+            put(&mut body, (place - next).into());
+            put(&mut body, usual.get().into());
+            next = place + 1;
+        }
+        if !body.is_empty() {
+            self.append(kind::USUAL, &body);
+        }
     }
 
     /// The number of a name. A new name is written first.
@@ -356,6 +383,20 @@ fn read_sample(reader: &mut Reader<'_>, before: &mut Before) -> Result<Sample, M
     Ok(sample)
 }
 
+/// Reads usual latencies by the numbers of their targets.
+fn read_usual(mut reader: Reader<'_>) -> Result<BTreeMap<usize, LatencyCode>, Malformed> {
+    let (mut usual, mut next) = (BTreeMap::new(), 0);
+    while !reader.0.is_empty() {
+        let place = next + usize::from(reader.number::<u16>()?);
+        if place >= NAMES_MAX {
+            return Err(Malformed);
+        }
+        usual.insert(place, LatencyCode::from_raw(reader.number()?).ok_or(Malformed)?);
+        next = place + 1;
+    }
+    Ok(usual)
+}
+
 /// The part of a state that tells that the host accepts connections.
 const ACCEPTED: u8 = 1 << 6;
 /// The pair failed before, too. Only changes have this bit.
@@ -403,10 +444,12 @@ pub fn read(
     visit: &mut dyn FnMut(Record),
 ) -> Result<(), FormatError> {
     let mut decoder = Decoder { wanted, names: Vec::new(), before: BTreeMap::new(), pairs: 0 };
+    let mut usual: &[u8] = &[];
     for (kind, body) in records(bytes)? {
-        if decoder.decode(kind, body, visit).is_err() {
+        if decoder.decode(kind, body, usual, visit).is_err() {
             break;
         }
+        usual = if kind == kind::USUAL { body } else { &[] };
     }
     Ok(())
 }
@@ -474,10 +517,12 @@ struct Decoder<'a> {
 }
 
 impl Decoder<'_> {
+    /// Reads one record. `usual` is the body of the previous one, if that has usual latencies.
     fn decode(
         &mut self,
         kind: u8,
         body: &[u8],
+        usual: &[u8],
         visit: &mut dyn FnMut(Record),
     ) -> Result<(), Malformed> {
         let mut reader = Reader(body);
@@ -490,7 +535,7 @@ impl Decoder<'_> {
                     return Err(Malformed);
                 }
             }
-            kind::ROW => self.row(reader, visit)?,
+            kind::ROW => self.row(reader, Reader(usual), visit)?,
             kind::CHANGES => {
                 let at = Wall::from_unix_millis(reader.varint()?);
                 let source = self.name(reader.number()?)?.clone();
@@ -543,6 +588,7 @@ impl Decoder<'_> {
     fn row(
         &mut self,
         mut reader: Reader<'_>,
+        usual: Reader<'_>,
         visit: &mut dyn FnMut(Record),
     ) -> Result<(), Malformed> {
         let place: u32 = reader.number()?;
@@ -553,6 +599,7 @@ impl Decoder<'_> {
         let minute = Minute(reader.number()?);
         // The row is read even if its minute is not wanted, because later rows refer to it.
         let is_in_time = self.wanted.minutes.contains(&minute);
+        let usual = if is_in_time { read_usual(usual)? } else { BTreeMap::new() };
         let before = self.before.entry(place).or_default();
         let mut samples = Vec::new();
         let mut next = 0_usize;
@@ -573,7 +620,8 @@ impl Decoder<'_> {
                 let sample = read_sample(&mut reader, before)?;
                 let name = &self.names[target];
                 if is_in_time && is_wanted(&self.wanted.target, name) {
-                    samples.push((name.clone(), sample));
+                    let usual = usual.get(&target).copied();
+                    samples.push((name.clone(), Sample { usual, ..sample }));
                 }
             }
         }

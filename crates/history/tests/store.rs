@@ -40,6 +40,7 @@ fn sample(random: &mut fastrand::Rng) -> Sample {
         latency: Some(Latency { median, worst: median }),
         failure: (failed && random.bool()).then_some(Failure::Timeout),
         is_accepted: false,
+        usual: failed.then(|| micros(100)),
     }
 }
 
@@ -139,6 +140,13 @@ fn a_segment_that_ends_at_any_byte_loses_only_its_last_records() {
         let found = records(&damaged, &all());
         assert_eq!(found, written[..found.len()], "{place}");
     }
+}
+
+#[test]
+fn an_event_that_is_too_long_costs_no_other_record() {
+    let note = |len: usize| Record::Note(Note { at: at(0, 0), text: "x".repeat(len) });
+    let bytes = canary_history::packed(&[note(1 << 20), note(3)], usize::MAX);
+    assert_eq!(records(&bytes, &all()), [note(3)]);
 }
 
 #[test]
@@ -415,6 +423,7 @@ fn first_version() -> Vec<Record> {
         }),
         failure: (failures > 4).then_some(Failure::Timeout),
         is_accepted: failures > 9,
+        usual: None,
     };
     let row = |minute: u32| {
         let targets = [(0, 0), (2, 4 * minute as u16), (7, minute as u16)];
@@ -466,6 +475,25 @@ fn files_of_every_version_are_read() {
     let rounded = records(&canary_history::packed(&first_version(), usize::MAX), &all());
     assert_eq!(found, rounded);
     assert_eq!(found.len(), first_version().len());
+}
+
+#[test]
+fn usual_latencies_of_every_version_are_read() {
+    let path =
+        std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files/1-usual.canary-history");
+    let row = |minute: i64, usual: [u16; 3]| {
+        let median = LatencyCode::from_raw(3_000).unwrap();
+        let latency = Some(Latency { median, worst: median });
+        let sample = |usual| Sample { attempts: 20, latency, usual, ..Sample::default() };
+        let samples = usual.map(LatencyCode::from_raw).map(sample);
+        let samples = [0, 2, 7].map(name).into_iter().zip(samples).collect();
+        Record::Row(Row { source: name(1), minute: BEGIN.plus(minute), samples })
+    };
+    let written = [row(0, [40, 0, 700]), row(1, [0, 0, 0]), row(2, [0, 41, 0])];
+    if !path.exists() {
+        std::fs::write(&path, canary_history::packed(&written, usize::MAX)).unwrap();
+    }
+    assert_eq!(records(&std::fs::read(path).unwrap(), &all()), written);
 }
 
 #[test]
