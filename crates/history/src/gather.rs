@@ -79,12 +79,17 @@ pub fn add(records: &mut Vec<Record>, others: Vec<Record>) {
         _ => None,
     });
     let changed: BTreeSet<_> = changed.collect();
+    // A source that was restarted in this minute has lost its failures.
+    let lost = others.iter().filter_map(|record| match record {
+        Record::Change(change) if change.failure.is_some() => Some(place(change)),
+        _ => None,
+    });
+    let lost: BTreeSet<_> = lost.filter(|place| !changed.contains(place)).collect();
     let is_new = |record: &Record| match record {
         Record::Row(row) => !known.contains(&(row.source.clone(), row.minute)),
-        // A source that was restarted in this minute has lost its failures.
         Record::Change(change) => {
             !known.contains(&(change.source.clone(), Minute::of(change.at)))
-                || change.failure.is_some() && !changed.contains(&place(change))
+                || lost.contains(&place(change))
         }
         Record::Nodes(_) | Record::Note(_) | Record::Members(_) => true,
     };

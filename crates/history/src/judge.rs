@@ -3,22 +3,27 @@
 //! The answer is "not the network" only if the pair was measured in every minute. It also says how
 //! small a fault may have been without being noticed.
 
+mod fault;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Wall, is_slow};
 
+use self::fault::{Fault, LOSSES_MIN, LOSSES_SHARE, between};
 use crate::sample::{Minute, Sample};
 use crate::segment::{Change, Record};
-use crate::when::{clock, length};
+use crate::when::clock;
 
-/// A pair is slow if this many minutes are slower than usual. A busy host can make one minute slow.
-const SLOW_MINUTES: usize = 2;
-/// Lost packets are a fault if at least this many are lost, and at least one of this many probes
-/// had to send a packet again. Now and then a packet is lost on every network.
-const LOSSES_MIN: u64 = 3;
-const LOSSES_SHARE: u64 = 50;
+/// A minute with fewer probes than this was measured only for some seconds, if the minutes around it
+/// have more than [`FEW_SHARE`] times as many. A copy has six results in a minute.
+const FEW_ATTEMPTS: u16 = 5;
+const FEW_SHARE: u16 = 4;
+/// How many minutes before and after one show how often the pair was measured then.
+const AROUND_MINUTES: i64 = 10;
+/// The usual latency is the median of this many minutes before the period.
+pub const USUAL_MINUTES: i64 = 24 * 60;
 /// The share of a normal distribution below this value is 95 %.
 const NORMAL_95: f64 = 1.645;
 /// A probe sends at least this many packets whose loss is counted: the first one of the connection,
@@ -37,6 +42,8 @@ pub struct History {
     pub changes: Vec<Change>,
     /// When the bot of the target was stopped. No node measures it until it is back.
     pub stops: Vec<Wall>,
+    /// The minute that was not over when the records were read.
+    pub running: Option<Minute>,
 }
 
 /// The first minute in which a pair was recorded. `None` if it was not, or if the opposite direction
@@ -70,6 +77,33 @@ impl History {
         history.changes.sort_unstable();
         history.changes.dedup();
         history
+    }
+
+    /// The usual latency for a period: the median of the day before it.
+    pub fn usual(&self, minutes: &RangeInclusive<Minute>) -> Option<LatencyCode> {
+        self.median(&(minutes.start().plus(-USUAL_MINUTES)..=minutes.start().plus(-1)))
+    }
+
+    /// Whether the pair was measured only for some seconds of a minute, as before and after a
+    /// restart. That is no gap in the first minute of the record, and in the one that is not over.
+    fn is_sparse(&self, minute: Minute, sample: &Sample) -> bool {
+        // A node that does not answer is probed less often.
+        let has_failed = |minute: Minute| {
+            self.samples.get(&minute).is_some_and(|sample| sample.failure.is_some())
+        };
+        if sample.attempts >= FEW_ATTEMPTS
+            || has_failed(minute)
+            || has_failed(minute.plus(-1))
+            || self.samples.keys().next() == Some(&minute)
+            || self.running == Some(minute)
+        {
+            return false;
+        }
+        let around = self.samples.range(minute.plus(-AROUND_MINUTES)..=minute.plus(AROUND_MINUTES));
+        let mut counts: Vec<_> = around.map(|(_, sample)| sample.attempts).collect();
+        counts.sort_unstable();
+        let usual = counts.get(counts.len() / 2).copied().unwrap_or_default();
+        usual > sample.attempts.max(1) * FEW_SHARE
     }
 
     /// The latency that the fastest quarter of the minutes does not exceed.
@@ -145,7 +179,8 @@ pub struct Finding {
     pub median: Option<Duration>,
     /// The largest latency.
     pub worst: Option<Duration>,
-    /// The usual latency: the median of the day before. `None` if it is not known.
+    /// The usual latency: the median of the day before. If that day was slow, too, it is the one
+    /// that the source knew. `None` if it is not known.
     pub usual: Option<Duration>,
     /// The smallest fault that would have been noticed. `None` if nothing was measured.
     pub noticeable: Option<Noticeable>,
@@ -188,27 +223,15 @@ pub fn judge(
     let (attempts, failures, losses): (u64, u64, u64) =
         (sum(|sample| sample.attempts), sum(|sample| sample.failures), sum(|sample| sample.losses));
     let gaps = gaps(minutes, there);
-    // A new record has no day before. Its faster part is the next best.
-    let normal = usual.or_else(|| there.fast(minutes));
-    let slow = samples()
-        .filter_map(|sample| Some(is_slow(sample.latency?.median, normal?)))
-        .filter(|is_slow| *is_slow)
-        .count();
-    let turned = Question { source: target, target: source, ..question.clone() };
-    let is_lossy = losses >= LOSSES_MIN && losses * LOSSES_SHARE >= attempts;
+    let turned =
+        Question { source: target, target: source, usual: back.usual(minutes), ..question.clone() };
     let faults = [
-        Fault::find(question, there),
-        Fault::find(&turned, back),
-        is_lossy.then(|| Fault {
-            words: format!(
-                "packets between {source} and {target} were lost: {losses} were sent again during {attempts} probes"
-            ),
-            is_network: true,
-        }),
-        (slow >= SLOW_MINUTES).then(|| Fault {
-            words: format!("{source} → {target} was slower than usual for {slow} min"),
-            is_network: true,
-        }),
+        Fault::of_failures(question, there, back, incidents),
+        Fault::of_failures(&turned, back, there, incidents),
+        Fault::of_losses(question, there, incidents),
+        Fault::of_slowness(question, there),
+        Fault::of_losses(&turned, back, incidents),
+        Fault::of_slowness(&turned, back),
     ];
     let faults: Vec<_> = faults.into_iter().flatten().collect();
     // The restart of a bot must not hide a fault of the network.
@@ -249,6 +272,8 @@ pub fn judge(
         (None, _) => (Cause::NotNetwork, "Not the network.".to_owned()),
     };
     let latencies = samples().filter_map(|sample| sample.latency);
+    let recorded = samples().filter_map(|sample| sample.usual).min();
+    let recorded = recorded.filter(|recorded| usual.is_none_or(|usual| is_slow(usual, *recorded)));
     Finding {
         cause,
         sentence,
@@ -258,7 +283,7 @@ pub fn judge(
         losses,
         median: there.median(minutes).map(LatencyCode::decode),
         worst: latencies.map(|latency| latency.worst).max().map(LatencyCode::decode),
-        usual: usual.map(LatencyCode::decode),
+        usual: recorded.or(*usual).map(LatencyCode::decode),
         noticeable: Noticeable::of(minutes, there),
     }
 }
@@ -292,95 +317,6 @@ fn expected_for(count: f64) -> f64 {
     count * (1.0 - 1.0 / (9.0 * count) + NORMAL_95 / (3.0 * count.sqrt())).powi(3)
 }
 
-/// A period in which the pair failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Fault {
-    words: String,
-    is_network: bool,
-}
-
-impl Fault {
-    fn find(question: &Question<'_>, history: &History) -> Option<Self> {
-        let Question { source, target, minutes, .. } = question;
-        let mut failing = history
-            .samples
-            .range(minutes.clone())
-            .filter(|(_, sample)| sample.failures > 0 || sample.failure.is_some());
-        let samples_then = failing.clone();
-        let is_in_time = |change: &&Change| minutes.contains(&Minute::of(change.at));
-        // A result counts in the minute in which it arrives, which may be the next one.
-        let is_failure = |change: &&Change| change.failure.is_some();
-        let begins = history.changes.iter().filter(is_in_time).find(is_failure).map(|change| {
-            let (failure, is_accepted) = (change.failure, change.is_accepted);
-            (Minute::of(change.at), Sample { failure, is_accepted, ..Sample::default() })
-        });
-        let (first, last) = match (failing.clone().next().zip(failing.next_back()), &begins) {
-            (Some(both), _) => both,
-            (None, Some((minute, sample))) => ((minute, sample), (minute, sample)),
-            (None, None) => return None,
-        };
-        let mut changes = history.changes.iter().filter(is_in_time);
-        let changes_then = changes.clone();
-        // A host that starts again refuses connections only for a part of the time.
-        let is_silent = |failure: Option<Failure>, is_accepted: bool| {
-            let is_silence = |kind: Failure| kind != Failure::Local && !kind.is_answer();
-            !is_accepted && failure.is_some_and(is_silence)
-        };
-        let silent = changes.clone().find(|change| is_silent(change.failure, change.is_accepted));
-        let begun = silent.or_else(|| changes.clone().find(|change| change.failure.is_some()));
-        let ended = changes.rfind(|change| change.failure.is_none());
-        let ended = ended.filter(|_| last.1.failure.is_none());
-        let (failure, is_accepted) = match begun {
-            Some(change) => (change.failure, change.is_accepted),
-            None => (first.1.failure, first.1.is_accepted),
-        };
-        let since = match begun {
-            Some(change) => format!("from {}", clock(change.at, true)),
-            None => format!("since before {}", clock(first.0.start(), false)),
-        };
-        let until = match ended {
-            Some(change) => format!("to {}", clock(change.at, true)),
-            None if last.0 >= minutes.end() => {
-                "and was not over at the end of this time".to_owned()
-            }
-            None => format!("to {}", clock(last.0.plus(1).start(), false)),
-        };
-        let lasted = begun.zip(ended).filter(|(begun, ended)| begun.at < ended.at);
-        let lasted = lasted.map_or_else(String::new, |(begun, ended)| {
-            let millis = ended.at.unix_millis() - begun.at.unix_millis();
-            format!(", for {}", length(Duration::from_millis(millis)))
-        });
-        // The host answered, so the network worked.
-        let answered = match failure {
-            _ if is_accepted => Some("accepted connections, but its bot did not answer"),
-            Some(Failure::Refused) => Some("refused the connection: its bot did not run"),
-            Some(Failure::Auth) => Some("did not accept the credentials"),
-            Some(Failure::Identity) => Some("was another node"),
-            Some(Failure::Protocol) => Some("answered with another protocol"),
-            Some(Failure::Tls) => Some("did not agree on TLS"),
-            _ => None,
-        };
-        let words = match (answered, failure) {
-            (Some(answered), _) => format!("{target} {answered}, {since} {until}{lasted}"),
-            (None, Some(Failure::Local)) => format!(
-                "{source} could not measure, because it lacked descriptors, ports, memory or CPU time, {since} {until}{lasted}"
-            ),
-            (None, Some(failure)) => {
-                let why = failure.as_str();
-                format!("{source} did not reach {target} ({why}) {since} {until}{lasted}")
-            }
-            (None, None) => format!("{source} did not reach {target} {since} {until}{lasted}"),
-        };
-        let was_silent =
-            changes_then.clone().any(|change| is_silent(change.failure, change.is_accepted))
-                || samples_then
-                    .clone()
-                    .any(|(_, sample)| is_silent(sample.failure, sample.is_accepted));
-        let is_local = failure == Some(Failure::Local);
-        Some(Self { words, is_network: was_silent || answered.is_none() && !is_local })
-    }
-}
-
 /// Periods in which the pair was not measured.
 fn gaps(minutes: &RangeInclusive<Minute>, there: &History) -> Vec<RangeInclusive<Minute>> {
     let mut gaps: Vec<RangeInclusive<Minute>> = Vec::new();
@@ -388,10 +324,10 @@ fn gaps(minutes: &RangeInclusive<Minute>, there: &History) -> Vec<RangeInclusive
     let unable = there.changes.iter().filter(|change| change.failure == Some(Failure::Local));
     let unable: BTreeSet<_> = unable.map(|change| Minute::of(change.at)).collect();
     for minute in (minutes.start().0..=minutes.end().0).map(Minute) {
-        let sample = there.samples.get(&minute);
-        if !unable.contains(&minute)
-            && sample.is_some_and(|sample| sample.failure != Some(Failure::Local))
-        {
+        let is_measured = |sample: &Sample| {
+            sample.failure != Some(Failure::Local) && !there.is_sparse(minute, sample)
+        };
+        if !unable.contains(&minute) && there.samples.get(&minute).is_some_and(is_measured) {
             continue;
         }
         match gaps.last_mut() {
@@ -425,11 +361,7 @@ fn unmeasured(question: &Question<'_>, there: &History, gaps: &[RangeInclusive<M
 const GAPS_TOLD: usize = 3;
 
 fn spell(gaps: &[RangeInclusive<Minute>]) -> String {
-    let one = |gap: &RangeInclusive<Minute>| {
-        let (from, to) = (gap.start().start(), gap.end().plus(1).start());
-        format!("between {} and {}", clock(from, false), clock(to, false))
-    };
-    let mut told: Vec<_> = gaps.iter().take(GAPS_TOLD).map(one).collect();
+    let mut told: Vec<_> = gaps.iter().take(GAPS_TOLD).map(between).collect();
     if gaps.len() > GAPS_TOLD {
         told.push(format!("in {} more periods", gaps.len() - GAPS_TOLD));
     }

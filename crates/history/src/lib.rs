@@ -26,7 +26,8 @@ pub mod when;
 
 pub use gather::{add, missing, moved, packed, packed_latest};
 pub use judge::{
-    Cause, Finding, History, Incident, Noticeable, Question, first_record, judge, state_at,
+    Cause, Finding, History, Incident, Noticeable, Question, USUAL_MINUTES, first_record, judge,
+    state_at,
 };
 pub use keepers::{Candidate, candidates, keepers, zone};
 pub use members::Members;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Wall};
 use canary_history::{
-    Cause, Change, Finding, History, Incident, Latency, Minute, Question, Sample, first_record,
-    judge, state_at,
+    Cause, Change, Finding, History, Incident, Latency, Minute, Question, Record, Row, Sample, add,
+    first_record, judge, state_at,
 };
 
 /// 2026-12-22 02:40:00 UTC.
@@ -63,6 +63,14 @@ fn hanging() -> History {
     let samples = history.samples.values_mut();
     samples.for_each(|sample| sample.is_accepted = sample.failure.is_some());
     history.changes[0].is_accepted = true;
+    history
+}
+
+/// The opposite direction, while the bot of the target does not run from 02:44:11 to 02:46:02.
+fn restarted() -> History {
+    let mut history = good();
+    history.samples.insert(BEGIN.plus(4), Sample { attempts: 4, ..healthy(300) });
+    history.samples.remove(&BEGIN.plus(5));
     history
 }
 
@@ -138,7 +146,7 @@ fn the_first_line_ends_the_argument() {
         ),
         // The restart of a bot does not hide a fault of the network.
         (
-            broken(Failure::Refused),
+            with_breaks(&[(600, 606, Failure::Refused)]),
             broken(Failure::Timeout),
             vec![],
             Cause::Network,
@@ -176,14 +184,14 @@ fn the_first_line_ends_the_argument() {
         ),
         (
             broken(Failure::Refused),
-            good(),
+            restarted(),
             vec![down],
             Cause::NotNetwork,
             "Not the network: The bot of db-1 does not run.",
         ),
         (
             broken(Failure::Refused),
-            good(),
+            restarted(),
             vec![],
             Cause::NotNetwork,
             "Not the network: db-1 refused the connection: its bot did not run, from 02:44:11 to 02:46:02, for 1 min 51 s.",
@@ -366,4 +374,146 @@ fn a_pair_that_is_slow_from_the_first_day_on_is_found() {
         usual: None,
     };
     assert_eq!(judge(&question, &history, &good(), &[]).cause, Cause::Network);
+}
+
+/// A history in which the pair failed during these periods, in seconds. Each is within one minute.
+fn with_breaks(breaks: &[(u64, u64, Failure)]) -> History {
+    let mut history = good();
+    for (begun, ended, failure) in breaks {
+        history.samples.insert(Minute::of(at(*begun)), Sample { failures: 2, ..healthy(300) });
+        history.changes.extend([change(*begun, Some(*failure)), change(*ended, None)]);
+    }
+    history
+}
+
+#[test]
+fn a_failure_that_began_before_the_period_counts_with_its_kind() {
+    let restart = [(600, 606, Failure::Refused)];
+    for (failure, failures, later, sentence) in [
+        // A dead node is probed rarely, so no probe of the period failed.
+        (
+            Failure::Timeout,
+            0,
+            &[][..],
+            "It was the network: payments-7 did not reach db-1 (timeout) since before 02:40 to 02:40:20.",
+        ),
+        (
+            Failure::Timeout,
+            6,
+            &restart,
+            "It was the network: payments-7 did not reach db-1 (timeout) since before 02:40 to 02:40:20.",
+        ),
+        (
+            Failure::Refused,
+            6,
+            &[],
+            "Not the network: db-1 refused the connection: its bot did not run, since before 02:40 to 02:40:20.",
+        ),
+    ] {
+        let mut there = with_breaks(later);
+        let before = Sample { failures: 9, failure: Some(failure), ..healthy(300) };
+        there.samples.insert(BEGIN.plus(-1), before);
+        there.samples.insert(BEGIN, Sample { failures, ..healthy(300) });
+        there.changes.insert(0, change(20, None));
+        assert_eq!(ask(&there, &good(), &[]).sentence, sentence);
+    }
+}
+
+#[test]
+fn the_time_between_two_breaks_is_no_part_of_them() {
+    let there = with_breaks(&[(70, 76, Failure::Timeout), (800, 805, Failure::Timeout)]);
+    assert_eq!(
+        ask(&there, &good(), &[]).sentence,
+        "It was the network: payments-7 did not reach db-1 (timeout) 2 times from 02:41:10 to 02:53:25, for 11 s in total."
+    );
+}
+
+#[test]
+fn a_restart_does_not_explain_a_failure_at_another_time() {
+    let mut there = with_breaks(&[(600, 606, Failure::Refused)]);
+    there.samples.insert(BEGIN.plus(2), Sample { failures: 1, ..healthy(300) });
+    assert_eq!(
+        ask(&there, &good(), &[]).sentence,
+        "It was the network: payments-7 did not reach db-1 in 1 of 20 probes between 02:42 and 02:43."
+    );
+}
+
+#[test]
+fn a_firewall_that_refuses_connections_is_the_network() {
+    assert_eq!(
+        ask(&broken(Failure::Refused), &good(), &[]).sentence,
+        "It was the network: payments-7 did not reach db-1 (refused, although its bot ran) from 02:44:11 to 02:46:02, for 1 min 51 s."
+    );
+    // After less than a minute, only other nodes show that the bot ran.
+    let short = with_breaks(&[(251, 280, Failure::Refused)]);
+    assert_eq!(ask(&short, &good(), &[]).cause, Cause::NotNetwork);
+    let path = incident("path_failing", "payments-7 does not reach db-1.");
+    assert_eq!(ask(&short, &good(), &[path]).cause, Cause::Network);
+}
+
+#[test]
+fn a_longer_period_does_not_hide_lost_packets() {
+    const DAY: i64 = 24 * 60;
+    let lossy = incident("path_lossy", "Packets between payments-7 and db-1 are lost.");
+    for (losses, incidents, cause) in [
+        (8, vec![], Cause::Network),
+        (2, vec![lossy], Cause::Network),
+        (2, vec![], Cause::NotNetwork),
+    ] {
+        let sample = |minute| match minute {
+            4..=6 => Sample { losses, ..healthy(300) },
+            _ => healthy(300),
+        };
+        let samples = (0..DAY).map(|minute| (BEGIN.plus(minute), sample(minute))).collect();
+        let there = History { samples, ..History::default() };
+        let question = Question {
+            source: &name("payments-7"),
+            target: &name("db-1"),
+            minutes: BEGIN..=BEGIN.plus(DAY - 1),
+            usual: Some(code(300)),
+        };
+        assert_eq!(judge(&question, &there, &good(), &incidents).cause, cause, "{losses}");
+    }
+}
+
+#[test]
+fn loss_and_slowness_of_the_opposite_direction_count() {
+    for (sample, words) in [
+        (healthy(80_000), "db-1 → payments-7 was slower than usual for 3 min"),
+        (Sample { losses: 3, ..healthy(300) }, "packets between db-1 and payments-7 were lost"),
+    ] {
+        let mut back = good();
+        back.samples.extend((4..7).map(|minute| (BEGIN.plus(minute), sample)));
+        let Finding { cause, sentence, .. } = ask(&good(), &back, &[]);
+        assert!(cause == Cause::Network && sentence.contains(words), "{sentence}");
+    }
+}
+
+#[test]
+fn a_few_seconds_of_a_minute_are_no_record_of_it() {
+    // The bot of the source did not run from 02:44:03 to 02:45:57.
+    let mut there = good();
+    there.samples.extend([4, 5].map(|at| (BEGIN.plus(at), Sample { attempts: 1, ..healthy(300) })));
+    assert_eq!(
+        ask(&there, &good(), &[]).sentence,
+        "Unknown: no record of payments-7 between 02:44 and 02:46."
+    );
+    // The record begins at the end of a minute, and the last minute has just begun.
+    let mut there = History { running: Some(BEGIN.plus(14)), ..good() };
+    there
+        .samples
+        .extend([0, 14].map(|at| (BEGIN.plus(at), Sample { attempts: 1, ..healthy(300) })));
+    assert_eq!(ask(&there, &good(), &[]).cause, Cause::NotNetwork);
+}
+
+#[test]
+fn a_failure_that_only_a_copy_has_ends_when_it_ended() {
+    let samples = vec![(name("db-1"), healthy(300))];
+    let own = vec![Record::Row(Row { source: name("payments-7"), minute: BEGIN, samples })];
+    let changes = [change(5, Some(Failure::Timeout)), change(12, None)];
+    for (copied, expected) in [(&changes[..], &changes[..]), (&changes[1..], &[])] {
+        let mut records = own.clone();
+        add(&mut records, copied.iter().cloned().map(Record::Change).collect());
+        assert_eq!(History::of(&records, &name("payments-7"), &name("db-1")).changes, expected);
+    }
 }

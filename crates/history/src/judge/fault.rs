@@ -1,0 +1,295 @@
+//! Finds the faults of one direction of a pair: failures, lost packets and slowness.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use canary_core::{Failure, Wall, is_slow};
+
+use super::{History, Incident, Question};
+use crate::sample::{Minute, Sample};
+use crate::segment::Change;
+use crate::when::{clock, length};
+
+/// A pair is slow if this many minutes are slower than usual. A busy host can make one minute slow.
+const SLOW_MINUTES: usize = 2;
+/// Lost packets are a fault if at least this many are lost, and at least one of this many probes
+/// had to send a packet again. Now and then a packet is lost on every network.
+pub(super) const LOSSES_MIN: u64 = 3;
+pub(super) const LOSSES_SHARE: u64 = 50;
+/// So many losses within so many minutes are a fault, however long the period is. A month has many
+/// such parts, so the number is larger than [`LOSSES_MIN`].
+const BURST_LOSSES_MIN: u64 = 10;
+const BURST_MINUTES: i64 = 15;
+/// A bot ran during a whole minute if it sent at least this many probes to a node, and nearly as
+/// many as in the minutes next to it.
+const RAN_ATTEMPTS_MIN: u16 = 4;
+/// The kinds of incidents in which the bot of the target is known to run.
+const TARGET_RUNS: [&str; 4] = ["path_failing", "one_way", "inbound_broken", "outbound_broken"];
+/// Other pairs may show the begin of an incident this much earlier.
+const INCIDENT_EARLIER: Duration = Duration::from_secs(10);
+
+/// A fault of the pair.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Fault {
+    pub(super) words: String,
+    pub(super) is_network: bool,
+}
+
+/// How a pair failed. Without a `failure`, the kind is not in the record.
+#[derive(Clone, Copy, Debug, Default)]
+struct How {
+    failure: Option<Failure>,
+    is_accepted: bool,
+}
+
+impl How {
+    fn of_change(change: &Change) -> Option<Self> {
+        let Change { failure, is_accepted, .. } = *change;
+        failure.map(|_| Self { failure, is_accepted })
+    }
+
+    fn of_sample(sample: &Sample) -> Option<Self> {
+        let Sample { failure, is_accepted, .. } = *sample;
+        failure.map(|_| Self { failure, is_accepted })
+    }
+
+    /// Why the network is not the cause. `None` if nothing shows that.
+    fn other_cause(self, Question { source, target, .. }: &Question<'_>) -> Option<String> {
+        let answered = match self.failure? {
+            _ if self.is_accepted => "accepted connections, but its bot did not answer",
+            Failure::Refused => "refused the connection: its bot did not run",
+            Failure::Auth => "did not accept the credentials",
+            Failure::Identity => "was another node",
+            Failure::Protocol => "answered with another protocol",
+            Failure::Tls => "did not agree on TLS",
+            Failure::Local => {
+                return Some(format!(
+                    "{source} could not measure, because it lacked descriptors, ports, memory or CPU time"
+                ));
+            }
+            _ => return None,
+        };
+        Some(format!("{target} {answered}"))
+    }
+}
+
+/// A time in which a pair failed without a success. It may have failed in several ways.
+#[derive(Clone, Debug)]
+struct Break {
+    /// Each way with its begin. `None` if it began before the period, or before the record.
+    ways: Vec<(Option<Wall>, How)>,
+    /// `None` if no recovery is recorded.
+    ended: Option<Wall>,
+    /// The first and the last minute of the period in which it is known to have lasted.
+    first: Minute,
+    last: Minute,
+}
+
+/// The breaks of a period, in the order of time.
+fn breaks(minutes: &RangeInclusive<Minute>, history: &History) -> Vec<Break> {
+    let mut breaks: Vec<Break> = Vec::new();
+    let earlier = history.changes.partition_point(|change| change.at < minutes.start().start());
+    let mut changes = history.changes[earlier..].iter().peekable();
+    let at_begin = history.changes[..earlier].last().and_then(How::of_change);
+    let mut is_failing = false;
+    for minute in (minutes.start().0..=minutes.end().0).map(Minute) {
+        let mut has_changed = false;
+        while let Some(change) = changes.next_if(|change| Minute::of(change.at) == minute) {
+            let how = How::of_change(change);
+            if !is_failing && (how.is_none() || change.failed_before) && breaks.is_empty() {
+                let before = history.samples.get(&minute.plus(-1)).and_then(How::of_sample);
+                breaks.push(Break::new(minute, None, at_begin.or(before).unwrap_or_default()));
+                is_failing = true;
+            }
+            let goes_on = |open: &&mut Break| {
+                open.ended.is_none() && (is_failing || how.is_none() || change.failed_before)
+            };
+            match (breaks.last_mut().filter(goes_on), how) {
+                (Some(open), Some(how)) => {
+                    open.ways.push((Some(change.at), how));
+                    open.last = minute;
+                }
+                (Some(open), None) => (open.ended, open.last) = (Some(change.at), minute),
+                (None, Some(how)) => breaks.push(Break::new(minute, Some(change.at), how)),
+                (None, None) => {}
+            }
+            (is_failing, has_changed) = (how.is_some(), true);
+        }
+        let Some(sample) = history.samples.get(&minute) else { continue };
+        match (breaks.last_mut().filter(|_| is_failing), How::of_sample(sample)) {
+            (Some(open), Some(how)) => {
+                open.last = minute;
+                if open.ways.iter().all(|(_, known)| known.failure != how.failure) {
+                    open.ways.push((None, how));
+                }
+            }
+            // The result of a recovery may arrive after the end of its minute.
+            (None, Some(how)) if !has_changed => {
+                breaks.push(Break::new(minute, None, how));
+                is_failing = true;
+            }
+            // A source that was restarted records no recovery.
+            (Some(_), None) if !has_changed => is_failing = false,
+            _ => {}
+        }
+    }
+    breaks
+}
+
+/// When and for how long the pair failed. Each break is given with the begin that counts.
+fn spell(minutes: &RangeInclusive<Minute>, breaks: &[(Option<Wall>, &Break)]) -> Option<String> {
+    let ((begun, first), (_, last)) = (breaks.first()?, breaks.last()?);
+    let since = match begun {
+        Some(at) => format!("from {}", clock(*at, true)),
+        None => format!("since before {}", clock(first.first.start(), false)),
+    };
+    let until = match last.ended {
+        Some(at) => format!("to {}", clock(at, true)),
+        None if last.last >= *minutes.end() => {
+            "and was not over at the end of this time".to_owned()
+        }
+        None => format!("to {}", clock(last.last.plus(1).start(), false)),
+    };
+    let millis = breaks.iter().map(|(begun, known)| {
+        Some(known.ended?.unix_millis().saturating_sub(begun.as_ref()?.unix_millis()))
+    });
+    let lasted = millis.sum::<Option<u64>>().map(|millis| length(Duration::from_millis(millis)));
+    Some(match (breaks.len(), lasted) {
+        (1, None) => format!("{since} {until}"),
+        (1, Some(lasted)) => format!("{since} {until}, for {lasted}"),
+        (times, None) => format!("{times} times {since} {until}"),
+        (times, Some(lasted)) => format!("{times} times {since} {until}, for {lasted} in total"),
+    })
+}
+
+impl Fault {
+    /// Finds failed probes. `back` is the record of the opposite direction.
+    pub(super) fn of_failures(
+        question: &Question<'_>,
+        history: &History,
+        back: &History,
+        incidents: &[Incident],
+    ) -> Option<Self> {
+        let Question { source, target, minutes, .. } = question;
+        let breaks = breaks(minutes, history);
+        // The breaks with such a way of failing, and the first of these ways.
+        let select = |is_wanted: &dyn Fn(&Break, How) -> bool| {
+            let way =
+                |known: &Break| known.ways.iter().find(|way| is_wanted(known, way.1)).copied();
+            let how = breaks.iter().find_map(way)?.1;
+            let found: Vec<_> =
+                breaks.iter().filter_map(|known| Some((way(known)?.0, known))).collect();
+            Some((how, spell(minutes, &found)?))
+        };
+        let network = |words: String| Self {
+            words: format!("{source} did not reach {target} {words}"),
+            is_network: true,
+        };
+        // A host that starts again refuses connections only for a part of the time.
+        if let Some((how, time)) = select(&|_, how| how.other_cause(question).is_none()) {
+            let why = how.failure.map(|failure| format!("({}) ", failure.as_str()));
+            return Some(network(format!("{}{time}", why.unwrap_or_default())));
+        }
+        if let Some((_, time)) = select(&|known, _| known.is_rejected(history, back, incidents)) {
+            return Some(network(format!("(refused, although its bot ran) {time}")));
+        }
+        // Earlier releases recorded no change if a pair recovered within a second.
+        let is_unexplained = |(minute, sample): &(&Minute, &Sample)| {
+            let (from, to) = (minute.plus(-1).start(), minute.plus(2).start());
+            let next = history.changes.partition_point(|change| change.at < from);
+            sample.failures > 0
+                && sample.failure.is_none()
+                && history.changes.get(next).is_none_or(|change| change.at >= to)
+        };
+        if let Some((minute, sample)) = history.samples.range(minutes.clone()).find(is_unexplained)
+        {
+            let (Sample { failures, attempts, .. }, time) = (sample, between(&(*minute..=*minute)));
+            return Some(network(format!("in {failures} of {attempts} probes {time}")));
+        }
+        let (how, time) = select(&|_, _| true)?;
+        Some(Self { words: format!("{}, {time}", how.other_cause(question)?), is_network: false })
+    }
+
+    /// Finds lost packets: in the whole period, during an incident, or in a short part.
+    pub(super) fn of_losses(
+        question: &Question<'_>,
+        history: &History,
+        incidents: &[Incident],
+    ) -> Option<Self> {
+        let Question { source, target, minutes, .. } = question;
+        let (begun, ended) = (*minutes.start(), *minutes.end());
+        let of_incidents = incidents.iter().map(|incident| {
+            let until = incident.until.map_or(ended, Minute::of);
+            (Minute::of(incident.since).max(begun)..=until.min(ended), LOSSES_MIN)
+        });
+        let lossy = history.samples.range(minutes.clone()).filter(|(_, sample)| sample.losses > 0);
+        let bursts = lossy.map(|(first, _)| {
+            (*first..=first.plus(BURST_MINUTES - 1).min(ended), BURST_LOSSES_MIN)
+        });
+        let parts = [(minutes.clone(), LOSSES_MIN)].into_iter().chain(of_incidents).chain(bursts);
+        parts.filter(|(part, _)| !part.is_empty()).find_map(|(part, losses_min)| {
+            let sum = |count: fn(&Sample) -> u16| -> u64 {
+                history.samples.range(part.clone()).map(|(_, sample)| u64::from(count(sample))).sum()
+            };
+            let (attempts, losses) = (sum(|sample| sample.attempts), sum(|sample| sample.losses));
+            if losses < losses_min || losses * LOSSES_SHARE < attempts {
+                return None;
+            }
+            let time = if part == *minutes { String::new() } else { format!(" {}", between(&part)) };
+            let words = format!(
+                "packets between {source} and {target} were lost: {losses} were sent again during {attempts} probes{time}"
+            );
+            Some(Self { words, is_network: true })
+        })
+    }
+
+    /// Finds minutes that were slower than usual.
+    pub(super) fn of_slowness(question: &Question<'_>, history: &History) -> Option<Self> {
+        let Question { source, target, minutes, usual } = question;
+        // A new record has no day before. Its faster part is the next best.
+        let normal = usual.or_else(|| history.fast(minutes));
+        let is_slower = |(_, sample): &(&Minute, &Sample)| {
+            let compared = sample.latency.zip(normal);
+            sample.usual.is_some()
+                || compared.is_some_and(|(latency, normal)| is_slow(latency.median, normal))
+        };
+        let slow = history.samples.range(minutes.clone()).filter(is_slower).count();
+        (slow >= SLOW_MINUTES).then(|| Self {
+            words: format!("{source} → {target} was slower than usual for {slow} min"),
+            is_network: true,
+        })
+    }
+}
+
+impl Break {
+    fn new(minute: Minute, begun: Option<Wall>, how: How) -> Self {
+        Self { ways: vec![(begun, how)], ended: None, first: minute, last: minute }
+    }
+
+    /// Whether connections were refused while the bot of the target ran. A firewall does that.
+    fn is_rejected(&self, history: &History, back: &History, incidents: &[Incident]) -> bool {
+        if self.ways.iter().any(|(_, how)| how.failure != Some(Failure::Refused)) {
+            return false;
+        }
+        let sent = |minute: Minute| back.samples.get(&minute).map_or(0, |sample| sample.attempts);
+        let has_run = |(minute, sample): (&Minute, &Sample)| {
+            let most = sent(minute.plus(-1)).max(sent(minute.plus(1)));
+            sample.is_failed() && sent(*minute) >= RAN_ATTEMPTS_MIN.max(most - most / 4)
+        };
+        // An incident that began earlier may have ended with a restart of the bot.
+        let is_of_it = |incident: &Incident| {
+            let begun = self.ways.first().and_then(|(begun, _)| *begun);
+            TARGET_RUNS.contains(&incident.kind.as_str())
+                && begun.is_some_and(|begun| incident.since >= begun.back(INCIDENT_EARLIER))
+                && self.ended.is_none_or(|ended| incident.since < ended)
+                && Minute::of(incident.since) <= self.last
+        };
+        history.samples.range(self.first..=self.last).any(has_run) || incidents.iter().any(is_of_it)
+    }
+}
+
+/// A period in words.
+pub(super) fn between(minutes: &RangeInclusive<Minute>) -> String {
+    let (from, to) = (minutes.start().start(), minutes.end().plus(1).start());
+    format!("between {} and {}", clock(from, false), clock(to, false))
+}
