@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::{
     Attempt, CellNews, ExpectedNode, Failure, Instance, LatencyCode, MemberView, NodeName, Note,
-    Now, Row as Published, Snapshot, State, Status, Time, Version, Wall,
+    Now, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
 use crate::keepers::{Candidate, candidates, keepers, zone};
@@ -28,13 +28,18 @@ const SAME_PROBE: Duration = Duration::from_millis(700);
 /// The most latencies of a pair and minute from which the median is taken. Pairs are measured at
 /// most once a second.
 const LATENCIES_MAX: usize = 64;
+/// After a longer pause between two snapshots, this bot may have missed changes of other nodes.
+const PAUSE_MAX: Duration = Duration::from_secs(20);
+/// The evidence from which a pair is slower than usual, in tenths of a nat. Three slow probes in a
+/// row reach it, as in the matrix of the present.
+const SLOWER_FROM: u8 = 45;
 
 /// Records the measurements of this bot, and copies those of the nodes whose keeper it is.
 #[derive(Debug, Default)]
 pub struct Recorder {
     minute: Minute,
-    /// The minute in which this bot started.
-    first: Option<Minute>,
+    /// The time of the previous snapshot.
+    observed: Option<Time>,
     own: BTreeMap<NodeName, Track>,
     copies: BTreeMap<NodeName, Copied>,
     /// The nodes from which the keepers were chosen, and those that need keepers.
@@ -57,6 +62,9 @@ pub struct Recorder {
 struct Copied {
     version: Version,
     instance: u64,
+    /// Whether the row was current during all of this minute. If not, the copy may lack failures,
+    /// and is not recorded.
+    is_whole: bool,
     pairs: BTreeMap<NodeName, Track>,
 }
 
@@ -83,8 +91,18 @@ struct Known {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Counted {
     successes: u64,
-    failures: u64,
+    /// By the code of their kind.
+    failures: [u64; Failure::ALL.len()],
     losses: u64,
+}
+
+impl Counted {
+    /// The kind of a failure that `before` does not have. A silence comes first.
+    fn failure_since(&self, before: &Self) -> Option<Failure> {
+        let counts = Failure::ALL.into_iter().zip(self.failures.iter().zip(before.failures));
+        let new = counts.filter(|(_, (now, before))| *now > before).map(|(kind, _)| kind);
+        new.min_by_key(|kind| kind.is_answer())
+    }
 }
 
 impl Track {
@@ -123,6 +141,7 @@ impl Track {
             latency,
             failure: known.failure,
             is_accepted: known.is_accepted,
+            usual: self.sample.usual.filter(|usual| median.is_some_and(|now| is_slow(now, *usual))),
             ..self.sample
         })
     }
@@ -137,10 +156,13 @@ impl Recorder {
     /// Reads a snapshot. Returns the records of the previous minute if a new one has begun.
     pub fn observe(&mut self, snapshot: &Snapshot) -> Vec<Record> {
         let minute = Minute::of(snapshot.now.wall);
-        self.first.get_or_insert(minute);
+        let now = snapshot.now.time;
+        let is_steady = self.observed.replace(now).is_some_and(|then| now.since(then) <= PAUSE_MAX);
+        self.copies.values_mut().for_each(|copied| copied.is_whole &= is_steady);
         let mut records = Vec::new();
         if minute != self.minute && self.minute != Minute::default() {
             records = self.take(snapshot);
+            self.copies.values_mut().for_each(|copied| copied.is_whole = is_steady);
         }
         if minute != self.minute || snapshot.members.len() != self.members {
             records.extend(self.see_nodes(snapshot, minute));
@@ -150,6 +172,9 @@ impl Recorder {
             (self.minute, self.members) = (minute, snapshot.members.len());
         }
         self.read_own(snapshot);
+        if let Some(row) = &snapshot.own_row {
+            read_usual(row, &mut self.own);
+        }
         self.read_others(snapshot);
         records
     }
@@ -179,18 +204,10 @@ impl Recorder {
     /// The records of the current minute, which is not over.
     pub fn so_far(&self, snapshot: &Snapshot) -> Vec<Record> {
         let mut rows = vec![self.row(snapshot, &snapshot.me.name, &self.own, Duration::ZERO)];
-        // This bot may have missed changes of other nodes before it started. Without a copy, it asks
-        // the nodes themselves.
-        let is_whole = self.first != Some(self.minute);
-        for (source, copied) in self.copies.iter().filter(|_| is_whole) {
-            let is_current =
-                |member: &MemberView| snapshot.row_state(member).unmeasured().is_none();
-            // While no results arrive, earlier ones say nothing about this minute.
-            let held = match snapshot.member(source) {
-                Some(member) if is_current(member) => snapshot.publish_interval,
-                _ => continue,
-            };
-            rows.push(self.row(snapshot, source, &copied.pairs, held));
+        for (source, copied) in &self.copies {
+            if copied.is_whole && is_current(snapshot, source) {
+                rows.push(self.row(snapshot, source, &copied.pairs, snapshot.publish_interval));
+            }
         }
         let rows = rows.into_iter().filter(|row| !row.samples.is_empty()).map(Record::Row);
         rows.chain(self.changes.iter().cloned().map(Record::Change)).collect()
@@ -225,7 +242,7 @@ impl Recorder {
             let series = member.pair.main();
             let counted = Counted {
                 successes: series.successes,
-                failures: series.failures.iter().sum(),
+                failures: series.failures,
                 losses: series.retransmissions,
             };
             let name = &member.record.name;
@@ -239,7 +256,7 @@ impl Recorder {
             let new = |now: u64, before: u64| {
                 u16::try_from(now.checked_sub(before).unwrap_or(now)).unwrap_or(u16::MAX)
             };
-            let failures = new(counted.failures, before.failures);
+            let failures = new(counted.failures.iter().sum(), before.failures.iter().sum());
             let successes = new(counted.successes, before.successes);
             let sample = &mut track.sample;
             sample.attempts = sample.attempts.saturating_add(successes).saturating_add(failures);
@@ -248,6 +265,23 @@ impl Recorder {
             sample.losses = sample.losses.saturating_add(losses);
             let Some((attempt, wall)) = member.pair.latest() else { continue };
             let begun = now.time.back(since(now, wall));
+            if let (Attempt::Ok(_), Some(failure)) = (attempt, counted.failure_since(&before))
+                && let Some(worked) = track.state.filter(|known| known.failure.is_none())
+            {
+                // The pair failed and recovered between two snapshots. The failed probe began
+                // between the two that were answered.
+                let at = begun.back(begun.since(worked.at) / 2);
+                let failure = Some(failure);
+                track.add(Known { failure, is_accepted: false, latency: None, at });
+                self.changes.push(Change {
+                    at: wall_of(now, at),
+                    source: me.clone(),
+                    target: name.clone(),
+                    failure,
+                    is_accepted: false,
+                    failed_before: false,
+                });
+            }
             let failed_before = track.has_failed();
             let (failure, latency, begun) = match attempt {
                 Attempt::Ok(timing) => (None, Some(LatencyCode::encode(timing.total())), begun),
@@ -274,17 +308,18 @@ impl Recorder {
 
     fn read_others(&mut self, snapshot: &Snapshot) {
         for (source, copied) in &mut self.copies {
+            copied.is_whole &= is_current(snapshot, source);
             let Some(member) = snapshot.member(source) else { continue };
             let Some(row) = &member.row else { continue };
             let instance = member.record.instance.0;
             if copied.instance != instance {
                 *copied = Copied { instance, ..Copied::default() };
             }
-            if row.version() == copied.version || row.roster().is_none() {
-                continue;
+            if row.version() != copied.version && row.roster().is_some() {
+                read_row(source, row, copied, snapshot.now, &mut self.changes);
+                copied.version = row.version();
             }
-            read_row(source, row, copied, snapshot.now, &mut self.changes);
-            copied.version = row.version();
+            read_usual(row, &mut copied.pairs);
         }
     }
 
@@ -352,6 +387,22 @@ impl Recorder {
         (self.stored, self.stored_at) = (stored, minute);
         let (at, by) = (snapshot.now.wall, snapshot.me.name.clone());
         Some(Record::Members(Members { at, by, list }))
+    }
+}
+
+/// Whether the results of a node arrive. If not, earlier ones say nothing about the present.
+fn is_current(snapshot: &Snapshot, source: &NodeName) -> bool {
+    snapshot.member(source).is_some_and(|member| snapshot.row_state(member).unmeasured().is_none())
+}
+
+/// Adds the usual latencies of the pairs that are slow in a published row.
+fn read_usual(row: &Published, pairs: &mut BTreeMap<NodeName, Track>) {
+    let Some((roster, slower)) = row.roster().zip(row.frame().slower()) else { return };
+    for pair in slower.into_iter().filter(|pair| pair.suspicion >= SLOWER_FROM) {
+        let target = roster.names().get(pair.place as usize);
+        if let Some(track) = target.and_then(|target| pairs.get_mut(target)) {
+            track.sample.usual = Some(pair.usual);
+        }
     }
 }
 

@@ -5,8 +5,13 @@
 #[path = "../../insight/tests/support/mod.rs"]
 mod support;
 
-use canary_core::{Failure, Status};
-use canary_history::{Change, History, Minute, Record, Recorder};
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{Attempt, Failure, LatencyCode, Pair, Status, Timing};
+use canary_history::{
+    Cause, Change, History, Minute, Question, Record, Recorder, Wanted, judge, packed, read,
+};
 use support::{Lab, name};
 
 /// Records some minutes. The lab begins in the middle of a minute.
@@ -89,9 +94,73 @@ fn a_row_that_does_not_arrive_is_a_gap() {
     let missing: Vec<_> = (first.0..=last.0)
         .filter(|minute| !history.samples.contains_key(&Minute(*minute)))
         .collect();
-    assert!((4..=5).contains(&missing.len()), "{missing:?}");
+    // The five minutes begin and end in the middle of a minute.
+    assert_eq!(missing.len(), 6, "{missing:?}");
     // The others were recorded the whole time.
     assert!(of_pair(&records, 1, 3).samples.len() >= 8);
+}
+
+#[test]
+fn a_minute_that_this_bot_saw_only_in_part_has_no_copy() {
+    let restart: fn(&mut Lab) = |lab| lab.status[2] = Status::Dead;
+    let stall: fn(&mut Lab) = |lab| lab.seconds += 30;
+    for interrupt in [restart, stall] {
+        let mut lab = Lab::new(5, 0);
+        let mut recorder = Recorder::default();
+        // The lab begins 20 s after a full minute.
+        let mut records = record(&mut lab, &mut recorder, 105);
+        let minute = Minute::of(lab.now().wall);
+        interrupt(&mut lab);
+        records.extend(record(&mut lab, &mut recorder, 10));
+        lab.status[2] = Status::Alive;
+        records.extend(record(&mut lab, &mut recorder, 120));
+        let samples = of_pair(&records, 2, 3).samples;
+        let is_copied = [-1, 0, 1].map(|later| samples.contains_key(&minute.plus(later)));
+        assert_eq!(is_copied, [true, false, true]);
+    }
+}
+
+#[test]
+fn a_failure_between_two_snapshots_is_recorded_with_its_kind() {
+    let mut lab = Lab::new(2, 0);
+    let mut recorder = Recorder::default();
+    let ok = Attempt::Ok(Timing { connect: Duration::from_millis(2), ..Timing::default() });
+    let (mut attempts, mut records) = (Vec::new(), Vec::new());
+    // The probe after a timeout is due at once.
+    let timeout = Attempt::Failed(Failure::Timeout);
+    for (seconds, results) in [(1, &[ok][..]), (4, &[timeout, ok]), (60, &[ok])] {
+        lab.seconds += seconds - 1;
+        let mut snapshot = lab.second();
+        attempts.extend(results.iter().map(|attempt| (*attempt, snapshot.now)));
+        snapshot.members[0].pair = Arc::new(Pair::measured(attempts.clone()));
+        records.extend(recorder.observe(&snapshot));
+    }
+    let changes = of_pair(&records, 0, 1).changes;
+    let begun = attempts[0].1.wall.unix_millis();
+    let state = |change: &Change| (change.at.unix_millis() - begun, change.failure);
+    let states: Vec<_> = changes.iter().map(state).collect();
+    assert_eq!(states, [(2_000, Some(Failure::Timeout)), (4_000, None)]);
+}
+
+#[test]
+fn a_pair_is_slow_by_what_its_source_knew_as_usual() {
+    let mut lab = Lab::new(5, 0);
+    lab.slow.insert((2, 3));
+    let written = record(&mut lab, &mut Recorder::default(), 300);
+    let mut records = Vec::new();
+    let all = Wanted::all(Minute(0)..=Minute(u32::MAX));
+    read(&packed(&written, usize::MAX), &all, &mut |record| records.push(record)).unwrap();
+    let last = Minute::of(lab.now().wall).plus(-1);
+    for (target, cause) in [(3, Cause::Network), (4, Cause::NotNetwork)] {
+        // The pair was slow in all of its record.
+        let history = of_pair(&records, 2, target);
+        let minutes = last.plus(-2)..=last;
+        let usual = history.median(&minutes);
+        let question = Question { source: &name(2), target: &name(target), minutes, usual };
+        let finding = judge(&question, &history, &History::default(), &[]);
+        assert_eq!(finding.cause, cause, "{}", finding.sentence);
+        assert!(finding.usual < Some(LatencyCode::encode(Duration::from_millis(3)).decode()));
+    }
 }
 
 #[test]
@@ -128,7 +197,7 @@ fn a_large_mesh_that_changes_all_the_time_is_not_listed_in_every_minute() {
             lab.status[1 + number % 3] = status;
             lab.seconds += 59;
             let mut snapshot = lab.second();
-            let silent = snapshot.now.time.back(std::time::Duration::from_secs(30));
+            let silent = snapshot.now.time.back(Duration::from_secs(30));
             snapshot.members.iter_mut().for_each(|member| member.evidence_at = silent);
             snapshot
         };
