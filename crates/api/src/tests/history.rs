@@ -320,3 +320,55 @@ fn incidents_that_were_open_when_the_last_run_ended_are_known_to_the_next_one() 
     records.push(Past::Row(PastRow { source: name("duck"), minute, samples: Vec::new() }));
     assert_eq!(open(&records), [of_second]);
 }
+
+#[tokio::test]
+async fn the_rest_of_this_minute_is_not_in_the_past() {
+    let verdict = api().get("/api/v2/verdict?at=2023-11-14T22:13:50Z").await;
+    assert_eq!(verdict["as_of"], "2023-11-14T22:13:20.000Z");
+}
+
+#[tokio::test]
+async fn a_row_cannot_make_an_earlier_matrix_large_or_green() {
+    let api = Api::new();
+    let row = |source: &str, targets: Vec<NodeName>| {
+        let samples = targets.into_iter().map(|target| (target, sample(0, None))).collect();
+        Past::Row(PastRow { source: name(source), minute: Minute::of(ago(300)), samples })
+    };
+    // There is no list of nodes, and the duck invents some.
+    let invented = (0..5_000).map(|number| name(&format!("a{number}"))).chain([name("goose")]);
+    let rows = vec![row("duck", invented.collect()), row("owl", vec![name("goose")])];
+    *api.mesh.past.lock().unwrap() = rows;
+    let verdict = api.get("/api/v2/verdict?at=-5m").await;
+    assert_eq!(verdict["nodes"]["known"], 2 + 1_000);
+    assert_eq!(verdict["pairs"]["ok"], 1_000 + 1, "both rows have the goose");
+
+    let rows = vec![row("duck", vec![name("duck")]), row("owl", vec![name("duck")])];
+    *api.mesh.past.lock().unwrap() = rows;
+    let verdict = api.get("/api/v2/verdict?at=-5m").await;
+    assert_eq!(verdict["green"], false, "{verdict:#}");
+}
+
+#[tokio::test]
+async fn an_earlier_matrix_has_the_pairs_that_were_slower_than_usual_then() {
+    let api = api();
+    let usual = LatencyCode::encode(Duration::from_micros(100));
+    for record in api.mesh.past.lock().unwrap().iter_mut() {
+        if let Past::Row(row) = record
+            && row.source == name("owl")
+            && row.minute == Minute::of(ago(1_200))
+        {
+            row.samples[1].1.usual = Some(usual);
+        }
+    }
+    let slower = serde_json::json!({
+        "target": "goose", "usual_seconds": usual.decode().as_secs_f64(),
+    });
+    for (at, expected) in [("-20m", vec![slower]), ("-19m", vec![])] {
+        let matrix = api.get(&format!("/api/v2/matrix?at={at}")).await;
+        assert_eq!(matrix["rows"][2]["slower"], Value::Array(expected), "{at}");
+    }
+    let packed =
+        request("/api/v2/matrix?at=-20m").header(header::ACCEPT, "application/octet-stream");
+    let packed = bytes(api.ask(packed.body(Body::empty()).unwrap()).await).await;
+    assert_eq!(packed[packed.len() - 10..][..8], [2, 0, 0, 0, 1, 0, 0, 0]);
+}

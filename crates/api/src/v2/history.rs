@@ -9,8 +9,8 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use canary_core::{Failure, LatencyCode, NodeName, Wall};
 use canary_history::{
-    Finding, History, Incident as Known, Minute, Question, Sample, Wanted, first_record, judge,
-    when,
+    Finding, History, Incident as Known, Minute, Question, Sample, USUAL_MINUTES, Wanted,
+    first_record, judge, when,
 };
 use http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize};
@@ -27,8 +27,6 @@ use crate::state::Api;
 
 /// The period if the request names none.
 const USUAL_PERIOD: Duration = Duration::from_secs(3600);
-/// The usual latency is the median of this many minutes before the period.
-const USUAL_MINUTES: i64 = 24 * 60;
 /// Without a step, a response has about this many points.
 const POINTS: u32 = 720;
 /// Two marks with one text are the same if their times differ by fewer milliseconds.
@@ -246,13 +244,13 @@ pub(super) async fn history(
     };
     let notes: Vec<_> = there.records.iter().chain(&back.records).cloned().collect();
     histories.0.stops = stops_of(&notes, &target);
+    histories.0.running = Some(Minute::of(now));
     let mut incidents = episodes(&notes, &api.source.report(), now);
     incidents.retain(|incident| {
         incident.overlaps(period) && incident.concerns(source.as_str(), target.as_str())
     });
     let known: Vec<_> = incidents.iter().map(known).collect();
-    let before = span.start().plus(-USUAL_MINUTES)..=span.start().plus(-1);
-    let usual = histories.0.median(&before);
+    let usual = histories.0.usual(&span);
     let question = Question { source: &source, target: &target, minutes: span.clone(), usual };
     let finding = judge(&question, &histories.0, &histories.1, &known);
     let others = match first_failure(&histories.0, period).or(first_failure(&histories.1, period)) {

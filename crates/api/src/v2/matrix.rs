@@ -349,7 +349,7 @@ fn packed(matrix: PairMatrix, metric: Metric) -> impl Iterator<Item = Bytes> + S
     let matrix = Arc::new(matrix);
     let same = Arc::clone(&matrix);
     let rows = nodes.clone().map(move |source| packed_row(&same, source, metric));
-    let slower = nodes.map(move |source| packed_slower(&matrix, source));
+    let slower = nodes.map(move |source| packed_slower(source, matrix.slower(source)));
     let slower = slower.filter(|entries| !entries.is_empty());
     std::iter::once(Bytes::from(opening)).chain(rows).chain(slower)
 }
@@ -363,10 +363,10 @@ fn opening(head: &str) -> Vec<u8> {
     opening
 }
 
-fn packed_slower(matrix: &PairMatrix, source: usize) -> Bytes {
+fn packed_slower(source: usize, slower: impl IntoIterator<Item = (usize, LatencyCode)>) -> Bytes {
     let place = |place: usize| u32::try_from(place).unwrap_or(u32::MAX).to_le_bytes();
     let mut entries = Vec::new();
-    for (target, usual) in matrix.slower(source) {
+    for (target, usual) in slower {
         entries.extend(place(source));
         entries.extend(place(target));
         entries.extend(VALUES[usize::from(usual.get())].to_le_bytes());
@@ -404,6 +404,10 @@ fn past_json(past: &Past, head: &str, metric: Metric) -> String {
         Metric::Loss => cell.loss,
         _ => cell.median.map(|median| median.decode().as_secs_f64()),
     };
+    let slower = |(cell, (target, _)): (&PastCell, &(NodeName, Status))| {
+        let usual_seconds = cell.usual?.decode().as_secs_f64();
+        Some(Slower { target: target.as_str().to_owned(), usual_seconds })
+    };
     let row = |(place, source, is_known, cells): (usize, &str, bool, Vec<PastCell>)| Row {
         source: source.to_owned(),
         age_seconds: is_known.then_some(0.0),
@@ -418,7 +422,7 @@ fn past_json(past: &Past, head: &str, metric: Metric) -> String {
             })
             .collect(),
         values: cells.iter().map(value).collect(),
-        slower: Vec::new(),
+        slower: cells.iter().zip(&past.nodes).filter_map(slower).collect(),
     };
     let rows: Vec<_> = past_rows(past).map(row).collect();
     let rows = serde_json::to_string(&rows).expect("rows are texts and numbers");
@@ -440,6 +444,11 @@ fn past_packed(past: &Past, head: &str, metric: Metric) -> Vec<u8> {
             Some(Some(failure)) => 2 + Failure::code(failure),
         }));
         cells.iter().for_each(|cell| out.extend(value(cell).to_le_bytes()));
+    }
+    for (source, row) in past.rows.iter().enumerate() {
+        let cells = row.iter().flatten().enumerate();
+        let slower = cells.filter_map(|(target, cell)| Some((target, cell.usual?)));
+        out.extend(packed_slower(source, slower));
     }
     out
 }

@@ -1,5 +1,6 @@
 //! The mesh at an earlier time, and the incidents of a period.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use canary_core::{Failure, LatencyCode, NodeName, Status, Wall};
 use canary_history::{Change, Minute, NODES_EVERY, Record, Sample, Wanted, state_at, when};
 use canary_insight::Report;
+use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
 use serde_json::Value;
 
@@ -25,6 +27,11 @@ const OPENED_WITHIN: i64 = 5;
 const ASKED_MAX: usize = 3;
 /// Two bots report the same incident with start times that differ by less than this.
 const SAME_INCIDENT: u64 = 60_000;
+/// The most nodes that are added to a matrix because rows name them. A row may invent names.
+const UNLISTED_MAX: usize = 1_000;
+/// The most nodes that are gone and whose rows are requested, and how many at the same time.
+const GONE_MAX: usize = 256;
+const GONE_AT_ONCE: usize = 8;
 
 /// A time or a period from the query, which must not be in the future.
 pub(super) fn time_of(text: &str, now: Wall) -> Result<Wall, Problem> {
@@ -33,7 +40,8 @@ pub(super) fn time_of(text: &str, now: Wall) -> Result<Wall, Problem> {
     if Minute::of(at) > Minute::of(now) {
         return Err(refused(format!("{} UTC is in the future", when::date_time(at))));
     }
-    Ok(at)
+    // Clocks differ a little, but the rest of this minute is not measured yet.
+    Ok(at.min(now))
 }
 
 /// A period from the query. Without a begin, it has the length `usual`. Without an end, it ends
@@ -92,6 +100,8 @@ pub(super) struct PastCell {
     pub(super) median: Option<LatencyCode>,
     /// The share of failed probes in the minute.
     pub(super) loss: Option<f64>,
+    /// The usual latency at that time, if the median is slower.
+    pub(super) usual: Option<LatencyCode>,
 }
 
 /// The mesh at an earlier time.
@@ -124,9 +134,27 @@ impl Past {
             notes: false,
             nodes: true,
         };
-        let (rows, nodes, (open, gaps)) =
-            tokio::join!(api.source.recall(rows), api.source.recall(nodes), incidents_at(api, at));
-        Self::of(at, &rows.records, &nodes.records, open, gaps.is_empty())
+        let (mut found, nodes, (open, gaps)) = tokio::join!(
+            api.source.recall(rows.clone()),
+            api.source.recall(nodes),
+            incidents_at(api, at)
+        );
+        let past = Self::of(at, &found.records, &nodes.records, open, gaps.is_empty());
+        // The rows so far are those of present members. Other bots have copies of former ones.
+        let is_gone = |name: &&NodeName| {
+            **name != snapshot.me.name && !snapshot.member(name).is_some_and(|member| member.known)
+        };
+        let missing = past.nodes.iter().zip(&past.rows).filter(|(_, row)| row.is_none());
+        let gone = missing.map(|((name, _), _)| name).filter(is_gone).take(GONE_MAX);
+        let gone: Vec<_> =
+            gone.map(|name| Wanted { source: Some(name.clone()), ..rows.clone() }).collect();
+        if gone.is_empty() {
+            return past;
+        }
+        let copies = stream::iter(gone).map(|row| api.source.recall(row));
+        let copies: Vec<_> = copies.buffer_unordered(GONE_AT_ONCE).collect().await;
+        found.records.extend(copies.into_iter().flat_map(|copy| copy.records));
+        Self::of(at, &found.records, &nodes.records, past.open, past.has_incidents)
     }
 
     fn of(
@@ -151,14 +179,16 @@ impl Past {
             nodes.into_iter().flat_map(|nodes| nodes.nodes.iter().cloned()).collect();
         let mut samples: BTreeMap<(&NodeName, &NodeName), Sample> = BTreeMap::new();
         let mut changes: BTreeMap<(&NodeName, &NodeName), Vec<&Change>> = BTreeMap::new();
+        // How many rows have each target.
+        let mut named: BTreeMap<&NodeName, usize> = BTreeMap::new();
         for record in rows {
             match record {
                 Record::Row(row) => {
                     // A node that measured was alive, even if the list does not have it.
                     all.entry(row.source.clone()).or_insert(Status::Alive);
-                    for (target, sample) in &row.samples {
+                    for (target, sample) in row.samples.iter().filter(|(to, _)| *to != row.source) {
                         if !is_listed {
-                            all.entry(target.clone()).or_insert(Status::Alive);
+                            *named.entry(target).or_default() += 1;
                         }
                         samples
                             .entry((&row.source, target))
@@ -172,6 +202,11 @@ impl Past {
                 _ => {}
             }
         }
+        let mut unlisted: Vec<_> =
+            named.into_iter().filter(|(name, _)| !all.contains_key(*name)).collect();
+        unlisted.sort_by_key(|(_, rows)| Reverse(*rows));
+        unlisted.truncate(UNLISTED_MAX);
+        all.extend(unlisted.into_iter().map(|(name, _)| (name.clone(), Status::Alive)));
         let cell = |source: &NodeName, target: &NodeName| {
             let Some(sample) = samples.get(&(source, target)) else { return PastCell::default() };
             let changes = changes.get(&(source, target)).map_or(&[][..], Vec::as_slice);
@@ -181,6 +216,7 @@ impl Past {
                 state: Some(state),
                 median: sample.latency.map(|latency| latency.median).filter(|_| state.is_none()),
                 loss: (sample.attempts > 0).then_some(share),
+                usual: sample.usual.filter(|_| state.is_none()),
             }
         };
         let nodes: Vec<_> = all.into_iter().collect();
