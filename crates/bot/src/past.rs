@@ -161,8 +161,13 @@ fn page(server: &str, past: &Value) -> String {
     let middle = from
         .zip(to)
         .map(|(from, to)| Wall::from_unix_millis(from.unix_millis().midpoint(to.unix_millis())));
-    let at = wall(&past["others"]["at"]).or(middle);
-    let at = at.map(|at| format!("{}Z", when::date_time(at).replace(' ', "T")));
+    let text = |at: Wall, fraction: u64| {
+        let fraction = if fraction == 0 { String::new() } else { format!(".{fraction:03}") };
+        format!("{}{fraction}Z", when::date_time(at).replace(' ', "T"))
+    };
+    // At the full second before the failure, the pair still worked.
+    let failed = wall(&past["others"]["at"]).map(|at| text(at, at.unix_millis() % 1_000));
+    let at = failed.or(middle.map(|at| text(at, 0)));
     let parameters = [
         ("at", at.as_deref()),
         ("source", past["source"].as_str()),
@@ -173,4 +178,15 @@ fn page(server: &str, past: &Value) -> String {
 
 fn array(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_link_shows_the_pair_while_it_fails() {
+        let past = serde_json::json!({ "others": { "at": "2026-12-22T02:44:11.060Z" } });
+        assert_eq!(page("http://bot", &past), "http://bot/?at=2026-12-22T02%3A44%3A11.060Z");
+    }
 }
