@@ -4,6 +4,7 @@
 mod files;
 mod missed;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
@@ -33,6 +34,14 @@ const WAITING_MAX: usize = 64;
 const ANSWER_BYTES_MAX: usize = 384 << 10;
 /// One request covers at most this many minutes, so that its answer is short enough.
 const REQUEST_MINUTES_MAX: u32 = 7 * 24 * 60;
+/// The same for a request for all pairs of a source, which needs much more memory. A matrix needs
+/// one minute.
+const ROW_MINUTES_MAX: u32 = 10;
+/// The most events that wait for the thread.
+const NOTES_MAX: usize = 4_096;
+/// If two clocks differ by more milliseconds, their minutes are not the same. A copy then shows the
+/// state at a second better than the record of the source.
+const CLOCKS_APART_MAX: u64 = 2_000;
 /// The most keepers that are asked for the rows of a node that does not answer.
 const KEEPERS_ASKED: usize = 4;
 /// The most marks of other bots per minute, as for those that clients set at this bot.
@@ -48,7 +57,6 @@ const OPEN_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 #[derive(Debug)]
 enum Order {
     Read(Wanted, oneshot::Sender<Vec<Record>>),
-    Notes(Vec<Note>),
     /// Write everything, and end.
     Close(oneshot::Sender<()>),
 }
@@ -58,6 +66,8 @@ enum Order {
 pub(crate) struct Archive {
     reader: Reader,
     orders: SyncSender<Order>,
+    /// Events for the thread. They are no orders, so that requests cannot crowd them out.
+    notes: Arc<Mutex<Vec<Note>>>,
     state: Arc<Mutex<HistoryState>>,
     marks: Arc<Mutex<Marks>>,
 }
@@ -85,7 +95,9 @@ impl Archive {
     ) -> std::io::Result<Arc<Self>> {
         let (orders, received) = sync_channel(WAITING_MAX);
         let state = Arc::<Mutex<HistoryState>>::default();
+        let notes = Arc::<Mutex<Vec<Note>>>::default();
         let keeper = Keeper {
+            notes: Arc::clone(&notes),
             reader: reader.clone(),
             recorder: Recorder::default(),
             directory: config.directory.clone(),
@@ -101,7 +113,7 @@ impl Archive {
         let marks = Arc::<Mutex<Marks>>::default();
         let answerer = Answerer { orders: orders.clone(), marks: Arc::clone(&marks) };
         reader.answer_from(Arc::new(answerer));
-        Ok(Arc::new(Self { reader, orders, state, marks }))
+        Ok(Arc::new(Self { reader, orders, notes, state, marks }))
     }
 
     /// Writes what was recorded, and stops recording.
@@ -117,9 +129,11 @@ impl Archive {
         canary_net::lock(&self.state).clone()
     }
 
-    /// Stores events. If the thread is busy with a slow disk, they are lost.
+    /// Stores events. If the disk hangs for long, the latest ones are lost.
     pub(crate) fn note(&self, notes: Vec<Note>) {
-        let _ = self.orders.try_send(Order::Notes(notes));
+        let mut waiting = canary_net::lock(&self.notes);
+        waiting.extend(notes);
+        waiting.truncate(NOTES_MAX);
     }
 
     /// The marks of other bots that arrived since the last call.
@@ -166,68 +180,79 @@ impl Archive {
                 Err(error) => (Vec::new(), vec![(source.clone(), error.to_string())]),
             };
         }
-        let Some(mut records) = self.read(wanted.clone()).await else {
+        let Some(own) = self.read(wanted.clone()).await else {
             let why = "this bot has too many requests for its history".to_owned();
             return (Vec::new(), vec![(snapshot.me.name.clone(), why)]);
         };
-        let is_wanted = |member: &&MemberView| match &wanted.source {
-            Some(source) => member.record.name == *source,
-            // A copy of the whole row is good enough for a matrix.
-            None => missing(&records, &member.record.name, &wanted.minutes) > 0,
+        let mut records: BTreeMap<Option<NodeName>, Vec<Record>> = BTreeMap::new();
+        for record in own {
+            records.entry(record.source().cloned()).or_default().push(record);
+        }
+        let me = &snapshot.me.name;
+        let sources: Vec<_> = match &wanted.source {
+            Some(source) => vec![source],
+            None => snapshot.nodes().map(|member| &member.record.name).chain([me]).collect(),
         };
-        let me = &snapshot.me;
-        // A bot that was restarted may have lost its measurements, and others have copies.
-        let lacks_own = wanted.source.as_ref().is_none_or(|source| *source == me.name)
-            && wanted.target.as_ref() != Some(&me.name)
-            && missing(&records, &me.name, &wanted.minutes) > 0;
-        let others = snapshot.nodes().filter(is_wanted);
-        let others = others.map(|member| (Arc::clone(&member.record), Some(member.clone())));
         let mut asking = JoinSet::new();
-        for (source, member) in others.chain(lacks_own.then(|| (Arc::clone(me), None))) {
-            let (archive, wanted) = (Arc::clone(&self), wanted.clone());
-            asking.spawn(async move { archive.ask(source, member, wanted).await });
+        for source in sources {
+            let held = records.get(&Some(source.clone())).map_or(&[][..], Vec::as_slice);
+            let is_held = missing(held, source, &wanted.minutes) == 0;
+            // A bot that was restarted may have lost its measurements, and others have copies.
+            if source == me && (is_held || wanted.target.as_ref() == Some(me)) {
+                continue;
+            }
+            let (archive, source, wanted) = (Arc::clone(&self), source.clone(), wanted.clone());
+            asking.spawn(async move { archive.ask(source, is_held, wanted).await });
         }
         let mut unanswered = Vec::new();
         while let Some(asked) = asking.join_next().await {
             let Ok((name, mut others, why)) = asked else { continue };
-            if wanted.source.is_some() && name != snapshot.me.name {
+            let held = records.entry(Some(name.clone())).or_default();
+            if name != *me {
                 // The source has all its results, and this bot only copies of some.
-                std::mem::swap(&mut records, &mut others);
+                std::mem::swap(held, &mut others);
             }
-            add(&mut records, others);
+            add(held, others);
             if let Some(why) = why
-                && missing(&records, &name, &wanted.minutes) > 0
+                && missing(held, &name, &wanted.minutes) > 0
             {
                 unanswered.push((name, why));
             }
         }
         unanswered.sort_unstable();
-        (records, unanswered)
+        (records.into_values().flatten().collect(), unanswered)
     }
 
-    /// Requests the row of a node from the node itself, and then from its keepers. `member` is
-    /// `None` for this bot itself.
+    /// Requests the row of a node from the node itself, and then from its keepers. The node may be
+    /// this bot, or no longer a member. `is_held` is true if this bot has a copy of every minute.
     async fn ask(
         self: Arc<Self>,
-        source: Arc<canary_core::Record>,
-        member: Option<MemberView>,
+        name: NodeName,
+        is_held: bool,
         wanted: Wanted,
     ) -> (NodeName, Vec<Record>, Option<String>) {
-        let name = source.name.clone();
-        let is_present = member.as_ref().is_none_or(|member| member.status.is_present());
+        let snapshot = self.reader.snapshot();
+        let (is_me, member) = (name == snapshot.me.name, snapshot.member(&name));
+        let present = member.filter(|member| member.status.is_present());
         let (mut records, mut why) = (Vec::new(), None);
-        if let Some(member) = member.filter(|member| member.status.is_present()) {
-            match self.request(&member, &name, &wanted).await {
+        let knows_better = |member: &MemberView| {
+            let offset = member.row.as_ref().map_or(0, |row| row.clock_offset_millis(snapshot.now));
+            // Bots of the first release have no history, and count a request for it as malformed.
+            member.reports_missing
+                && (wanted.source.is_some() || offset.unsigned_abs() <= CLOCKS_APART_MAX)
+        };
+        if let Some(member) = present.filter(|member| !is_held || knows_better(member)) {
+            match self.request(member, &name, &wanted).await {
                 Ok(others) => records = others,
                 Err(error) => why = Some(error.to_string()),
             }
-            if missing(&records, &name, &wanted.minutes) == 0 {
-                return (name, records, None);
-            }
         }
-        let snapshot = self.reader.snapshot();
+        if is_held || missing(&records, &name, &wanted.minutes) == 0 {
+            return (name, records, None);
+        }
         let all = candidates(&snapshot);
-        let copies = keepers(&name, zone(&source.labels), &all);
+        let source = if is_me { Some(&snapshot.me) } else { member.map(|member| &member.record) };
+        let copies = keepers(&name, source.and_then(|source| zone(&source.labels)), &all);
         let copies = copies.into_iter().filter_map(|keeper| snapshot.member(keeper));
         // A person waits, so they are asked at the same time.
         let mut asking = JoinSet::new();
@@ -246,7 +271,7 @@ impl Archive {
             return (name, records, None);
         }
         let of = wanted.target.map_or_else(String::new, |target| format!(" of {target}"));
-        let why = why.unwrap_or_else(|| match is_present {
+        let why = why.unwrap_or_else(|| match is_me || present.is_some() {
             true => format!("{name} has no record{of} at this time"),
             false => format!("{name} is down, and no other node has its record{of} at this time"),
         });
@@ -259,24 +284,23 @@ impl Archive {
         source: &NodeName,
         wanted: &Wanted,
     ) -> Result<Vec<Record>, RecallError> {
-        let (first, last) = (wanted.minutes.start().0, wanted.minutes.end().0);
+        // The notes of a keeper are not those of the source.
+        let notes = wanted.notes && wanted.source.is_some() && member.record.name == *source;
+        let wanted = Wanted { source: Some(source.clone()), notes, nodes: false, ..wanted.clone() };
         let mut records = Vec::new();
-        for first in (first..=last).step_by(REQUEST_MINUTES_MAX as usize) {
-            let minutes = (first, last.min(first.saturating_add(REQUEST_MINUTES_MAX - 1)));
+        for part in parts(&wanted) {
             let request = Recall {
                 source: source.clone(),
-                target: wanted.target.clone(),
-                minutes,
+                target: part.target.clone(),
+                minutes: (part.minutes.start().0, part.minutes.end().0),
                 now: self.reader.snapshot().now.wall,
-                // The notes of a keeper are not those of the source.
-                notes: wanted.notes && wanted.source.is_some() && member.record.name == *source,
+                notes,
             };
             let segment = self.reader.recall(member, request).await?;
-            let all = Wanted { source: Some(source.clone()), ..wanted.clone() };
             let malformed = |error: canary_history::FormatError| {
                 RecallError::Unanswered(member.record.name.clone(), error.to_string())
             };
-            canary_history::read(&segment, &all, &mut |record| records.push(record))
+            canary_history::read(&segment, &part, &mut |record| records.push(record))
                 .map_err(malformed)?;
         }
         Ok(records)
@@ -288,12 +312,32 @@ fn now() -> Wall {
     Wall::from_unix_millis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
 
+/// Splits a request into parts whose answers are short enough. An answer has some minutes more than
+/// its part, because clocks differ. They must not count twice.
+fn parts(wanted: &Wanted) -> impl Iterator<Item = Wanted> {
+    let (first, last) = (wanted.minutes.start().0, wanted.minutes.end().0);
+    (first..=last).step_by(REQUEST_MINUTES_MAX as usize).map(move |first| {
+        let last = last.min(first.saturating_add(REQUEST_MINUTES_MAX - 1));
+        Wanted { minutes: Minute(first)..=Minute(last), ..wanted.clone() }
+    })
+}
+
+/// Puts the events last, the latest first. An answer that is too long then lacks old events, and
+/// no measurements.
+fn measurements_first(records: Vec<Record>) -> Vec<Record> {
+    let (measurements, events): (Vec<_>, Vec<_>) =
+        records.into_iter().partition(|record| record.source().is_some());
+    measurements.into_iter().chain(events.into_iter().rev()).collect()
+}
+
 impl Historian for Answerer {
     fn recall(&self, request: Recall) -> Boxed<Option<Vec<u8>>> {
         let ahead = i64::try_from(now().unix_millis()).unwrap_or(i64::MAX)
             - i64::try_from(request.now.unix_millis()).unwrap_or(i64::MAX);
         let (first, last) = request.minutes;
-        let last = last.min(first.saturating_add(REQUEST_MINUTES_MAX));
+        let length_max =
+            if request.target.is_some() { REQUEST_MINUTES_MAX } else { ROW_MINUTES_MAX };
+        let last = last.min(first.saturating_add(length_max));
         let shift = ahead / 60_000;
         let is_of_events = request.target.as_ref() == Some(&request.source);
         // Different clocks may also differ by a part of a minute.
@@ -312,7 +356,7 @@ impl Historian for Answerer {
             // A bot that was away asks only for events. It needs the latest marks most.
             Some(match is_of_events {
                 true => packed_latest(records, ANSWER_BYTES_MAX),
-                false => packed(&records, ANSWER_BYTES_MAX),
+                false => packed(&measurements_first(records), ANSWER_BYTES_MAX),
             })
         })
     }
@@ -334,6 +378,7 @@ impl Historian for Answerer {
 struct Keeper {
     reader: Reader,
     recorder: Recorder,
+    notes: Arc<Mutex<Vec<Note>>>,
     directory: Option<PathBuf>,
     bytes_max: u64,
     explained: Explained,
@@ -365,7 +410,6 @@ impl Keeper {
                     // The request may have been cancelled.
                     let _ = reply.send(self.read(&mut store, &wanted));
                 }
-                Ok(Order::Notes(notes)) => self.waiting.extend(notes.into_iter().map(Record::Note)),
                 Ok(Order::Close(done)) => {
                     self.finish(&mut store);
                     let _ = done.send(());
@@ -412,6 +456,7 @@ impl Keeper {
     /// Records the present state, and stores the previous minute if it is over.
     fn record(&mut self, store: &mut Store) {
         let snapshot = self.reader.snapshot();
+        self.take_notes();
         self.waiting.extend(self.recorder.observe(&snapshot));
         let minute = Minute::of(snapshot.now.wall);
         if minute != self.written {
@@ -420,7 +465,12 @@ impl Keeper {
         }
     }
 
+    fn take_notes(&mut self) {
+        self.waiting.extend(canary_net::lock(&self.notes).drain(..).map(Record::Note));
+    }
+
     fn finish(&mut self, store: &mut Store) {
+        self.take_notes();
         self.waiting.extend(self.recorder.finish(&self.reader.snapshot()));
         self.write(store);
     }
@@ -473,5 +523,59 @@ impl Keeper {
             bytes: size.disk + size.memory,
             trouble,
         };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use canary_history::{Row, Sample};
+
+    use super::*;
+
+    fn name(text: &str) -> NodeName {
+        text.parse().unwrap()
+    }
+
+    /// Asks for a week. Returns what is read from a store with these records, and the answer.
+    async fn ask(target: Option<&str>, stored: Vec<Record>) -> (Wanted, Vec<Record>) {
+        let (orders, received) = sync_channel(1);
+        let answer = Answerer { orders, marks: Arc::default() }.recall(Recall {
+            source: name("duck"),
+            target: target.map(name),
+            minutes: (1_000, 1_000 + REQUEST_MINUTES_MAX),
+            now: now(),
+            notes: true,
+        });
+        let Ok(Order::Read(wanted, reply)) = received.try_recv() else { panic!("nothing is read") };
+        reply.send(stored).unwrap();
+        let mut records = Vec::new();
+        canary_history::read(&answer.await.unwrap(), &wanted, &mut |record| records.push(record))
+            .unwrap();
+        (wanted, records)
+    }
+
+    #[tokio::test]
+    async fn many_events_do_not_crowd_measurements_out_of_an_answer() {
+        let minute = |minute: Minute| {
+            let samples = vec![(name("owl"), Sample::default())];
+            let note = Note { at: minute.start(), text: "x".repeat(10_000) };
+            [Record::Row(Row { source: name("duck"), minute, samples }), Record::Note(note)]
+        };
+        let stored = (1_000..1_100).map(Minute).flat_map(minute).collect();
+        let (_, answer) = ask(Some("owl"), stored).await;
+        assert_eq!(missing(&answer, &name("duck"), &(Minute(1_000)..=Minute(1_099))), 0);
+    }
+
+    #[tokio::test]
+    async fn another_bot_cannot_make_this_one_read_whole_rows_of_a_week() {
+        let (wanted, _) = ask(None, Vec::new()).await;
+        assert!(*wanted.minutes.end() < Minute(1_020), "{wanted:?}");
+    }
+
+    #[test]
+    fn each_minute_is_in_one_part_of_a_long_request() {
+        let wanted = Wanted::all(Minute(0)..=Minute(11_000));
+        let parts: Vec<_> = parts(&wanted).map(|part| part.minutes).collect();
+        assert_eq!(parts, [Minute(0)..=Minute(10_079), Minute(10_080)..=Minute(11_000)]);
     }
 }

@@ -122,6 +122,27 @@ fn after_a_partition_both_sides_are_in_the_record() {
 }
 
 #[test]
+fn a_new_bot_finds_the_past_of_a_node_that_is_gone() {
+    let _turn = beside_others();
+    let plans = plans(3);
+    let mut bots: Vec<_> = plans[..2].iter().map(Plan::start).collect();
+    settle(&bots);
+    let (stays, gone) = (&plans[0].name, &plans[1].name);
+    let recorded = |bot: &Bot| states(&history(bot, gone, stays));
+    // The second minute is a whole one, so the other bot has a copy of it.
+    assert!(wait(WRITTEN * 2, || recorded(&bots[0]).len() >= 3).is_some());
+    let (at, _) = recorded(&bots[0]).swap_remove(1);
+    bots[1].signal("TERM");
+    bots[1].ended(patience(Duration::from_secs(10))).unwrap();
+    let new = plans[2].start();
+    let has_pair = || recorded(&new).iter().any(|(minute, _)| *minute == at);
+    assert!(wait(patience(Duration::from_secs(30)), has_pair).is_some());
+    let matrix = get_json(new.api(), &format!("/api/v2/matrix?at={at}")).unwrap();
+    let row = matrix["rows"].as_array().unwrap().iter().find(|row| row["source"] == *gone);
+    assert!(row.unwrap()["states"].as_array().unwrap().contains(&"ok".into()), "{matrix:#}");
+}
+
+#[test]
 fn a_killed_bot_loses_at_most_a_minute_and_every_bot_gets_the_marks() {
     let _turn = beside_others();
     let directory = Directory::new();
