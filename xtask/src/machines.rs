@@ -13,6 +13,7 @@ const MACHINES: &[(&str, &[&str])] = &[
     ("gossip", &["replication"]),
     ("membership", &[]),
     ("own_row", &[]),
+    ("parallel", &[]),
     ("routes", &[]),
     ("schedule", &[]),
 ];

@@ -130,7 +130,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         "routes",
         "on|off",
         "on",
-        "Trace the route to nodes that this bot does not reach, to a node of each zone once an hour, and for canary-bot route. This needs Linux and no privileges",
+        "Trace the route to nodes that this bot does not reach, to a node of each zone once an hour, and for canary-bot route. Also look for broken parallel links. This needs Linux and no privileges",
     ),
     one("api-address", "ADDRESS", "the listen address", "Address that the API port listens on"),
     short('p', one("api-port", "PORT", "8080", "Port of the API; 0 picks a free one")),

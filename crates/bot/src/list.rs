@@ -404,6 +404,7 @@ fn state(pair: &Value) -> String {
             let more = match (pair["failure_note"].as_str(), pair["packet_bytes_max"].as_u64()) {
                 (Some("accepted"), _) => ", its bot hangs".to_owned(),
                 (Some("gateway"), _) => ", its bot is down behind a proxy".to_owned(),
+                (Some("intermittent"), _) => ", other connections work".to_owned(),
                 (Some("large_packets_lost"), Some(bytes)) => {
                     format!(", packets above {bytes} bytes")
                 }

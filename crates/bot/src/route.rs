@@ -74,7 +74,11 @@ impl PairRoute {
                     "{label}{from} → {to}  {} UTC, from port {}{}",
                     time(&trace["at"]),
                     trace["source_port"],
-                    if trace["is_of_failure"] == true { ", with which a probe failed" } else { "" }
+                    match () {
+                        () if trace["others_work"] == true => ", which fails while others work",
+                        () if trace["is_of_failure"] == true => ", with which a probe failed",
+                        () => "",
+                    }
                 ));
             }
             if when == "now" && problem.is_string() {

@@ -18,6 +18,7 @@ mod outsiders;
 mod packets;
 mod page;
 mod past;
+mod places;
 mod push;
 mod refused;
 mod routes;

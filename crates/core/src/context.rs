@@ -90,6 +90,8 @@ pub(crate) enum Fact {
     SuspectedByPeers(Slot, Suspicion),
     /// A node admitted this bot. Its members are not known yet.
     Admitted(Slot),
+    /// The same source ports fail to reach a member every time while others work, or this has ended.
+    PortsChanged(Slot),
 }
 
 /// The data that all state machines share.

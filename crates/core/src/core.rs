@@ -35,6 +35,7 @@ use crate::membership::{Listing, Membership, NotRemoved};
 use crate::message::{Answer, Exchange, Request, Response};
 use crate::orders::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
 use crate::own_row::{NotExpected, OwnRow};
+use crate::parallel::ParallelLinks;
 use crate::pending::PendingJoin;
 use crate::refused::RefusedHost;
 use crate::release::Release;
@@ -71,6 +72,8 @@ pub struct Core {
     gossip: Gossip,
     /// Traces of routes.
     routes: Routes,
+    /// Source ports that fail while others work.
+    parallel: ParallelLinks,
     /// Checks of services outside the mesh.
     external: External,
     /// Whether this bot is leaving. It does nothing else then.
@@ -114,6 +117,7 @@ impl Core {
             own_row: OwnRow::new(time),
             gossip,
             routes: Routes::default(),
+            parallel: ParallelLinks::default(),
             external: External::default(),
             leaving: false,
         }
@@ -136,12 +140,13 @@ impl Core {
         self
     }
 
-    /// Makes the bot trace the routes to nodes that it does not reach. The driver must support
-    /// [`Output::Trace`].
+    /// Makes the bot trace the routes to nodes that it does not reach, and look for broken parallel
+    /// links. The driver must support [`Output::Trace`] and [`Output::Burst`].
     #[must_use]
     pub fn with_routes(mut self) -> Self {
         let spread = self.cx.record().instance.0 % ROUTES_START_SPREAD.as_millis() as u64;
         self.routes.enable(self.cx.now.time + ROUTES_START + Duration::from_millis(spread));
+        self.parallel.enable();
         self
     }
 
@@ -471,8 +476,8 @@ impl Core {
 
     /// Publishes the own row, if it changed or is due.
     fn publish(&mut self) {
-        let Self { cx, membership, own_row, gossip, routes, .. } = self;
-        own_row.set_routes(routes.published(cx));
+        let Self { cx, membership, own_row, gossip, routes, parallel, .. } = self;
+        own_row.set_routes(routes.published(cx), parallel.published());
         let not_expected =
             NotExpected { ends: membership.recent_ends(cx), unlisted: membership.unlisted(cx) };
         let share = |roster| gossip.rows.share_roster(roster);
@@ -512,7 +517,7 @@ impl Core {
     }
 
     fn follow_fact(&mut self, fact: Fact) {
-        let Self { cx, membership, checks, schedule, own_row, gossip, routes, .. } = self;
+        let Self { cx, membership, checks, schedule, own_row, gossip, routes, parallel, .. } = self;
         match fact {
             Fact::Added { slot, has_answered } => {
                 if has_answered || own_row.lists_all(cx) {
@@ -522,6 +527,7 @@ impl Core {
                 schedule.give_turn(slot, TurnReason::AtOnce, cx);
             }
             Fact::Restarted(slot) => {
+                parallel.forget(slot, cx);
                 checks.cancel(slot, cx);
                 gossip.rows.forget(slot);
                 gossip.spread_record(slot, cx);
@@ -552,6 +558,7 @@ impl Core {
             Fact::Forgotten { slot, instance, all_runs, ended_at } => {
                 schedule.unschedule(slot, cx);
                 checks.cancel(slot, cx);
+                parallel.forget(slot, cx);
                 routes.forget(slot, cx);
                 gossip.rows.forget(slot);
                 membership.note_forgotten(all_runs, cx);
@@ -587,6 +594,7 @@ impl Core {
                 gossip.send_exchange(slot, exchange, Leg::Inquiry, cx);
             }
             Fact::Admitted(slot) => gossip.begin_exchange(slot, cx),
+            Fact::PortsChanged(slot) => routes.ports_changed(slot, parallel.flows(slot), cx),
         }
     }
 }
@@ -594,7 +602,7 @@ impl Core {
 /// Regular maintenance, once a second.
 impl Core {
     fn housekeeping(&mut self) {
-        let Self { cx, membership, schedule, own_row, gossip, routes, .. } = self;
+        let Self { cx, membership, schedule, own_row, gossip, routes, parallel, .. } = self;
         cx.deadlines.timers.set(Timer::Housekeeping, cx.now.time + HOUSEKEEPING_INTERVAL);
         notice_isolation(membership, cx);
         if cx.load.look() {
@@ -620,6 +628,7 @@ impl Core {
         membership.report_targets(cx);
         cx.report(&rows);
         routes.compare(cx);
+        parallel.send(cx);
         self.look_outside(&rows);
         self.follow();
         for slot in self.cx.members.other_slots() {

@@ -77,7 +77,9 @@ mod note;
 mod orders;
 mod own_row;
 mod pair;
+mod parallel;
 mod pending;
+mod ports;
 mod probes;
 mod queue;
 mod reaction;
@@ -124,9 +126,12 @@ pub use message::{
     Answer, Exchange, Heard, InstanceRange, JoinAnswer, Request, Response, RowNews, Suspicion,
 };
 pub use note::Note;
-pub use orders::{CallError, CallId, Output, Packets, ProbeId, ProbeReport, RequestId, TraceId};
+pub use orders::{
+    BurstId, CallError, CallId, Output, Packets, ProbeId, ProbeReport, RequestId, TraceId,
+};
 pub use pair::{Detail, Pair};
 pub use pending::PendingJoin;
+pub use ports::{FailingPorts, PortResult, PortShare};
 pub use refused::{Client, RefusedFor, RefusedHost};
 pub use release::Release;
 pub use roster::{PackedRoster, Roster, RosterId};

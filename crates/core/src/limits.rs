@@ -408,6 +408,22 @@ pub const ROUTES_COMPARED_EVERY: Duration = Duration::from_secs(3600);
 pub const ROUTES_KEPT_MAX: usize = 64;
 /// Traces of failing pairs in one row. The traces of all rows together show where a fault is.
 pub const ROUTES_PUBLISHED_MAX: usize = 4;
+/// Traces of failing ports that all bots of a mesh make together for one broken link.
+pub const SURVEY_TRACES_PER_MESH: usize = 64;
+/// The fewest and the most of them for one bot. About half of the ports fail on the way back, and
+/// their traces do not show where.
+pub const SURVEY_FAILING: (usize, usize) = (2, 8);
+/// Source ports of a burst. Two of them use each of eight parallel links, on average.
+pub const BURST_PORTS: usize = 16;
+/// How often the ports that failed in a burst must fail again. If packets are lost by chance, fewer
+/// than one suspicion in a thousand gets this far.
+pub const BURST_REPEATS: u8 = 2;
+/// How often a port that fails every time is tried again, to notice the repair.
+pub const PORTS_CONFIRMED_EVERY: Duration = Duration::from_secs(5);
+/// Pairs whose ports are being tried, or are known to fail. More show nothing new about one fault.
+pub const PORTS_SUSPECTED_MAX: usize = 16;
+/// Traces and pairs with failing ports in one row: all that a bot may have at once.
+pub const ROUTE_ENTRIES_MAX: usize = 40;
 /// Timeout of the request for a route to the node that traces it, and to a node that passes the
 /// request on.
 pub const ROUTE_TIMEOUTS: [Duration; 2] =

@@ -18,6 +18,8 @@ pub enum Note {
     /// Small packets arrive, but packets above this many bytes are lost. `None` while the size is
     /// not known.
     LargeLost(Option<u16>),
+    /// Other connections to the node were answered while this one waited.
+    Intermittent,
 }
 
 /// A code of at least this number is a packet size. It is the smallest packet that every network
@@ -31,6 +33,7 @@ impl Note {
             Self::Accepted => "accepted",
             Self::Gateway => "gateway",
             Self::LargeLost(_) => "large_packets_lost",
+            Self::Intermittent => "intermittent",
         }
     }
 
@@ -38,7 +41,7 @@ impl Note {
     pub const fn packet_bytes_max(self) -> Option<u16> {
         match self {
             Self::LargeLost(bytes_max) => bytes_max,
-            Self::Accepted | Self::Gateway => None,
+            Self::Accepted | Self::Gateway | Self::Intermittent => None,
         }
     }
 
@@ -52,6 +55,7 @@ impl Note {
             Self::Accepted => 1,
             Self::Gateway => 2,
             Self::LargeLost(None) => 3,
+            Self::Intermittent => 4,
             Self::LargeLost(Some(bytes_max)) => bytes_max.max(SIZES_FROM),
         }
     }
@@ -61,6 +65,7 @@ impl Note {
             1 => Some(Self::Accepted),
             2 => Some(Self::Gateway),
             3 => Some(Self::LargeLost(None)),
+            4 => Some(Self::Intermittent),
             _ => {
                 let bytes_max = u16::try_from(code).ok().filter(|bytes| *bytes >= SIZES_FROM)?;
                 Some(Self::LargeLost(Some(bytes_max)))
@@ -113,6 +118,7 @@ mod tests {
             (0, Note::Accepted),
             (1, Note::LargeLost(Some(1400))),
             (7, Note::LargeLost(None)),
+            (9, Note::Intermittent),
             (300, Note::Gateway),
             (301, Note::LargeLost(Some(u16::MAX))),
         ];
@@ -124,8 +130,8 @@ mod tests {
             assert!(read.starts_with(&unpack(&packed[..end]).collect::<Vec<_>>()));
         }
         assert_eq!(pack([]), None, "pairs without a note take no bytes");
-        // The codes 4 to 67 are unused, and larger codes than `u16::MAX` are no packet size.
-        let later = [0, 4, 0, 67, 0, 0xff, 0xff, 0xff, 1, 0, 1];
+        // The codes 5 to 67 are unused, and larger codes than `u16::MAX` are no packet size.
+        let later = [0, 5, 0, 67, 0, 0xff, 0xff, 0xff, 1, 0, 1];
         assert_eq!(unpack(&later).collect::<Vec<_>>(), [(3, Note::Accepted)]);
         let endless = [0xff; 40];
         assert_eq!(unpack(&endless).count(), 0);

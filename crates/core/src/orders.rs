@@ -1,6 +1,7 @@
 //! Orders of the core to its driver, and the reports that the driver returns.
 
 use std::collections::VecDeque;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,6 +36,10 @@ pub struct CallId(pub(crate) Order);
 /// Identifies a trace from its order to its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TraceId(pub(crate) Order);
+
+/// Identifies a burst from its order to its results.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct BurstId(pub(crate) Order);
 
 /// Identifies the request of a peer from its arrival to the reply. The transport chooses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -78,6 +83,20 @@ pub enum Output {
         /// will do.
         flow: Option<Flow>,
         /// How long each router may take to answer.
+        patience: Duration,
+    },
+    /// Try to connect from each of these ports at once, and report by
+    /// [`Core::handle_burst`](crate::Core::handle_burst).
+    Burst {
+        /// Identifies it in the report.
+        id: BurstId,
+        /// The node to connect to.
+        peer: Arc<Record>,
+        /// The address of the node at which a probe failed.
+        target: SocketAddr,
+        /// The ports of this host. For 0, the kernel chooses one.
+        source_ports: Vec<u16>,
+        /// How long the node may take to answer.
         patience: Duration,
     },
     /// Answer a peer's request.

@@ -21,6 +21,7 @@ use crate::members::{ME, Slot};
 use crate::note::Note;
 use crate::pair::Urgency;
 use crate::pending::PendingJoin;
+use crate::ports::PortShare;
 use crate::refused::RefusedHost;
 use crate::release::Release;
 use crate::roster::{Roster, RosterId};
@@ -100,6 +101,8 @@ pub(crate) struct OwnRow {
     sent_alerts: Option<SentAlerts>,
     /// Traces of routes to nodes that this bot does not reach.
     routes: Vec<(Slot, Time, Arc<Trace>)>,
+    /// Pairs in which the same source ports fail every time.
+    ports: Vec<(Slot, Time, PortShare)>,
     checks: HostChecks,
     framed_at: Time,
     /// How many publish intervals after the latest frame the next regular one is due.
@@ -136,6 +139,7 @@ impl OwnRow {
             refused: Vec::new(),
             sent_alerts: None,
             routes: Vec::new(),
+            ports: Vec::new(),
             checks: HostChecks::default(),
             framed_at: now,
             turn: 1.0,
@@ -156,9 +160,14 @@ impl OwnRow {
         self.release = Some(release);
     }
 
-    /// Sets the traces that the next frame publishes. They are no reason for an earlier frame.
-    pub(crate) fn set_routes(&mut self, routes: Vec<(Slot, Time, Arc<Trace>)>) {
-        self.routes = routes;
+    /// Sets the traces and the failing ports that the next frame publishes. They are no reason for
+    /// an earlier frame.
+    pub(crate) fn set_routes(
+        &mut self,
+        routes: Vec<(Slot, Time, Arc<Trace>)>,
+        ports: Vec<(Slot, Time, PortShare)>,
+    ) {
+        (self.routes, self.ports) = (routes, ports);
     }
 
     /// Drops the row and resets the versions, because a new incarnation starts with the first one.
@@ -408,6 +417,9 @@ impl OwnRow {
         let (label, wall) = Self::label(now);
         let cells = self.cells(label, cx);
         self.version += 1;
+        let traces = self.routes.iter().map(|(slot, at, trace)| (*slot, *at, &**trace));
+        let traces = self.placed(traces, now.time);
+        let ports = self.placed(self.ports.iter().copied(), now.time);
         let frame = Frame::new(self.version, self.roster.id(), wall, &cells)
             .with_secured(self.secured)
             .with_unresolved(self.unresolved.map(|since| label.since(since)))
@@ -421,7 +433,7 @@ impl OwnRow {
             .with_sent_alerts(self.sent_alerts.as_ref(), now.time)
             .with_checks(&self.checks, now.time)
             .with_lost(self.lost(cx))
-            .with_routes(&self.routes(now.time));
+            .with_routes(&traces, &ports);
         let row =
             Row::new(Arc::new(frame), Some(Arc::clone(&self.roster)), Duration::ZERO, now.time);
         self.row = Some(Arc::new(row));
@@ -511,14 +523,15 @@ impl OwnRow {
         lost
     }
 
-    /// Traces with the places of their targets and their ages, in the order of the roster.
-    fn routes(&self, now: Time) -> Vec<(u32, Duration, &Trace)> {
-        let routes = self.routes.iter();
-        let mut routes: Vec<_> = routes
-            .filter_map(|(slot, at, trace)| Some((self.place(*slot)?, now.since(*at), &**trace)))
-            .collect();
-        routes.sort_unstable_by_key(|(place, ..)| *place);
-        routes
+    /// Replaces the member of each entry by its place, and its time by its age.
+    fn placed<T>(
+        &self,
+        entries: impl Iterator<Item = (Slot, Time, T)>,
+        now: Time,
+    ) -> Vec<(u32, Duration, T)> {
+        entries
+            .filter_map(|(slot, at, entry)| Some((self.place(slot)?, now.since(at), entry)))
+            .collect()
     }
 
     /// Publishes the changed pairs. Returns `None` if there is nothing to publish, and otherwise

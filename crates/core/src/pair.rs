@@ -300,6 +300,11 @@ impl Pair {
         self.failing = self.failing.filter(|(since, _)| *since > sent_at);
     }
 
+    /// Whether an attempt was answered that was sent after this time.
+    pub(crate) fn was_answered_after(&self, at: Time) -> bool {
+        self.answered_at > at
+    }
+
     /// Since when our attempts have failed: the start of the first failure in a row or, if later,
     /// of the latest attempt that was answered. `None` while the latest attempt was answered.
     pub fn failing_since(&self) -> Option<Time> {

@@ -19,6 +19,7 @@ use crate::members::Slot;
 use crate::orders::{Order, Packets, ProbeId, ProbeReport, RequestId};
 use crate::series::Timing;
 use crate::time::{ActiveTime, Moment, Time};
+use crate::trace::Flow;
 
 /// Why a probe was ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +74,8 @@ pub(crate) struct Probing {
     pub(crate) slot: Slot,
     pub(crate) purpose: Purpose,
     pub(crate) packets: Packets,
+    /// Its connection, if that failed.
+    pub(crate) flow: Option<Flow>,
     /// When it was ordered. Its result is evidence for this time.
     pub(crate) ordered_at: Time,
     /// The same on the active clock.
@@ -85,7 +88,7 @@ pub(crate) struct Probing {
 impl Probing {
     pub(crate) fn new(slot: Slot, purpose: Purpose, packets: Packets, now: Moment) -> Self {
         let (ordered_at, ordered) = (now.time, now.active);
-        Self { slot, purpose, packets, ordered_at, ordered, overdue: false }
+        Self { slot, purpose, packets, flow: None, ordered_at, ordered, overdue: false }
     }
 
     /// When it was ordered, plus the time in which the loop of this bot has stalled since.
@@ -255,6 +258,10 @@ impl Probes {
 
     pub(crate) fn get(&self, id: ProbeId) -> Option<&Probing> {
         self.open.get(&id)
+    }
+
+    pub(crate) fn get_mut(&mut self, id: ProbeId) -> Option<&mut Probing> {
+        self.open.get_mut(&id)
     }
 
     /// Marks a scheduled probe that has been unanswered for longer than usual.

@@ -4,16 +4,19 @@
 //! of several parallel links by them. While all is well, one node in each zone is traced every hour.
 //! Without this comparison, a router that never answers looks like the place of a fault.
 
+mod survey;
+
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::survey::{Step, Survey};
 use crate::cell::Failure;
 use crate::code::LatencyCode;
 use crate::context::{Context, Timer};
 use crate::hash::rendezvous;
-use crate::identity::NodeName;
+use crate::identity::{NodeName, Record};
 use crate::limits::{
     ROUTES_COMPARED_EVERY, ROUTES_KEPT_MAX, ROUTES_PUBLISHED_MAX, ROUTES_WAITING_MAX, TRACE_AFTER,
     TRACE_AGAIN_AFTER, TRACE_FAILING_MAX, TRACE_FRESH, TRACE_INTERVAL,
@@ -23,6 +26,7 @@ use crate::member::Member;
 use crate::members::{ME, Slot};
 use crate::message::Response;
 use crate::orders::{Output, RequestId, TraceId};
+use crate::ports::SortedFlows;
 use crate::queue::Queue;
 use crate::time::Time;
 use crate::trace::{DatedTrace, Flow, NoTrace, Route, Trace, TraceEnd};
@@ -69,19 +73,31 @@ struct OfZone {
     reached: Option<Kept>,
 }
 
+/// A trace that was ordered.
+#[derive(Debug)]
+enum UnderWay {
+    Pair(Slot),
+    /// A step of a survey, and when it was ordered.
+    Survey(Step, Time),
+}
+
 /// Which routes are traced next, and the latest traces.
 #[derive(Debug, Default)]
 pub(crate) struct Routes {
     is_on: bool,
     /// The latest connection that failed, of each pair that fails.
     failed: BTreeMap<Slot, Flow>,
+    /// A connection that fails every time, of each pair whose other connections work.
+    always_failing: BTreeMap<Slot, Flow>,
     /// When each pair was last traced while it failed, whatever the result.
     tried: BTreeMap<Slot, Time>,
     /// Nodes to trace, and since when each of them waits.
     waiting: Queue<Slot, Time>,
     /// Requests of people that wait for the trace of a node.
     requests: BTreeMap<Slot, Vec<RequestId>>,
-    under_way: BTreeMap<TraceId, Slot>,
+    under_way: BTreeMap<TraceId, UnderWay>,
+    /// Further traces about one present fault.
+    survey: Option<Survey>,
     pairs: BTreeMap<Slot, OfPair>,
     zones: BTreeMap<String, OfZone>,
     /// The earliest time for the next trace.
@@ -125,6 +141,44 @@ impl Routes {
         }
     }
 
+    /// Handles the news that the same ports of a pair fail every time, or that this has ended.
+    pub(crate) fn ports_changed(
+        &mut self,
+        slot: Slot,
+        flows: Option<&SortedFlows>,
+        cx: &mut Context,
+    ) {
+        self.always_failing.remove(&slot);
+        let Some((flows, member)) = flows.zip(cx.members.get(slot)) else { return };
+        self.always_failing.extend(flows.failing.first().map(|flow| (slot, *flow)));
+        let survey = Survey::new(slot, self.usual_in_zone(member), cx.now.time);
+        self.begin_survey(survey.with_ports(&member.record.name, flows, cx.members.present()), cx);
+    }
+
+    fn begin_survey(&mut self, survey: Survey, cx: &mut Context) {
+        if self.current_survey(cx).is_none_or(|current| current.yields_to(&survey)) {
+            self.survey = Some(survey);
+            self.schedule(cx);
+        }
+    }
+
+    /// The survey, while its fault lasts.
+    fn current_survey(&self, cx: &Context) -> Option<&Survey> {
+        self.survey.as_ref().filter(|survey| match survey.is_of_ports {
+            true => self.always_failing.contains_key(&survey.slot),
+            false => cx
+                .members
+                .get(survey.slot)
+                .and_then(|member| member.pair.failing_since())
+                .is_some_and(|since| since <= survey.begun),
+        })
+    }
+
+    /// The latest trace that reached a node in the zone of this one.
+    fn usual_in_zone(&self, member: &Member) -> Option<Kept> {
+        self.zones.get(zone(member))?.reached.clone()
+    }
+
     /// Whether a failing pair was traced recently.
     fn is_traced(&self, slot: Slot, cx: &Context) -> bool {
         let tried = self.tried.get(&slot).zip(cx.members.get(slot));
@@ -158,7 +212,9 @@ impl Routes {
                     || self.requests.len() < ROUTES_WAITING_MAX =>
                 {
                     self.requests.entry(slot).or_default().push(request);
-                    if !self.under_way.values().any(|traced| *traced == slot) {
+                    let is_it =
+                        |trace: &UnderWay| matches!(trace, UnderWay::Pair(of) if *of == slot);
+                    if !self.under_way.values().any(is_it) {
                         // A person waits, so this trace goes first.
                         self.waiting.set(slot, Time::ZERO);
                         self.schedule(cx);
@@ -181,9 +237,10 @@ impl Routes {
     }
 
     fn schedule(&self, cx: &mut Context) {
-        match self.waiting.first() {
+        let of_survey = self.survey.as_ref().is_some_and(Survey::is_waiting).then_some(Time::ZERO);
+        match of_survey.or(self.waiting.first().map(|(at, _)| at)) {
             // A deadline in the past would look as if the loop of this bot had stalled.
-            Some((at, _)) => {
+            Some(at) => {
                 let at = at.max(self.next_at).max(cx.now.time);
                 cx.deadlines.timers.set(Timer::Trace, at);
             }
@@ -201,7 +258,33 @@ impl Routes {
             self.waiting.cancel(slot);
             self.trace(slot, cx);
         }
+        if self.current_survey(cx).is_none() {
+            self.survey = None;
+        }
+        while now >= self.next_at
+            && let Some(step) = self.survey.as_mut().and_then(Survey::next_step)
+        {
+            let member = cx.members.named(&step.target).and_then(|slot| cx.members.get(slot));
+            if let Some(member) = member.filter(|member| member.proven) {
+                let (peer, patience) = (Arc::clone(&member.record), patience(member));
+                self.order(peer, Some(step.flow), patience, UnderWay::Survey(step, now), cx);
+            }
+        }
         self.schedule(cx);
+    }
+
+    fn order(
+        &mut self,
+        peer: Arc<Record>,
+        flow: Option<Flow>,
+        patience: Duration,
+        purpose: UnderWay,
+        cx: &mut Context,
+    ) {
+        let id = TraceId(cx.outbox.number());
+        self.under_way.insert(id, purpose);
+        self.next_at = cx.now.time + TRACE_INTERVAL;
+        cx.outbox.push(Output::Trace { id, peer, flow, patience });
     }
 
     /// Orders a trace, if there is still a reason for it.
@@ -216,7 +299,7 @@ impl Routes {
         if !is_wanted {
             return;
         }
-        let usual = member.pair.usual().latency().map(LatencyCode::decode);
+        let (flow, patience) = (self.always_failing.get(&slot).copied().or(flow), patience(member));
         let (peer, zone) = (Arc::clone(&member.record), zone(member).to_owned());
         // A peer must not be able to direct packets at a third party.
         let refusal = match (member.proven, member.known) {
@@ -239,21 +322,39 @@ impl Routes {
             let held = self.zones.entry(zone);
             held.or_insert(OfZone { tried_at: now, reached: None }).tried_at = now;
         }
-        let id = TraceId(cx.outbox.number());
-        self.under_way.insert(id, slot);
-        self.next_at = now + TRACE_INTERVAL;
-        let patience = usual.unwrap_or_default().clamp(PATIENCE, PATIENCE * 2);
-        cx.outbox.push(Output::Trace { id, peer, flow, patience });
+        self.order(peer, flow, patience, UnderWay::Pair(slot), cx);
     }
 
     /// Handles the end of a trace.
     pub(crate) fn traced(&mut self, id: TraceId, result: Result<Trace, String>, cx: &mut Context) {
-        let Some(slot) = self.under_way.remove(&id) else { return };
+        match (self.under_way.remove(&id), &mut self.survey, result) {
+            (Some(UnderWay::Pair(slot)), _, result) => self.pair_traced(slot, result, cx),
+            (Some(UnderWay::Survey(step, ordered_at)), Some(survey), Ok(trace)) => {
+                let trace = Trace { is_of_failure: step.fails, others_work: step.fails, ..trace };
+                let kept =
+                    Kept { at: cx.now.time, target: step.target.clone(), trace: trace.into() };
+                survey.keep(step, ordered_at, kept);
+            }
+            _ => {}
+        }
+    }
+
+    fn pair_traced(&mut self, slot: Slot, result: Result<Trace, String>, cx: &mut Context) {
+        let now = cx.now.time;
         let requests = self.requests.remove(&slot).unwrap_or_default();
         let answer = match (result, cx.members.get(slot)) {
             (Ok(trace), Some(member)) => {
-                self.keep(slot, trace, member, cx.now.time);
-                self.route(slot, cx.now.time).ok_or(NoTrace::UnknownTarget)
+                let others_work = self.always_failing.get(&slot) == Some(&trace.flow);
+                // If the packets pass all routers, only the host is gone.
+                let ends_early = |usual: &Kept| {
+                    !trace.has_arrived() && trace.answered_hops() < usual.trace.answered_hops()
+                };
+                let usual = self.usual_in_zone(member).filter(ends_early);
+                self.keep(slot, Trace { others_work, ..trace }, member, now);
+                if usual.is_some() {
+                    self.begin_survey(Survey::new(slot, usual, now), cx);
+                }
+                self.route(slot, now).ok_or(NoTrace::UnknownTarget)
             }
             (Err(why), _) => Err(NoTrace::Failed(why)),
             (_, None) => Err(NoTrace::UnknownTarget),
@@ -270,8 +371,7 @@ impl Routes {
         let pair = self.pairs.remove(&slot);
         let (failed, reached) = pair.map_or((None, None), |pair| (pair.failed, pair.reached));
         // The route to another node of the zone is better than no comparison.
-        let of_zone = || self.zones.get(zone).and_then(|zone| zone.reached.clone());
-        let usual = reached.clone().or_else(of_zone);
+        let usual = reached.clone().or_else(|| self.usual_in_zone(member));
         let (before, failed, reached) = match has_reached {
             true => (failed.clone().or(usual), failed, Some(latest.clone())),
             false => (usual, Some(latest.clone()), reached),
@@ -326,7 +426,8 @@ impl Routes {
         self.zones.len() < ROUTES_KEPT_MAX || self.zones.contains_key(zone)
     }
 
-    /// The latest traces of failing pairs, for the own row. Those of dead nodes come last.
+    /// The traces for the own row: the latest ones of failing pairs, and those of the survey. Dead
+    /// nodes take no place from living ones.
     pub(crate) fn published(&self, cx: &Context) -> Vec<(Slot, Time, Arc<Trace>)> {
         let failing = self.pairs.iter().filter_map(|(slot, pair)| {
             let member = cx.members.get(*slot)?;
@@ -337,8 +438,11 @@ impl Routes {
         let mut failing: Vec<_> = failing.collect();
         failing.sort_unstable_by_key(|(is_dead, at, slot, _)| (*is_dead, *at, *slot));
         failing.truncate(ROUTES_PUBLISHED_MAX);
-        let failing = failing.into_iter();
-        failing.map(|(_, Reverse(at), slot, trace)| (slot, at, Arc::clone(trace))).collect()
+        let failing = failing.into_iter().map(|(_, Reverse(at), slot, trace)| (slot, at, trace));
+        let surveyed = self.current_survey(cx).map(Survey::traces).unwrap_or_default().iter();
+        let surveyed = surveyed
+            .filter_map(|kept| Some((cx.members.named(&kept.target)?, kept.at, &kept.trace)));
+        failing.chain(surveyed).map(|(slot, at, trace)| (slot, at, Arc::clone(trace))).collect()
     }
 
     /// Drops everything about a node that is no longer a member.
@@ -368,6 +472,12 @@ fn is_current(at: Time, member: &Member, now: Time) -> bool {
     // An earlier failure may have had another cause. More traces of a dead node show nothing new.
     member.pair.failing_since().is_some_and(|since| at >= since)
         && (!member.is_present() || now.since(at) < TRACE_AGAIN_AFTER)
+}
+
+/// How long each router on the way to a node may take to answer.
+fn patience(member: &Member) -> Duration {
+    let usual = member.pair.usual().latency().map(LatencyCode::decode);
+    usual.unwrap_or_default().clamp(PATIENCE, PATIENCE * 2)
 }
 
 /// The zone of a node. Nodes without one belong to one zone.

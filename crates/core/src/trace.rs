@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::cell::{Reader, put_varint};
 use crate::identity::NodeName;
-use crate::limits::{ROUTES_PUBLISHED_MAX, TRACE_HOPS_MAX};
+use crate::limits::TRACE_HOPS_MAX;
 
 /// An attempt to connect. Routers use its ports to choose one of several parallel links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub struct Trace {
     /// Whether a probe failed with the same ports. Only then the packets take the same one of
     /// several parallel links.
     pub is_of_failure: bool,
+    /// Whether these ports fail every time, while others reach the node.
+    pub others_work: bool,
     /// The routers in their order. `None` for a router that did not answer.
     pub hops: Vec<Option<Hop>>,
     /// How the trace ended.
@@ -124,6 +126,7 @@ impl NoTrace {
 
 const IS_IPV6: u8 = 1;
 const IS_OF_FAILURE: u8 = 2;
+const OTHERS_WORK: u8 = 4;
 
 impl Trace {
     /// Whether the packets reached the target.
@@ -136,10 +139,17 @@ impl Trace {
         self.hops.iter().rev().flatten().next().map(|hop| hop.address)
     }
 
+    /// The number of hops up to the last router that answered.
+    pub fn answered_hops(&self) -> usize {
+        self.hops.iter().rposition(Option::is_some).map_or(0, |last| last + 1)
+    }
+
     /// The packed form.
     pub fn pack(&self) -> Vec<u8> {
         let is_ipv6 = self.flow.target.is_ipv6();
-        let flags = u8::from(is_ipv6) * IS_IPV6 + u8::from(self.is_of_failure) * IS_OF_FAILURE;
+        let flags = u8::from(is_ipv6) * IS_IPV6
+            + u8::from(self.is_of_failure) * IS_OF_FAILURE
+            + u8::from(self.others_work) * OTHERS_WORK;
         let (end, by) = match self.end {
             TraceEnd::Reached => (1, None),
             TraceEnd::Refused => (2, None),
@@ -197,8 +207,8 @@ impl Trace {
                 }),
             });
         }
-        let is_of_failure = flags & IS_OF_FAILURE != 0;
-        Some(Self { flow: Flow { source_port, target }, is_of_failure, hops, end })
+        let (is_of_failure, others_work) = (flags & IS_OF_FAILURE != 0, flags & OTHERS_WORK != 0);
+        Some(Self { flow: Flow { source_port, target }, is_of_failure, others_work, hops, end })
     }
 }
 
@@ -220,40 +230,6 @@ fn address(reader: &mut Reader<'_>, is_ipv6: bool) -> Option<IpAddr> {
     Some(Ipv4Addr::from(bytes).into())
 }
 
-/// Packs traces in ascending order of the places of their targets, each with its age. `None` if
-/// there are none.
-pub(crate) fn pack<'a>(
-    traces: impl IntoIterator<Item = (u32, Duration, &'a Trace)>,
-) -> Option<Box<[u8]>> {
-    let (mut packed, mut next) = (Vec::new(), 0);
-    for (place, age, trace) in traces.into_iter().take(ROUTES_PUBLISHED_MAX) {
-        let mut entry = Vec::new();
-        put_varint(&mut entry, u64::from(place - next));
-        put_varint(&mut entry, age.as_secs());
-        entry.extend(trace.pack());
-        put_varint(&mut packed, entry.len() as u64);
-        packed.extend(entry);
-        next = place + 1;
-    }
-    (!packed.is_empty()).then(|| packed.into())
-}
-
-/// Reads traces up to the first malformed entry. Those with an end of a later release are left out.
-pub(crate) fn unpack(packed: &[u8]) -> impl Iterator<Item = (usize, Duration, Trace)> + '_ {
-    let (mut reader, mut next) = (Reader(packed), 0_usize);
-    let entries = std::iter::from_fn(move || {
-        let length = usize::try_from(reader.varint().ok()?).ok()?;
-        let mut entry = Reader(reader.take(length).ok()?);
-        let skipped = usize::try_from(entry.varint().ok()?).ok()?;
-        let place = next.checked_add(skipped)?;
-        next = place.checked_add(1)?;
-        let age = Duration::from_secs(entry.varint().ok()?);
-        Some((place, age, Trace::unpack(entry.0)))
-    });
-    let entries = entries.take(ROUTES_PUBLISHED_MAX);
-    entries.filter_map(|(place, age, trace)| Some((place, age, trace?)))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -264,7 +240,8 @@ mod tests {
             Some(Hop { address, rtt: Duration::from_micros(300) })
         };
         let flow = Flow { source_port: 41234, target: target.parse().unwrap() };
-        Trace { flow, is_of_failure: true, hops: routers.iter().map(hop).collect(), end }
+        let hops = routers.iter().map(hop).collect();
+        Trace { flow, is_of_failure: true, others_work: end == TraceEnd::Silent, hops, end }
     }
 
     fn traces() -> Vec<Trace> {
@@ -286,27 +263,5 @@ mod tests {
                 assert_eq!(Trace::unpack(&packed[..cut]), None, "{cut}");
             }
         }
-    }
-
-    #[test]
-    fn traces_of_a_row_are_read_without_those_of_a_later_release() {
-        let (traces, age) = (traces(), Duration::from_secs(90));
-        let places = [0, 1, 7, 300];
-        let dated = || places.iter().zip(&traces).map(|(place, trace)| (*place, age, trace));
-        let packed = pack(dated()).unwrap();
-        let read: Vec<_> = unpack(&packed).collect();
-        let all: Vec<_> =
-            dated().map(|(place, age, trace)| (place as usize, age, trace.clone())).collect();
-        assert_eq!(read, all);
-        for cut in 0..packed.len() {
-            assert!(all.starts_with(&unpack(&packed[..cut]).collect::<Vec<_>>()), "{cut}");
-        }
-        // The second byte of a trace is its end. The first entry begins with its length, the place
-        // and the age, which take a byte each.
-        let mut later = packed.to_vec();
-        later[4] = 99;
-        assert_eq!(unpack(&later).collect::<Vec<_>>(), all[1..]);
-        assert_eq!(pack([]), None);
-        assert_eq!(unpack(&[0xff; 40]).count(), 0);
     }
 }

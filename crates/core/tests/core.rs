@@ -13,6 +13,7 @@ mod liveness;
 mod load;
 mod missing;
 mod outsiders;
+mod parallel;
 mod published;
 mod refused;
 mod routes;

@@ -25,7 +25,7 @@ fn flow() -> Flow {
 
 fn trace(end: TraceEnd) -> Trace {
     let hop = Hop { address: "10.4.0.1".parse().unwrap(), rtt: Duration::from_millis(1) };
-    Trace { flow: flow(), is_of_failure: true, hops: vec![Some(hop)], end }
+    Trace { flow: flow(), is_of_failure: true, others_work: false, hops: vec![Some(hop)], end }
 }
 
 /// A bot that traces routes, with these members.

@@ -269,7 +269,8 @@ impl<'a> Evidence<'a> {
                     let (first, kind) = (Some(failing.first), Some(failing.kind));
                     let (target, note) = (failing.target as usize, failing.note);
                     let bad = Bad { target, weight, streak, first, kind, note };
-                    (is_target(bad.target) && !is_outdated(source, failing)).then_some(bad)
+                    let lasts = !is_outdated(source, failing) && !failing.is_intermittent();
+                    (is_target(bad.target) && lasts).then_some(bad)
                 };
                 node.row_data.failing.iter().filter_map(bad).collect()
             }

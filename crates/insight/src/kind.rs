@@ -132,7 +132,9 @@ pub(crate) fn subkind_of(
         }
         (Layer::Large, _) => Some(Subkind::LargePacketsLost),
         (Layer::Unsteady, _) => Some(Subkind::SomeConnectionsFail),
-        (Layer::Lossy, _) if summary.fails >= FAILS_OFTEN => Some(Subkind::SomeConnectionsFail),
+        (Layer::Lossy, _) if summary.fails >= FAILS_OFTEN || summary.same_ports.is_some() => {
+            Some(Subkind::SomeConnectionsFail)
+        }
         _ => None,
     }
 }

@@ -45,6 +45,8 @@ pub mod limits;
 mod listed;
 mod matrix;
 mod one_way;
+mod parallel;
+mod place;
 mod quality;
 mod refused;
 mod reported;
@@ -175,8 +177,10 @@ impl Insight {
             let mut found = Vec::new();
             for cause in search.explain() {
                 if let Some(mut finding) = judge::finding(&cause, &evidence, &groups, snapshot) {
-                    if layer == Layer::Failing {
-                        finding.evidence.extend(route::common_end(&finding.pairs, snapshot));
+                    if layer == Layer::Failing
+                        || finding.subkind == Some(Subkind::SomeConnectionsFail)
+                    {
+                        place::add(&mut finding, snapshot);
                     }
                     let is_fading = incumbents.contains(&cause.cause)
                         && cause.cause.block(&evidence).is_fading(&evidence);

@@ -1,14 +1,8 @@
 //! Says where packets end on their way from one node to another.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use canary_core::{DatedTrace, NodeName, Route, Row, Snapshot, Trace, TraceEnd};
-
-use crate::incident::Pairs;
-
-/// At least this many traces must end at the same place until an incident names it.
-const TRACES_MIN: usize = 3;
+use canary_core::{DatedTrace, NodeName, Route, Trace, TraceEnd};
 
 /// The result of the traces in both directions in one sentence. `None` stands for a direction
 /// without a trace.
@@ -40,6 +34,19 @@ fn clause(source: &NodeName, target: &NodeName, Route { now, before }: &Route) -
     let usual = before.as_ref().filter(is_usual).map(|before| &before.trace);
     let last = trace.last_router();
     match (trace.end, last) {
+        // An earlier trace with other ports took another link, so it does not show the next router.
+        (TraceEnd::Silent, _) if trace.others_work => {
+            let fail = format!(
+                "packets from {source} to {target} get no answer from some ports, while other ports work"
+            );
+            match (last, usual) {
+                (Some(_), Some(usual)) if trace.answered_hops() >= usual.answered_hops() => {
+                    format!("{fail}: they pass all routers, so the answers seem to be lost")
+                }
+                (Some(last), _) => format!("{fail}: they end after {last}"),
+                (None, _) => fail,
+            }
+        }
         (TraceEnd::Reached, _) => match trace.hops.len() {
             0 => format!("packets from {source} reach {target} without a router between them"),
             1 => format!("packets from {source} reach {target} through 1 router"),
@@ -86,7 +93,7 @@ fn clause(source: &NodeName, target: &NodeName, Route { now, before }: &Route) -
 
 /// The part of a working route after a router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Next {
+pub(crate) enum Next {
     Router(IpAddr),
     /// The target itself.
     None,
@@ -94,54 +101,13 @@ enum Next {
     Unknown,
 }
 
-fn next_router(usual: &Trace, router: IpAddr) -> Next {
+pub(crate) fn next_router(usual: &Trace, router: IpAddr) -> Next {
     let is_it = |hop: &Option<canary_core::Hop>| hop.is_some_and(|hop| hop.address == router);
     let Some(place) = usual.hops.iter().rposition(is_it) else { return Next::Unknown };
     match usual.hops.get(place + 1) {
         None => Next::None,
         Some(None) => Next::Unknown,
         Some(Some(hop)) => Next::Router(hop.address),
-    }
-}
-
-/// Where the failing pairs of an incident end, if several nodes traced them and all traces agree.
-pub(crate) fn common_end(pairs: &Pairs, snapshot: &Snapshot) -> Option<String> {
-    let has = |nodes: &[NodeName], node: &NodeName| nodes.binary_search(node).is_ok();
-    // The same fault has another last router in each direction.
-    let mut ends: BTreeMap<bool, Vec<Option<TraceEnd>>> = BTreeMap::new();
-    let others = snapshot.members.iter().map(|member| (&member.record.name, member.row.as_ref()));
-    let own = (&snapshot.me.name, snapshot.own_row.as_ref());
-    for (source, row) in others.chain([own]) {
-        let routes = row.map(|row: &std::sync::Arc<Row>| row.routes(snapshot.now.time));
-        for DatedTrace { target, trace, .. } in routes.into_iter().flatten() {
-            let is_there = has(&pairs.sources, source) && has(&pairs.targets, &target);
-            let is_back =
-                pairs.both_ways && has(&pairs.targets, source) && has(&pairs.sources, &target);
-            if is_there || is_back {
-                ends.entry(is_there).or_default().push(place_of(&trace));
-            }
-        }
-    }
-    let agreed = ends.into_values().filter_map(|ends| {
-        let first = (*ends.first()?)?;
-        let do_agree = ends.len() >= TRACES_MIN && ends.iter().all(|end| *end == Some(first));
-        do_agree.then_some((ends.len(), first))
-    });
-    let (count, end) = agreed.max_by_key(|(count, _)| *count)?;
-    Some(match end {
-        TraceEnd::Rejected(by) => format!("{by} rejects the packets of all {count} traced paths"),
-        TraceEnd::Unreachable(by) => format!("all {count} traced paths end after {by}"),
-        _ => return None,
-    })
-}
-
-/// The place at which a trace ended. Silence after a router counts like its report that there is no
-/// way.
-fn place_of(trace: &Trace) -> Option<TraceEnd> {
-    match trace.end {
-        TraceEnd::Silent => trace.last_router().map(TraceEnd::Unreachable),
-        end @ (TraceEnd::Rejected(_) | TraceEnd::Unreachable(_)) => Some(end),
-        TraceEnd::Reached | TraceEnd::Refused | TraceEnd::Loop => None,
     }
 }
 
@@ -162,7 +128,7 @@ mod tests {
         };
         let flow = Flow { source_port: 41234, target: "10.4.9.9:8081".parse().unwrap() };
         let hops = routers.iter().map(hop).collect();
-        let trace = Trace { flow, is_of_failure: true, hops, end };
+        let trace = Trace { flow, is_of_failure: true, others_work: false, hops, end };
         DatedTrace { target: "owl".parse().unwrap(), age: Duration::ZERO, trace }
     }
 

@@ -4,11 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{Failure, LatencyCode, Note, Time};
+use canary_core::{Failure, LatencyCode, Note, PortShare, Time};
 
 use crate::block::Block;
 use crate::evidence::{Evidence, Layer};
 use crate::matrix::{Index, attempts};
+use crate::parallel;
 use crate::unsteady::{STEADY_AFTER, Unsteady};
 
 /// A summary of the bad pairs of a cause.
@@ -29,6 +30,8 @@ pub(crate) struct FailureSummary {
     pub(crate) lost: f64,
     /// The share of attempts to connect that fail, if only some do.
     pub(crate) fails: f64,
+    /// How many of them fail, if they are always the same ones.
+    pub(crate) same_ports: Option<PortShare>,
     /// Whether many targets sometimes answered that they have no such bot.
     pub(crate) is_refused_at_times: bool,
 }
@@ -89,6 +92,7 @@ pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
         Layer::Unsteady | Layer::Lossy => failing_share(block, evidence),
         Layer::Failing | Layer::Large | Layer::Slow => (0.0, false),
     };
+    let same_ports = (fails > 0.0).then(|| parallel::failing_share(block, evidence)).flatten();
     FailureSummary {
         kinds,
         note,
@@ -99,6 +103,7 @@ pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
         usual: median(usual),
         lost: lost / f64::from(pairs.max(1)),
         fails,
+        same_ports,
         is_refused_at_times,
     }
 }

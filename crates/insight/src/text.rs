@@ -2,7 +2,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use canary_core::{NodeName, Wall};
+use canary_core::Wall;
 
 use crate::limits::NAMES_LISTED;
 
@@ -36,6 +36,11 @@ impl Sentence {
         self.tail.push_str("; ");
         self.tail.push_str(more);
         self
+    }
+
+    /// Puts another part at the beginning of the tail.
+    pub(crate) fn insert(&mut self, first: &str) {
+        self.tail = format!("{first}; {}", self.tail);
     }
 
     /// More about the cause, and what to do.
@@ -87,8 +92,8 @@ pub(crate) fn rounded_time(time: Duration) -> String {
 }
 
 /// A few names, and how many more there are.
-pub(crate) fn list(names: &[NodeName]) -> String {
-    let shown: Vec<_> = names.iter().take(NAMES_LISTED).map(NodeName::as_str).collect();
+pub(crate) fn list(names: &[impl ToString]) -> String {
+    let shown: Vec<_> = names.iter().take(NAMES_LISTED).map(ToString::to_string).collect();
     match names.len().saturating_sub(NAMES_LISTED) {
         0 => shown.join(", "),
         more => format!("{} and {more} more", shown.join(", ")),

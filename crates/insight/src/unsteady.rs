@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, Time};
 
+use crate::parallel::SamePorts;
+
 /// A pair is steady again after this many answers in a row. If every third attempt fails, one pair
 /// of 25 reaches this by chance.
 pub(crate) const STEADY_AFTER: u16 = 8;
@@ -31,7 +33,11 @@ pub(crate) struct Unsteady {
     pub(crate) kind: Failure,
     /// Whether the target ever answered that it has no such bot.
     pub(crate) was_refused: bool,
+    /// Set while its source reports that the same ports fail every time.
+    pub(crate) same_ports: Option<SamePorts>,
     is_failing: bool,
+    /// Whether another connection was answered during the latest failure.
+    was_interrupted: bool,
     /// Start of the latest attempt that was counted.
     counted: Time,
     /// How often the pair began to fail.
@@ -43,10 +49,33 @@ pub(crate) struct Unsteady {
 }
 
 impl Unsteady {
+    /// A pair whose first attempt failed.
+    fn new(target: u32, kind: Failure, attempted: Time) -> Self {
+        Self {
+            target,
+            first: attempted,
+            kind,
+            was_refused: kind.is_refusal(),
+            same_ports: None,
+            is_failing: true,
+            was_interrupted: false,
+            counted: attempted,
+            runs: 1,
+            failed: 1,
+            all: 1,
+            answered: 0,
+        }
+    }
+
+    fn is_steady(&self) -> bool {
+        self.answered >= STEADY_AFTER && self.same_ports.is_none()
+    }
+
     /// The evidence that a pair fails now and then, in nats. It is zero if the pair failed only
-    /// once, however long.
+    /// once, however long, unless the same ports still fail.
     pub(crate) fn weight(&self) -> f64 {
-        (f64::from(self.runs.saturating_sub(1)) * AGAIN).min(WEIGHT_MAX)
+        let of_ports = self.same_ports.map_or(0.0, |ports| ports.weight());
+        (f64::from(self.runs.saturating_sub(1)) * AGAIN).max(of_ports).min(WEIGHT_MAX)
     }
 
     /// The number of failed attempts, and the number of all attempts.
@@ -73,7 +102,8 @@ impl Unsteady {
         self.all = self.all.saturating_add(turns);
         match failure {
             Some(kind) => {
-                self.runs = self.runs.saturating_add(u16::from(!self.is_failing));
+                let is_new = !self.is_failing | std::mem::take(&mut self.was_interrupted);
+                self.runs = self.runs.saturating_add(u16::from(is_new));
                 self.failed = self.failed.saturating_add(1);
                 (self.kind, self.answered) = (kind, 0);
                 self.was_refused |= kind.is_refusal();
@@ -99,21 +129,9 @@ impl Unsteadiness {
     ) {
         match (self.0.binary_search_by_key(&target, |pair| pair.target), failure) {
             (Err(_), None) => {}
-            (Err(place), Some(kind)) => self.0.insert(
-                place,
-                Unsteady {
-                    target,
-                    first: attempted,
-                    kind,
-                    was_refused: kind.is_refusal(),
-                    is_failing: true,
-                    counted: attempted,
-                    runs: 1,
-                    failed: 1,
-                    all: 1,
-                    answered: 0,
-                },
-            ),
+            (Err(place), Some(kind)) => {
+                self.0.insert(place, Unsteady::new(target, kind, attempted))
+            }
             (Ok(place), failure) => {
                 let pair = &mut self.0[place];
                 // An attempt that hung may end after a later attempt was answered.
@@ -122,11 +140,37 @@ impl Unsteadiness {
                     return;
                 }
                 pair.see(failure, attempted, interval);
-                if pair.answered >= STEADY_AFTER {
+                if pair.is_steady() {
                     self.0.remove(place);
                 }
             }
         }
+    }
+
+    /// Records that another connection of a pair was answered during its latest failure.
+    pub(crate) fn interrupt(&mut self, target: u32) {
+        if let Ok(place) = self.0.binary_search_by_key(&target, |pair| pair.target) {
+            self.0[place].was_interrupted = true;
+        }
+    }
+
+    /// Replaces the pairs in which the same ports fail every time, as of a frame of that time.
+    pub(crate) fn set_same_ports(
+        &mut self,
+        pairs: impl Iterator<Item = (u32, SamePorts)>,
+        framed_at: Time,
+    ) {
+        self.0.iter_mut().for_each(|pair| pair.same_ports = None);
+        for (target, ports) in pairs {
+            let place = self.0.binary_search_by_key(&target, |pair| pair.target);
+            let place = place.unwrap_or_else(|place| {
+                let pair = Unsteady::new(target, Failure::Timeout, framed_at.back(ports.lasting));
+                self.0.insert(place, Unsteady { is_failing: false, ..pair });
+                place
+            });
+            self.0[place].same_ports = Some(ports);
+        }
+        self.0.retain(|pair| !pair.is_steady());
     }
 
     pub(crate) fn get(&self, target: u32) -> Option<&Unsteady> {
@@ -138,9 +182,9 @@ impl Unsteadiness {
         self.0.iter()
     }
 
-    /// Whether any pair failed more than once.
+    /// Whether there is evidence that any pair fails now and then.
     pub(crate) fn is_any(&self) -> bool {
-        self.0.iter().any(|pair| pair.runs > 1)
+        self.0.iter().any(|pair| pair.weight() > 0.0)
     }
 
     /// Forgets a target, because it runs another process, or because another node has its index.

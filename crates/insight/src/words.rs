@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use canary_core::{Failure, NodeName, Note};
+use canary_core::{Failure, NodeName, Note, PortShare};
 
 use crate::block::Block;
 use crate::evidence::{Evidence, Layer};
@@ -87,6 +87,8 @@ impl Case<'_> {
             _ => main.map(failure).unwrap_or_default(),
         };
         let how = how.to_owned();
+        let same_ports =
+            summary.same_ports.filter(|_| self.subkind == Some(Subkind::SomeConnectionsFail));
         let sentence = match culprit {
             _ if evidence.layer == Layer::Large => self.large_lost(culprit),
             Culprit::Node(name) => self.node(name),
@@ -99,6 +101,7 @@ impl Case<'_> {
                 Sentence::new(format!("{target} has not answered"), "look at it")
             }
         };
+        let sentence = same_ports.map_or(sentence, |share| self.parallel_link(culprit, share));
         let all = pairs.explained + pairs.contradicting;
         let mut words = vec![if all == 1 {
             "the pair is bad".to_owned()
@@ -295,37 +298,51 @@ impl Case<'_> {
 
     /// Describes that small packets arrive and large ones do not.
     fn large_lost(&self, culprit: &Culprit) -> Sentence {
-        let Self { block, summary, .. } = self;
-        let packets = match summary.packet_bytes_max {
+        let packets = match self.summary.packet_bytes_max {
             Some(bytes_max) => format!("Packets above {} bytes", grouped(bytes_max)),
             None => "Large packets".to_owned(),
         };
+        let place = match culprit {
+            Culprit::Node(_) => "its network interface and its uplink",
+            _ => "the links between them",
+        };
+        let tail =
+            format!("small ones arrive, so TLS and databases hang. Look at the MTU of {place}");
+        Sentence::new(format!("{packets} {} have been lost", self.way(culprit)), tail)
+            .joined_by(";")
+    }
+
+    /// Describes that the connections from the same source ports fail every time.
+    fn parallel_link(&self, culprit: &Culprit, PortShare { tried, failed }: PortShare) -> Sentence {
+        let way = self.way(culprit);
+        let (have, ones) = if failed == 1 { ("has", "one") } else { ("have", "ones") };
+        Sentence::new(
+            format!("{failed} of {tried} connections {way} {have} failed, always the same {ones},"),
+            "one of several parallel links is broken",
+        )
+    }
+
+    /// The ends of the bad pairs, such as `from duck to owl`.
+    fn way(&self, culprit: &Culprit) -> String {
         let way = |both: bool, from: &str, to: &str| match both {
             true => format!("between {from} and {to}"),
             false => format!("from {from} to {to}"),
         };
-        let links = "the links between them";
-        let (way, place) = match culprit {
+        match culprit {
             Culprit::Path { source, target, both_ways } => {
-                (way(*both_ways, source.as_str(), target.as_str()), links)
+                way(*both_ways, source.as_str(), target.as_str())
             }
             Culprit::Groups { from, to, both_ways } => {
-                (way(*both_ways, &self.group(from), &self.group(to)), links)
+                way(*both_ways, &self.group(from), &self.group(to))
             }
-            Culprit::Node(name) => {
-                let way = match (block.both, block.to.count_ones(..)) {
-                    (true, _) => "to and from",
-                    (false, 1) => "to",
-                    (false, _) => "from",
-                };
-                (format!("{way} {name}"), "its network interface and its uplink")
-            }
-            Culprit::Nodes(nodes) => (format!("to {}", list(&nodes.nodes)), links),
-            Culprit::Target(target) => (format!("to {target}"), links),
-        };
-        let tail =
-            format!("small ones arrive, so TLS and databases hang. Look at the MTU of {place}");
-        Sentence::new(format!("{packets} {way} have been lost"), tail).joined_by(";")
+            Culprit::Node(name) => match (self.block.both, self.block.to.count_ones(..)) {
+                (true, _) => format!("to and from {name}"),
+                (false, 1) => format!("to {name}"),
+                (false, _) => format!("from {name}"),
+            },
+            Culprit::Nodes(nodes) => format!("to {}", list(&nodes.nodes)),
+            Culprit::Target(target) => format!("to {target}"),
+        }
     }
 
     /// How many other nodes fail to reach a node, and how many reach it.

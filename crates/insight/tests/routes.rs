@@ -4,30 +4,105 @@
 
 mod support;
 
-use canary_core::Failure;
-use canary_insight::Insight;
+use std::time::Duration;
+
+use canary_core::{Failure, Flow, Hop, PortShare, Trace, TraceEnd};
+use canary_insight::{Incident, Insight};
 use support::{Lab, watch};
 
+/// A trace from a source port. The routers are the last parts of their addresses, and 0 for one that
+/// does not answer.
+fn trace(source_port: u16, routers: &[u8], end: TraceEnd) -> Trace {
+    let hop = |last: &u8| Hop { address: [10, 4, 0, *last].into(), rtt: Duration::from_millis(1) };
+    let hops = routers.iter().map(|last| (*last != 0).then(|| hop(last))).collect();
+    let flow = Flow { source_port, target: "10.9.9.9:8081".parse().unwrap() };
+    Trace { flow, is_of_failure: true, others_work: false, hops, end }
+}
+
+fn ends(routers: &[u8]) -> Trace {
+    trace(1, routers, TraceEnd::Silent)
+}
+
+fn rejected(by: u8) -> Trace {
+    trace(1, &[1], TraceEnd::Rejected([10, 4, 0, by].into()))
+}
+
+fn crossing() -> impl Iterator<Item = (usize, usize)> {
+    (0..4).flat_map(|one| (4..8).map(move |other| (one, other)))
+}
+
+/// The incident of a fault between two zones. Each list of traces is that of one source.
+fn incident(traces: Vec<Vec<Trace>>, fault: impl Fn(&mut Lab)) -> Incident {
+    let (mut lab, mut insight) = (Lab::new(8, 2), Insight::new());
+    watch(&mut lab, &mut insight, 5);
+    fault(&mut lab);
+    lab.traces.extend(traces.into_iter().enumerate().map(|(source, traces)| ((source, 4), traces)));
+    let report = watch(&mut lab, &mut insight, 40);
+    let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
+    Incident::clone(incident)
+}
+
+fn place(incident: &Incident) -> Option<&str> {
+    incident.evidence.iter().map(String::as_str).find(|line| line.contains("traced"))
+}
+
 #[test]
-fn an_incident_names_a_router_only_if_several_traces_agree() {
-    let router = |last: u8| [10, 4, 0, last].into();
-    // The last routers of three traces, and whether the incident names the first one.
-    for (last, is_named) in [(&[1, 1, 1][..], true), (&[1, 1], false), (&[1, 1, 1, 2], false)] {
-        let (mut lab, mut insight) = (Lab::new(8, 2), Insight::new());
-        watch(&mut lab, &mut insight, 5);
-        for (one, other) in (0..4).flat_map(|one| (4..8).map(move |other| (one, other))) {
-            let timeout = Failure::Timeout;
-            lab.failing.extend([(one, other, timeout), (other, one, timeout)]);
-        }
-        // Traces of the other direction end at another router.
-        lab.last_routers.insert((4, 0), router(9));
-        let traced = last.iter().enumerate().map(|(place, last)| ((place, 4), router(*last)));
-        lab.last_routers.extend(traced);
-        let report = watch(&mut lab, &mut insight, 40);
-        let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
-        let named = "all 3 traced paths end after 10.4.0.1".to_owned();
-        assert_eq!(incident.evidence.contains(&named), is_named, "{:?}", incident.evidence);
-        let tells = incident.evidence.iter().any(|line| line.contains("traced"));
-        assert_eq!(tells, is_named, "{:?}", incident.evidence);
+fn a_cut_names_a_router_only_if_several_traces_agree() {
+    let each = |traces: &[Trace]| traces.iter().map(|trace| vec![trace.clone()]).collect();
+    let thrice = |traces: &[Trace]| vec![traces.to_vec(); 3];
+    let before = |routers: &[u8]| trace(1, routers, TraceEnd::Reached);
+    #[rustfmt::skip]
+    let table: [(&str, Vec<Vec<Trace>>, Option<&str>); 9] = [
+        ("three agree", thrice(&[ends(&[1])]), Some("the 3 failing paths that were traced end after 10.4.0.1")),
+        ("two are too few", each(&[ends(&[1]), ends(&[1])]), None),
+        ("they end on different routes", each(&[ends(&[1]), ends(&[1]), ends(&[2]), ends(&[2])]), None),
+        ("the last router did not answer one", each(&[ends(&[1, 2]), ends(&[1, 2]), ends(&[1, 2]), ends(&[1])]),
+            Some("3 of 4 failing paths that were traced end after 10.4.0.2")),
+        ("the last router answered only one", each(&[ends(&[1]), ends(&[1]), ends(&[1]), ends(&[1, 2])]), None),
+        ("the same ports arrived before", thrice(&[before(&[1, 2, 3]), ends(&[1])]),
+            Some("the 3 failing paths that were traced end after 10.4.0.1, and went on to 10.4.0.2 before")),
+        ("the later routers never answer", thrice(&[before(&[1, 0, 0]), ends(&[1])]), None),
+        ("a firewall", thrice(&[rejected(2)]), Some("10.4.0.2 rejects the 3 failing paths that were traced")),
+        ("a firewall with two addresses", each(&[rejected(2), rejected(2), rejected(6)]),
+            Some("10.4.0.2, 10.4.0.6 reject the 3 failing paths that were traced")),
+    ];
+    for (name, traces, expected) in table {
+        let incident = incident(traces, |lab| {
+            for (one, other) in crossing() {
+                lab.failing
+                    .extend([(one, other, Failure::Timeout), (other, one, Failure::Timeout)]);
+            }
+        });
+        assert_eq!(place(&incident), expected, "{name}");
+        assert_eq!(incident.summary.contains("10.4.0."), expected.is_some(), "{name}");
     }
+}
+
+#[test]
+fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fail() {
+    let failing = |port, routers: &[u8]| Trace {
+        others_work: true,
+        ..trace(port, routers, TraceEnd::Silent)
+    };
+    let working = |port, link| trace(port, &[1, link, 3], TraceEnd::Reached);
+    // The answer to port 3 is lost on the way back. Port 1 worked before.
+    let mut traces = vec![vec![failing(2, &[1]), failing(3, &[1, 5, 3]), working(4, 5)]; 3];
+    traces[0].extend([working(1, 9), failing(1, &[1])]);
+    let incident = incident(traces, |lab| {
+        let share = PortShare { tried: 16, failed: 2 };
+        lab.failing_ports.extend(crossing().map(|pair| (pair, share)));
+    });
+    let (head, tail) = incident.summary.split_once(" since ").unwrap();
+    let (from, to) = ("zone=0 (4 nodes)", "the other 4 nodes");
+    assert_eq!(
+        head,
+        format!("2 of 16 connections from {from} to {to} have failed, always the same ones,")
+    );
+    assert!(
+        tail.ends_with("packets end after 10.4.0.1; one of several parallel links is broken."),
+        "{tail}"
+    );
+    let traced = "4 of 7 failing paths that were traced end after 10.4.0.1";
+    let expected = format!("{traced}; the 3 that work avoid 10.4.0.9, which came next before");
+    assert_eq!(place(&incident), Some(&*expected));
 }

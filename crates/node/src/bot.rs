@@ -144,7 +144,7 @@ impl Builder {
     }
 
     /// Whether the bot traces the routes to nodes that it does not reach, and those that users ask
-    /// for. This needs Linux. Default: yes.
+    /// for, and looks for broken parallel links. This needs Linux. Default: yes.
     #[must_use]
     pub fn routes(mut self, routes: bool) -> Self {
         self.routes = routes;

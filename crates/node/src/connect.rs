@@ -4,7 +4,7 @@
 
 use std::future::Future;
 use std::io;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
@@ -133,6 +133,23 @@ pub(crate) fn open(address: SocketAddr) -> io::Result<Socket> {
     Ok(socket)
 }
 
+/// Opens a socket that only tests the way of a flow. It has the flow's source port unless that is 0.
+/// It ends by a reset, so that neither kernel keeps the ports, and they can be used again at once.
+pub(crate) fn open_from(Flow { source_port, target }: Flow) -> io::Result<Socket> {
+    let socket = open(target)?;
+    socket.set_linger(Some(Duration::ZERO))?;
+    if source_port != 0 {
+        socket.set_reuse_address(true)?;
+        socket.bind(&SocketAddr::new(any_address(target), source_port).into())?;
+    }
+    Ok(socket)
+}
+
+/// The unspecified address of the same family.
+pub(crate) fn any_address(of: SocketAddr) -> IpAddr {
+    if of.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() }
+}
+
 /// Sends the packet that opens a connection. The stream is writable when the attempt has ended.
 pub(crate) fn begin(socket: Socket, address: SocketAddr) -> io::Result<TcpStream> {
     match socket.connect(&address.into()) {
@@ -181,8 +198,7 @@ fn told_apart(error: io::Error, address: SocketAddr) -> io::Error {
     if error.raw_os_error() != Some(libc::EADDRNOTAVAIL) {
         return error;
     }
-    let any: SocketAddr =
-        if address.is_ipv4() { ([0, 0, 0, 0], 0).into() } else { ([0_u16; 8], 0).into() };
+    let any = (any_address(address), 0);
     let has_way = UdpSocket::bind(any).and_then(|socket| socket.connect(address)).is_ok();
     if has_way { error } else { io::Error::from_raw_os_error(libc::ENETUNREACH) }
 }

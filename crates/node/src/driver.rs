@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    CallError, CallId, CheckReport, Core, ExternalCheck, Failure, Output, ProbeId, ProbeReport,
-    Record, Request, RequestId, Response, Secured, Snapshot, Trace, TraceId,
+    BurstId, CallError, CallId, CheckReport, Core, ExternalCheck, Failure, Output, PortResult,
+    ProbeId, ProbeReport, Record, Request, RequestId, Response, Secured, Snapshot, Trace, TraceId,
 };
 use canary_net::tls::{Facts, PeerNames};
 use canary_net::{Alarm, Boxed, RefusedClients};
@@ -77,6 +77,7 @@ enum Done {
     Probe(ProbeId, Probed),
     Call(CallId, Result<Response, CallError>),
     Trace(TraceId, Result<Trace, String>),
+    Burst(BurstId, Vec<PortResult>),
     Check(ExternalCheck, Option<CheckReport>),
 }
 
@@ -338,6 +339,9 @@ impl Driver {
             }
             Ok(Done::Call(id, result)) => self.parts.core.handle_response(id, result, clock::now()),
             Ok(Done::Trace(id, result)) => self.parts.core.handle_trace(id, result, clock::now()),
+            Ok(Done::Burst(id, results)) => {
+                self.parts.core.handle_burst(id, &results, clock::now())
+            }
             Ok(Done::Check(check, report)) => {
                 self.parts.core.handle_check(&check, report, clock::now());
             }
@@ -396,6 +400,15 @@ impl Driver {
                 self.run(async move {
                     let traced = Box::pin(prober.trace(&peer.target, flow, patience)).await;
                     Done::Trace(id, traced.map_err(|error| error.to_string()))
+                });
+            }
+            Output::Burst { id, peer, target, source_ports, patience } => {
+                let prober = Arc::clone(&self.parts.prober);
+                self.run(async move {
+                    Done::Burst(
+                        id,
+                        prober.burst(&peer.target, target, &source_ports, patience).await,
+                    )
                 });
             }
             Output::Reply { to, response } => {

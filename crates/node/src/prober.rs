@@ -8,6 +8,7 @@
 //!
 //! Some probes send a request that fills a whole packet ([`large`]).
 
+mod burst;
 pub(crate) mod codec;
 mod dial;
 mod fallback;

@@ -11,11 +11,13 @@ use canary_core::{Config, Labels, NodeName};
 use canary_insight::{Change, Confidence, Culprit, Incident, Insight};
 use fastrand::Rng;
 
+use self::wording::Wording;
 use crate::check;
 use crate::world::{HostId, Link, World};
 
 mod expect;
 mod faults;
+mod wording;
 
 pub use expect::{Expect, Fault};
 pub use faults::ALL;
@@ -50,6 +52,7 @@ pub struct Mesh {
     observers: Vec<(HostId, u64, Insight, u64)>,
     /// All changes of incidents that the observers reported.
     claims: Vec<Claim>,
+    wording: Wording,
 }
 
 #[derive(Clone, Debug)]
@@ -104,11 +107,20 @@ impl Mesh {
         let mut world = World::new(seed, config, Link::default());
         let zone_count = if nodes < 8 { 2 } else { 4 };
         let zones: Vec<_> = (0..nodes).map(|index| index * zone_count / nodes).collect();
+        world.add_routers(&zones, seed);
         for (index, zone) in zones.iter().enumerate() {
             let seeds: Vec<_> = (0..index.min(3)).map(HostId).collect();
             world.add_labelled(&format!("bot-{index:03}"), labels(*zone, labelled), &seeds);
         }
-        Self { world, rng, zones, labelled, observers: Vec::new(), claims: Vec::new() }
+        Self {
+            world,
+            rng,
+            zones,
+            labelled,
+            observers: Vec::new(),
+            claims: Vec::new(),
+            wording: Wording::default(),
+        }
     }
 
     /// Adds another bot.
@@ -167,6 +179,7 @@ impl Mesh {
             let runs = self.world.runs_freely(*id) && self.world.run_of(*id) == *run;
             let Some(snapshot) = self.world.snapshot(*id).filter(|_| runs) else { continue };
             let report = insight.observe(&snapshot);
+            report.open.iter().for_each(|incident| self.wording.add(*id, incident));
             for event in report.events.iter().filter(|event| event.sequence > *read) {
                 self.claims.push(Claim {
                     observer: *id,
@@ -293,6 +306,7 @@ impl Mesh {
 
 fn play(mesh: &mut Mesh, fault: &Fault, config: &Config) -> Outcome {
     mesh.claims.clear();
+    mesh.wording = Wording::default();
     let pair_interval = pair_interval(mesh.zones.len(), config);
     let mut expect = Expect::default();
     (fault.choose)(mesh, &mut expect);
@@ -316,6 +330,7 @@ fn play(mesh: &mut Mesh, fault: &Fault, config: &Config) -> Outcome {
         (bound + Duration::from_secs(5)).saturating_sub(acted - begun).max(Duration::from_secs(5)),
     );
     let watching = mesh.watching();
+    let missing = mesh.wording.missing(&expect, &watching);
     let repaired = mesh.world.elapsed();
     (fault.repair)(mesh, &mut expect);
     mesh.run(if fault.needs_warmth {
@@ -329,13 +344,13 @@ fn play(mesh: &mut Mesh, fault: &Fault, config: &Config) -> Outcome {
         .iter()
         .map(|(blame, _)| watching.iter().filter(|id| expect.can_name(**id, blame)).count())
         .sum();
-    let (wrong, left_open) = (wrong(mesh, &expect), open_at_end(mesh));
+    let wrong = [wrong(mesh, &expect), mesh.wording.untrue(&expect), missing].concat();
     Outcome {
         observers: watching.len(),
         named,
         wrong,
         disagree: !agree,
-        left_open,
+        left_open: open_at_end(mesh),
         closed: closed(mesh, repaired),
         expected,
         bound,
@@ -357,7 +372,7 @@ fn log(mesh: &Mesh, begun: Duration) -> Vec<String> {
             incident.evidence.join("; ")
         )
     };
-    mesh.claims.iter().map(line).collect()
+    mesh.claims.iter().map(line).chain(mesh.wording.texts()).collect()
 }
 
 /// When the observers named the expected culprits, and whether they gave each one a single id.

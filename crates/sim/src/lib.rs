@@ -22,4 +22,7 @@ pub mod scenario;
 pub mod stage;
 pub mod table;
 
-pub use world::{HostId, Link, REORDERED_BY, Release, Starvation, World, target_of};
+pub use world::{
+    HostId, Link, PARALLEL_LINKS, REORDERED_BY, Release, Router, Routers, Starvation, Wire, World,
+    target_of,
+};

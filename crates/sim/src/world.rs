@@ -7,6 +7,7 @@ mod host;
 mod network;
 mod old_bots;
 mod release;
+mod routers;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
@@ -24,6 +25,7 @@ pub(crate) use fingerprint::Fingerprint;
 pub use host::Starvation;
 use host::{Host, Input};
 pub use release::Release;
+pub use routers::{PARALLEL_LINKS, Router, Routers, Wire};
 
 /// The world begins this long after the origin of its clock. This is longer than any retention.
 const EPOCH: Duration = Duration::from_secs(400 * 24 * 3600);
@@ -103,6 +105,8 @@ pub struct World {
     ways: BTreeMap<(HostId, HostId), Link>,
     /// The largest packets that arrive from the first host at the second one.
     limits: BTreeMap<(HostId, HostId), u16>,
+    /// `None` if the hosts are connected directly, and trace no routes.
+    routers: Option<Routers>,
     /// Whether our bots host old bots.
     hosts_old_bots: bool,
     fingerprint: Fingerprint,
@@ -131,6 +135,7 @@ impl World {
             denials: BTreeMap::new(),
             ways: BTreeMap::new(),
             limits: BTreeMap::new(),
+            routers: None,
             hosts_old_bots: false,
             fingerprint: Fingerprint::default(),
             outputs: None,
@@ -190,6 +195,9 @@ impl World {
         );
         if self.hosts_old_bots {
             core = core.with_gossipers(|record| !is_old_bot(record));
+        }
+        if self.routers.is_some() {
+            core = core.with_routes();
         }
         core.handle_seeds(seeds, now);
         host.begin_run();

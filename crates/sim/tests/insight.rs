@@ -17,7 +17,8 @@ fn judge(wanted: impl Fn(&Fault) -> bool) {
     for fault in ALL.iter().filter(|fault| !fault.is_long && wanted(fault)) {
         for (nodes, labelled) in [(8, true), (20, false)] {
             let Some(outcome) = Judge::new(nodes, 7, labelled).play(fault) else { continue };
-            let comes_and_goes = ["flaps", "flows"].iter().any(|word| fault.name.contains(word));
+            let comes_and_goes =
+                ["flaps", "flows", "link of four"].iter().any(|word| fault.name.contains(word));
             let bound = if comes_and_goes { STEADY_WITHIN } else { CLOSED_WITHIN };
             let is_late =
                 fault.needs_warmth && outcome.closed.last().is_some_and(|taken| *taken > bound);

@@ -15,8 +15,13 @@ pub(super) fn of(source: &NodeName, target: NodeName) -> Result<Route, NoTrace> 
             (*last > 0).then_some(Hop { address, rtt: Duration::from_micros(300) })
         };
         let flow = Flow { source_port: 41234, target: "10.9.9.9:8081".parse().unwrap() };
-        let trace =
-            Trace { flow, is_of_failure: age == 1, hops: last.iter().map(hop).collect(), end };
+        let trace = Trace {
+            flow,
+            is_of_failure: age == 1,
+            others_work: false,
+            hops: last.iter().map(hop).collect(),
+            end,
+        };
         DatedTrace { target: target.clone(), age: Duration::from_secs(age), trace }
     };
     let rejected = TraceEnd::Rejected([10, 4, 0, 2].into());

@@ -71,6 +71,9 @@ struct RouteTrace {
     source_port: u16,
     /// Whether a probe failed with the same ports.
     is_of_failure: bool,
+    /// Whether these ports fail every time while others work: one of several parallel links is
+    /// broken.
+    others_work: bool,
     /// The routers in their order.
     hops: Vec<RouteHop>,
     /// How the trace ended: `reached`, `refused` by the target or a firewall, `rejected` by a router,
@@ -111,6 +114,7 @@ impl RouteTrace {
             target_address: trace.flow.target.to_string(),
             source_port: trace.flow.source_port,
             is_of_failure: trace.is_of_failure,
+            others_work: trace.others_work,
             hops: hops.collect(),
             end,
             end_address: by.map(|by| by.to_string()),

@@ -562,8 +562,8 @@ pub(super) struct Measured {
     failure: Option<&'static str>,
     /// More about the failure. Null if nothing more is known. `accepted`: the host accepts
     /// connections, but its bot does not answer. `gateway`: a proxy answers that it cannot reach
-    /// the bot. `large_packets_lost`: small packets arrive, but large ones do not. Later releases
-    /// add notes.
+    /// the bot. `large_packets_lost`: small packets arrive, but large ones do not.
+    /// `intermittent`: other connections were answered at the same time. Later releases add notes.
     failure_note: Option<&'static str>,
     /// The size in bytes of the largest packets that arrive, if larger packets are lost. Null if no
     /// such limit is known.

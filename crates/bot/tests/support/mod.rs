@@ -16,6 +16,7 @@ pub mod pki;
 pub mod puppet;
 pub mod routers;
 pub mod tools;
+pub mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};

@@ -7,6 +7,7 @@ use crate::cell::Failure;
 use crate::checks::confirm_death;
 use crate::context::PeerDeadline;
 use crate::message::{Answer, Response};
+use crate::note::Note;
 use crate::orders::{ProbeId, ProbeReport};
 use crate::pair::Urgency;
 use crate::probes::{ProbeOutcome, Purpose};
@@ -92,15 +93,23 @@ impl Core {
             }
             ProbeOutcome::Failed(_) => {}
         }
-        let Self { cx, checks, schedule, own_row, routes, .. } = self;
+        let Self { cx, checks, schedule, own_row, routes, parallel, .. } = self;
         let is_discarded = matches!(outcome, ProbeOutcome::Discarded);
         cx.load.ended(id, is_discarded, under_way, cx.outbox.latest());
         match probing.purpose {
             // The outage of a dead node goes on, so its failures are recorded as well.
             Purpose::Schedule | Purpose::Dial => {
+                let others_work = parallel.others_work(slot)
+                    || cx
+                        .members
+                        .get(slot)
+                        .is_some_and(|member| member.pair.was_answered_after(probing.ordered_at));
+                let is_intermittent = others_work && outcome.failure() == Some(Failure::Timeout);
+                let note = note.or(is_intermittent.then_some(Note::Intermittent));
                 if let Some(recorded) = schedule.record(&probing, &outcome, note, cx) {
                     own_row.pair_changed(slot, recorded.urgency, cx);
                     routes.recorded(slot, recorded.failure, cx);
+                    parallel.recorded(&probing, recorded.failure, cx);
                     if let Some(failure) = recorded.failure {
                         checks.attempt_failed(slot, failure.is_refusal(), cx);
                         confirm_death(slot, probing.ordered_at, cx);

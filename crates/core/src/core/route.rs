@@ -1,4 +1,4 @@
-//! Requests for routes, and the results of traces.
+//! Requests for routes, and the results of traces and bursts.
 
 use std::sync::Arc;
 
@@ -10,7 +10,8 @@ use crate::limits::{ROUTE_RELAYS_MAX, ROUTE_TIMEOUTS, ROUTES_PASSED_ON_MAX};
 use crate::member::Member;
 use crate::members::{ME, Slot};
 use crate::message::{Request, Response};
-use crate::orders::{CallError, ProbeId, RequestId, TraceId};
+use crate::orders::{BurstId, CallError, ProbeId, RequestId, TraceId};
+use crate::ports::PortResult;
 use crate::time::Now;
 use crate::trace::{Flow, NoTrace, Trace};
 
@@ -18,7 +19,8 @@ impl Core {
     /// Sets the connection of a probe that failed. Call this before [`Core::handle_probe`], so that
     /// the route can be traced with the same ports.
     pub fn handle_failed_connection(&mut self, id: ProbeId, flow: Flow) {
-        if let Some(probing) = self.cx.probes.get(id) {
+        if let Some(probing) = self.cx.probes.get_mut(id) {
+            probing.flow = Some(flow);
             self.routes.connection_failed(probing.slot, flow);
         }
     }
@@ -28,6 +30,14 @@ impl Core {
     pub fn handle_trace(&mut self, id: TraceId, result: Result<Trace, String>, now: Now) {
         self.take_input(None, now);
         self.routes.traced(id, result, &mut self.cx);
+    }
+
+    /// Handles the results of a burst that [`Output::Burst`](crate::Output::Burst) ordered. Leave
+    /// out the ports that this host could not use.
+    pub fn handle_burst(&mut self, id: BurstId, results: &[PortResult], now: Now) {
+        self.take_input(None, now);
+        self.parallel.ended(id, results, &mut self.cx);
+        self.follow();
     }
 
     /// Finds the route from one node to another, for a user of this bot. The answer is an

@@ -1,36 +1,83 @@
-//! Traces of routes in a row.
+//! Traces of routes, and source ports that fail, in a row. Both share one section, because released
+//! bots pass on only a few.
 
 use std::time::Duration;
 
 use super::{Frame, Row};
+use crate::cell::{Reader, put_varint};
+use crate::limits::ROUTE_ENTRIES_MAX;
+use crate::ports::{FailingPorts, PortShare};
 use crate::sections::section;
 use crate::time::Time;
-use crate::trace::{self, DatedTrace, Trace};
+use crate::trace::{DatedTrace, Trace};
+
+/// The kinds of entries.
+const TRACE: u8 = 1;
+const PORTS: u8 = 2;
 
 impl Frame {
-    /// Adds traces of routes to nodes that the source does not reach, in ascending order of the
-    /// places of their cells, each with its age. They are left out if released bots would not accept
-    /// another section.
+    /// Adds traces of routes, and pairs in which the same source ports fail every time. Each has the
+    /// place of its cell and its age. They are left out if released bots would not accept another
+    /// section.
     #[must_use]
-    pub fn with_routes(self, routes: &[(u32, Duration, &Trace)]) -> Self {
-        let packed = trace::pack(routes.iter().copied()).map(|packed| (section::ROUTES, packed));
-        let packed = packed.filter(|_| self.carried.has_room());
+    pub fn with_routes(
+        self,
+        traces: &[(u32, Duration, &Trace)],
+        ports: &[(u32, Duration, PortShare)],
+    ) -> Self {
+        let traces = traces.iter().map(|(place, age, trace)| (*place, *age, TRACE, trace.pack()));
+        let ports = ports
+            .iter()
+            .map(|(place, age, share)| (*place, *age, PORTS, vec![share.tried, share.failed]));
+        let mut packed = Vec::new();
+        for (place, age, kind, body) in ports.chain(traces).take(ROUTE_ENTRIES_MAX) {
+            let mut entry = vec![kind];
+            put_varint(&mut entry, place.into());
+            put_varint(&mut entry, age.as_secs());
+            entry.extend(body);
+            put_varint(&mut packed, entry.len() as u64);
+            packed.extend(entry);
+        }
+        let fits = !packed.is_empty() && self.carried.has_room();
+        let packed = fits.then(|| (section::ROUTES, packed.into()));
         Self { carried: self.carried.and(packed), ..self }
     }
 }
 
 impl Row {
-    /// Traces of routes to nodes that its source does not reach. Empty until the roster has arrived.
+    /// Traces of its source about present faults. A trace that reached its target was made during
+    /// the fault, unless a later one has the same ports. Empty until the roster has arrived.
     pub fn routes(&self, now: Time) -> Vec<DatedTrace> {
-        let packed = self.frame.carried.get(section::ROUTES).unwrap_or_default();
         let names = self.roster.as_ref().map_or(&[][..], |roster| roster.names());
-        let dated = |(place, age, trace): (usize, Duration, Trace)| {
-            Some(DatedTrace {
-                target: names.get(place)?.clone(),
-                age: age.saturating_add(self.frame_age(now)),
-                trace,
-            })
+        let dated = |(place, age, body): (usize, Duration, &[u8])| {
+            let (target, age) =
+                (names.get(place)?.clone(), age.saturating_add(self.frame_age(now)));
+            Some(DatedTrace { target, age, trace: Trace::unpack(body)? })
         };
-        trace::unpack(packed).filter_map(dated).collect()
+        self.route_entries(TRACE).filter_map(dated).collect()
+    }
+
+    /// Pairs in which the same source ports fail every time.
+    pub fn failing_ports(&self) -> impl Iterator<Item = FailingPorts> + '_ {
+        self.route_entries(PORTS).filter_map(|(place, lasting, body)| match *body {
+            [tried, failed, ..] if failed < tried => {
+                Some(FailingPorts { place, lasting, share: PortShare { tried, failed } })
+            }
+            _ => None,
+        })
+    }
+
+    /// The place, the age and the rest of each entry of one kind, up to the first malformed one.
+    fn route_entries(&self, wanted: u8) -> impl Iterator<Item = (usize, Duration, &[u8])> {
+        let mut reader = Reader(self.frame.carried.get(section::ROUTES).unwrap_or_default());
+        let entries = std::iter::from_fn(move || {
+            let length = usize::try_from(reader.varint().ok()?).ok()?;
+            reader.take(length).ok().map(Reader)
+        });
+        entries.take(ROUTE_ENTRIES_MAX).filter_map(move |mut entry| {
+            entry.byte().ok().filter(|kind| *kind == wanted)?;
+            let place = usize::try_from(entry.varint().ok()?).ok()?;
+            Some((place, Duration::from_secs(entry.varint().ok()?), entry.0))
+        })
     }
 }

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Answer, CallError, CallId, Config, Core, Entry, Exchange, Failure, Flow, Heard, Incarnation,
-    Instance, Labels, Line, Now, Output, ProbeId, ProbeReport, Record, Request, RequestId,
-    Response, Status, Target, Time, Timing, Trace, TraceId, Wall,
+    Answer, BurstId, CallError, CallId, Config, Core, Entry, Exchange, Failure, Flow, Heard,
+    Incarnation, Instance, Labels, Line, Now, Output, PortResult, ProbeId, ProbeReport, Record,
+    Request, RequestId, Response, Status, Target, Time, Timing, Trace, TraceId, Wall,
 };
 
 pub fn at(millis: u64) -> Now {
@@ -139,6 +139,8 @@ pub enum Deed {
     Timeout(Flow),
     /// The trace ends with this result.
     Trace(Trace),
+    /// The burst ends with these results.
+    Burst(Vec<PortResult>),
     /// The result follows after this many milliseconds.
     After(u64, Box<Self>),
 }
@@ -195,6 +197,7 @@ enum Order {
     Probe(ProbeId),
     Call(CallId),
     Trace(TraceId),
+    Burst(BurstId),
 }
 
 impl<F: FnMut(&Output, u64) -> Deed> World<F> {
@@ -222,6 +225,7 @@ impl<F: FnMut(&Output, u64) -> Deed> World<F> {
                 Output::Probe { id, .. } => Order::Probe(*id),
                 Output::Call { id, .. } => Order::Call(*id),
                 Output::Trace { id, .. } => Order::Trace(*id),
+                Output::Burst { id, .. } => Order::Burst(*id),
                 _ => continue,
             };
             let deed = (self.deed)(&output, now);
@@ -237,6 +241,7 @@ impl<F: FnMut(&Output, u64) -> Deed> World<F> {
                 core.handle_probe(id, ProbeReport::Failed(Failure::Timeout), at(now));
             }
             (Order::Trace(id), Deed::Trace(trace)) => core.handle_trace(id, Ok(trace), at(now)),
+            (Order::Burst(id), Deed::Burst(results)) => core.handle_burst(id, &results, at(now)),
             (Order::Call(id), Deed::Call(result)) => core.handle_response(id, result, at(now)),
             (order, Deed::After(millis, deed)) => {
                 self.orders += 1;

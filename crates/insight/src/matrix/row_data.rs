@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use canary_core::{
-    CellNews, Failure, Incarnation, Instance, LatencyCode, Note, Row, Slower, State, Time, Turns,
-    Unmeasured, Version, unmeasured,
+    CellNews, FailingPorts, Failure, Incarnation, Instance, LatencyCode, Note, Row, Slower, State,
+    Time, Turns, Unmeasured, Version, unmeasured,
 };
 use fixedbitset::FixedBitSet;
 
 use super::{Index, UNKNOWN_NODE, attempts};
 use crate::limits::{ENDED_KEPT, PROPAGATION, REPEATED_WITHIN};
+use crate::parallel::SamePorts;
 use crate::quality::{Quality, RecentlyLost, Slow, Suspicion};
 use crate::unsteady::Unsteadiness;
 
@@ -79,6 +80,11 @@ pub(crate) struct Recovered {
 }
 
 impl Failing {
+    /// Whether another connection was answered during the latest failed attempt.
+    pub(crate) fn is_intermittent(&self) -> bool {
+        self.note == Some(Note::Intermittent)
+    }
+
     /// How many attempts in a row failed. The source published no other state until `holds_at`.
     pub(crate) fn streak(&self, holds_at: Time, interval: Duration) -> u8 {
         let lasting = holds_at.since(self.published + PROPAGATION);
@@ -98,6 +104,13 @@ fn slow_pairs(row: &Row, places: &[u32]) -> Option<Vec<Slow>> {
     let mut pairs: Vec<_> = row.frame().slower()?.into_iter().filter_map(slow).collect();
     pairs.sort_unstable_by_key(|pair| pair.target);
     Some(pairs)
+}
+
+fn same_ports(row: &Row, places: &[u32]) -> impl Iterator<Item = (u32, SamePorts)> {
+    row.failing_ports().filter_map(|FailingPorts { place, lasting, share }| {
+        let target = places.get(place).copied().filter(|target| *target != UNKNOWN_NODE)?;
+        Some((target, SamePorts { lasting, share }))
+    })
 }
 
 impl RowData {
@@ -174,6 +187,7 @@ impl RowData {
             self.known.clear();
             self.overdue.clear();
             self.slow = slow_pairs(row, places).filter(|_| !self.quality.is_empty());
+            self.unsteady.set_same_ports(same_ports(row, places), framed_at);
         }
         let (mut old, mut all) = (0, 0);
         for news in row.news(self.version) {
@@ -202,6 +216,9 @@ impl RowData {
                 State::Unknown | State::Failed(Failure::Local) => {}
                 State::Failed(kind) if !news.note.is_some_and(Note::is_large_lost) => {
                     self.unsteady.see(target, Some(kind), news.attempted, pair_interval);
+                    if news.note == Some(Note::Intermittent) {
+                        self.unsteady.interrupt(target);
+                    }
                 }
                 State::Ok { .. } | State::Failed(_) => {
                     self.unsteady.see(target, None, news.attempted, pair_interval);
@@ -289,6 +306,8 @@ impl RowData {
 fn follow(list: &mut Vec<Failing>, target: u32, now: Option<Failing>) -> bool {
     let place = list.binary_search_by_key(&target, |failing| failing.target);
     match (now, place) {
+        // The pair worked in between, so the failures are not in a row.
+        (Some(now), Ok(place)) if list[place].is_intermittent() => list[place] = now,
         (Some(now), Ok(place)) => {
             let Failing { first, published, .. } = list[place];
             list[place] = Failing { first, published, ..now };

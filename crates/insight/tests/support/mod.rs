@@ -3,15 +3,14 @@
 #![allow(dead_code, unreachable_pub, clippy::unwrap_used, missing_docs)]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Attempt, Cell, Events, Failure, Flow, Frame, Histogram, Hop, HostChecks, Incarnation, Instance,
-    Labels, LatencyCode, Lost, MemberView, MeshName, NodeName, Note, Now, Pair, Record, Refusals,
-    RefusedHost, Release, Roster, Row, Secured, Slower, Snapshot, Standing, State, Status, Target,
-    Time, Timing, Trace, TraceEnd, Wall,
+    Attempt, Cell, Events, Failure, Frame, Histogram, HostChecks, Incarnation, Instance, Labels,
+    LatencyCode, Lost, MemberView, MeshName, NodeName, Note, Now, Pair, PortShare, Record,
+    Refusals, RefusedHost, Release, Roster, Row, Secured, Slower, Snapshot, Standing, State,
+    Status, Target, Time, Timing, Trace, Wall,
 };
 use canary_insight::{Insight, Report};
 
@@ -34,8 +33,10 @@ pub struct Lab {
     pub ahead: Vec<u64>,
     /// Notes on the failures of pairs.
     pub notes: BTreeMap<(usize, usize), Note>,
-    /// The last router that answered on the route of a pair.
-    pub last_routers: BTreeMap<(usize, usize), IpAddr>,
+    /// The traces that the source of a pair publishes.
+    pub traces: BTreeMap<(usize, usize), Vec<Trace>>,
+    /// Pairs in which the same source ports have failed for ten seconds.
+    pub failing_ports: BTreeMap<(usize, usize), PortShare>,
     pub status: Vec<Status>,
     /// The second in which a host got its current status. `None` means long ago.
     pub changed: Vec<Option<u64>>,
@@ -88,13 +89,6 @@ fn share(of: u64) -> f64 {
     (mixed >> 11) as f64 / (1_u64 << 53) as f64
 }
 
-/// Returns a trace whose packets end after a router.
-fn trace_to(router: IpAddr) -> Trace {
-    let hop = Hop { address: router, rtt: Duration::from_millis(1) };
-    let flow = Flow { source_port: 41234, target: "10.9.9.9:8081".parse().unwrap() };
-    Trace { flow, is_of_failure: true, hops: vec![Some(hop)], end: TraceEnd::Silent }
-}
-
 fn ragged(source: usize, target: usize, seconds: u64) -> u64 {
     let pair = (source * 10_007 + target) as u64;
     let base = 200.0 * 400.0_f64.powf(share(pair));
@@ -116,7 +110,8 @@ impl Lab {
             half: BTreeSet::new(),
             ahead: vec![0; nodes],
             notes: BTreeMap::new(),
-            last_routers: BTreeMap::new(),
+            traces: BTreeMap::new(),
+            failing_ports: BTreeMap::new(),
             status: vec![Status::Alive; nodes],
             changed: vec![None; nodes],
             secured: None,
@@ -209,12 +204,14 @@ impl Lab {
         let slower = self.slower(source);
         let notes = (0..self.nodes)
             .filter_map(|target| Some((target as u32, *self.notes.get(&(source, target))?)));
-        let traces: Vec<_> = (0..self.nodes)
-            .filter_map(|target| Some((target as u32, *self.last_routers.get(&(source, target))?)))
-            .map(|(target, router)| (target, trace_to(router)))
-            .collect();
-        let routes: Vec<_> =
-            traces.iter().map(|(target, trace)| (*target, Duration::ZERO, trace)).collect();
+        let own = (source, 0)..(source + 1, 0);
+        let traces = self.traces.range(own.clone()).flat_map(|((_, target), traces)| {
+            traces.iter().map(|trace| (*target as u32, Duration::ZERO, trace))
+        });
+        let ports = self.failing_ports.range(own);
+        let ports =
+            ports.map(|((_, target), share)| (*target as u32, Duration::from_secs(10), *share));
+        let (traces, ports): (Vec<_>, Vec<_>) = (traces.collect(), ports.collect());
         let lost = cells.iter().zip(0..).filter(|(cell, _)| cell.retransmissions > 0);
         let lost = lost.map(|(cell, target)| (target, self.lost(source, target as usize, cell)));
         let frame = Frame::new(self.seconds, self.roster.id(), wall, &cells)
@@ -226,7 +223,7 @@ impl Lab {
             .with_refused(&self.refused[source], self.now().time)
             .with_checks(&self.checks[source], self.now().time)
             .with_slower(Some(&slower))
-            .with_routes(&routes);
+            .with_routes(&traces, &ports);
         let row = Row::new(
             Arc::new(frame),
             Some(Arc::clone(&self.roster)),

@@ -46,8 +46,13 @@ impl<'a> ProbeTarget<'a> {
         let addresses = resolver.resolve(target, timeout).await?;
         let is_address = target.host().parse::<std::net::IpAddr>().is_ok();
         let resolve = if is_address { Duration::ZERO } else { begun.elapsed() };
+        Ok(Self::at(target, addresses, resolve))
+    }
+
+    /// A target whose addresses are known.
+    pub(super) fn at(target: &'a Target, addresses: Vec<SocketAddr>, resolve: Duration) -> Self {
         let flow = LatestFlow::default();
-        Ok(Self { target, addresses, resolve, segment_max: None, client: None, flow })
+        Self { target, addresses, resolve, segment_max: None, client: None, flow }
     }
 
     pub(super) async fn dial(

@@ -93,9 +93,9 @@ mod system {
     use socket2::{SockRef, Socket};
     use tokio::net::TcpStream;
 
-    use super::super::fast_probe::{encode_request, exchange};
+    use super::super::burst::FINISH_TIMEOUT;
     use super::*;
-    use crate::connect::{begin, open};
+    use crate::connect::{any_address, begin, open_from};
 
     /// After this many routers in a row that did not answer, one last packet goes the whole way.
     const SILENT_MAX: usize = 3;
@@ -106,8 +106,6 @@ mod system {
     const TTL: u32 = 64;
     /// How long the last packet may take.
     const LAST_PATIENCE: Duration = Duration::from_secs(1);
-    /// How long the target may take to answer a probe on the traced connection.
-    const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
     /// The answer to one packet.
     #[derive(Debug)]
@@ -130,7 +128,7 @@ mod system {
         let (mut hops, mut silent) = (Vec::new(), 0);
         let (begun, last_patience) = (Instant::now(), patience.max(LAST_PATIENCE));
         // The last packet is sent in time, because without an end all hops would be lost.
-        let time_for_hops = TIMEOUT.saturating_sub(patience + last_patience + PROBE_TIMEOUT);
+        let time_for_hops = TIMEOUT.saturating_sub(patience + last_patience + FINISH_TIMEOUT);
         let end = loop {
             let sent_at = Instant::now();
             let is_late = begun.elapsed() > time_for_hops;
@@ -145,7 +143,9 @@ mod system {
             };
             match send(&mut flow, ttl, patience).await? {
                 Reply::Connected(stream) => {
-                    finish(stream, peer, prober).await;
+                    if limit_hops(&SockRef::from(&stream), flow.target, TTL).is_ok() {
+                        prober.finish(stream, peer).await;
+                    }
                     break TraceEnd::Reached;
                 }
                 Reply::End(end) => break end,
@@ -173,7 +173,7 @@ mod system {
         if !matches!(end, TraceEnd::Reached | TraceEnd::Refused) {
             while hops.pop_if(|hop| hop.is_none()).is_some() {}
         }
-        Ok(Trace { flow, is_of_failure: false, hops, end })
+        Ok(Trace { flow, is_of_failure: false, others_work: false, hops, end })
     }
 
     /// Whether the last router was in the route too often.
@@ -222,25 +222,13 @@ mod system {
     /// Begins to connect. An answer may arrive while this runs.
     fn start(flow: &Flow, ttl: u32) -> io::Result<Result<TcpStream, Reply>> {
         let target = flow.target;
-        let socket = open(target)?;
-        // The target's kernel keeps nothing of a connection that is reset.
-        socket.set_linger(Some(Duration::ZERO))?;
-        let any: IpAddr = match target {
-            SocketAddr::V4(_) => {
-                setsockopt(&socket, Ipv4RecvErr, &true)?;
-                socket.set_ttl_v4(ttl)?;
-                Ipv4Addr::UNSPECIFIED.into()
-            }
-            SocketAddr::V6(_) => {
-                setsockopt(&socket, Ipv6RecvErr, &true)?;
-                socket.set_unicast_hops_v6(ttl)?;
-                Ipv6Addr::UNSPECIFIED.into()
-            }
-        };
-        if flow.source_port != 0 {
-            socket.set_reuse_address(true)?;
-            socket.bind(&SocketAddr::new(any, flow.source_port).into())?;
+        let socket = open_from(*flow)?;
+        match target {
+            SocketAddr::V4(_) => setsockopt(&socket, Ipv4RecvErr, &true)?,
+            SocketAddr::V6(_) => setsockopt(&socket, Ipv6RecvErr, &true)?,
         }
+        limit_hops(&socket, target, ttl)?;
+        let any = any_address(target);
         let watched = socket.try_clone()?;
         match begin(socket, target) {
             Ok(stream) => Ok(Ok(stream)),
@@ -307,30 +295,11 @@ mod system {
         Some(Reply::End(end))
     }
 
-    /// With TLS, sends a probe on a connection that the trace opened. Otherwise the target would
-    /// count a failed handshake.
-    async fn finish(stream: TcpStream, peer: &ProbeTarget<'_>, prober: &Prober) {
-        if prober.guard.tls.get().client.is_none() {
-            return;
+    fn limit_hops(socket: &Socket, target: SocketAddr, ttl: u32) -> io::Result<()> {
+        match target {
+            SocketAddr::V4(_) => socket.set_ttl_v4(ttl),
+            SocketAddr::V6(_) => socket.set_unicast_hops_v6(ttl),
         }
-        let socket = SockRef::from(&stream);
-        let restored = match stream.peer_addr() {
-            Ok(SocketAddr::V6(_)) => socket.set_unicast_hops_v6(TTL),
-            _ => socket.set_ttl_v4(TTL),
-        };
-        if restored.and_then(|()| socket.set_linger(None)).is_err() {
-            return;
-        }
-        let probing = async {
-            let dialled = peer.secure(stream, Duration::ZERO, &prober.guard).await.ok()?;
-            if prober.http2_fallback.needs_http2(peer.target) {
-                return None;
-            }
-            let request = encode_request(peer, &prober.guard, &dialled, None)?;
-            exchange(peer, dialled, request).await.ok()
-        };
-        // The trace is complete, whatever the target answers.
-        let _ = tokio::time::timeout(PROBE_TIMEOUT, probing).await;
     }
 
     #[cfg(test)]

@@ -112,7 +112,13 @@ mod tests {
     #[test]
     fn a_route_is_transmitted_completely_or_with_the_reason_why_there_is_none() {
         let flow = Flow { source_port: 7, target: "10.0.0.1:8081".parse().unwrap() };
-        let trace = Trace { flow, is_of_failure: true, hops: vec![None], end: TraceEnd::Silent };
+        let trace = Trace {
+            flow,
+            is_of_failure: true,
+            others_work: false,
+            hops: vec![None],
+            end: TraceEnd::Silent,
+        };
         let (target, age) = ("owl".parse().unwrap(), Duration::from_secs(3));
         let dated = DatedTrace { target, age, trace };
         let route = Route { now: dated.clone(), before: Some(dated.clone()) };

@@ -1920,7 +1920,7 @@ pub struct Section {
     /// the source asks no such name.
     /// 13, in a frame: lost packets whose direction is known, of the same time as the retransmissions in the cells; absent if there are none.
     /// 14, in a frame: the alerts that the source knows a receiver to have; absent if the source sends no alerts.
-    /// 15, in a frame: traces of routes to nodes that the source does not reach; absent if there are none.
+    /// 15, in a frame: traces of routes about present faults, and pairs in which the same source ports fail every time; absent if there are none.
     /// 17 to 271, in a frame: cells of another kind of probe, whose number is this minus 16, as in 5. A bot that does not measure it carries them on.
     /// 272, in a frame: checks of services outside the mesh, each with its length as a varint, and the upper 4 little-endian bytes of the hash of its
     /// text. A check that the source measures continues with a byte (0 not measured, 1 ok, 2 and above failed, as in 5), and as varints: microseconds until
@@ -1943,7 +1943,7 @@ pub struct Section {
     /// More bytes may follow in later releases.
     /// Of kind 7: for each cell that has a note, by its place, two varints: how many places are skipped before it, and the note. 1: the connection was
     /// accepted, and nothing answered. 2: a proxy answered that it does not reach the bot. 3: small packets get there, and large ones do not. 68 and
-    /// above: the same, and packets of so many bytes still get there. A bot leaves out other notes.
+    /// above: the same, and packets of so many bytes still get there. 4: other connections to the target were answered at the same time. A bot leaves out other notes.
     /// Of kind 10, for each pair: a varint number of places that are skipped before it, a byte with what speaks for it being slow, in tenths of a
     /// nat, and the latency code of the usual total in two little-endian bytes.
     /// Of kind 13, for each pair with lost packets: a varint number of places that are skipped before it, and two varints: how many packets were lost
@@ -1957,12 +1957,15 @@ pub struct Section {
     /// the source's, 9 plain text, 10 a certificate that names another node, 11 another mesh, 12 the host is not reached at its target), a varint of
     /// Unix seconds when the certificate expired, or 0, a varint of seconds since the host was first refused, before the frame was published, and a
     /// varint length and the name of the node that had the address last, or 0. More bytes may follow in each entry in later releases.
-    /// Of kind 15: at most 4 entries, each a varint length and so many bytes: a varint number of places that are skipped before the target, a varint of
-    /// seconds since the trace, before the frame was published, a byte of flags (1: addresses are of IPv6 and have 16 bytes, otherwise 4; 2: a probe
-    /// failed with the same ports), and a byte with the end (1 the target accepted the connection, 2 it was refused, 3 a router rejected it, 4 a router
-    /// has no way to the target, 5 a loop, 6 no answer). Then the source port and the port of the target in two little-endian bytes each, the address of
-    /// the target, for the ends 3 and 4 the address of the router, and a varint number of hops. Each hop is a varint, 0 for a router that did not
-    /// answer, otherwise the microseconds until its answer plus 1, followed by its address. More bytes may follow in each entry in later releases.
+    /// Of kind 15: at most 40 entries, each a varint length and so many bytes: a byte with its kind, a varint with the place of the target, and a varint
+    /// of seconds before the frame was published. A bot leaves out other kinds than these, and more bytes may follow in each entry in later releases.
+    /// Kind 1 is a trace, made so many seconds ago: a byte of flags (1: addresses are of IPv6 and have 16 bytes, otherwise 4; 2: a probe failed with the
+    /// same ports; 4: these ports fail every time while others work), and a byte with the end (1 the target accepted the connection, 2 it was refused,
+    /// 3 a router rejected it, 4 a router has no way to the target, 5 a loop, 6 no answer). Then the source port and the port of the target in two
+    /// little-endian bytes each, the address of the target, for the ends 3 and 4 the address of the router, and a varint number of hops. Each hop is a
+    /// varint, 0 for a router that did not answer, otherwise the microseconds until its answer plus 1, followed by its address. A trace that arrived
+    /// was made during the fault, unless another one has the same ports. Kind 2 is a pair in which the same source ports have failed for so many
+    /// seconds: a byte with the number of ports that were tried, and one with the number of those that fail.
     /// Of kind 14: 8 little-endian bytes that identify the receiver, and then at most 64 entries, each the id of an incident in 8 little-endian bytes,
     /// and a varint: four times the milliseconds since the receiver got the latest message about it, before the frame was published, plus 1 if that
     /// message opened the alert, plus 2 if the source still sees the incident.

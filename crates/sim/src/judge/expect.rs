@@ -13,6 +13,10 @@ pub struct Expect {
     pub blames: Vec<(Blame, &'static [Kind])>,
     /// Other incidents that are allowed: they are true, but not the main problem.
     pub also: Vec<(Blame, &'static [Kind])>,
+    /// Words that every observer must show before the repair: one of each list.
+    pub says: Vec<Vec<String>>,
+    /// Words that no observer may show.
+    pub never: Vec<String>,
     /// Hosts that are cut off. They cannot know what else is broken.
     pub cut_off: Vec<HostId>,
     /// The hosts that the fault affects.

@@ -1,6 +1,7 @@
 //! All faults, and the incidents that the bots should report for them.
 
 mod large;
+mod routers;
 
 use std::time::Duration;
 
@@ -345,6 +346,14 @@ pub const ALL: &[Fault] = &[
     large::PATH_ONE_WAY,
     large::NODE,
     large::ZONE,
+    routers::LINK,
+    routers::LINK_ONE_WAY,
+    routers::LINK_SILENT_ROUTERS,
+    routers::LINK_FEW_ANSWERS,
+    routers::DEAD_HOP,
+    routers::DEAD_HOP_SILENT_ROUTERS,
+    routers::DEAD_HOP_FEW_ANSWERS,
+    routers::FIREWALL,
     fault("zone cut", zone, cut_groups, join_groups),
     scarce(fault("zone cut, gossip scarce", zone, cut_groups, join_groups)),
     scarce(fault(

@@ -1,11 +1,11 @@
 //! A host, its process, and the input that waits while the process does not run.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use canary_core::{
-    CallError, CallId, Core, Failure, Labels, NodeName, Note, Output, ProbeId, ProbeReport,
-    Request, RequestId, Response, Target, Time,
+    BurstId, CallError, CallId, Core, Failure, Flow, Labels, NodeName, Note, Output, PortResult,
+    ProbeId, ProbeReport, Request, RequestId, Response, Target, Time, Trace, TraceId,
 };
 
 use super::cpu::{self, Cpu};
@@ -81,8 +81,8 @@ pub(super) struct Host {
     /// Calls that have not ended, with the host that was called. The answer or the timeout ends
     /// them, whichever comes first.
     pub(super) open_calls: BTreeMap<CallId, Option<HostId>>,
-    /// Probes that have not ended. They end in the same way.
-    pub(super) open_probes: BTreeSet<ProbeId>,
+    /// Probes that have not ended, with their ports if there are routers. They end in the same way.
+    pub(super) open_probes: BTreeMap<ProbeId, Option<Flow>>,
     /// Whether the bot ended because its name was taken.
     pub(super) refused_name: bool,
     pub(super) left: bool,
@@ -123,7 +123,7 @@ impl Host {
             next_request: 0,
             waiting: BTreeMap::new(),
             open_calls: BTreeMap::new(),
-            open_probes: BTreeSet::new(),
+            open_probes: BTreeMap::new(),
             refused_name: false,
             left: false,
             wake_at: None,
@@ -210,13 +210,21 @@ pub(super) enum Input {
         /// The host that answered; `None` if none did.
         from: Option<HostId>,
     },
+    Trace {
+        id: TraceId,
+        result: Result<Trace, String>,
+    },
+    Burst {
+        id: BurstId,
+        results: Vec<PortResult>,
+    },
 }
 
 impl Input {
     /// The host that sent the packet with this input; `None` if there was no packet.
     pub(super) fn sender(&self) -> Option<HostId> {
         match self {
-            Self::Wake | Self::Thaw => None,
+            Self::Wake | Self::Thaw | Self::Trace { .. } | Self::Burst { .. } => None,
             Self::V1(v1) => v1.sender(),
             Self::Knock(knock) => Some(knock.prober),
             Self::Request { from, .. } => Some(from.caller),
@@ -345,10 +353,15 @@ impl World {
                 }
             }
             Input::Probe { probe, report, .. } => {
-                if host.open_probes.remove(&probe) {
+                if let Some(flow) = host.open_probes.remove(&probe) {
+                    if let (Some(flow), ProbeReport::Failed(_)) = (flow, &report) {
+                        core.handle_failed_connection(probe, flow);
+                    }
                     core.handle_probe(probe, report, now);
                 }
             }
+            Input::Trace { id, result } => core.handle_trace(id, result, now),
+            Input::Burst { id, results } => core.handle_burst(id, &results, now),
             // These were handled above.
             Input::Knock(_) | Input::V1(_) => {}
         }
@@ -371,8 +384,12 @@ impl World {
                 Output::Call { id: call, target, peer, request, timeout } => {
                     self.call(id, call, (&target, peer), request, timeout);
                 }
-                // The hosts of the simulator do not trace routes.
-                Output::Trace { .. } => {}
+                Output::Trace { id: trace, peer, flow, .. } => {
+                    self.trace(id, trace, &peer.target, flow)
+                }
+                Output::Burst { id: burst, peer, source_ports, patience, .. } => {
+                    self.burst(id, burst, &peer.target, &source_ports, patience);
+                }
                 Output::Reply { to, response } => self.reply(id, to, response),
                 // The simulated mesh has no services outside.
                 Output::Check(_) => {}

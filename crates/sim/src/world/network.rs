@@ -50,7 +50,7 @@ impl World {
     }
 
     /// The link between two hosts.
-    fn way(&self, a: HostId, b: HostId) -> Link {
+    pub(super) fn way(&self, a: HostId, b: HostId) -> Link {
         let of_pair = || self.ways.get(&(a.min(b), a.max(b))).copied();
         self.hosts[a.0].way.or(self.hosts[b.0].way).or_else(of_pair).unwrap_or(self.link)
     }
@@ -114,7 +114,7 @@ impl World {
             let found = to.and_then(|to| self.limits.get(&(from, to)).copied());
             let note = found.map(|bytes_max| Note::LargeLost(Some(bytes_max)));
             let report = ProbeReport::Discarded.with_note(note);
-            self.hosts[from.0].open_probes.insert(probe);
+            self.hosts[from.0].open_probes.insert(probe, None);
             let ended = Input::Probe { probe, report, from: None };
             return self.schedule(self.now + timeout, from, ended);
         }
@@ -127,7 +127,8 @@ impl World {
             report: ProbeReport::Failed(failure),
             from: None,
         };
-        self.hosts[from.0].open_probes.insert(probe);
+        let (flow, at_routers) = to.and_then(|to| self.open_flow(from, to)).unzip();
+        self.hosts[from.0].open_probes.insert(probe, flow);
         self.schedule(self.now + timeout, from, fail(Failure::Timeout));
         let Some(to) = to else {
             return self.schedule(self.now + connect, from, fail(Failure::Refused));
@@ -140,7 +141,7 @@ impl World {
             return;
         }
         let barred = self.hosts[from.0].barred.or(self.hosts[to.0].barred);
-        match self.denied(from, to).or(barred) {
+        match at_routers.flatten().or(self.denied(from, to)).or(barred) {
             Some(Failure::Timeout) => {}
             Some(failure) => self.schedule(self.now + connect, from, fail(failure)),
             None => {
@@ -160,7 +161,7 @@ impl World {
     pub(super) fn answer_knock(&mut self, id: HostId, knock: Knock, record: &Record) {
         let Knock { prober, prober_run, probe, sent, connect, retransmissions, note } = knock;
         if self.hosts[prober.0].run != prober_run
-            || !self.hosts[prober.0].open_probes.contains(&probe)
+            || !self.hosts[prober.0].open_probes.contains_key(&probe)
         {
             return;
         }
@@ -246,7 +247,10 @@ impl World {
         if to.is_some_and(|to| !self.linked(from, to)) {
             return;
         }
-        match (to, to.map_or(Some(Failure::Refused), |to| self.denied(from, to))) {
+        // A connection that is open keeps its link.
+        let new = to.filter(|to| !self.hosts[from.0].connections.contains_key(to));
+        let at_routers = new.and_then(|to| self.open_flow(from, to)?.1);
+        match (to, at_routers.or(to.map_or(Some(Failure::Refused), |to| self.denied(from, to)))) {
             (Some(to), None) => {
                 self.connect(from, to);
                 if matches!(&request, Request::Exchange(exchange) if self.hangs(from, to, exchange))

@@ -1,0 +1,265 @@
+//! Finds out whether one of several parallel links to a node is broken.
+//!
+//! If a probe of a living node fails, its packets may have been lost by chance, the whole way may be
+//! down, or the probe took one of several parallel links that is broken. Only in the last case do
+//! the same source ports fail every time while others work. So this bot tries the port that failed
+//! once more. If it still fails, a burst of other ports follows. Those that fail are tried again,
+//! each time together with a port that works.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::cell::Failure;
+use crate::code::LatencyCode;
+use crate::context::{Context, Fact};
+use crate::limits::{
+    BURST_PORTS, BURST_REPEATS, CHECK_AFTER, PORTS_CONFIRMED_EVERY, PORTS_SUSPECTED_MAX,
+};
+use crate::liveness::Status;
+use crate::member::Member;
+use crate::members::Slot;
+use crate::orders::{BurstId, Output};
+use crate::ports::{PortResult, PortShare, SortedFlows};
+use crate::probes::Probing;
+use crate::time::Time;
+use crate::trace::Flow;
+
+/// The shortest time that a node gets to answer. A slow pair gets twice the time of its probes.
+const PATIENCE_MIN: Duration = Duration::from_millis(300);
+/// How many ports of a burst may fail once and work later. With more, packets are lost by chance.
+const RECOVERED_MAX: u8 = 1;
+/// Failing ports are forgotten if this many confirmations in a row had no result.
+const UNCONFIRMED_MAX: u32 = 3;
+/// A source port that the kernel chooses. Firewalls may allow only the ports of its range.
+const ANY_PORT: u16 = 0;
+
+/// A connection that failed although its node is alive.
+#[derive(Debug)]
+struct Suspect {
+    flow: Flow,
+    /// When its probe was ordered.
+    since: Time,
+    stage: Stage,
+    /// The attempts that are under way.
+    sent: Option<BurstId>,
+}
+
+/// The next attempts for a suspect.
+#[derive(Debug)]
+enum Stage {
+    /// Its port alone. Most suspicions end here.
+    Retry,
+    /// Its port and many others.
+    Burst,
+    /// The ports that failed, and one that works.
+    Repeat { found: Found, repeats: u8, recovered: u8 },
+    /// Its port and one that works, now and then, until the link is repaired.
+    Confirm { found: Found, tried_at: Time, unconfirmed: u32 },
+}
+
+/// The result of a burst.
+#[derive(Debug)]
+struct Found {
+    /// The flow of the suspect is the first one that fails.
+    flows: SortedFlows,
+    /// Ports that were tried, without that of the suspect.
+    tried: u8,
+}
+
+/// The pairs whose ports are being tried, or are known to fail.
+#[derive(Debug, Default)]
+pub(crate) struct ParallelLinks {
+    is_on: bool,
+    suspects: BTreeMap<Slot, Suspect>,
+}
+
+impl ParallelLinks {
+    /// Allows bursts.
+    pub(crate) fn enable(&mut self) {
+        self.is_on = true;
+    }
+
+    /// Handles the result of a scheduled probe. `failure` is `None` if it was answered.
+    pub(crate) fn recorded(&mut self, probing: &Probing, failure: Option<Failure>, cx: &Context) {
+        // Any other failure is an answer of the target, so the links work.
+        let is_of_path = matches!(failure, Some(Failure::Timeout | Failure::Unreachable));
+        // A pair that keeps failing was examined after its first failure.
+        let is_new =
+            |member: &Member| is_fit(member) && !member.pair.failed_again() && !member.pair.hangs();
+        if let Some(flow) = probing.flow
+            && self.is_on
+            && is_of_path
+            && self.suspects.len() < PORTS_SUSPECTED_MAX
+            && cx.members.get(probing.slot).is_some_and(is_new)
+        {
+            let suspect =
+                Suspect { flow, since: probing.ordered_at, stage: Stage::Retry, sent: None };
+            self.suspects.entry(probing.slot).or_insert(suspect);
+        }
+    }
+
+    /// Whether the latest attempts to reach a node show that some ports fail and others work.
+    pub(crate) fn others_work(&self, slot: Slot) -> bool {
+        let stage = self.suspects.get(&slot).map(|suspect| &suspect.stage);
+        matches!(stage, Some(Stage::Repeat { .. } | Stage::Confirm { unconfirmed: 0, .. }))
+    }
+
+    /// Orders the next attempts, with at most one burst. Call it once a second.
+    pub(crate) fn send(&mut self, cx: &mut Context) {
+        let is_unfit = |slot: &Slot| !cx.members.get(*slot).is_some_and(is_fit);
+        for slot in self.suspects.keys().copied().filter(is_unfit).collect::<Vec<_>>() {
+            self.forget(slot, cx);
+        }
+        if !cx.load.keeps_up() {
+            return;
+        }
+        let mut may_burst = true;
+        for (slot, suspect) in &mut self.suspects {
+            let Some(member) = cx.members.get(*slot) else { continue };
+            let Some(source_ports) = suspect.next_ports(&mut may_burst, cx.now.time) else {
+                continue;
+            };
+            let patience = patience(member).min(cx.config.probe_timeout);
+            let (id, peer) = (BurstId(cx.outbox.number()), Arc::clone(&member.record));
+            suspect.sent = Some(id);
+            let target = suspect.flow.target;
+            cx.outbox.push(Output::Burst { id, peer, target, source_ports, patience });
+        }
+    }
+
+    /// Handles the results of the attempts. A port that this host could not use has none.
+    pub(crate) fn ended(&mut self, id: BurstId, results: &[PortResult], cx: &mut Context) {
+        let slot = self.suspects.iter().find(|(_, suspect)| suspect.sent == Some(id));
+        let slot = slot.map(|(slot, _)| *slot);
+        let Some((slot, suspect)) = slot.and_then(|slot| self.suspects.remove_entry(&slot)) else {
+            return;
+        };
+        let was_known = suspect.known().is_some();
+        if let Some(suspect) = suspect.after(results, cx.now.time) {
+            self.suspects.insert(slot, suspect);
+        }
+        if self.flows(slot).is_some() != was_known {
+            cx.add(Fact::PortsChanged(slot));
+        }
+    }
+
+    /// The connections to a node that fail and that work, if the same ones fail every time.
+    pub(crate) fn flows(&self, slot: Slot) -> Option<&SortedFlows> {
+        Some(&self.suspects.get(&slot)?.known()?.flows)
+    }
+
+    /// The pairs in which the same ports fail every time, and since when, for the own row.
+    pub(crate) fn published(&self) -> Vec<(Slot, Time, PortShare)> {
+        let published = |(slot, suspect): (&Slot, &Suspect)| {
+            let Found { flows, tried } = suspect.known()?;
+            let failed = u8::try_from(flows.failing.len() - 1).unwrap_or(u8::MAX);
+            Some((*slot, suspect.since, PortShare { tried: *tried, failed }))
+        };
+        self.suspects.iter().filter_map(published).collect()
+    }
+
+    /// Drops everything about a node.
+    pub(crate) fn forget(&mut self, slot: Slot, cx: &mut Context) {
+        if self.suspects.remove(&slot).is_some_and(|suspect| suspect.known().is_some()) {
+            cx.add(Fact::PortsChanged(slot));
+        }
+    }
+}
+
+/// Whether a node may get bursts. Old bots have a limit of connections, an address must be proven to
+/// get any packets, and a node that no bot reaches may be overloaded.
+fn is_fit(member: &Member) -> bool {
+    member.is_gossip_partner() && member.liveness.status() == Status::Alive
+}
+
+fn patience(member: &Member) -> Duration {
+    let usual = member.pair.usual().latency().map(LatencyCode::decode);
+    usual.map_or(CHECK_AFTER, |usual| PATIENCE_MIN.max(usual * 2))
+}
+
+impl Suspect {
+    /// The result, once the same ports have failed every time.
+    fn known(&self) -> Option<&Found> {
+        match &self.stage {
+            Stage::Confirm { found, .. } => Some(found),
+            _ => None,
+        }
+    }
+
+    /// The source ports to try now. `None` if it has to wait.
+    fn next_ports(&self, may_burst: &mut bool, now: Time) -> Option<Vec<u16>> {
+        let own = self.flow.source_port;
+        match &self.stage {
+            _ if self.sent.is_some() => None,
+            Stage::Retry => Some(vec![own]),
+            Stage::Burst => std::mem::take(may_burst)
+                .then(|| [own].into_iter().chain([ANY_PORT; BURST_PORTS]).collect()),
+            Stage::Repeat { found, .. } => {
+                let flows = found.flows.failing.iter().chain(found.flows.working.first());
+                Some(flows.map(|flow| flow.source_port).collect())
+            }
+            Stage::Confirm { found, tried_at, .. } => {
+                let control = found.flows.working.first()?.source_port;
+                (now.since(*tried_at) >= PORTS_CONFIRMED_EVERY).then(|| vec![own, control])
+            }
+        }
+    }
+
+    /// The suspect after these results. `None` if its port works, or ports fail by chance.
+    fn after(self, results: &[PortResult], now: Time) -> Option<Self> {
+        let is_answered = |flow: &Flow| {
+            let result = results.iter().find(|result| result.source_port == flow.source_port);
+            result.map(|result| result.is_answered)
+        };
+        let own = is_answered(&self.flow);
+        if own == Some(true) {
+            return None;
+        }
+        // Without an answer to another port, the whole way may have been down.
+        let still_fails = own == Some(false) && results.iter().any(|result| result.is_answered);
+        let stage = match self.stage {
+            Stage::Retry if own == Some(false) => Stage::Burst,
+            Stage::Burst if still_fails => {
+                Stage::Repeat { found: Found::of(self.flow, results), repeats: 0, recovered: 0 }
+            }
+            Stage::Repeat { mut found, repeats, recovered } if still_fails => {
+                let SortedFlows { failing, working } = &mut found.flows;
+                let before = failing.len();
+                failing.retain(|flow| is_answered(flow) != Some(true));
+                let recovered = recovered + (before - failing.len()) as u8;
+                // The port that was just used may not be free yet.
+                working.rotate_left(1);
+                match repeats + 1 {
+                    _ if recovered > RECOVERED_MAX => return None,
+                    BURST_REPEATS => Stage::Confirm { found, tried_at: now, unconfirmed: 0 },
+                    repeats => Stage::Repeat { found, repeats, recovered },
+                }
+            }
+            Stage::Confirm { mut found, unconfirmed, .. } => {
+                let unconfirmed = if still_fails { 0 } else { unconfirmed + 1 };
+                if unconfirmed >= UNCONFIRMED_MAX {
+                    return None;
+                }
+                found.flows.working.rotate_left(1);
+                Stage::Confirm { found, tried_at: now, unconfirmed }
+            }
+            Stage::Retry | Stage::Burst | Stage::Repeat { .. } => return None,
+        };
+        Some(Self { stage, sent: None, ..self })
+    }
+}
+
+impl Found {
+    fn of(suspect: Flow, results: &[PortResult]) -> Self {
+        let others = results.iter().filter(|result| result.source_port != suspect.source_port);
+        let mut flows = SortedFlows { failing: vec![suspect], working: Vec::new() };
+        let mut tried = 0;
+        for PortResult { source_port, is_answered } in others.take(BURST_PORTS) {
+            let list = if *is_answered { &mut flows.working } else { &mut flows.failing };
+            list.push(Flow { source_port: *source_port, ..suspect });
+            tried += 1;
+        }
+        Self { flows, tried }
+    }
+}

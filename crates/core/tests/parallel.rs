@@ -1,0 +1,114 @@
+//! How a bot finds out that one of several parallel links is broken.
+
+#![allow(clippy::unwrap_used)]
+
+use std::time::Duration;
+
+use canary_core::{Config, Core, FailingPorts, Flow, Hop, Output, PortResult, Trace, TraceEnd};
+
+use crate::support::{Deed, World, admit, at, core, record, well};
+
+const FAULT_FROM: u64 = 40_000;
+
+/// The network between the bot and `node-1`: whether a source port fails at a time.
+type Fails = fn(u16, u64) -> bool;
+
+/// A bot with three members, and the attempts that it has ordered.
+struct Lab {
+    core: Core,
+    /// The time and the number of ports of each burst.
+    bursts: Vec<(u64, usize)>,
+    /// The port that the kernel chose last.
+    port: u16,
+}
+
+impl Lab {
+    fn new() -> Self {
+        let mut core = core(Config::default()).with_routes();
+        (0..3).for_each(|number| admit(&mut core, &record(&format!("node-{number}")), at(0)));
+        let mut lab = Self { core, bursts: Vec::new(), port: 40_000 };
+        lab.run((0, FAULT_FROM), |_, _| false);
+        lab
+    }
+
+    fn run(&mut self, (from, to): (u64, u64), fails: Fails) {
+        let Self { core, bursts, port } = self;
+        let mut flow = |wanted: u16| {
+            *port += 1;
+            let source_port = if wanted == 0 { *port } else { wanted };
+            Flow { source_port, target: "10.0.0.1:8081".parse().unwrap() }
+        };
+        let mut world = World::new(|output: &Output, now| match output {
+            Output::Probe { peer, .. } if peer.name.as_str() == "node-1" => {
+                let flow = flow(0);
+                if fails(flow.source_port, now) { Deed::Timeout(flow) } else { well(output) }
+            }
+            Output::Burst { source_ports, .. } => {
+                bursts.push((now, source_ports.len()));
+                let result = |wanted: &u16| {
+                    let source_port = flow(*wanted).source_port;
+                    PortResult { source_port, is_answered: !fails(source_port, now) }
+                };
+                Deed::Burst(source_ports.iter().map(result).collect()).after(300)
+            }
+            Output::Trace { flow: wanted, .. } => {
+                let flow = flow(wanted.map_or(0, |wanted| wanted.source_port));
+                let hop = Hop { address: "10.4.0.1".parse().unwrap(), rtt: Duration::ZERO };
+                let end =
+                    if fails(flow.source_port, now) { TraceEnd::Silent } else { TraceEnd::Reached };
+                let (is_of_failure, hops) = (wanted.is_some(), vec![Some(hop)]);
+                Deed::Trace(Trace { flow, is_of_failure, others_work: false, hops, end })
+            }
+            output => well(output),
+        });
+        (from..to).step_by(20).for_each(|now| world.step(core, now));
+    }
+
+    fn published(&self, now: u64) -> (Vec<FailingPorts>, Vec<Trace>) {
+        let row = self.core.snapshot(at(now)).own_row.unwrap();
+        let traces = row.routes(at(now).time).into_iter().map(|dated| dated.trace);
+        (row.failing_ports().collect(), traces.collect())
+    }
+}
+
+#[test]
+fn ports_that_fail_every_time_are_counted_traced_and_published_until_the_repair() {
+    let mut lab = Lab::new();
+    lab.run((FAULT_FROM, 100_500), |port, _| port % 4 == 0);
+    let (ports, traces) = lab.published(100_500);
+    let [FailingPorts { share, lasting, .. }] = ports[..] else { panic!("{ports:?}") };
+    assert_eq!((share.failed, share.tried), (4, 16));
+    assert!(lasting > Duration::from_secs(20), "{lasting:?}");
+    let failing: Vec<_> = traces.iter().filter(|trace| trace.others_work).collect();
+    assert_eq!(failing.len(), 5, "{traces:#?}");
+    assert!(failing.iter().all(|trace| trace.flow.source_port % 4 == 0), "{failing:#?}");
+    assert!(traces.iter().any(Trace::has_arrived), "{traces:#?}");
+    assert_eq!(lab.bursts.iter().filter(|(_, ports)| *ports > 16).count(), 1, "{:?}", lab.bursts);
+
+    lab.run((100_500, 120_000), |_, _| false);
+    assert_eq!(lab.published(120_000), (Vec::new(), Vec::new()));
+    let (last, _) = lab.bursts.last().unwrap();
+    assert!(*last < 107_000, "{:?}", lab.bursts);
+}
+
+#[test]
+fn other_faults_cost_few_attempts_and_are_no_broken_link() {
+    // The fault, and the most attempts that it may cause in two minutes.
+    let table: [(&str, Fails, usize); 4] = [
+        ("no fault", |_, _| false, 0),
+        ("the whole way is down", |_, _| true, 18),
+        ("a short break", |_, now| now < FAULT_FROM + 3500, 18),
+        (
+            "loss by chance",
+            |port, now| fastrand::Rng::with_seed(now << 16 | u64::from(port)).u8(..5) == 0,
+            150,
+        ),
+    ];
+    for (name, fails, attempts_max) in table {
+        let mut lab = Lab::new();
+        lab.run((FAULT_FROM, 160_000), fails);
+        assert_eq!(lab.published(160_000).0, [], "{name}");
+        let attempts: usize = lab.bursts.iter().map(|(_, ports)| ports).sum();
+        assert!(attempts <= attempts_max, "{name}: {:?}", lab.bursts);
+    }
+}

@@ -1,0 +1,226 @@
+//! Finds the router at which the failing paths of an incident end.
+//!
+//! One trace proves little, because routers often do not answer: some never do, all limit their
+//! answers, and answers get lost. So several traces must end at the same router, and others must not
+//! contradict them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use canary_core::{DatedTrace, NodeName, Snapshot, Trace, TraceEnd};
+
+use crate::finding::Finding;
+use crate::incident::{Culprit, Pairs};
+use crate::route::{Next, next_router};
+
+/// At least this many traces must agree until an incident names a router.
+const TRACES_MIN: usize = 3;
+/// Of this many failing traces, one may end on another route.
+const ELSEWHERE_ONE_IN: usize = 4;
+/// The share of failing traces through a router that must end there, beyond those that seem to by
+/// chance. If a parallel link is broken, about half of the connections fail on the way back instead.
+const ENDING_MIN: f64 = 0.3;
+
+/// A trace that did not arrive.
+#[derive(Debug)]
+struct Failed {
+    trace: Trace,
+    /// An earlier trace that arrived with the same ports.
+    before: Option<Trace>,
+    /// Whether it got as far as the working traces of its source. Then the answer was probably lost
+    /// on the way back, and the traces of the other direction show where.
+    passes_all_routers: bool,
+}
+
+/// The traces of one direction of an incident.
+#[derive(Debug, Default)]
+struct Traces {
+    failing: Vec<Failed>,
+    /// Traces that arrived during the fault.
+    working: Vec<Trace>,
+}
+
+/// Where the failing paths of one direction end.
+#[derive(Debug)]
+struct Place {
+    /// Some words for the summary of the incident.
+    clause: String,
+    evidence: String,
+}
+
+/// Adds the place of the fault to a finding, if several traces agree.
+pub(crate) fn add(finding: &mut Finding, snapshot: &Snapshot) {
+    let directions = traces_of(&finding.pairs, snapshot);
+    let place = |traces: &Traces| traces.rejection().or_else(|| traces.silence());
+    let places: Vec<_> = directions.iter().filter_map(place).collect();
+    let Some((first, other)) = places.split_first() else { return };
+    finding.evidence.push(first.evidence.clone());
+    let other = other.iter().map(|other| format!("in the other direction, {}", other.evidence));
+    finding.evidence.extend(other);
+    // The last router before a host that is down is not to blame.
+    if !matches!(finding.culprit, Culprit::Node(_)) {
+        finding.sentence.insert(&first.clause);
+    }
+}
+
+/// The traces of both directions. The same fault has another last router in each of them.
+fn traces_of(pairs: &Pairs, snapshot: &Snapshot) -> [Traces; 2] {
+    let has = |nodes: &[NodeName], node: &NodeName| nodes.binary_search(node).is_ok();
+    let ways = [(&pairs.sources, &pairs.targets), (&pairs.targets, &pairs.sources)];
+    let mut directions = <[Traces; 2]>::default();
+    let others = snapshot.members.iter().map(|member| (&member.record.name, member.row.as_ref()));
+    for (source, row) in others.chain([(&snapshot.me.name, snapshot.own_row.as_ref())]) {
+        let ways = ways.iter().zip(&mut directions).take(1 + usize::from(pairs.both_ways));
+        for ((_, targets), traces) in ways.filter(|((sources, _), _)| has(sources, source)) {
+            let of_row = row.into_iter().flat_map(|row| row.routes(snapshot.now.time));
+            traces.add(of_row.filter(|trace| has(targets, &trace.target)));
+        }
+    }
+    directions
+}
+
+impl Traces {
+    /// Adds the traces of one source.
+    fn add(&mut self, traces: impl Iterator<Item = DatedTrace>) {
+        let (arrived, failing): (Vec<_>, Vec<_>) =
+            traces.map(|dated| dated.trace).partition(Trace::has_arrived);
+        let (earlier, working): (Vec<_>, Vec<_>) = arrived
+            .into_iter()
+            .partition(|arrived| failing.iter().any(|failed| failed.flow == arrived.flow));
+        let furthest = working.iter().map(Trace::answered_hops).max();
+        self.failing.extend(failing.into_iter().map(|trace| Failed {
+            before: earlier.iter().find(|before| before.flow == trace.flow).cloned(),
+            passes_all_routers: trace.end == TraceEnd::Silent
+                && furthest.is_some_and(|furthest| trace.answered_hops() >= furthest),
+            trace,
+        }));
+        self.working.extend(working);
+    }
+
+    /// The routers that report that they reject the packets. One router may have several addresses.
+    fn rejection(&self) -> Option<Place> {
+        let rejecting = self.failing.iter().filter_map(|failed| match failed.trace.end {
+            TraceEnd::Rejected(router) => Some(router),
+            _ => None,
+        });
+        let traces = rejecting.clone().count();
+        let routers: BTreeSet<_> = rejecting.collect();
+        let verb = if routers.len() == 1 { "rejects" } else { "reject" };
+        let reject = format!("{} {verb}", addresses(&routers));
+        (traces >= TRACES_MIN && traces * 2 > self.failing.len()).then(|| Place {
+            clause: format!("{reject} the packets"),
+            evidence: format!("{reject} {}", self.paths(traces)),
+        })
+    }
+
+    /// The router after which no answers come.
+    fn silence(&self) -> Option<Place> {
+        let mut ends: BTreeMap<IpAddr, Vec<&Failed>> = BTreeMap::new();
+        for failed in self.failing.iter().filter(|failed| !failed.passes_all_routers) {
+            if let Some(router) = last_router(&failed.trace) {
+                ends.entry(router).or_default().push(failed);
+            }
+        }
+        let is_partial = self.failing.iter().any(|failed| failed.trace.others_work);
+        // If all ports fail, a trace that gets further shows that a router only did not answer.
+        let is_passed = |router: IpAddr| {
+            let others = ends.iter().filter(|(other, _)| **other != router);
+            others.flat_map(|(_, ending)| ending).any(|failed| passes(&failed.trace, router))
+        };
+        let candidates = ends.iter().filter(|(router, _)| is_partial || !is_passed(**router));
+        let (router, ending) = candidates.max_by_key(|(_, ending)| ending.len())?;
+        let is_on_route = |other: IpAddr, theirs: &[&Failed]| {
+            ending.iter().any(|failed| passes(&failed.trace, other))
+                || theirs.iter().any(|failed| passes(&failed.trace, *router))
+        };
+        let elsewhere =
+            ends.iter().filter(|(other, theirs)| *other != router && !is_on_route(**other, theirs));
+        let elsewhere: usize = elsewhere.map(|(_, theirs)| theirs.len()).sum();
+        let traces = ending.len();
+        let is_agreed = traces >= TRACES_MIN
+            && elsewhere * ELSEWHERE_ONE_IN <= traces + elsewhere
+            && self.is_more_than_chance(*router);
+        is_agreed.then(|| Place {
+            clause: format!("packets end after {router}"),
+            evidence: format!(
+                "{} end after {router}{}",
+                self.paths(traces),
+                self.next(*router, ending)
+            ),
+        })
+    }
+
+    /// Whether more failing traces end at a router than by chance. Traces that arrive show how often
+    /// all later routers are silent anyway.
+    fn is_more_than_chance(&self, router: IpAddr) -> bool {
+        let ending_share = |traces: Vec<&Trace>| {
+            let passing = traces
+                .into_iter()
+                .filter(|trace| passes(trace, router) || last_router(trace) == Some(router));
+            let ends = |trace: &&Trace| {
+                let is_last_router =
+                    trace.has_arrived() && trace.answered_hops() == trace.hops.len();
+                last_router(trace).or(trace.last_router()) == Some(router) && !is_last_router
+            };
+            passing.clone().filter(ends).count() as f64 / passing.count().max(1) as f64
+        };
+        let failing = self.failing.iter().map(|failed| &failed.trace);
+        let before = self.failing.iter().filter_map(|failed| failed.before.as_ref());
+        let by_chance = ending_share(self.working.iter().chain(before).collect());
+        ending_share(failing.collect()) >= ENDING_MIN + by_chance
+    }
+
+    /// Such as `the 14 failing paths that were traced`.
+    fn paths(&self, traces: usize) -> String {
+        match self.failing.len() {
+            all if all == traces => format!("the {all} failing paths that were traced"),
+            all => format!("{traces} of {all} failing paths that were traced"),
+        }
+    }
+
+    /// What is known of the routers after the last one.
+    fn next(&self, router: IpAddr, ending: &[&Failed]) -> String {
+        let before =
+            next_routers(ending.iter().filter_map(|failed| failed.before.as_ref()), router);
+        let is_avoided = |next: &IpAddr| !self.working.iter().any(|trace| passes(trace, *next));
+        let before: BTreeSet<_> = before.into_iter().filter(is_avoided).collect();
+        let remaining = next_routers(self.working.iter(), router);
+        match (addresses(&before), self.working.len()) {
+            _ if before.is_empty() && remaining.is_empty() => String::new(),
+            _ if before.is_empty() => {
+                format!("; paths that work go on to {}", addresses(&remaining))
+            }
+            (before, 0 | 1) => format!(", and went on to {before} before"),
+            (before, working) => {
+                format!("; the {working} that work avoid {before}, which came next before")
+            }
+        }
+    }
+}
+
+/// The router at which a trace ended. Its report that there is no way counts like silence after it.
+fn last_router(trace: &Trace) -> Option<IpAddr> {
+    match trace.end {
+        TraceEnd::Silent => trace.last_router(),
+        TraceEnd::Unreachable(router) | TraceEnd::Rejected(router) => Some(router),
+        TraceEnd::Reached | TraceEnd::Refused | TraceEnd::Loop => None,
+    }
+}
+
+fn passes(trace: &Trace, router: IpAddr) -> bool {
+    trace.hops.iter().flatten().any(|hop| hop.address == router)
+}
+
+/// The routers that follow one router in these traces.
+fn next_routers<'a>(traces: impl Iterator<Item = &'a Trace>, router: IpAddr) -> BTreeSet<IpAddr> {
+    let next = |trace| match next_router(trace, router) {
+        Next::Router(next) => Some(next),
+        Next::None | Next::Unknown => None,
+    };
+    traces.filter_map(next).collect()
+}
+
+/// A few addresses, and how many more there are.
+fn addresses(routers: &BTreeSet<IpAddr>) -> String {
+    crate::text::list(&routers.iter().collect::<Vec<_>>())
+}

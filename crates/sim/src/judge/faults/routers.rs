@@ -1,0 +1,153 @@
+//! Faults of the routers of a zone. The bots must name the place, too.
+
+use canary_insight::Kind;
+
+use super::{CUT, Expect, Fault, each_pair, fault, join_groups, warm, zone};
+use crate::judge::Mesh;
+use crate::judge::wording::PARALLEL_LINK;
+use crate::world::{PARALLEL_LINKS, Router, Wire};
+
+/// How many answers a router sends a second if it limits them. Some real ones send even fewer.
+const ANSWERS_LIMITED: f64 = 5.0;
+
+fn last_zone(mesh: &Mesh) -> usize {
+    mesh.zones.last().copied().unwrap_or_default()
+}
+
+fn wires(zone: usize) -> impl Iterator<Item = Wire> {
+    let both = move |link| [true, false].map(|is_outbound| Wire { zone, link, is_outbound });
+    (0..PARALLEL_LINKS).flat_map(both)
+}
+
+/// Expects that no router of another zone is named as the place.
+fn spare_other_zones(mesh: &Mesh, expect: &mut Expect) {
+    for zone in 0..last_zone(mesh) {
+        let routers = [Router::Inner(zone), Router::Border(zone)].map(Router::address);
+        for address in routers.into_iter().chain(wires(zone).map(Wire::address)) {
+            expect.never.extend([format!("after {address}"), format!("{address} reject")]);
+        }
+    }
+}
+
+/// Expects that a router before the parallel links of the last zone is named as the place.
+fn expect_place(mesh: &Mesh, expect: &mut Expect) {
+    let zone = last_zone(mesh);
+    let routers = [Router::Inner(zone), Router::Border(zone)];
+    expect.says.push(routers.map(|router| format!("after {}", router.address())).to_vec());
+}
+
+/// Breaks one link of the last zone in these directions.
+fn break_link(mesh: &mut Mesh, expect: &mut Expect, directions: &[bool]) {
+    let (zone, link) = (last_zone(mesh), mesh.rng.u8(..PARALLEL_LINKS));
+    for wire in wires(zone) {
+        if wire.link == link && directions.contains(&wire.is_outbound) {
+            mesh.world.routers().broken.insert(wire);
+        } else {
+            expect
+                .never
+                .extend(["avoid", "went on to"].map(|words| format!("{words} {}", wire.address())));
+        }
+    }
+    spare_other_zones(mesh, expect);
+    expect.says.push(vec![PARALLEL_LINK.to_owned()]);
+    expect.blame_groups(&[Kind::GroupLossy]);
+}
+
+fn break_all_links(mesh: &mut Mesh, expect: &mut Expect) {
+    let zone = last_zone(mesh);
+    mesh.world.routers().broken.extend(wires(zone));
+    // Connections that are already open end, too.
+    each_pair(expect, |a, b| mesh.world.cut(a, b, true));
+    spare_other_zones(mesh, expect);
+    expect.blame_groups(CUT);
+}
+
+/// Chooses the last zone. The border routers of all other zones never answer.
+fn zone_behind_silent_routers(mesh: &mut Mesh, expect: &mut Expect) {
+    let others = (0..last_zone(mesh)).map(Router::Border);
+    mesh.world.routers().silent.extend(others);
+    zone(mesh, expect);
+}
+
+fn zone_with_few_answers(mesh: &mut Mesh, expect: &mut Expect) {
+    mesh.world.routers().answers_max = Some(ANSWERS_LIMITED);
+    zone(mesh, expect);
+}
+
+fn repair(mesh: &mut Mesh, expect: &mut Expect) {
+    let routers = mesh.world.routers();
+    routers.broken.clear();
+    routers.rejecting.clear();
+    routers.silent.clear();
+    routers.answers_max = None;
+    join_groups(mesh, expect);
+}
+
+fn broken_link(mesh: &mut Mesh, expect: &mut Expect) {
+    break_link(mesh, expect, &[true, false]);
+    expect_place(mesh, expect);
+}
+
+fn dead_hop(mesh: &mut Mesh, expect: &mut Expect) {
+    break_all_links(mesh, expect);
+    expect_place(mesh, expect);
+}
+
+pub(super) const LINK: Fault = warm(fault("one link of four broken", zone, broken_link, repair));
+
+pub(super) const LINK_ONE_WAY: Fault = warm(fault(
+    "one link of four broken one way",
+    zone,
+    |mesh, expect| {
+        break_link(mesh, expect, &[true]);
+        expect_place(mesh, expect);
+    },
+    repair,
+));
+
+pub(super) const LINK_SILENT_ROUTERS: Fault = warm(fault(
+    "one link of four broken, silent routers",
+    zone_behind_silent_routers,
+    broken_link,
+    repair,
+));
+
+/// With so few answers the place may stay unknown, but it must not be wrong.
+pub(super) const LINK_FEW_ANSWERS: Fault = warm(fault(
+    "one link of four broken, routers limit answers",
+    zone_with_few_answers,
+    |mesh, expect| break_link(mesh, expect, &[true]),
+    repair,
+));
+
+pub(super) const DEAD_HOP: Fault = fault("dead hop", zone, dead_hop, repair);
+
+pub(super) const DEAD_HOP_SILENT_ROUTERS: Fault =
+    fault("dead hop, silent routers", zone_behind_silent_routers, dead_hop, repair);
+
+pub(super) const DEAD_HOP_FEW_ANSWERS: Fault =
+    fault("dead hop, routers limit answers", zone_with_few_answers, dead_hop, repair);
+
+pub(super) const FIREWALL: Fault = fault(
+    "rejecting firewall",
+    zone,
+    |mesh, expect| {
+        let zone = last_zone(mesh);
+        mesh.world.routers().rejecting.insert(Router::Border(zone));
+        let unreachable = Some(canary_core::Failure::Unreachable);
+        each_pair(expect, |a, b| {
+            mesh.world.deny(a, b, unreachable);
+            mesh.world.deny(b, a, unreachable);
+        });
+        // The firewall answers with the address at which a packet arrived.
+        let inside = wires(zone).filter(|wire| wire.is_outbound).map(Wire::address);
+        let addresses = inside.chain([Router::Border(zone).address()]);
+        expect
+            .says
+            .push(addresses.map(|address| format!("(network unreachable): {address}")).collect());
+        expect.says.push(vec!["reject the packets".to_owned(), "rejects the packets".to_owned()]);
+        spare_other_zones(mesh, expect);
+        expect.blame_groups(CUT);
+    },
+    repair,
+);
