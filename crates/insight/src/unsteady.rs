@@ -130,7 +130,7 @@ impl Unsteadiness {
         match (self.0.binary_search_by_key(&target, |pair| pair.target), failure) {
             (Err(_), None) => {}
             (Err(place), Some(kind)) => {
-                self.0.insert(place, Unsteady::new(target, kind, attempted))
+                self.0.insert(place, Unsteady::new(target, kind, attempted));
             }
             (Ok(place), failure) => {
                 let pair = &mut self.0[place];

@@ -340,7 +340,7 @@ impl Driver {
             Ok(Done::Call(id, result)) => self.parts.core.handle_response(id, result, clock::now()),
             Ok(Done::Trace(id, result)) => self.parts.core.handle_trace(id, result, clock::now()),
             Ok(Done::Burst(id, results)) => {
-                self.parts.core.handle_burst(id, &results, clock::now())
+                self.parts.core.handle_burst(id, &results, clock::now());
             }
             Ok(Done::Check(check, report)) => {
                 self.parts.core.handle_check(&check, report, clock::now());
