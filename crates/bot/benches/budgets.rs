@@ -1,13 +1,15 @@
 //! Measures the resource usage of real bots and compares it with the budgets. Exits with 1 if one
 //! of them is exceeded.
 //!
-//! In the first part, one real bot stores the full matrix of a mesh whose other hosts are puppets.
-//! The puppets answer its probes, and one of them sends the rows of all hosts. In the second part,
+//! In the first part, one real bot is in a large mesh whose other hosts are test programs. They
+//! cause the work that real bots would. In the second part,
 //! forty real bots are idle, without TLS and with it. To run only this part, use
 //! `cargo bench -p canary-bot --bench budgets -- forty`.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
+#[path = "budgets/peers.rs"]
+mod peers;
 #[path = "../tests/support/mod.rs"]
 mod support;
 
@@ -15,8 +17,9 @@ use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use peers::Peers;
 use support::pki::{Authority, Directory, mutual};
-use support::puppet::{Message, Puppet, heard, packed_roster, rows_of};
+use support::puppet::{Message, Puppet, heard, packed_roster};
 use support::{Bot, Plan, full_matrix, get, own_address, plans, wait};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -30,14 +33,14 @@ fn main() -> ExitCode {
     if !sizes.is_empty() {
         // Sizes from the command line have no limit.
         for hosts in sizes {
-            full_matrix_of(hosts, f64::INFINITY);
+            full_matrix_of(hosts, f64::INFINITY, f64::INFINITY);
         }
         return ExitCode::SUCCESS;
     }
-    // For 2,000 hosts there is no promised limit, only that the mesh works. It has four times as
-    // many pairs as a mesh of 1,000 hosts.
-    for (hosts, resident_max_mb) in [(200, 40.0), (1000, 100.0), (2000, 400.0)] {
-        kept &= full_matrix_of(hosts, resident_max_mb);
+    for (hosts, cpu_max, resident_max_mb) in
+        [(200, 2.5, 40.0), (1000, 3.0, 60.0), (2000, 5.0, 120.0)]
+    {
+        kept &= full_matrix_of(hosts, cpu_max, resident_max_mb);
     }
     probes_per_core();
     kept &= forty_at_rest();
@@ -47,7 +50,7 @@ fn main() -> ExitCode {
 fn check(what: &str, figure: f64, limit: f64, unit: &str) -> bool {
     let kept = figure <= limit;
     println!(
-        "  {} {what}: {figure:.1} {unit} (at most {limit:.0})",
+        "  {} {what}: {figure:.1} {unit} (at most {limit})",
         if kept { "held  " } else { "MISSED" }
     );
     kept
@@ -65,14 +68,13 @@ fn rest(duration: Duration) {
 }
 
 /// Simulates `hosts - 1` hosts for one real bot until the bot has every pair, and then measures its
-/// resource usage.
-fn full_matrix_of(hosts: usize, resident_max_mb: f64) -> bool {
+/// resource usage. `cpu_max` is in percent of a core.
+fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
     let plan = Plan { seeds: Vec::new(), ..plans(1).remove(0) };
     let bot = plan.start();
     let mesh: SocketAddr = plan.target().parse().unwrap();
-    let address = own_address();
-    let puppets: Vec<_> =
-        (1..hosts).map(|number| Puppet::start(&format!("host-{number:04}"), address, 1)).collect();
+    let peers = Peers::start(hosts - 1, &plan.name);
+    let puppets = &peers.puppets;
     let hub = &puppets[0];
     assert!(
         wait(30 * SECOND, || hub.join(mesh) == Some(1)).is_some(),
@@ -93,20 +95,13 @@ fn full_matrix_of(hosts: usize, resident_max_mb: f64) -> bool {
         rest(5 * SECOND);
         introduce();
     }
-    let mut names: Vec<_> =
-        puppets.iter().map(|puppet| puppet.name.clone()).chain([plan.name.clone()]).collect();
-    names.sort();
-    let publish = |some: &[Puppet], version: u64| {
-        hub.gossip(mesh, &rows_of(some, &names, version, 1_700_000_000_000)).unwrap();
-    };
-    // One exchange has about 250 kB, at eight bytes per pair.
-    let chunk = (hosts / 20).min(30_000 / hosts).clamp(1, 20);
-    puppets.chunks(chunk).for_each(|some| publish(some, 1));
-    hub.gossip(mesh, &Message::default().bytes(7, &packed_roster(&names))).unwrap();
     // The matrix is large, so this first counts its rows.
     let series =
         |text: &str, name: &str| text.lines().filter(|line| line.starts_with(name)).count();
     let whole = wait(600 * SECOND, || {
+        // The bot accepts a roster only if a row needs it.
+        hub.gossip(mesh, &Message::default().bytes(7, &packed_roster(&peers.names))).unwrap();
+        peers.load(mesh, 5 * SECOND);
         let text = get(bot.api(), "/metrics").unwrap().body;
         series(&text, "canary_mesh_row_age_seconds{")
             .min(series(&text, "canary_probe_last_success_timestamp_seconds{"))
@@ -123,27 +118,32 @@ fn full_matrix_of(hosts: usize, resident_max_mb: f64) -> bool {
             bytes as f64 / 1e6
         );
     };
-    let before = (bot.cpu(), Instant::now());
-    // Every host publishes its row in the interval that a real mesh of this size uses.
-    let interval = SECOND.mul_f64((hosts as f64 / 50.0).max(10.0));
-    let pause = interval.mul_f64(chunk as f64 / hosts as f64);
-    let mut turns = puppets.chunks(chunk).cycle();
-    let mut version = 1;
-    while before.1.elapsed() < 20 * SECOND {
-        version += 1;
-        publish(turns.next().unwrap(), version);
-        rest(pause);
-    }
+    peers.load(mesh, peers.publish_interval.min(60 * SECOND));
+    let counted = || {
+        [("canary_probes_total", "success"), ("canary_mesh_bytes_total", "out")]
+            .map(|(name, value)| bot.metric(name, value))
+    };
+    // Reading the metrics takes CPU time, so this happens outside the measured time.
+    let (counted_before, begun_counting) = (counted(), Instant::now());
+    let (cpu_before, begun) = (bot.cpu(), Instant::now());
+    peers.load(mesh, 60 * SECOND);
+    let cpu = (bot.cpu() - cpu_before) / begun.elapsed().as_secs_f64() * 100.0;
+    let resident = status_mb(&bot, "VmRSS:");
+    let (counted, seconds) = (counted(), begun_counting.elapsed().as_secs_f64());
+    let [probes, sent] = [0, 1].map(|index| (counted[index] - counted_before[index]) / seconds);
     println!(
-        "         CPU: {:.1} % of a core, with a row of each host every {interval:.0?}",
-        (bot.cpu() - before.0) / before.1.elapsed().as_secs_f64() * 100.0
+        "         {probes:.0} probes/s, {:.0} kB/s of gossip sent, a row of each host every {:.0?}",
+        sent / 1000.0,
+        peers.publish_interval
     );
+    println!("         {}", bot.verdict()["verdict"]);
     // For 5,000 hosts, this response would be 6 GB of text.
     if hosts <= 2000 {
         served("/api/v1/samples");
     }
     served("/metrics");
-    check("resident memory", status_mb(&bot, "VmRSS:"), resident_max_mb, "MB")
+    check("CPU", cpu, cpu_max, "% of a core")
+        & check("resident memory", resident, resident_max_mb, "MB")
         & check(
             "its peak, serving included",
             status_mb(&bot, "VmHWM:"),

@@ -196,6 +196,19 @@ pub struct Puppet {
 
 impl Puppet {
     pub fn start(name: &str, address: IpAddr, incarnation: u64) -> Self {
+        Self::serving(name, address, incarnation, |stream, me, probe| {
+            answer(stream, me, probe, |_| Message::default())
+        })
+    }
+
+    /// A puppet whose connections `serve` handles. It gets the puppet's record, and its answer to
+    /// probes.
+    pub fn serving<F: Future<Output = ()> + Send + 'static>(
+        name: &str,
+        address: IpAddr,
+        incarnation: u64,
+        serve: impl Fn(tokio::net::TcpStream, Message, Message) -> F + Send + 'static,
+    ) -> Self {
         let listener = std::net::TcpListener::bind((address, 0)).unwrap();
         listener.set_nonblocking(true).unwrap();
         let target = listener.local_addr().unwrap();
@@ -212,7 +225,7 @@ impl Puppet {
             let listener = tokio::net::TcpListener::from_std(listener).unwrap();
             while let Ok((stream, _)) = listener.accept().await {
                 counted.fetch_add(1, Ordering::Relaxed);
-                tokio::spawn(answer(stream, me.clone(), probe.clone()));
+                tokio::spawn(serve(stream, me.clone(), probe.clone()));
             }
         });
         Self { name: name.to_owned(), target, incarnation, instance, dials }
@@ -237,23 +250,44 @@ impl Puppet {
     }
 }
 
-async fn answer(stream: tokio::net::TcpStream, me: Message, probe: Message) {
+/// Answers the calls of a connection. `gossip` returns the answer to the message of an exchange.
+pub async fn answer(
+    stream: tokio::net::TcpStream,
+    me: Message,
+    probe: Message,
+    gossip: impl Fn(&[u8]) -> Message + Clone + Send + 'static,
+) {
     let Ok(mut connection) = h2::server::handshake(stream).await else { return };
-    while let Some(Ok((request, mut respond))) = connection.accept().await {
-        let body = match request.uri().path().rsplit('/').next() {
-            Some("Probe") => probe.0.clone(),
-            Some("Identify") => me.0.clone(),
-            Some("Exchange") => Message::default().message(1, &Message::default()).0,
-            _ => Message::default().varint(1, 3).0,
-        };
-        let head =
-            http::Response::builder().header("content-type", "application/grpc").body(()).unwrap();
-        let framed = [&[0][..], &u32::try_from(body.len()).unwrap().to_be_bytes(), &body].concat();
-        let mut trailers = http::HeaderMap::new();
-        trailers.insert("grpc-status", "0".parse().unwrap());
-        if let Ok(mut send) = respond.send_response(head, false) {
-            let _ = send.send_data(Bytes::from(framed), false);
-            let _ = send.send_trailers(trailers);
-        }
+    while let Some(Ok((request, respond))) = connection.accept().await {
+        let (me, probe, gossip) = (me.clone(), probe.clone(), gossip.clone());
+        tokio::spawn(async move {
+            let (head, mut body) = request.into_parts();
+            let mut received = Vec::new();
+            while let Some(Ok(part)) = body.data().await {
+                let _ = body.flow_control().release_capacity(part.len());
+                received.extend(part);
+            }
+            let answer = match head.uri.path().rsplit('/').next() {
+                Some("Probe") => probe,
+                Some("Identify") => me,
+                Some("Exchange") => {
+                    Message::default().message(1, &gossip(received.get(5..).unwrap_or_default()))
+                }
+                _ => Message::default().varint(1, 3),
+            };
+            send_answer(respond, &answer.0);
+        });
+    }
+}
+
+fn send_answer(mut respond: h2::server::SendResponse<Bytes>, body: &[u8]) {
+    let head =
+        http::Response::builder().header("content-type", "application/grpc").body(()).unwrap();
+    let framed = [&[0][..], &u32::try_from(body.len()).unwrap().to_be_bytes(), body].concat();
+    let mut trailers = http::HeaderMap::new();
+    trailers.insert("grpc-status", "0".parse().unwrap());
+    if let Ok(mut send) = respond.send_response(head, false) {
+        let _ = send.send_data(Bytes::from(framed), false);
+        let _ = send.send_trailers(trailers);
     }
 }
