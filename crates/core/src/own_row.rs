@@ -485,7 +485,7 @@ impl OwnRow {
         }
         let slower = |(slot, member): (Slot, &Member)| {
             let (suspicion, usual) = member.pair.usual().slower()?;
-            Some(Slower { place: self.place(slot)?, suspicion, usual })
+            Some(Slower { place: self.place(slot)?, suspicion, usual, delay: member.pair.delay() })
         };
         let mut slower: Vec<_> = present().filter_map(slower).collect();
         slower.sort_unstable_by_key(|pair| pair.place);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::cell::{Cell, Failure, State};
 use crate::code::LatencyCode;
+use crate::delay::{Delay, DelayTracker};
 use crate::direction::{Lost, UsualTransit};
 use crate::limits::CHECK_AFTER;
 use crate::note::Note;
@@ -37,6 +38,8 @@ pub struct Pair {
     /// Lost packets whose direction is known, since the start and since the latest frame.
     lost: Lost,
     lost_lately: Lost,
+    /// Finds the direction in which the pair is slow.
+    delay: DelayTracker,
 }
 
 /// The state while small packets reach a node and large ones are lost.
@@ -196,7 +199,13 @@ impl Pair {
     /// Call this when the address of the node changed. The usual latencies of the old address are
     /// then dropped.
     pub(crate) fn moved(&mut self) {
-        (self.usual, self.transit) = Default::default();
+        (self.usual, self.transit, self.delay) = Default::default();
+    }
+
+    /// How much longer than usual each way takes. `None` while the pair is not slow, while it
+    /// fails, and if the direction is not clear.
+    pub fn delay(&self) -> Option<Delay> {
+        self.delay.delay().filter(|_| matches!(self.latest(), Some((Attempt::Ok(_), _))))
     }
 
     /// Lost packets whose direction is known, since the start.
@@ -231,6 +240,7 @@ impl Pair {
     ) -> Urgency {
         let before = (self.latest().map(|(attempt, _)| attempt), self.note());
         let is_jump = self.is_jump(&attempt);
+        let usual = self.usual.latency();
         self.note = note;
         if packets.are_large() && matches!(attempt, Attempt::Ok(_)) {
             let lost = self.large_lost.unwrap_or(LargeLost { since: begun, bytes_max: None });
@@ -255,6 +265,11 @@ impl Pair {
             let lost = self.transit.locate(timing);
             self.lost += lost;
             self.lost_lately += lost;
+            self.delay.measured(timing, ordered_at, usual);
+        }
+        // The pair was slow for so long that its usual latency is learned again.
+        if usual.is_some() && !self.usual.is_known() {
+            self.delay = DelayTracker::default();
         }
         // If a path now only carries smaller packets, the kernel detects this by losing a few. Such
         // a loss is not a fault, so it is not counted.

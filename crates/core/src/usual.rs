@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::cell::{PackError, Reader, put_varint};
 use crate::code::LatencyCode;
+use crate::delay::Delay;
 
 /// Number of attempts of which the median is taken. A host that stalls for a moment spoils only one
 /// or two of them.
@@ -155,7 +156,12 @@ pub struct Slower {
     pub suspicion: u8,
     /// The usual total latency.
     pub usual: LatencyCode,
+    /// How much longer each way takes. `None` if the direction is not clear.
+    pub delay: Option<Delay>,
 }
+
+/// Marks a packed usual latency that a delay follows. No latency code has this bit.
+const HAS_DELAY: u16 = 1 << 15;
 
 impl Slower {
     /// Packs pairs in the order of their places.
@@ -164,7 +170,12 @@ impl Slower {
         for pair in pairs {
             put_varint(&mut packed, u64::from(pair.place - next));
             packed.push(pair.suspicion);
-            packed.extend(pair.usual.get().to_le_bytes());
+            let mark = if pair.delay.is_some() { HAS_DELAY } else { 0 };
+            packed.extend((pair.usual.get() | mark).to_le_bytes());
+            if let Some(delay) = pair.delay {
+                put_varint(&mut packed, delay.to_target_micros.into());
+                put_varint(&mut packed, delay.to_source_micros.into());
+            }
             next = pair.place + 1;
         }
         packed.into()
@@ -180,8 +191,14 @@ impl Slower {
             }
             next = place + 1;
             let suspicion = reader.byte()?;
-            let usual = LatencyCode::from_raw(reader.u16()?).ok_or(PackError::Range)?;
-            pairs.push(Self { place: place as u32, suspicion, usual });
+            let marked = reader.u16()?;
+            let usual = LatencyCode::from_raw(marked & !HAS_DELAY).ok_or(PackError::Range)?;
+            let mut micros = || u32::try_from(reader.varint()?).map_err(|_| PackError::Range);
+            let delay = match marked & HAS_DELAY {
+                0 => None,
+                _ => Some(Delay { to_target_micros: micros()?, to_source_micros: micros()? }),
+            };
+            pairs.push(Self { place: place as u32, suspicion, usual, delay });
         }
         Ok(pairs)
     }
@@ -220,8 +237,11 @@ mod tests {
     #[test]
     fn pairs_travel_as_they_are_and_what_is_cut_or_beyond_the_roster_is_refused() {
         let usual = LatencyCode::encode(Duration::from_millis(2));
-        let pair = |place| Slower { place, suspicion: place as u8 + 1, usual };
-        let pairs = [pair(0), pair(1), pair(200)];
+        let pair = |place| Slower { place, suspicion: place as u8 + 1, usual, delay: None };
+        let delay = Some(Delay { to_target_micros: 10_000, to_source_micros: 0 });
+        let delayed = |place| Slower { delay, ..pair(place) };
+        assert_eq!([pair(0), delayed(0)].map(|pair| Slower::pack(&[pair]).len()), [4, 7]);
+        let pairs = [pair(0), delayed(1), pair(2), delayed(200)];
         let packed = Slower::pack(&pairs);
         assert_eq!(Slower::unpack(&packed, 201), Ok(pairs.to_vec()));
         assert_eq!(Slower::unpack(&packed, 200), Err(PackError::Range));

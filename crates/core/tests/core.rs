@@ -1,6 +1,7 @@
 //! The tests of the core. They are one program, so that they are linked only once.
 
 mod bounds;
+mod delay;
 mod digests;
 mod direction;
 mod doubt;

@@ -1945,7 +1945,8 @@ pub struct Section {
     /// accepted, and nothing answered. 2: a proxy answered that it does not reach the bot. 3: small packets get there, and large ones do not. 68 and
     /// above: the same, and packets of so many bytes still get there. A bot leaves out other notes.
     /// Of kind 10, for each pair: a varint number of places that are skipped before it, a byte with what speaks for it being slow, in tenths of a
-    /// nat, and the latency code of the usual total in two little-endian bytes.
+    /// nat, and the latency code of the usual total in two little-endian bytes. If their highest bit is set, it is no part of the code, and two varints
+    /// follow: by how many microseconds the way to the target takes longer than usual, and the way back.
     /// Of kind 13, for each pair with lost packets: a varint number of places that are skipped before it, and two varints: how many packets were lost
     /// on the way to the target, and how many on the way back.
     /// Of kind 2: TLS version and group of the key exchange by their little-endian 16-bit numbers on the wire (0x0304 is TLS 1.3; group 0 if there
