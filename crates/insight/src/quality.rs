@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use canary_core::{LatencyCode, Lost, is_slow};
+use canary_core::{Delay, LatencyCode, Lost, is_slow};
 
 /// Packet loss of a pair, as far as frames report it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -87,6 +87,8 @@ pub(crate) struct Slow {
     pub(crate) usual: LatencyCode,
     /// The latest total latency; `None` while the pair fails.
     pub(crate) now: Option<LatencyCode>,
+    /// How much longer each way takes; `None` if the direction is not clear.
+    pub(crate) delay: Option<Delay>,
 }
 
 impl Slow {

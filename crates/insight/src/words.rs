@@ -9,7 +9,7 @@ use crate::evidence::{Evidence, Layer};
 use crate::incident::{Culprit, Group, Kind, Pairs, Subkind};
 use crate::limits::{ALIVE_AFTER, NAMES_LISTED};
 use crate::matrix::{Index, Node};
-use crate::one_way::losing_side;
+use crate::one_way::{self, losing_side};
 use crate::quality::ONE_WAY_FACTOR;
 use crate::summary::FailureSummary;
 use crate::text::{Sentence, count, grouped, list, rounded_latency};
@@ -286,10 +286,22 @@ impl Case<'_> {
                 format!("{name} has been slow to measure"),
                 "look for a starved or throttled host; its results are not used",
             ),
-            _ => Sentence::new(
-                format!("{name} has been slow for all others, {},", slowness(summary)),
-                "look at its load, its network interface and its uplink",
-            ),
+            _ => {
+                let tail = match self.delay_of(name) {
+                    Some((is_sender, longer)) => {
+                        let (way, back) = if is_sender { ("from", "to") } else { ("to", "from") };
+                        format!(
+                            "packets {way} {name} take {longer} longer, packets {back} it do not; \
+                             look at its network interface and its uplink"
+                        )
+                    }
+                    None => "look at its load, its network interface and its uplink".to_owned(),
+                };
+                Sentence::new(
+                    format!("{name} has been slow for all others, {},", slowness(summary)),
+                    tail,
+                )
+            }
         }
     }
 
@@ -395,6 +407,37 @@ impl Case<'_> {
         Some(losing_side(self.block, self.evidence)?.contains(index))
     }
 
+    /// Whether the packets that this node sends to the other side take longer, and not those that it
+    /// receives, and by how much. `None` if both take longer, or if this is not clear.
+    fn delay_of(&self, name: &NodeName) -> Option<(bool, String)> {
+        let index = self.evidence.matrix.index(name)?;
+        let delay = one_way::delay(self.block, self.evidence)?;
+        Some((delay.senders.contains(index), rounded_latency(delay.longer_by)))
+    }
+
+    /// Describes a slow `subject` between two sides. `member` is a node of the first side.
+    fn slow_between(
+        &self,
+        subject: &str,
+        way: &str,
+        [one, other]: [&str; 2],
+        member: Option<&NodeName>,
+        advice: &str,
+    ) -> Sentence {
+        let head =
+            |way: &str| format!("{subject} {way} has been slow, {},", slowness(self.summary));
+        let Some((is_sender, longer)) = member.and_then(|member| self.delay_of(member)) else {
+            return Sentence::new(head(way), advice);
+        };
+        let (from, to) = if is_sender { (one, other) } else { (other, one) };
+        // `way` shows which side measures. That may be the opposite of the slow direction.
+        Sentence::new(
+            head(&format!("between {one} and {other}")),
+            format!("the way from {from} to {to} takes {longer} longer, the way back does not"),
+        )
+        .and(advice)
+    }
+
     fn path(&self, source: &NodeName, target: &NodeName, both_ways: bool) -> Sentence {
         let Self { block, evidence, summary, .. } = self;
         let way = if both_ways {
@@ -450,17 +493,16 @@ impl Case<'_> {
                 };
                 Sentence::new(format!("{} {way} have been lost", self.some_packets()), others_fine)
             }
-            _ => Sentence::new(
-                format!("the way {way} has been slow, {},", slowness(summary)),
-                others_fine,
-            ),
+            _ => {
+                let sides = [source.as_str(), target.as_str()];
+                self.slow_between("the way", &way, sides, Some(source), others_fine)
+            }
         }
     }
 
     fn groups(&self, from: &Group, to: &Group) -> Sentence {
-        let Self { block, summary, .. } = self;
         let (one, other) = (self.group(from), self.group(to));
-        let way = if block.both {
+        let way = if self.block.both {
             format!("between {one} and {other}")
         } else {
             format!("from {one} to {other}")
@@ -489,10 +531,10 @@ impl Case<'_> {
                     "look at the link between them",
                 )
             }
-            _ => Sentence::new(
-                format!("the network {way} has been slow, {},", slowness(summary)),
-                "look at the link between them",
-            ),
+            _ => {
+                let advice = "look at the link between them";
+                self.slow_between("the network", &way, [&one, &other], from.nodes.first(), advice)
+            }
         }
     }
 

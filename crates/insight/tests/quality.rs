@@ -4,6 +4,7 @@
 
 mod support;
 
+use canary_core::Delay;
 use canary_insight::{Change, Culprit, Insight, Kind, Report};
 use support::{Lab, watch};
 
@@ -115,5 +116,70 @@ fn packets_that_are_lost_in_one_direction_are_named_with_it() {
         let report = watch(&mut lab, &mut insight, 90);
         let [incident] = &report.open[..] else { panic!("{sentence}: {:?}", report.open) };
         assert!(incident.summary.contains(sentence), "{sentence}: {}", incident.summary);
+    }
+}
+
+/// What a source knows about a slow pair: the additional milliseconds to the target, and back.
+type Known = fn(usize, usize) -> Option<(u32, u32)>;
+
+/// Returns the summary of the incident about these slow pairs and their opposite ones.
+fn slow_summary(pairs: &[(usize, usize)], known: Known) -> String {
+    let (mut lab, mut insight) = (Lab::new(8, 2), Insight::new());
+    watch(&mut lab, &mut insight, 5);
+    lab.slow = pairs.iter().flat_map(|&(one, other)| [(one, other), (other, one)]).collect();
+    let delay = |&(source, target): &(usize, usize)| {
+        let (there, back) = known(source, target)?;
+        let delay = Delay { to_target_micros: there * 1000, to_source_micros: back * 1000 };
+        Some(((source, target), delay))
+    };
+    lab.delays = lab.slow.iter().filter_map(delay).collect();
+    let report = watch(&mut lab, &mut insight, 40);
+    let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
+    incident.summary.clone()
+}
+
+#[test]
+fn a_delay_is_named_with_its_direction_only_if_the_pairs_agree() {
+    fn there(is_there: bool) -> (u32, u32) {
+        if is_there { (10, 0) } else { (0, 10) }
+    }
+    let node: Vec<_> = (0..8).filter(|other| *other != 3).map(|other| (other, 3)).collect();
+    let zones: Vec<_> = (0..4).flat_map(|one| (4..8).map(move |other| (one, other))).collect();
+    let (node, zones, path) = (&node[..], &zones[..], &[(1, 6)][..]);
+    let named: [(_, Known, _); 7] = [
+        (
+            node,
+            |source, _| Some(there(source == 3)),
+            "packets from host-0003 take 10 ms longer, packets to it do not",
+        ),
+        (
+            node,
+            |_, target| Some(there(target == 3)),
+            "packets to host-0003 take 10 ms longer, packets from it do not",
+        ),
+        (
+            path,
+            |source, _| Some(there(source == 1)),
+            "the way from host-0001 to host-0006 takes 10 ms longer, the way back does not",
+        ),
+        (path, |source, _| Some(there(source == 6)), "from host-0006 to host-0001 takes 10 ms"),
+        (path, |source, _| (source == 1).then_some((0, 10)), "from host-0006 to host-0001 takes"),
+        (zones, |source, _| Some(there(source < 4)), "the way from zone=0 (4 nodes) to"),
+        (zones, |source, _| Some(there(source >= 4)), "to zone=0 (4 nodes) takes 10 ms longer"),
+    ];
+    for (pairs, known, sentence) in named {
+        let summary = slow_summary(pairs, known);
+        assert!(summary.contains(sentence), "{sentence}: {summary}");
+    }
+    let unnamed: [(_, Known, _); 5] = [
+        (node, |_, _| None, "no pair knows the direction"),
+        (node, |_, _| Some((5, 5)), "both ways take longer"),
+        (path, |_, _| Some((10, 0)), "the two sources contradict each other"),
+        (zones, |source, _| (source == 0).then_some((10, 0)), "few pairs know the direction"),
+        (zones, |source, _| Some(there(source < 3)), "one source contradicts the others"),
+    ];
+    for (pairs, known, case) in unnamed {
+        let summary = slow_summary(pairs, known);
+        assert!(!summary.contains("longer"), "{case}: {summary}");
     }
 }

@@ -93,7 +93,7 @@ fn slow_pairs(row: &Row, places: &[u32]) -> Option<Vec<Slow>> {
         let target =
             places.get(pair.place as usize).copied().filter(|target| *target != UNKNOWN_NODE)?;
         let suspicion = Suspicion::published(pair.suspicion);
-        Some(Slow { target, suspicion, usual: pair.usual, now: None })
+        Some(Slow { target, suspicion, usual: pair.usual, now: None, delay: pair.delay })
     };
     let mut pairs: Vec<_> = row.frame().slower()?.into_iter().filter_map(slow).collect();
     pairs.sort_unstable_by_key(|pair| pair.target);

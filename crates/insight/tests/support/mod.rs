@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Attempt, Cell, Events, Failure, Flow, Frame, Histogram, Hop, HostChecks, Incarnation, Instance,
-    Labels, LatencyCode, Lost, MemberView, MeshName, NodeName, Note, Now, Pair, Record, Refusals,
-    RefusedHost, Release, Roster, Row, Secured, Slower, Snapshot, Standing, State, Status, Target,
-    Time, Timing, Trace, TraceEnd, Wall,
+    Attempt, Cell, Delay, Events, Failure, Flow, Frame, Histogram, Hop, HostChecks, Incarnation,
+    Instance, Labels, LatencyCode, Lost, MemberView, MeshName, NodeName, Note, Now, Pair, Record,
+    Refusals, RefusedHost, Release, Roster, Row, Secured, Slower, Snapshot, Standing, State,
+    Status, Target, Time, Timing, Trace, TraceEnd, Wall,
 };
 use canary_insight::{Insight, Report};
 
@@ -23,6 +23,8 @@ pub struct Lab {
     pub failing: BTreeSet<(usize, usize, Failure)>,
     /// Pairs that are ten times slower than the others.
     pub slow: BTreeSet<(usize, usize)>,
+    /// Slow pairs whose source knows how much longer each way takes.
+    pub delays: BTreeMap<(usize, usize), Delay>,
     /// Pairs that lose packets. The kernel retransmits some packets in every second probe, and one
     /// of fifteen probes fails.
     pub lossy: BTreeSet<(usize, usize)>,
@@ -111,6 +113,7 @@ impl Lab {
             seconds: 0,
             failing: BTreeSet::new(),
             slow: BTreeSet::new(),
+            delays: BTreeMap::new(),
             lossy: BTreeSet::new(),
             losing: BTreeSet::new(),
             half: BTreeSet::new(),
@@ -274,6 +277,7 @@ impl Lab {
                 place: *target as u32,
                 suspicion: *suspicion,
                 usual,
+                delay: self.delays.get(&(source, *target)).copied(),
             })
             .collect()
     }
