@@ -188,6 +188,9 @@ const PARTS: &[(Range, Wanted, Write)] = &[
     (Range::Nodes(512), of_pairs, |scrape, nodes, out| {
         of_pair::lost(&scrape.snapshot, nodes, out);
     }),
+    (Range::Nodes(512), of_pairs, |scrape, nodes, out| {
+        of_pair::delay(&scrape.snapshot, nodes, out);
+    }),
     (Range::Nodes(64), of_pairs, |scrape, nodes, out| {
         of_pair::phases(&scrape.snapshot, nodes, out);
     }),

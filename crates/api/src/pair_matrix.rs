@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Attempt, CellView, Failure, JitterCode, LatencyCode, Lost, MemberView, NodeName, Note, Outcome,
-    RosterId, Row, RowState, Snapshot, State, Status, Time, Turns, Unmeasured, Wall, is_slow,
-    unmeasured,
+    Attempt, CellView, Delay, Failure, JitterCode, LatencyCode, Lost, MemberView, NodeName, Note,
+    Outcome, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time, Turns, Unmeasured,
+    Wall, is_slow, unmeasured,
 };
 
 /// The evidence from which a pair is shown as slower than usual, in tenths of a nat. Three slow
@@ -92,6 +92,8 @@ pub(crate) struct Cell {
     pub(crate) total: Option<MeasuredTime>,
     /// The usual total latency, if the pair is slower now.
     pub(crate) usual: Option<LatencyCode>,
+    /// How much longer each way takes, if the pair is slower now and the direction is clear.
+    pub(crate) delay: Option<Delay>,
     pub(crate) request: Option<MeasuredTime>,
     pub(crate) jitter: Option<MeasuredTime>,
     /// The share of failed probes in the window. `None` before the first probe.
@@ -239,9 +241,9 @@ impl PairMatrix {
         if let Some(own) = cells.get_mut(source) {
             *own = Cell::default();
         }
-        for (target, usual) in self.suspected(source) {
+        for (target, Slower { usual, delay, .. }) in self.suspected(source) {
             if let Some(cell) = cells.get_mut(target).filter(|cell| is_slower(cell, usual)) {
-                cell.usual = Some(usual);
+                (cell.usual, cell.delay) = (Some(usual), delay);
             }
         }
         cells
@@ -251,8 +253,10 @@ impl PairMatrix {
     pub(crate) fn cell(&self, source: usize, target: usize) -> Cell {
         let cell = self.result(source, target);
         let found = self.suspected(source).into_iter().find(|(place, _)| *place == target);
-        let usual = found.map(|(_, usual)| usual).filter(|usual| is_slower(&cell, *usual));
-        Cell { usual, ..cell }
+        match found.filter(|(_, slower)| is_slower(&cell, slower.usual)) {
+            Some((_, Slower { usual, delay, .. })) => Cell { usual: Some(usual), delay, ..cell },
+            None => cell,
+        }
     }
 
     /// Returns the targets that a node reaches more slowly than usual, with the usual latencies.
@@ -264,8 +268,8 @@ impl PairMatrix {
         cells.filter_map(|(target, cell)| Some((target, cell.usual?))).collect()
     }
 
-    /// Returns the targets that a node reported as slower than usual, with the usual latencies.
-    fn suspected(&self, source: usize) -> Vec<(usize, LatencyCode)> {
+    /// Returns the targets that a node reported as slower than usual, each with its report.
+    fn suspected(&self, source: usize) -> Vec<(usize, Slower)> {
         let row = match self.member(source) {
             Some(member) => member.row.as_ref(),
             None => self.snapshot.own_row.as_ref(),
@@ -275,7 +279,7 @@ impl PairMatrix {
         let Some((pairs, places)) = known else { return Vec::new() };
         let slower = pairs.into_iter().filter(|pair| pair.suspicion >= SLOWER_FROM);
         let place = |place: u32| places.get(place as usize).copied().flatten();
-        slower.filter_map(|pair| Some((place(pair.place)? as usize, pair.usual))).collect()
+        slower.filter_map(|pair| Some((place(pair.place)? as usize, pair))).collect()
     }
 
     /// Returns the latest result of a pair, without its usual latency.
@@ -324,6 +328,7 @@ impl PairMatrix {
             unmeasured: unmeasured(latest, age, within, member.status.is_present()),
             total: timing.map(|timing| MeasuredTime::Exact(timing.total())),
             usual: None,
+            delay: None,
             request: timing.and_then(|timing| timing.request).map(MeasuredTime::Exact),
             jitter: series.jitter().filter(|_| timing.is_some()).map(MeasuredTime::Exact),
             loss: Some(f64::from(lost) / f64::from(attempts.max(1))),
@@ -368,6 +373,7 @@ impl PairMatrix {
             unmeasured: source.row.unmeasured().or_else(of_cell),
             total: total.map(MeasuredTime::Latency),
             usual: None,
+            delay: None,
             request: request.map(MeasuredTime::Latency),
             jitter: jitter.map(MeasuredTime::Jitter),
             loss: Some(view.cell.loss_ratio()),

@@ -190,6 +190,7 @@ fn snapshot(second: u64, duck_to_goose: State) -> Snapshot {
             place,
             suspicion: 60,
             usual: LatencyCode::encode(Duration::from_millis(2)),
+            delay: Some(canary_core::Delay { to_target_micros: 5000, to_source_micros: 0 }),
         };
         let frame =
             if source == "duck" { frame.with_slower(Some(&[0, 3].map(slower))) } else { frame };

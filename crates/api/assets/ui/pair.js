@@ -60,6 +60,7 @@ export class PairPanel extends Panel {
     if (!isPast)
       this.ask(path, "reverse", title, (pair) => [
         both(pair, source, target),
+        delay(pair, source, target),
         ...this.#routes(source, target).parts(isFailing(pair)),
         this.#answer(),
         this.#drawn(source, target),
@@ -199,6 +200,9 @@ function both(pair, source, target) {
     );
   const heading = ([from, to]) =>
     element("th", { scope: "col", class: "number" }, name(from), " → ", name(to));
+  // The probes of both nodes use each direction: one for requests, the other for answers.
+  const lost = (measured) =>
+    measured.lost_to_target + (measured === pair ? pair.reverse : pair).lost_to_source;
   const states = row("State", state);
   directions.forEach((measured, index) => {
     const isBad = measured.state === "failed";
@@ -222,9 +226,23 @@ function both(pair, source, target) {
       row("Jitter", (measured) => latest(measured, "jitter_seconds")),
       row("Loss", loss),
       row("Sent again", (measured) => String(measured.retransmissions)),
+      directions.some((measured) => lost(measured) > 0) &&
+        row("Lost this way", (measured) => String(lost(measured))),
       row("Measured", age),
     ),
   );
+}
+
+/** Which way of a slow pair takes longer, if one of its nodes knows it. */
+function delay(pair, source, target) {
+  const { reverse } = pair;
+  const there = pair.delay_to_target_seconds ?? reverse.delay_to_source_seconds;
+  const back = pair.delay_to_source_seconds ?? reverse.delay_to_target_seconds;
+  if (!there && !back) return null;
+  const [from, to] = there ? [source, target] : [target, source];
+  const other = there && back ? `${duration(back)} longer` : "does not";
+  const takes = ` takes ${duration(there || back)} longer than usual, the way back ${other}.`;
+  return element("p", {}, "The way from ", name(from), " to ", name(to), takes);
 }
 
 function phases({ detail, detail_problem: problem, detail_age_seconds: age }, source) {

@@ -66,6 +66,17 @@ pub(super) fn lost(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition) {
     counters(out, "canary_probe_lost_packets", help, lost);
 }
 
+/// Only slow pairs have series, so that a healthy mesh has none.
+pub(super) fn delay(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition) {
+    let delays = pairs(snapshot, nodes).filter_map(|(target, pair)| Some((target, pair.delay()?)));
+    let ways = delays.flat_map(|(target, delay)| {
+        [("to_target", delay.to_target()), ("to_source", delay.to_source())]
+            .map(|(way, time)| (vec![("target", target), ("direction", way)], time.as_secs_f64()))
+    });
+    let help = "How much longer than usual a packet takes, by direction; series only while a pair is slow and the direction is clear.";
+    gauges(out, "canary_probe_delay", help, Some("seconds"), ways);
+}
+
 pub(super) fn phases(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition) {
     let mut family = out.family(
         "canary_probe_phase_duration",

@@ -154,6 +154,31 @@ async fn a_pair_is_measured_no_more_often_than_it_answers() {
     }
 }
 
+/// Probes of a pair whose way to the target takes 10 ms longer in the end.
+fn slow_to_target() -> impl Iterator<Item = Attempt> {
+    [0; 20].into_iter().chain([10_000; 2]).map(|transit_micros: u32| {
+        let request = Duration::from_micros(1000 + u64::from(transit_micros));
+        Attempt::Ok(Timing {
+            connect: request,
+            first_request: request,
+            request: Some(request),
+            both_ends: Some(BothEnds { transit_micros, ..BothEnds::default() }),
+            ..Timing::default()
+        })
+    })
+}
+
+#[tokio::test]
+async fn only_a_slow_pair_has_a_delay_for_each_direction() {
+    let mut mesh = snapshot(1, REFUSED);
+    assert_eq!(lines(mesh.clone(), "canary_probe_delay_seconds{").await, [""; 0]);
+    duck(&mut mesh).pair = Arc::new(Pair::measured(slow_to_target().map(|one| (one, mesh.now))));
+    let told = lines(mesh, "canary_probe_delay_seconds{target=\"duck\",direction=").await;
+    let there: f64 = told[0].strip_prefix("\"to_target\"} ").unwrap().parse().unwrap();
+    assert!((there - 0.01).abs() < 1e-4, "{told:?}");
+    assert_eq!(told[1..], ["\"to_source\"} 0.0"]);
+}
+
 /// Generates the reference of metrics from the served metrics: each family with its type, labels
 /// and help.
 #[tokio::test]
@@ -164,8 +189,8 @@ async fn the_reference_of_metrics_is_what_is_served() {
         Push { protocol, receiver, interval, credentials: Live::default(), tls: Live::default() };
     let alerts = Some(crate::AlertReceiver::new("http://alertmanager:9093").unwrap());
     let api = Api::showing(Content { pushes: vec![push], alerts, ..Content::default() });
-    // Labels are read from series. So this bot needs a certificate, a lost packet and an open
-    // incident, and it has to answer a request and send metrics.
+    // Labels are read from series. So this bot needs a certificate, a lost packet, a slow pair and
+    // an open incident, and it has to answer a request and send metrics.
     let lossy = Timing {
         request: Some(Duration::ZERO),
         kernel: Some(KernelTiming { retransmissions: 1, ..KernelTiming::default() }),
@@ -180,8 +205,8 @@ async fn the_reference_of_metrics_is_what_is_served() {
         let frame = frame.with_secured(Some(secured)).with_checks(&checks, mesh.now.time);
         let frame = Arc::new(frame);
         mesh.own_row = Some(Arc::new(Row::new(frame, None, Duration::ZERO, mesh.now.time)));
-        let attempt = (Attempt::Ok(lossy), mesh.now);
-        duck(&mut mesh).pair = Arc::new(Pair::measured([attempt]));
+        let attempts = slow_to_target().chain([Attempt::Ok(lossy)]);
+        duck(&mut mesh).pair = Arc::new(Pair::measured(attempts.map(|one| (one, mesh.now))));
         api.mesh.show(mesh);
     }
     api.pushes[0].last_success.store(1, Ordering::Relaxed);

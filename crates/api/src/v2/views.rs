@@ -573,6 +573,13 @@ pub(super) struct Measured {
     /// The usual value of `rtt_seconds`, if the pair is slower now. Null if it is not slower than
     /// usual, or if the usual value is not known yet.
     usual_rtt_seconds: Option<f64>,
+    /// How much longer than usual a packet takes from the source to the target. 0 if only the way
+    /// back takes longer. Null if the pair is not slower than usual, or if the direction is not
+    /// clear.
+    delay_to_target_seconds: Option<f64>,
+    /// How much longer than usual a packet takes on the way back, from the target to the source.
+    /// Null if `delay_to_target_seconds` is null.
+    delay_to_source_seconds: Option<f64>,
     /// Round-trip time of a request alone, without the processing time of the target. Null if it is
     /// not known, or if the latest probe failed.
     request_seconds: Option<f64>,
@@ -607,6 +614,8 @@ impl Measured {
             packet_bytes_max: cell.note.and_then(Note::packet_bytes_max),
             rtt_seconds: seconds(cell.total),
             usual_rtt_seconds: cell.usual.map(|usual| usual.decode().as_secs_f64()),
+            delay_to_target_seconds: cell.delay.map(|delay| delay.to_target().as_secs_f64()),
+            delay_to_source_seconds: cell.delay.map(|delay| delay.to_source().as_secs_f64()),
             request_seconds: seconds(cell.request),
             jitter_seconds: seconds(cell.jitter),
             loss_ratio: cell.loss,
