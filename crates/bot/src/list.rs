@@ -39,6 +39,9 @@ const TEXT_MIN: usize = 16;
 const WORD_MAX: usize = 32;
 /// The spaces between two columns.
 const GAP: usize = 2;
+/// The column with the direction of delay and of lost packets. Only a table has it, and only if a
+/// pair has an entry: scripts rely on the number of columns.
+const DIRECTION: &str = "BY DIRECTION";
 /// Columns with numbers, which are aligned to the right.
 const NUMBERS: [&str; 5] = ["TOTAL", "REQUEST", "JITTER", "LOSS", "AGE"];
 
@@ -121,10 +124,12 @@ impl List {
                     time("jitter_seconds"),
                     loss,
                     age,
+                    by_direction(pair),
                 ])
                 .collect()
         };
-        let columns = &["SOURCE", "TARGET", "STATE", "TOTAL", "REQUEST", "JITTER", "LOSS", "AGE"];
+        let columns =
+            &["SOURCE", "TARGET", "STATE", "TOTAL", "REQUEST", "JITTER", "LOSS", "AGE", DIRECTION];
         Ok(Self { columns, rows: entries.iter().map(row).collect(), entries })
     }
 
@@ -204,7 +209,10 @@ impl List {
     ) -> io::Result<()> {
         match form {
             Form::Json => writeln!(out, "{}", escaped(&format!("{:#}", json!(self.entries)))),
-            Form::Plain => self.rows.iter().try_for_each(|row| writeln!(out, "{}", row.join("\t"))),
+            Form::Plain => {
+                let columns = self.columns.strip_suffix(&[DIRECTION]).unwrap_or(self.columns).len();
+                self.rows.iter().try_for_each(|row| writeln!(out, "{}", row[..columns].join("\t")))
+            }
             Form::Table => self.table(room, out),
         }
     }
@@ -233,6 +241,8 @@ impl List {
     fn table(&self, room: Option<usize>, out: &mut impl Write) -> io::Result<()> {
         let is_wide = |columns: &[usize]| room.is_some_and(|room| self.width(columns, None) > room);
         let mut columns: Vec<usize> = (0..self.columns.len()).collect();
+        let is_empty = |column: usize| self.rows.iter().all(|row| row[column].is_empty());
+        columns.retain(|column| self.columns[*column] != DIRECTION || !is_empty(*column));
         if is_wide(&columns) {
             columns.retain(|column| !self.is_the_same_for_all(*column));
         }
@@ -322,7 +332,7 @@ impl List {
     /// The width of the longest word in a column with texts, up to a limit.
     fn word_width(&self, column: usize) -> usize {
         let name = self.columns[column];
-        if !["WHAT", "LABELS"].contains(&name) {
+        if !["WHAT", "LABELS", DIRECTION].contains(&name) {
             return self.width(&[column], None);
         }
         let words = self.rows.iter().flat_map(|row| row[column].split([' ', ',']));
@@ -416,6 +426,20 @@ fn state(pair: &Value) -> String {
     }
 }
 
+/// In which direction a pair takes longer than usual, and in which it lost packets.
+fn by_direction(pair: &Value) -> String {
+    let ways = [("target", "there"), ("source", "back")];
+    let delays = ways.iter().filter_map(|(end, way)| {
+        let seconds = pair[format!("delay_to_{end}_seconds")].as_f64()?;
+        (seconds > 0.0).then(|| format!("+{} {way}", duration(seconds)))
+    });
+    let lost = ways.iter().filter_map(|(end, way)| {
+        let count = pair[format!("lost_to_{end}")].as_u64()?;
+        (count > 0).then(|| format!("{count} lost {way}"))
+    });
+    delays.chain(lost).collect::<Vec<_>>().join(", ")
+}
+
 fn reached(measured: &Value) -> String {
     measured["rtt_seconds"]
         .as_f64()
@@ -466,6 +490,25 @@ mod tests {
         assert_eq!(written(Form::Table), "NAME  LOSS\nowl    5 %\n");
         assert_eq!(written(Form::Plain), "owl\t5 %\n");
         assert!(written(Form::Json).contains("o\\u202ewl"));
+    }
+
+    #[test]
+    fn only_a_table_with_a_known_direction_has_a_column_for_it() {
+        let written = |pair: Value, form| {
+            let rows = vec![vec!["owl".to_owned(), by_direction(&pair)]];
+            let list = List { columns: &["SOURCE", DIRECTION], rows, entries: Vec::new() };
+            let mut out = Vec::new();
+            list.write(form, None, &mut out).unwrap();
+            String::from_utf8_lossy(&out).into_owned()
+        };
+        let pair = json!({
+            "delay_to_target_seconds": 0.01, "delay_to_source_seconds": 0.0,
+            "lost_to_target": 0, "lost_to_source": 2,
+        });
+        let table = "SOURCE  BY DIRECTION\nowl     +10.0 ms there, 2 lost back\n";
+        assert_eq!(written(pair.clone(), Form::Table), table);
+        assert_eq!(written(pair, Form::Plain), "owl\n");
+        assert_eq!(written(json!({ "lost_to_target": 0 }), Form::Table), "SOURCE\nowl\n");
     }
 
     #[test]

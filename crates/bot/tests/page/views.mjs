@@ -1,7 +1,17 @@
 // Tests what a user sees of a mesh, and what the user can do with it.
 
 import assert from "node:assert/strict";
-import { accessible, healthy, home, look, pictures, signedIn, step, until } from "./browser.mjs";
+import {
+  accessible,
+  healthy,
+  home,
+  look,
+  pictures,
+  signedIn,
+  step,
+  until,
+  victim,
+} from "./browser.mjs";
 import { withNodes } from "./nodes.mjs";
 
 /** How many cells of the matrix have the colour of each tone. */
@@ -49,6 +59,25 @@ await step(
     await page.context().close();
   },
 );
+
+await step("the panel of a pair names the direction of delay and of lost packets", async () => {
+  const known = { delay_to_target_seconds: 0, delay_to_source_seconds: 0.01, lost_to_source: 2 };
+  const page = await signedIn(home.url, (page) =>
+    page.route("**/api/v2/pairs/*/*", async (route) => {
+      const pair = await (await route.fetch()).json();
+      const reverse = { ...pair.reverse, lost_to_target: 1, lost_to_source: 0 };
+      await route.fulfill({ json: { ...pair, ...known, lost_to_target: 0, reverse } });
+    }),
+  );
+  await until(page, "verdict-text", healthy);
+  await page.goto(`${home.url}/?source=${home.name}&target=${victim.name}`);
+  const way = `from ${victim.name} to ${home.name}`;
+  await until(page, "pair", `${way} takes 10.0 ms longer than usual, the way back does not.`);
+  const lost = page.locator("#pair tr", { hasText: "Lost this way" }).locator("td");
+  assert.deepEqual(await lost.allTextContents(), ["0", "3"]);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  await page.context().close();
+});
 
 await step("all pairs of a dead node look alike", async () => {
   const page = await withNodes(() => ({ names: ["a", "b", "c", "gone"], dead: ["gone"] }));
