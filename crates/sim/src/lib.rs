@@ -15,6 +15,7 @@ mod setup;
 mod world;
 
 pub mod check;
+pub mod direction;
 pub mod fingerprint;
 pub mod hunt;
 pub mod judge;
@@ -22,4 +23,4 @@ pub mod scenario;
 pub mod stage;
 pub mod table;
 
-pub use world::{HostId, Link, REORDERED_BY, Release, Starvation, World, target_of};
+pub use world::{Clock, HostId, Link, OneWay, REORDERED_BY, Release, Starvation, World, target_of};

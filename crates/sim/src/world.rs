@@ -1,6 +1,7 @@
 //! Hosts, links, and the queue of future events.
 
 mod cpu;
+mod direction;
 mod faults;
 mod fingerprint;
 mod host;
@@ -20,6 +21,7 @@ use canary_core::{
 use canary_old_bots::is_old_bot;
 use fastrand::Rng;
 
+pub use direction::{Clock, OneWay};
 pub(crate) use fingerprint::Fingerprint;
 pub use host::Starvation;
 use host::{Host, Input};
@@ -103,6 +105,8 @@ pub struct World {
     ways: BTreeMap<(HostId, HostId), Link>,
     /// The largest packets that arrive from the first host at the second one.
     limits: BTreeMap<(HostId, HostId), u16>,
+    /// Faults of one direction, and the clocks with which bots find it.
+    directions: direction::Directions,
     /// Whether our bots host old bots.
     hosts_old_bots: bool,
     fingerprint: Fingerprint,
@@ -131,6 +135,7 @@ impl World {
             denials: BTreeMap::new(),
             ways: BTreeMap::new(),
             limits: BTreeMap::new(),
+            directions: direction::Directions::default(),
             hosts_old_bots: false,
             fingerprint: Fingerprint::default(),
             outputs: None,

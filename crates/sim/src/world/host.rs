@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use canary_core::{
-    CallError, CallId, Core, Failure, Labels, NodeName, Note, Output, ProbeId, ProbeReport,
-    Request, RequestId, Response, Target, Time,
+    BothEnds, CallError, CallId, Core, Failure, Labels, NodeName, Note, Output, ProbeId,
+    ProbeReport, Request, RequestId, Response, Target, Time,
 };
 
 use super::cpu::{self, Cpu};
@@ -184,6 +184,8 @@ pub(super) struct Knock {
     pub(super) retransmissions: u32,
     /// More details of the result.
     pub(super) note: Option<Note>,
+    /// `None` unless both hosts have a [`Clock`](super::Clock).
+    pub(super) both_ends: Option<BothEnds>,
 }
 
 #[derive(Debug)]

@@ -49,10 +49,11 @@ impl World {
             .or_else(|| self.denials.get(&(from, to)).copied())
     }
 
-    /// The link between two hosts.
+    /// The link from one host to another.
     fn way(&self, a: HostId, b: HostId) -> Link {
         let of_pair = || self.ways.get(&(a.min(b), a.max(b))).copied();
-        self.hosts[a.0].way.or(self.hosts[b.0].way).or_else(of_pair).unwrap_or(self.link)
+        let link = self.hosts[a.0].way.or(self.hosts[b.0].way).or_else(of_pair);
+        self.directions.apply(link.unwrap_or(self.link), a, b)
     }
 
     /// How long a message takes from one host to another.
@@ -119,8 +120,9 @@ impl World {
             return self.schedule(self.now + timeout, from, ended);
         }
         let link = to.map_or(self.link, |to| self.way(from, to));
+        let link_back = to.map_or(self.link, |to| self.way(to, from));
         let ((there, again), (back, once_more)) =
-            (self.carry(link, SYN_RETRY), self.carry(link, SYN_RETRY));
+            (self.carry(link, SYN_RETRY), self.carry(link_back, SYN_RETRY));
         let connect = there + back;
         let fail = |failure: Failure| Input::Probe {
             probe,
@@ -149,8 +151,19 @@ impl World {
                 let sent = self.now + hung + connect;
                 let (there, lost) = self.carry(link, DATA_RETRY);
                 let retransmissions = again + once_more + lost + u32::from(is_delayed);
-                let knock =
-                    Knock { prober: from, prober_run, probe, sent, connect, retransmissions, note };
+                let handshake = [again + u32::from(is_delayed), once_more];
+                let both_ends =
+                    self.directions.both_ends((from, sent), (to, sent + there), handshake);
+                let knock = Knock {
+                    prober: from,
+                    prober_run,
+                    probe,
+                    sent,
+                    connect,
+                    retransmissions,
+                    note,
+                    both_ends,
+                };
                 self.schedule(sent + there, to, Input::Knock(knock));
             }
         }
@@ -158,14 +171,19 @@ impl World {
 
     /// Answers the request of a probe.
     pub(super) fn answer_knock(&mut self, id: HostId, knock: Knock, record: &Record) {
-        let Knock { prober, prober_run, probe, sent, connect, retransmissions, note } = knock;
+        let Knock { prober, prober_run, probe, sent, connect, retransmissions, note, both_ends } =
+            knock;
         if self.hosts[prober.0].run != prober_run
             || !self.hosts[prober.0].open_probes.contains(&probe)
         {
             return;
         }
-        let link = self.way(prober, id);
-        let answered = self.now + SERVICE_TIME + self.travel(link, DATA_RETRY);
+        let link = self.way(id, prober);
+        let (back, lost) = self.carry(link, DATA_RETRY);
+        let answered = self.now + SERVICE_TIME + back;
+        // The answer acknowledges the request, so the prober retransmits too. Only hosts that find
+        // directions count this.
+        let retransmissions = retransmissions + both_ends.map_or(0, |_| lost);
         let taken = answered.since(sent);
         let timing = Timing {
             connect,
@@ -176,6 +194,7 @@ impl World {
                 retransmissions,
                 segments: SEGMENTS + retransmissions,
             }),
+            both_ends,
             ..Timing::default()
         };
         let report = ProbeReport::Answered {
