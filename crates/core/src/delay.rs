@@ -12,6 +12,7 @@
 use std::time::Duration;
 
 use crate::code::LatencyCode;
+use crate::direction::Delay;
 use crate::series::Timing;
 use crate::time::Time;
 use crate::usual::{Usual, is_slow};
@@ -37,32 +38,6 @@ const JITTER_OVER: i64 = 8;
 /// A probe has up to four round trips. If its total grew by more than this many times the delay of
 /// its request, a host is slow and not the network.
 const ROUND_TRIPS_MAX: i64 = 5;
-
-/// How much longer than usual each way of a slow pair takes. A way that did not change has 0.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Delay {
-    /// Additional microseconds on the way to the target.
-    pub to_target_micros: u32,
-    /// Additional microseconds on the way back to the source.
-    pub to_source_micros: u32,
-}
-
-impl Delay {
-    /// The additional time on the way to the target.
-    pub fn to_target(self) -> Duration {
-        Duration::from_micros(self.to_target_micros.into())
-    }
-
-    /// The additional time on the way back to the source.
-    pub fn to_source(self) -> Duration {
-        Duration::from_micros(self.to_source_micros.into())
-    }
-
-    fn has_same_ways(self, other: Self) -> bool {
-        let ways = |delay: Self| (delay.to_target_micros > 0, delay.to_source_micros > 0);
-        ways(self) == ways(other)
-    }
-}
 
 /// The microseconds that a time is known to lie between.
 #[derive(Clone, Copy, Debug)]

@@ -6,8 +6,11 @@
 //! * In the handshake, the other host retransmits its own packets only if those were lost.
 //! * A request that was lost arrives late. If it is on time and its answer is late, the answer was
 //!   lost.
+//!
+//! `delay.rs` finds the direction of a [`Delay`].
 
 use std::ops::AddAssign;
+use std::time::Duration;
 
 use crate::cell::{Reader, put_varint};
 use crate::series::Timing;
@@ -35,6 +38,32 @@ impl AddAssign for Lost {
     fn add_assign(&mut self, more: Self) {
         self.to_target = self.to_target.saturating_add(more.to_target);
         self.to_source = self.to_source.saturating_add(more.to_source);
+    }
+}
+
+/// How much longer than usual each way of a slow pair takes. A way that did not change has 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Delay {
+    /// Additional microseconds on the way to the target.
+    pub to_target_micros: u32,
+    /// Additional microseconds on the way back to the source.
+    pub to_source_micros: u32,
+}
+
+impl Delay {
+    /// The additional time on the way to the target.
+    pub fn to_target(self) -> Duration {
+        Duration::from_micros(self.to_target_micros.into())
+    }
+
+    /// The additional time on the way back to the source.
+    pub fn to_source(self) -> Duration {
+        Duration::from_micros(self.to_source_micros.into())
+    }
+
+    pub(crate) fn has_same_ways(self, other: Self) -> bool {
+        let ways = |delay: Self| (delay.to_target_micros > 0, delay.to_source_micros > 0);
+        ways(self) == ways(other)
     }
 }
 

@@ -104,9 +104,8 @@ pub use cell::{Cell, Failure, PackError, State};
 pub use code::{JitterCode, LatencyCode};
 pub use config::{Config, ConfigError, Kind, Setting, Value};
 pub use core::{CheckedBy, Core, MemberView, Snapshot};
-pub use delay::Delay;
 pub use digest::{Entry, Line, Lines, pack_entries, unpack_entries};
-pub use direction::Lost;
+pub use direction::{Delay, Lost};
 pub use end::End;
 pub use external::{CheckReport, PlannedCheck};
 pub use external_check::{

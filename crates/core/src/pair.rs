@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::cell::{Cell, Failure, State};
 use crate::code::LatencyCode;
-use crate::delay::{Delay, DelayTracker};
-use crate::direction::{Lost, UsualTransit};
+use crate::delay::DelayTracker;
+use crate::direction::{Delay, Lost, UsualTransit};
 use crate::limits::CHECK_AFTER;
 use crate::note::Note;
 use crate::orders::Packets;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::cell::{PackError, Reader, put_varint};
 use crate::code::LatencyCode;
-use crate::delay::Delay;
+use crate::direction::Delay;
 
 /// Number of attempts of which the median is taken. A host that stalls for a moment spoils only one
 /// or two of them.
