@@ -52,6 +52,7 @@ mod columns;
 mod config;
 mod context;
 mod core;
+mod delay;
 mod digest;
 mod direction;
 mod end;
@@ -106,7 +107,7 @@ pub use code::{JitterCode, LatencyCode};
 pub use config::{Config, ConfigError, Kind, Setting, Value};
 pub use core::{CheckedBy, Core, MemberView, Snapshot};
 pub use digest::{Entry, Line, Lines, pack_entries, unpack_entries};
-pub use direction::Lost;
+pub use direction::{Delay, Lost};
 pub use end::End;
 pub use external::{CheckReport, PlannedCheck};
 pub use external_check::{

@@ -15,6 +15,7 @@ mod setup;
 mod world;
 
 pub mod check;
+pub mod direction;
 pub mod fingerprint;
 pub mod hunt;
 pub mod judge;
@@ -23,6 +24,6 @@ pub mod stage;
 pub mod table;
 
 pub use world::{
-    HostId, Link, PARALLEL_LINKS, REORDERED_BY, Release, Router, Routers, Starvation, Wire, World,
-    target_of,
+    Clock, HostId, Link, OneWay, PARALLEL_LINKS, REORDERED_BY, Release, Router, Routers,
+    Starvation, Wire, World, target_of,
 };

@@ -1,6 +1,7 @@
 //! Hosts, links, and the queue of future events.
 
 mod cpu;
+mod direction;
 mod faults;
 mod fingerprint;
 mod host;
@@ -21,6 +22,7 @@ use canary_core::{
 use canary_old_bots::is_old_bot;
 use fastrand::Rng;
 
+pub use direction::{Clock, OneWay};
 pub(crate) use fingerprint::Fingerprint;
 pub use host::Starvation;
 use host::{Host, Input};
@@ -107,6 +109,8 @@ pub struct World {
     limits: BTreeMap<(HostId, HostId), u16>,
     /// `None` if the hosts are connected directly, and trace no routes.
     routers: Option<Routers>,
+    /// Faults of one direction, and the clocks with which bots find it.
+    directions: direction::Directions,
     /// Whether our bots host old bots.
     hosts_old_bots: bool,
     fingerprint: Fingerprint,
@@ -136,6 +140,7 @@ impl World {
             ways: BTreeMap::new(),
             limits: BTreeMap::new(),
             routers: None,
+            directions: direction::Directions::default(),
             hosts_old_bots: false,
             fingerprint: Fingerprint::default(),
             outputs: None,

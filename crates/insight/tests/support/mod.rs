@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Attempt, Cell, Events, Failure, Frame, Histogram, HostChecks, Incarnation, Instance, Labels,
-    LatencyCode, Lost, MemberView, MeshName, NodeName, Note, Now, Pair, PortShare, Record,
+    Attempt, Cell, Delay, Events, Failure, Frame, Histogram, HostChecks, Incarnation, Instance,
+    Labels, LatencyCode, Lost, MemberView, MeshName, NodeName, Note, Now, Pair, PortShare, Record,
     Refusals, RefusedHost, Release, Roster, Row, Secured, Slower, Snapshot, Standing, State,
     Status, Target, Time, Timing, Trace, Wall,
 };
@@ -22,6 +22,8 @@ pub struct Lab {
     pub failing: BTreeSet<(usize, usize, Failure)>,
     /// Pairs that are ten times slower than the others.
     pub slow: BTreeSet<(usize, usize)>,
+    /// Slow pairs whose source knows how much longer each way takes.
+    pub delays: BTreeMap<(usize, usize), Delay>,
     /// Pairs that lose packets. The kernel retransmits some packets in every second probe, and one
     /// of fifteen probes fails.
     pub lossy: BTreeSet<(usize, usize)>,
@@ -105,6 +107,7 @@ impl Lab {
             seconds: 0,
             failing: BTreeSet::new(),
             slow: BTreeSet::new(),
+            delays: BTreeMap::new(),
             lossy: BTreeSet::new(),
             losing: BTreeSet::new(),
             half: BTreeSet::new(),
@@ -271,6 +274,7 @@ impl Lab {
                 place: *target as u32,
                 suspicion: *suspicion,
                 usual,
+                delay: self.delays.get(&(source, *target)).copied(),
             })
             .collect()
     }
