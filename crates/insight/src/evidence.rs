@@ -7,6 +7,7 @@ use canary_core::{Failure, Note, Time};
 use fixedbitset::FixedBitSet;
 
 use crate::limits::{ALIVE_AFTER, ATTEMPT, CAUSES_MAX, HOLD, PROPAGATION, TOGETHER};
+use crate::low_loss::Chances;
 use crate::matrix::{Failing, Index, Matrix, Node, Recovered, attempts};
 use crate::quality::{Quality, Slow};
 use crate::unsteady::{STEADY_AFTER, Unsteady};
@@ -25,6 +26,8 @@ pub(crate) enum Layer {
     Unsteady,
     /// Pairs in which packets are lost.
     Lossy,
+    /// Pairs that have lost a few packets for minutes.
+    LowLoss,
     /// Pairs that are slower than usual.
     Slow,
 }
@@ -53,12 +56,17 @@ const GENERAL_FROM: usize = 100;
 const STREAK_MAX: u8 = 5;
 
 impl Layer {
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Failing, Self::Large, Self::Unsteady, Self::Lossy, Self::Slow];
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Failing, Self::Large, Self::Unsteady, Self::Lossy, Self::LowLoss, Self::Slow];
 
     /// Whether its pairs fail each time, and not only now and then.
     pub(crate) fn is_hard(self) -> bool {
         matches!(self, Self::Failing | Self::Large)
+    }
+
+    /// Whether its pairs lose packets, although their attempts are answered.
+    pub(crate) fn is_loss(self) -> bool {
+        matches!(self, Self::Lossy | Self::LowLoss)
     }
 
     /// The most causes that one observation finds.
@@ -72,8 +80,8 @@ impl Layer {
         match self {
             Self::Failing | Self::Large => 2.0,
             Self::Slow => 6.0,
-            Self::Unsteady | Self::Lossy if is_path => 14.0,
-            Self::Unsteady | Self::Lossy => 12.0,
+            Self::Unsteady | Self::Lossy | Self::LowLoss if is_path => 14.0,
+            Self::Unsteady | Self::Lossy | Self::LowLoss => 12.0,
         }
     }
 }
@@ -93,6 +101,13 @@ pub(crate) struct Bad {
     pub(crate) note: Option<Note>,
 }
 
+impl Bad {
+    /// A pair that works, but loses packets or is slow.
+    fn of_quality(target: Index, weight: f64) -> Self {
+        Self { target, weight, streak: 1, first: None, kind: None, note: None }
+    }
+}
+
 /// One layer of the matrix.
 #[derive(Debug)]
 pub(crate) struct Evidence<'a> {
@@ -108,6 +123,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) lossy: FixedBitSet,
     /// Probability that a pair fails by chance. Only [`Layer::Failing`] uses it.
     by_chance: f64,
+    /// How often frames report a loss. Only [`Layer::LowLoss`] uses it.
+    pub(crate) chances: Chances,
     /// By source, sorted by target.
     pub(crate) bad: Vec<Vec<Bad>>,
     /// By node, if the rows of the node do not arrive: when it was lost, and whether its host
@@ -154,15 +171,20 @@ impl<'a> Evidence<'a> {
         layer: Layer,
         is_outdated: impl Fn(Index, &Failing) -> bool,
     ) -> Option<Self> {
+        let chances =
+            if layer == Layer::LowLoss { Chances::of(matrix) } else { Chances::default() };
         let is_bad = |row_data: &crate::matrix::RowData| match layer {
             Layer::Failing => !row_data.failing.is_empty(),
             Layer::Large => !row_data.large_lost.is_empty(),
             Layer::Unsteady => row_data.unsteady.is_any(),
             Layer::Lossy | Layer::Slow => row_data.is_worse,
+            Layer::LowLoss => {
+                row_data.lost.frames().any(|(_, frames)| chances.weight(frames) > 0.0)
+            }
         };
         let is_witness = |node: &Node| match layer {
             Layer::Failing | Layer::Large | Layer::Unsteady => node.is_witness,
-            Layer::Lossy => node.has_samples,
+            Layer::Lossy | Layer::LowLoss => node.has_samples,
             Layer::Slow => node.has_samples && node.row_data.slow.is_some(),
         };
         if !matrix.nodes().any(|(_, node)| is_witness(node) && is_bad(&node.row_data)) {
@@ -189,6 +211,7 @@ impl<'a> Evidence<'a> {
             witnesses,
             lossy: if layer == Layer::Failing { lossy(matrix) } else { empty(matrix) },
             by_chance: FAILS_BY_CHANCE,
+            chances,
             bad: vec![Vec::new(); matrix.len()],
             lost: vec![None; matrix.len()],
             good: vec![empty(matrix); matrix.len()],
@@ -306,6 +329,13 @@ impl<'a> Evidence<'a> {
                 };
                 node.row_data.large_lost.iter().filter_map(bad).collect()
             }
+            Layer::LowLoss => {
+                let bad = |(target, frames): (u32, u32)| {
+                    let (target, weight) = (target as Index, self.chances.weight(frames));
+                    (weight > 0.0 && is_target(target)).then(|| Bad::of_quality(target, weight))
+                };
+                node.row_data.lost.frames().filter_map(bad).collect()
+            }
             Layer::Lossy | Layer::Slow if !node.row_data.is_worse => Vec::new(),
             Layer::Lossy | Layer::Slow => {
                 let fails: BTreeSet<_> =
@@ -313,8 +343,7 @@ impl<'a> Evidence<'a> {
                 let quality = &node.row_data.quality;
                 let bad = |(target, weight): (Index, f64)| {
                     let is_bad = weight > 0.0 && is_target(target) && !fails.contains(&target);
-                    let (streak, first, kind, note) = (1, None, None, None);
-                    is_bad.then_some(Bad { target, weight, streak, first, kind, note })
+                    is_bad.then(|| Bad::of_quality(target, weight))
                 };
                 if self.layer == Layer::Lossy {
                     let weigh = |(target, quality): (_, &Quality)| (target, quality.lossy.nats());
@@ -420,7 +449,7 @@ impl<'a> Evidence<'a> {
     pub(crate) fn began(&self, source: Index, bad: &Bad) -> Option<Time> {
         match self.layer {
             Layer::Failing | Layer::Large | Layer::Unsteady => bad.first,
-            Layer::Lossy | Layer::Slow => Some(self.good_since[source].0),
+            Layer::Lossy | Layer::LowLoss | Layer::Slow => Some(self.good_since[source].0),
         }
     }
 
@@ -462,6 +491,7 @@ impl<'a> Evidence<'a> {
                     lasting.map_or(u8::MAX, |time| attempts(time, self.matrix.pair_interval()));
                 0.6 * f64::from(attempts.min(self.matrix.attempts_per_frame))
             }
+            Layer::LowLoss => self.chances.contradiction(),
             Layer::Slow => 1.5,
             Layer::Unsteady => {
                 let lasting = began.map(|began| self.good_since[source].0.since(began));

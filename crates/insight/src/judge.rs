@@ -90,7 +90,7 @@ pub(crate) fn finding(
         Layer::Failing => "failing",
         Layer::Large => "large",
         // The more packets are lost, the more connections fail: it is the same problem.
-        Layer::Unsteady | Layer::Lossy => "lossy",
+        Layer::Unsteady | Layer::Lossy | Layer::LowLoss => "lossy",
         Layer::Slow => "slow",
     };
     // Store a two-way cut as one, even if only one direction is visible.
@@ -124,7 +124,7 @@ impl Facts<'_> {
     /// Whether the failures alone show the cause, so that no other result can contradict it.
     fn is_clear(&self) -> bool {
         match (self.evidence.layer, &self.found.cause) {
-            (Layer::Unsteady | Layer::Lossy | Layer::Slow, _) => true,
+            (Layer::Unsteady | Layer::Lossy | Layer::LowLoss | Layer::Slow, _) => true,
             (Layer::Failing, Cause::Path { to, .. }) => is_last_witness_of(*to, self.evidence),
             (_, Cause::Path { .. } | Cause::Block(_)) => false,
             _ => self.score.good * CONTRADICTED <= self.score.bad,

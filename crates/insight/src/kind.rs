@@ -27,7 +27,7 @@ pub(crate) fn classify(
     let main = summary.main();
     let by_layer = |lossy: Kind, slow: Kind, failing: Kind| match evidence.layer {
         Layer::Failing | Layer::Large => failing,
-        Layer::Unsteady | Layer::Lossy => lossy,
+        Layer::Unsteady | Layer::Lossy | Layer::LowLoss => lossy,
         Layer::Slow => slow,
     };
     let node_kind = |failing: Kind| by_layer(Kind::NodeLossy, Kind::NodeSlow, failing);

@@ -8,8 +8,8 @@
 //! # The model
 //!
 //! Every row that advances is a witness. A pair is *bad* if it fails, loses large packets, fails
-//! now and then, loses packets, or is slower than usual. The same model explains these five layers,
-//! one after the other:
+//! now and then, loses many packets, loses a few for minutes, or is slower than usual. The same
+//! model explains these six layers, one after the other:
 //!
 //! * A **cause** breaks a rectangle of the matrix, from some nodes to some nodes. It is a column
 //!   (no other node reaches a node), a row (a node reaches no other node), both, a block (groups
@@ -43,6 +43,7 @@ mod judge;
 mod kind;
 pub mod limits;
 mod listed;
+mod low_loss;
 mod matrix;
 mod one_way;
 mod parallel;
@@ -182,8 +183,12 @@ impl Insight {
                     {
                         place::add(&mut finding, snapshot);
                     }
-                    let is_fading = incumbents.contains(&cause.cause)
-                        && cause.cause.block(&evidence).is_fading(&evidence);
+                    let (block, is_stated) =
+                        (cause.cause.block(&evidence), incumbents.contains(&cause.cause));
+                    let is_fading = match layer {
+                        Layer::LowLoss => !low_loss::goes_on(&block, &evidence, is_stated),
+                        _ => is_stated && block.is_fading(&evidence),
+                    };
                     // An intermittent path sometimes fails completely for a moment. Only a failure
                     // that lasts explains intermittent ones.
                     let lasts = layer != Layer::Failing || finding.lasts(snapshot.now.wall);
@@ -221,7 +226,7 @@ impl Insight {
                 // An intermittent path sometimes fails completely for a moment.
                 Layer::Unsteady => return false,
                 Layer::Large => &large,
-                Layer::Failing | Layer::Lossy | Layer::Slow => &failing,
+                Layer::Failing | Layer::Lossy | Layer::LowLoss | Layer::Slow => &failing,
             };
             let Some(evidence) = evidence else { return false };
             let score = cause.block(evidence).weigh(evidence, |_, _| false);

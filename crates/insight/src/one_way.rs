@@ -19,7 +19,7 @@ pub(crate) fn losing_side<'a>(
     block: &'a Block,
     evidence: &Evidence<'_>,
 ) -> Option<&'a FixedBitSet> {
-    if evidence.layer != Layer::Lossy {
+    if !evidence.layer.is_loss() {
         return None;
     }
     let [mut by_from, mut by_to] = [0, 0];

@@ -20,38 +20,40 @@ const AGAIN_PARTS: f64 = 64.0;
 /// Attempts over which it smooths the retransmissions.
 const AGAIN_OVER: f64 = 8.0;
 /// Packets of an attempt whose loss causes a retransmission by the source.
-const PACKETS: f64 = 5.0;
+pub(crate) const PACKETS: f64 = 5.0;
 /// Those of them that travel in the same direction.
 const PACKETS_ONE_WAY: f64 = 2.0;
 /// If packets are lost in only one direction, the share of lost packets there is this many times
 /// [`Quality::lost`].
 pub(crate) const ONE_WAY_FACTOR: f64 = PACKETS / PACKETS_ONE_WAY;
 
-/// Packets that the pairs of one source lost recently, as far as their direction is known.
+/// For how many frames a loss is remembered. A later loss may have another cause.
+pub(crate) const FRAMES: u32 = 24;
+
+/// The pairs of one source that lost packets recently.
 #[derive(Debug, Default)]
 pub(crate) struct RecentlyLost(BTreeMap<u32, PairLost>);
 
 #[derive(Debug, Default)]
 struct PairLost {
+    /// The packets whose direction is known.
     lost: Lost,
-    /// Frames since the latest loss.
-    quiet: u8,
+    /// One bit for each of the latest frames, set if it reported a loss. The lowest is the newest.
+    frames: u32,
 }
 
 impl RecentlyLost {
     /// If a count exceeds this, both counts of the pair are halved. So a pair that loses many
     /// packets does not outweigh all others, and newer packets count more.
     const MAX: u64 = 32;
-    /// After this many frames without a loss, the counts of a pair are deleted. The next loss may
-    /// have another cause.
-    const QUIET_MAX: u8 = 30;
 
     /// Adds the packets that a pair lost since the previous frame.
-    pub(crate) fn sample(&mut self, target: u32, lost: Lost) {
-        if lost == Lost::default() {
+    pub(crate) fn sample(&mut self, target: u32, retransmissions: u8, lost: Lost) {
+        let shifted = |frames: u32| (frames << 1) & ((1 << FRAMES) - 1);
+        if retransmissions == 0 && lost == Lost::default() {
             if let Some(pair) = self.0.get_mut(&target) {
-                pair.quiet += 1;
-                if pair.quiet > Self::QUIET_MAX {
+                pair.frames = shifted(pair.frames);
+                if pair.frames == 0 {
                     self.0.remove(&target);
                 }
             }
@@ -63,7 +65,12 @@ impl RecentlyLost {
         while to_target.max(to_source) > Self::MAX {
             (to_target, to_source) = (to_target / 2, to_source / 2);
         }
-        *pair = PairLost { lost: Lost { to_target, to_source }, quiet: 0 };
+        *pair = PairLost { lost: Lost { to_target, to_source }, frames: shifted(pair.frames) | 1 };
+    }
+
+    /// The targets in ascending order, each with a bit for every recent frame that reported a loss.
+    pub(crate) fn frames(&self) -> impl Iterator<Item = (u32, u32)> + '_ {
+        self.0.iter().map(|(target, pair)| (*target, pair.frames))
     }
 
     pub(crate) fn of(&self, target: u32) -> Lost {

@@ -8,6 +8,7 @@ use canary_core::{Failure, LatencyCode, Note, PortShare, Time};
 
 use crate::block::Block;
 use crate::evidence::{Evidence, Layer};
+use crate::low_loss;
 use crate::matrix::{Index, attempts};
 use crate::parallel;
 use crate::unsteady::{STEADY_AFTER, Unsteady};
@@ -90,7 +91,7 @@ pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
     let packet_bytes_max = notes.into_iter().filter_map(Note::packet_bytes_max).max();
     let (fails, is_refused_at_times) = match evidence.layer {
         Layer::Unsteady | Layer::Lossy => failing_share(block, evidence),
-        Layer::Failing | Layer::Large | Layer::Slow => (0.0, false),
+        Layer::Failing | Layer::Large | Layer::LowLoss | Layer::Slow => (0.0, false),
     };
     let same_ports = (fails > 0.0).then(|| parallel::failing_share(block, evidence)).flatten();
     FailureSummary {
@@ -101,7 +102,10 @@ pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
         streak,
         slow: median(slow),
         usual: median(usual),
-        lost: lost / f64::from(pairs.max(1)),
+        lost: match evidence.layer {
+            Layer::LowLoss => low_loss::lost(block, evidence),
+            _ => lost / f64::from(pairs.max(1)),
+        },
         fails,
         same_ports,
         is_refused_at_times,

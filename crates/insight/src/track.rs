@@ -117,7 +117,7 @@ impl Tracker {
     fn is_fading(&self, finding: &Finding) -> bool {
         // Some of the pairs that lose packets also fail now and then, so both layers count as one.
         let layer = |finding: &Finding| match finding.cause.as_ref().map(|(layer, _)| *layer) {
-            Some(Layer::Unsteady) => Some(Layer::Lossy),
+            Some(Layer::Unsteady | Layer::LowLoss) => Some(Layer::Lossy),
             layer => layer,
         };
         let is_quality = matches!(layer(finding), Some(Layer::Large | Layer::Lossy | Layer::Slow));
@@ -291,7 +291,7 @@ fn close_after(tracked: &Tracked, publish_interval: Duration) -> Duration {
         return if is_unsteady { HOLD_QUALITY } else { GAP };
     }
     let first = match tracked.finding.cause {
-        Some((Layer::Lossy | Layer::Slow, _)) => CLOSE_AFTER.max(publish_interval),
+        Some((Layer::Lossy | Layer::LowLoss | Layer::Slow, _)) => CLOSE_AFTER.max(publish_interval),
         _ => CLOSE_AFTER,
     };
     (first * 2u32.saturating_pow(tracked.reopened.min(8))).min(CLOSE_AFTER_MAX)

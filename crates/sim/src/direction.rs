@@ -11,6 +11,7 @@ use crate::world::{Clock, HostId, Link, OneWay, World};
 
 const DELAY: OneWay = OneWay { delay: Duration::from_millis(10), loss: 0.0 };
 const LOSS: OneWay = OneWay { delay: Duration::ZERO, loss: 0.15 };
+const LOW_LOSS: OneWay = OneWay { delay: Duration::ZERO, loss: 0.03 };
 /// The bots learn the usual latencies in this time.
 const WARM_UP: Duration = Duration::from_secs(75);
 /// A quarter of the hosts is in zone `b`, all others are in zone `a`.
@@ -34,14 +35,16 @@ pub struct Case {
     seconds: u32,
 }
 
-/// All cases. A single path needs minutes to lose enough packets.
-pub const CASES: [Case; 6] = [
+/// All cases. A single path, or a low loss, needs minutes to lose enough packets.
+pub const CASES: [Case; 8] = [
     Case { name: "delay, path", fault: DELAY, place: Place::Path, seconds: 120 },
     Case { name: "delay, node", fault: DELAY, place: Place::Node, seconds: 120 },
     Case { name: "delay, zone", fault: DELAY, place: Place::Zone, seconds: 120 },
     Case { name: "loss, path", fault: LOSS, place: Place::Path, seconds: 420 },
     Case { name: "loss, node", fault: LOSS, place: Place::Node, seconds: 120 },
     Case { name: "loss, zone", fault: LOSS, place: Place::Zone, seconds: 120 },
+    Case { name: "3 % loss, node", fault: LOW_LOSS, place: Place::Node, seconds: 420 },
+    Case { name: "3 % loss, zone", fault: LOW_LOSS, place: Place::Zone, seconds: 420 },
 ];
 
 /// The direction that incidents named.
@@ -142,14 +145,7 @@ mod tests {
     fn the_direction_of_delay_and_of_loss_is_named_although_clocks_drift() {
         for (case, seed) in CASES.into_iter().flat_map(|case| [(case, 1), (case, 2)]) {
             let named = play(case, 8, seed);
-            // A single path with this loss often has no incident.
-            let may_be_missed = case.fault == LOSS && matches!(case.place, Place::Path);
-            let is_missed = may_be_missed && !matches!(named, Named::Wrong(_));
-            assert!(
-                is_missed || matches!(named, Named::Right(_)),
-                "{}, seed {seed}: {named:?}",
-                case.name
-            );
+            assert!(matches!(named, Named::Right(_)), "{}, seed {seed}: {named:?}", case.name);
         }
     }
 }

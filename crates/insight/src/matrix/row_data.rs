@@ -37,7 +37,7 @@ pub(crate) struct RowData {
     pub(crate) unsteady: Unsteadiness,
     /// Packet loss by node; empty in a mesh that is too large.
     pub(crate) quality: Vec<Quality>,
-    /// Lost packets whose direction is known.
+    /// Pairs that lost packets in the latest frames.
     pub(crate) lost: RecentlyLost,
     /// Pairs that may be slower than usual, in ascending order; `None` if the source does not know
     /// the usual latency, or does not publish it.
@@ -294,7 +294,7 @@ impl RowData {
             State::Ok { total, .. } => {
                 if let (Some(quality), Some(attempts)) = (self.quality.get_mut(index), attempts) {
                     quality.sample(cell.retransmissions, attempts);
-                    self.lost.sample(target, lost);
+                    self.lost.sample(target, cell.retransmissions, lost);
                 }
                 self.timed(target, Some(total));
             }
