@@ -4,6 +4,8 @@
 //! each pair how many of the latest frames reported any loss, and compares that with the rest of the
 //! mesh. A short break is in only one or two frames, however many packets it cost.
 
+use std::ops::Range;
+
 use crate::block::Block;
 use crate::evidence::Evidence;
 use crate::matrix::Matrix;
@@ -25,7 +27,7 @@ const FRAMES_MIN: u32 = 2;
 /// The share of the weight of a pair without any loss that every good pair has. Some have a little.
 const GOOD_SHARE: f64 = 0.6;
 /// Whether a loss goes on is judged by so many of the latest frames that this many should show it.
-const EXPECTED_LATELY: f64 = 12.0;
+const EXPECTED_LATELY: f64 = 9.0;
 
 /// The probabilities that a frame reports a loss for a pair.
 #[derive(Clone, Copy, Debug, Default)]
@@ -103,24 +105,28 @@ impl Frames {
         all
     }
 
-    /// The share of the latest `count` frames that report a loss.
-    fn share(&self, count: u32) -> f64 {
-        let lossy: u32 =
-            self.lossy.iter().map(|frames| (frames & ((1 << count) - 1)).count_ones()).sum();
-        f64::from(lossy) / (self.pairs as f64 * f64::from(count)).max(1.0)
+    /// The share of frames that report a loss, among those of these ages. The latest has the age 0.
+    fn share(&self, ages: Range<u32>) -> f64 {
+        let mask = (1 << ages.end) - (1 << ages.start);
+        let lossy: u32 = self.lossy.iter().map(|frames| (frames & mask).count_ones()).sum();
+        f64::from(lossy) / (self.pairs * ages.len()).max(1) as f64
     }
 
-    /// The same since the earliest loss.
-    fn share_since_begin(&self) -> f64 {
-        let earliest = self.lossy.iter().map(|frames| u32::BITS - frames.leading_zeros()).max();
-        self.share(earliest.unwrap_or(1))
+    /// The same from the earliest loss to the latest one.
+    fn share_while_lossy(&self) -> f64 {
+        let any = self.lossy.iter().fold(0, |any, frames| any | frames);
+        if any == 0 {
+            0.0
+        } else {
+            self.share(any.trailing_zeros()..u32::BITS - any.leading_zeros())
+        }
     }
 }
 
 /// The approximate share of the packets of a block that are lost, from 0 to 1.
 pub(crate) fn lost(block: &Block, evidence: &Evidence<'_>) -> f64 {
     let attempts = f64::from(evidence.matrix.attempts_per_frame.max(1));
-    let quiet = 1.0 - Frames::of(block, evidence).share_since_begin();
+    let quiet = 1.0 - Frames::of(block, evidence).share_while_lossy();
     (1.0 - quiet.powf(1.0 / attempts)) / PACKETS
 }
 
@@ -128,9 +134,9 @@ pub(crate) fn lost(block: &Block, evidence: &Evidence<'_>) -> f64 {
 /// already needs fewer, so that it does not come and go.
 pub(crate) fn goes_on(block: &Block, evidence: &Evidence<'_>, is_stated: bool) -> bool {
     let frames = Frames::of(block, evidence);
-    let share = frames.share_since_begin();
+    let share = frames.share_while_lossy();
     let needed = EXPECTED_LATELY / (share * frames.pairs as f64).max(f64::MIN_POSITIVE);
-    let lately = frames.share((needed.ceil() as u32).clamp(1, FRAMES));
+    let lately = frames.share(0..(needed.round() as u32).clamp(1, FRAMES));
     let factor = if losing_side(block, evidence).is_some() { ONE_WAY_FACTOR } else { 1.0 };
     let ease = if is_stated { 0.7 } else { 1.0 };
     lately >= ease * (share / 2.0).max(2.0 * evidence.chances.usual)

@@ -444,7 +444,12 @@ impl Case<'_> {
         let head =
             |way: &str| format!("{subject} {way} has been slow, {},", slowness(self.summary));
         let Some((is_sender, longer)) = member.and_then(|member| self.delay_of(member)) else {
-            return Sentence::new(head(way), advice);
+            if way.starts_with("between ") {
+                return Sentence::new(head(way), advice);
+            }
+            // Only one side measures it. This does not show in which direction packets are slow.
+            let slow = slowness(self.summary);
+            return Sentence::new(format!("connections {way} have been slow, {slow},"), advice);
         };
         let (from, to) = if is_sender { (one, other) } else { (other, one) };
         // `way` shows which side measures. That may be the opposite of the slow direction.

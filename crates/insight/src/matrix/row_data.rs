@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use canary_core::{
-    CellNews, FailingPorts, Failure, Incarnation, Instance, LatencyCode, Note, Row, Slower, State,
-    Time, Turns, Unmeasured, Version, unmeasured,
+    CellNews, FailingPorts, Failure, Incarnation, Instance, LatencyCode, Lost, Note, Row, Slower,
+    State, Time, Turns, Unmeasured, Version, unmeasured,
 };
 use fixedbitset::FixedBitSet;
 
@@ -290,7 +290,12 @@ impl RowData {
         }
         match cell.state {
             State::Unknown => {}
-            State::Failed(_) => self.timed(target, None),
+            State::Failed(_) => {
+                if attempts.is_some() {
+                    self.lost.sample(target, 0, Lost::default());
+                }
+                self.timed(target, None);
+            }
             State::Ok { total, .. } => {
                 if let (Some(quality), Some(attempts)) = (self.quality.get_mut(index), attempts) {
                     quality.sample(cell.retransmissions, attempts);
