@@ -13,6 +13,7 @@ use crate::incident::{Culprit, Kind, Pairs, Severity, Subkind};
 use crate::kind::{classify, is_last_witness_of, subkind_of};
 use crate::limits::{CONTRADICTED, HOLD_QUALITY};
 use crate::matrix::{Index, Matrix, Node};
+use crate::quorum::majorities;
 use crate::search::ScoredCause;
 use crate::summary::{FailureSummary, summarize};
 use crate::text::Sentence;
@@ -58,7 +59,10 @@ pub(crate) fn finding(
         contradicting: score.good,
     };
     let case = Case { kind, subkind, block: &block, summary: &summary, pairs: &pairs, evidence };
-    let (sentence, words) = case.say(&culprit);
+    let (mut sentence, words) = case.say(&culprit);
+    if let Some(text) = majorities(kind, &culprit, &block, summary.since, evidence, snapshot) {
+        sentence.insert(&text);
+    }
     let facts = Facts {
         found,
         evidence,

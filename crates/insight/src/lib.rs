@@ -46,6 +46,7 @@ mod listed;
 mod matrix;
 mod one_way;
 mod quality;
+mod quorum;
 mod refused;
 mod reported;
 mod route;

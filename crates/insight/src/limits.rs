@@ -162,5 +162,7 @@ pub(crate) const LEFT_LISTED_HOLD: Duration = Duration::from_secs(600);
 /// incident. A rolling upgrade that continues is no incident.
 pub(crate) const SKEW_HOLD: Duration = Duration::from_secs(3600);
 
+/// Quorums whose majority a sentence names. Each takes ten words, and hosts choose their labels.
+pub(crate) const QUORUMS_LISTED: usize = 4;
 /// Names that a sentence lists before it counts the rest.
 pub(crate) const NAMES_LISTED: usize = 3;

@@ -12,13 +12,16 @@ pub(crate) struct Sentence {
     head: String,
     detail: String,
     tail: String,
+    /// The length of the tail without the parts that were appended.
+    appended_at: usize,
     /// The separator before the tail.
     joint: &'static str,
 }
 
 impl Sentence {
     pub(crate) fn new(head: impl Into<String>, tail: impl Into<String>) -> Self {
-        Self { head: head.into(), detail: String::new(), tail: tail.into(), joint: ":" }
+        let tail: String = tail.into();
+        Self { head: head.into(), detail: String::new(), appended_at: tail.len(), tail, joint: ":" }
     }
 
     /// Puts another separator than a colon before the tail.
@@ -38,6 +41,11 @@ impl Sentence {
         self
     }
 
+    /// Adds a part to the tail, before those that were appended. A command to copy stays at the end.
+    pub(crate) fn insert(&mut self, more: &str) {
+        self.tail.insert_str(self.appended_at, &format!("; {more}"));
+    }
+
     /// More about the cause, and what to do.
     pub(crate) fn advice(&self) -> &str {
         &self.tail
@@ -45,7 +53,7 @@ impl Sentence {
 
     /// The whole sentence.
     pub(crate) fn since(&self, since: Wall, now: Wall) -> String {
-        let Self { head, detail, tail, joint } = self;
+        let Self { head, detail, tail, joint, .. } = self;
         let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
         format!("{head} since {}{detail}{joint} {tail}.", clock(since, now))
     }

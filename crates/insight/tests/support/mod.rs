@@ -147,6 +147,13 @@ impl Lab {
         self.labels = (0..self.nodes).map(labels).collect();
     }
 
+    /// Adds a label to a host.
+    pub fn add_label(&mut self, host: usize, key: &str, value: &str) {
+        let all = self.labels[host].iter().chain([(key, value)]);
+        let all = all.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        self.labels[host] = Labels::new(all).unwrap();
+    }
+
     pub fn now(&self) -> Now {
         let time = Time::ZERO + Duration::from_secs(400 * 24 * 3600 + self.seconds);
         Now { time, wall: Wall::from_unix_millis(1_700_000_000_000 + self.seconds * 1000) }
