@@ -14,20 +14,57 @@ use crate::evidence::Layer;
 use crate::finding::{Finding, wall};
 use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
 use crate::limits::{
-    CHECKS_EXACT, CHECKS_MISSING_MAX, EXPIRY_CRITICAL, EXPIRY_WARNING, HOLD, SOON_HOLD,
+    CHECK_ATTEMPT, CHECKS_EXACT, CHECKS_MISSING_MAX, ENDED_KEPT, EXPIRY_CRITICAL, EXPIRY_WARNING,
+    HOLD, SOON_HOLD,
 };
 use crate::text::{Sentence, clock, count, list};
 
 /// All checks, with their results.
 type Checks = BTreeMap<ExternalCheck, CheckedBy>;
 
+/// When the network of each host was broken last.
+///
+/// After a repair, the services of a host still seem to fail until it measures them again.
+#[derive(Debug, Default)]
+pub(crate) struct Repairs(BTreeMap<NodeName, Time>);
+
+impl Repairs {
+    fn update(&mut self, cut_off: &[BTreeSet<NodeName>], now: Time) {
+        self.0.retain(|_, at| now.since(*at) < ENDED_KEPT);
+        self.0.extend(cut_off.iter().flatten().map(|host| (host.clone(), now)));
+    }
+
+    /// Whether a service failed for a host in an attempt that began after the latest repair of that
+    /// host, or of a service that it needs.
+    fn have_not_helped(&self, failing: &Failing<'_>, checks: &Checks, snapshot: &Snapshot) -> bool {
+        let needed: Vec<_> = checks.iter().filter(|(check, _)| failing.needs(check)).collect();
+        let is_later = |host: &&NodeName| {
+            let recovered = needed.iter().filter_map(|(_, by)| result_of(host, by));
+            let recovered = recovered.filter(|result| result.has_recovered);
+            // This bot may have started after the fault, or have been on the other side of it.
+            let returned = snapshot.member(host).map(|member| member.since);
+            let repairs = recovered.map(|result| result.since).chain(returned);
+            let repaired = repairs.chain(self.0.get(*host).copied()).max();
+            let result = checks.get(failing.check).and_then(|by| result_of(host, by));
+            result.is_some_and(|result| repaired.is_none_or(|at| result.at > at + CHECK_ATTEMPT))
+        };
+        failing.hosts.iter().any(is_later)
+    }
+}
+
+fn result_of<'a>(host: &NodeName, by: &'a CheckedBy) -> Option<&'a CheckResult> {
+    let place = by.results.binary_search_by(|(record, _)| record.name.cmp(host)).ok()?;
+    by.results.get(place).map(|(_, result)| result)
+}
+
 /// Adds the findings about services. Removes those that only follow from a name server that fails.
-pub(crate) fn add(snapshot: &Snapshot, findings: &mut Vec<Finding>) {
+pub(crate) fn add(snapshot: &Snapshot, repairs: &mut Repairs, findings: &mut Vec<Finding>) {
     let checks = snapshot.checks();
     if checks.is_empty() {
         return;
     }
     let cut_off: Vec<_> = findings.iter().filter_map(cut_off).collect();
+    repairs.update(&cut_off, snapshot.now.time);
     let is_cut_off = |failing: &Failing<'_>| {
         let is_within =
             |nodes: &BTreeSet<NodeName>| failing.hosts.iter().all(|host| nodes.contains(*host));
@@ -43,7 +80,11 @@ pub(crate) fn add(snapshot: &Snapshot, findings: &mut Vec<Finding>) {
     for root in roots {
         causes.entry(root.key()).or_default().push(root);
     }
-    findings.extend(causes.into_iter().map(|(key, all)| finding(key, &all, &checks, snapshot)));
+    for (key, all) in causes {
+        let mut finding = finding(key, &all, &checks, snapshot);
+        finding.is_due &= all.iter().any(|one| repairs.have_not_helped(one, &checks, snapshot));
+        findings.push(finding);
+    }
     findings.extend(checks.iter().filter_map(|(check, by)| expiring(check, by, snapshot)));
 }
 
@@ -235,6 +276,7 @@ impl<'a> Failing<'a> {
             (Place::Label(label), _) => format!("checks {label}"),
             // If one fails after the other, it is one incident.
             (Place::Service, CheckKind::NameServer) => "checks name-server".to_owned(),
+            (Place::Way, CheckKind::NameServer) => "checks way to name-server".to_owned(),
             (Place::Service | Place::Way, _) => format!("checks {}", self.check),
         }
     }
@@ -350,7 +392,7 @@ fn finding(key: String, all: &[&Failing<'_>], checks: &Checks, snapshot: &Snapsh
     let names: Vec<_> = all.iter().map(|one| one.check.service()).collect();
     let (subject, have) = match all {
         [one] => (one.subject(), "has"),
-        _ if first.place == Place::Service => {
+        _ if all.iter().all(|one| one.kind() == CheckKind::NameServer) => {
             (format!("the name servers {}", names.join(", ")), "have")
         }
         _ => (count(all.len(), "check"), "have"),
