@@ -6,7 +6,7 @@ use fixedbitset::FixedBitSet;
 
 use crate::block::Block;
 use crate::cause::Cause;
-use crate::evidence::{Evidence, Layer};
+use crate::evidence::{Bad, Evidence, Layer};
 use crate::groups::{Groups, Named};
 use crate::incident::{Culprit, Group, Kind, Subkind};
 use crate::limits::FAILS_OFTEN;
@@ -90,9 +90,10 @@ pub(crate) fn classify(
                 };
                 Group { label, is_rest, nodes }
             };
-            let described = groups.describe(block, evidence.name_price());
+            let sides = with_ended_bots(block, evidence);
+            let described = groups.describe(&sides, evidence.name_price());
             let (mut from, mut to) =
-                (group(&block.from, described.from), group(&block.to, described.to));
+                (group(&sides.from, described.from), group(&sides.to, described.to));
             if is_cut {
                 (from, to) = in_order(from, to);
             }
@@ -155,6 +156,25 @@ fn cut(given: &Block, evidence: &Evidence<'_>) -> Option<Block> {
         || !given.from.is_disjoint(&given.to);
     (!is_one_way)
         .then(|| Block::between(given.from.clone(), given.to.difference(&bridges).collect()))
+}
+
+/// Adds the nodes whose bots ended during a complete cut to the side that their hosts still answer.
+/// The other side lost them with the cut, and both sides must compute the same id.
+fn with_ended_bots(block: &Block, evidence: &Evidence<'_>) -> Block {
+    let mut sides = block.clone();
+    let is_cut = block.both && evidence.layer == Layer::Failing;
+    let silent = block.silent_side(evidence).filter(|_| is_cut);
+    let (Some(silent), Some(began)) = (silent, block.began(evidence)) else { return sides };
+    let visible = if *silent == block.from { &mut sides.to } else { &mut sides.from };
+    let pairs = visible.ones().flat_map(|source| &evidence.bad[source]);
+    let has_ended = |bad: &&Bad| {
+        bad.kind == Some(Failure::Refused)
+            && bad.first.is_some_and(|first| first >= began)
+            && !silent.contains(bad.target)
+    };
+    let ended: Vec<_> = pairs.filter(has_ended).map(|bad| bad.target).collect();
+    visible.extend(ended);
+    sides
 }
 
 /// The kind of problem of a node that no other node reaches. It depends on the failure, and on

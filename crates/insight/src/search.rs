@@ -129,10 +129,21 @@ impl Search<'_> {
         {
             score.value = f64::NEG_INFINITY;
         }
-        if matches!(cause, Cause::From(source) if self.fails_to_reach_the_dead(source)) {
+        let source = match cause {
+            Cause::From(source) => Some(source),
+            // If no pair to the node fails, this only blames its row, too.
+            Cause::Node(node) if self.is_reached_by_all(node) => Some(node),
+            _ => None,
+        };
+        if source.is_some_and(|source| self.fails_to_reach_the_dead(source)) {
             score.value = f64::NEG_INFINITY;
         }
         ScoredCause { cause, score, margin: score.value }
+    }
+
+    fn is_reached_by_all(&self, node: Index) -> bool {
+        let mut rows = self.evidence.bad.iter();
+        rows.all(|row| row.binary_search_by_key(&node, |bad| bad.target).is_err())
     }
 
     /// Whether a node reaches some others, and most nodes that it does not reach are dead. If most
