@@ -14,11 +14,18 @@ use fastrand::Rng;
 use crate::check;
 use crate::world::{HostId, Link, World};
 
+mod checks;
 mod expect;
 mod faults;
 
+pub use checks::ten_checks;
 pub use expect::{Expect, Fault};
 pub use faults::ALL;
+
+/// All faults: those of the mesh, then those of services outside it.
+pub fn all() -> impl Iterator<Item = &'static Fault> {
+    ALL.iter().chain(checks::ALL)
+}
 
 /// The longest time from the detection of a fault until an incident names its culprit.
 const NAMED_WITHIN: Duration = Duration::from_secs(15);
@@ -35,6 +42,10 @@ pub enum Blame {
     Path(HostId, HostId),
     /// The paths between two groups.
     Groups(Vec<HostId>, Vec<HostId>),
+    /// Several hosts.
+    Nodes(Vec<HostId>),
+    /// Services outside the mesh, by the texts of their checks. An incident may begin with one of them.
+    Service(String),
 }
 
 /// A mesh to break.
@@ -213,6 +224,8 @@ impl Mesh {
         let names = |ids: &[HostId]| ids.iter().map(|id| self.name(*id)).collect::<BTreeSet<_>>();
         match (blame, &incident.culprit) {
             (Blame::Node(id), Culprit::Node(name)) => *name == self.name(*id),
+            (Blame::Nodes(ids), Culprit::Nodes(group)) => names(ids).iter().eq(&group.nodes),
+            (Blame::Service(checks), Culprit::Target(blamed)) => checks.contains(blamed.as_str()),
             (Blame::Path(a, b), Culprit::Path { source, target, .. }) => {
                 names(&[*a, *b]) == BTreeSet::from([source.clone(), target.clone()])
             }

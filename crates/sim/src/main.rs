@@ -124,9 +124,9 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         return Ok(detector(setup, &losses, &kinds, seeds, &mut out)?);
     }
     if args.insight {
-        let unknown = |name: &&String| judge::ALL.iter().all(|fault| fault.name != **name);
+        let unknown = |name: &&String| judge::all().all(|fault| fault.name != **name);
         if let Some(name) = args.scenario.iter().find(unknown) {
-            let known: Vec<_> = judge::ALL.iter().map(|fault| fault.name).collect();
+            let known: Vec<_> = judge::all().map(|fault| fault.name).collect();
             return Err(format!("there is no fault {name}; there are: {}", known.join(", ")).into());
         }
         return Ok(table::insight(

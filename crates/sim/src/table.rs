@@ -207,7 +207,7 @@ pub fn insight(
     let is_chosen = |fault: &&judge::Fault| {
         if only.is_empty() { !fault.is_long } else { only.iter().any(|only| only == fault.name) }
     };
-    for fault in judge::ALL.iter().filter(is_chosen) {
+    for fault in judge::all().filter(is_chosen) {
         let begun = clock();
         let outcomes: Vec<_> = judges
             .iter_mut()

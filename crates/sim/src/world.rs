@@ -7,6 +7,7 @@ mod host;
 mod network;
 mod old_bots;
 mod release;
+mod services;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
@@ -105,6 +106,7 @@ pub struct World {
     limits: BTreeMap<(HostId, HostId), u16>,
     /// Whether our bots host old bots.
     hosts_old_bots: bool,
+    services: services::Services,
     fingerprint: Fingerprint,
     /// The hash of the outputs of all cores; `None` unless it is wanted, because it costs more than
     /// everything else.
@@ -132,6 +134,7 @@ impl World {
             ways: BTreeMap::new(),
             limits: BTreeMap::new(),
             hosts_old_bots: false,
+            services: services::Services::default(),
             fingerprint: Fingerprint::default(),
             outputs: None,
         }
@@ -196,6 +199,7 @@ impl World {
         host.core = Some(core);
         self.listening.insert(host.target.clone(), id);
         self.begin_hosting(id);
+        self.plan_checks(id);
         self.drain(id);
     }
 

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use canary_sim::judge::{ALL, Fault, Judge};
+use canary_sim::judge::{ALL, Fault, Judge, all};
 
 /// How long an incident may stay open after the repair. Each row is published every 10 s.
 const CLOSED_WITHIN: Duration = Duration::from_secs(30);
@@ -14,7 +14,7 @@ const STEADY_WITHIN: Duration = Duration::from_secs(45);
 /// Simulates faults in small meshes, with and without labels.
 fn judge(wanted: impl Fn(&Fault) -> bool) {
     let mut wrong = Vec::new();
-    for fault in ALL.iter().filter(|fault| !fault.is_long && wanted(fault)) {
+    for fault in all().filter(|fault| !fault.is_long && wanted(fault)) {
         for (nodes, labelled) in [(8, true), (20, false)] {
             let Some(outcome) = Judge::new(nodes, 7, labelled).play(fault) else { continue };
             let comes_and_goes = ["flaps", "flows"].iter().any(|word| fault.name.contains(word));
@@ -58,6 +58,18 @@ fn restarts_goodbyes_and_newcomers_are_no_incidents() {
 #[test]
 fn latency_that_follows_the_day_and_a_lost_packet_in_a_hundred_are_no_incidents() {
     judge(|fault| fault.causes == 0 && fault.needs_warmth);
+}
+
+#[test]
+fn checks_of_services_change_no_diagnosis_of_the_mesh() {
+    let mut wrong = Vec::new();
+    for fault in ALL.iter().filter(|fault| !fault.needs_warmth) {
+        let Some(outcome) = Judge::new(8, 7, true).play_with_checks(fault) else { continue };
+        if !outcome.is_right() || outcome.disagree {
+            wrong.push(format!("{}: {:?}\n{}", fault.name, outcome.wrong, outcome.log.join("\n")));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
 }
 
 /// Checks one fault in a mesh with labels.

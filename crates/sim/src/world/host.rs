@@ -10,6 +10,7 @@ use canary_core::{
 
 use super::cpu::{self, Cpu};
 use super::old_bots::{Hosts, OldBot, Then, V1};
+use super::services::Checked;
 use super::{HostId, Link, Release, World};
 
 /// If a prober is later than this, its measurement shows its own delay rather than that of the
@@ -194,6 +195,8 @@ pub(super) enum Input {
     /// A starved process may run again.
     Thaw,
     Knock(Knock),
+    /// The result of a check of a service outside the mesh.
+    Checked(Box<Checked>),
     Request {
         request: Request,
         from: Waiting,
@@ -216,7 +219,7 @@ impl Input {
     /// The host that sent the packet with this input; `None` if there was no packet.
     pub(super) fn sender(&self) -> Option<HostId> {
         match self {
-            Self::Wake | Self::Thaw => None,
+            Self::Wake | Self::Thaw | Self::Checked(_) => None,
             Self::V1(v1) => v1.sender(),
             Self::Knock(knock) => Some(knock.prober),
             Self::Request { from, .. } => Some(from.caller),
@@ -349,6 +352,7 @@ impl World {
                     core.handle_probe(probe, report, now);
                 }
             }
+            Input::Checked(checked) => core.handle_check(&checked.check, checked.report, now),
             // These were handled above.
             Input::Knock(_) | Input::V1(_) => {}
         }
@@ -374,8 +378,7 @@ impl World {
                 // The hosts of the simulator do not trace routes.
                 Output::Trace { .. } => {}
                 Output::Reply { to, response } => self.reply(id, to, response),
-                // The simulated mesh has no services outside.
-                Output::Check(_) => {}
+                Output::Check(check) => self.check(id, check),
                 Output::NameTaken(_) => host.refused_name = true,
                 Output::Left => host.left = true,
             }

@@ -1,0 +1,124 @@
+//! Services outside the mesh, and what they depend on.
+//!
+//! A host reaches every service through its gateway. It needs one of its name servers for a service
+//! that has a name. So one fault makes several checks fail, as on a real host.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use canary_core::{CheckKind, CheckReport, ExternalCheck, Failure, PlannedCheck};
+
+use super::host::Input;
+use super::{HostId, World};
+
+/// How long a service takes to answer.
+const ANSWER_TIME: Duration = Duration::from_millis(2);
+/// How long a real bot waits for a service, for a look-up, and for its gateway.
+const TIMEOUT: Duration = Duration::from_secs(5);
+const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(4);
+const GATEWAY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The checks of all hosts, and the faults of their services.
+#[derive(Debug, Default)]
+pub(super) struct Services {
+    checks: BTreeMap<HostId, Vec<ExternalCheck>>,
+    faults: BTreeMap<(HostId, ExternalCheck), Failure>,
+}
+
+/// The result of one measurement.
+#[derive(Debug)]
+pub(super) struct Checked {
+    pub(super) check: ExternalCheck,
+    /// `None` if the host could not try.
+    pub(super) report: Option<CheckReport>,
+}
+
+impl World {
+    /// Sets the checks of a host, for its present process and for later ones.
+    pub fn set_checks(&mut self, id: HostId, checks: Vec<ExternalCheck>) {
+        self.services.checks.insert(id, checks);
+        self.plan_checks(id);
+    }
+
+    /// A service fails for a host in this way, or works again.
+    pub fn fail_service(&mut self, id: HostId, check: &ExternalCheck, how: Option<Failure>) {
+        match how {
+            Some(how) => self.services.faults.insert((id, check.clone()), how),
+            None => self.services.faults.remove(&(id, check.clone())),
+        };
+    }
+
+    /// All services work again for all hosts.
+    pub fn repair_services(&mut self) {
+        self.services.faults.clear();
+    }
+
+    /// Passes the checks of a host to its bot.
+    pub(super) fn plan_checks(&mut self, id: HostId) {
+        let Some(checks) = self.services.checks.get(&id) else { return };
+        let plan = |check: &ExternalCheck| PlannedCheck {
+            check: check.clone(),
+            is_implied: matches!(
+                check.kind(),
+                CheckKind::Gateway | CheckKind::NameServer | CheckKind::ApiServer
+            ),
+        };
+        let planned = checks.iter().map(plan).collect();
+        self.tell(id, |core, now| core.handle_planned_checks(planned, now));
+    }
+
+    /// Measures a service for a host.
+    pub(super) fn check(&mut self, id: HostId, check: ExternalCheck) {
+        let failure = self.service_failure(id, &check);
+        let taken = match (failure, check.kind()) {
+            (Some(_), CheckKind::Gateway) => GATEWAY_TIMEOUT,
+            (Some(Failure::Timeout), _) => TIMEOUT,
+            (Some(Failure::Dns), _) if !self.resolves(id) => LOOK_UP_TIMEOUT,
+            _ => ANSWER_TIME,
+        };
+        let outcome = match (check.kind(), failure) {
+            // A port counts as closed unless it accepts the connection.
+            (CheckKind::Closed, Some(Failure::Dns)) => None,
+            (CheckKind::Closed, Some(Failure::Other)) => Some(Err(Failure::Other)),
+            (CheckKind::Closed, _) => Some(Ok(None)),
+            (_, Some(failure)) => Some(Err(failure)),
+            (_, None) => Some(Ok(Some(taken))),
+        };
+        let report = outcome.map(|outcome| CheckReport { outcome, status: None, expires: None });
+        self.schedule(self.now + taken, id, Input::Checked(Box::new(Checked { check, report })));
+    }
+
+    /// How a check fails, by a fault of its own or of a service that it needs.
+    fn service_failure(&self, id: HostId, check: &ExternalCheck) -> Option<Failure> {
+        let host = &self.hosts[id.0];
+        let fault = |check: &ExternalCheck| self.services.faults.get(&(id, check.clone())).copied();
+        let has_gateway = !host.silent
+            && host.island == 0
+            && self.checks_of(id, CheckKind::Gateway).all(|gateway| fault(gateway).is_none());
+        let has_way = has_gateway && host.outbound != Some(Failure::Timeout);
+        let has_name = check.host().parse::<IpAddr>().is_err();
+        let is_unknown = |name: &ExternalCheck| {
+            name.service() == check.host() && fault(name) == Some(Failure::Dns)
+        };
+        match check.kind() {
+            CheckKind::Gateway => (!has_gateway).then_some(Failure::Unreachable),
+            CheckKind::Dns if !self.resolves(id) => Some(Failure::Timeout),
+            _ if has_name && !self.resolves(id) => Some(Failure::Dns),
+            _ if self.checks_of(id, CheckKind::Dns).any(is_unknown) => Some(Failure::Dns),
+            _ if !has_way => Some(Failure::Timeout),
+            _ => fault(check),
+        }
+    }
+
+    /// Whether a name server answers a host. One that no check names always does.
+    fn resolves(&self, id: HostId) -> bool {
+        let mut servers = self.checks_of(id, CheckKind::NameServer).peekable();
+        servers.peek().is_none() || servers.any(|server| self.service_failure(id, server).is_none())
+    }
+
+    fn checks_of(&self, id: HostId, kind: CheckKind) -> impl Iterator<Item = &ExternalCheck> {
+        let checks = self.services.checks.get(&id).into_iter().flatten();
+        checks.filter(move |check| check.kind() == kind)
+    }
+}
