@@ -89,7 +89,7 @@ struct Tracked {
 struct Others {
     /// Bots that have it.
     bots: usize,
-    /// Bots of the same zone that measure it rather than this bot.
+    /// Bots of the same zone that measure it rather than this bot, up to [`EXTERNAL_CHECKERS`].
     ahead: usize,
     fails: bool,
 }
@@ -170,6 +170,7 @@ impl External {
         let me = Arc::clone(cx.record());
         let zone = me.labels.value(ZONE);
         let mut others = vec![Others::default(); self.checks.len()];
+        let weights: Vec<_> = self.checks.iter().map(|own| weight(&me.name, own.id)).collect();
         for (record, row) in rows {
             let is_near = record.labels.value(ZONE) == zone;
             let packed = row.packed_checks().map(|(packed, _)| packed);
@@ -181,7 +182,8 @@ impl External {
                 others[place].fails |= fails;
                 // A bot that cannot measure it, for example without IPv6, leaves it to others.
                 let measures = result.first() != Some(&0);
-                if is_near && measures && weight(&record.name, id) > weight(&me.name, id) {
+                let matters = is_near && measures && others[place].ahead < EXTERNAL_CHECKERS;
+                if matters && weight(&record.name, id) > weights[place] {
                     others[place].ahead += 1;
                 }
             }

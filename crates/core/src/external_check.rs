@@ -269,6 +269,10 @@ pub(crate) fn entries(packed: &[u8]) -> impl Iterator<Item = (CheckId, bool, &[u
 }
 
 impl CheckResult {
+    pub(crate) fn is_measured(&self) -> bool {
+        self.state != CheckState::Unmeasured
+    }
+
     fn pack(&self, now: Time) -> Vec<u8> {
         let mut packed = self.check.id().0.to_le_bytes().to_vec();
         packed.push(self.state.code());

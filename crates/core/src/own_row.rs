@@ -9,7 +9,7 @@ use crate::cell::{Cell, TICK};
 use crate::context::{Context, Timer};
 use crate::direction::Lost;
 use crate::end::End;
-use crate::external_check::HostChecks;
+use crate::external_check::{CheckResult, HostChecks};
 use crate::identity::{Instance, NodeName};
 use crate::limits::{
     FIRSTS_PUSHED_MAX, JUMP_INTERVAL, NEWS_PAUSE, PATCH_INTERVAL, PATCHES, PATCHES_MAX,
@@ -279,8 +279,11 @@ impl OwnRow {
     /// Replaces the results of external checks. Other bots receive them with the next frame, which
     /// comes soon if they are urgent.
     pub(crate) fn publish_checks(&mut self, checks: HostChecks, is_urgent: bool, cx: &mut Context) {
+        // Only a peer causes the first row. A bot that has none shows its results all the same.
+        let is_alone = self.row.is_none() && cx.members.others().next().is_none();
+        let is_first = is_alone && checks.results.iter().any(CheckResult::is_measured);
         self.checks = checks;
-        if is_urgent {
+        if is_urgent || is_first {
             self.push_frame = true;
             self.roster_changed(cx);
         }

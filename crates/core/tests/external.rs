@@ -234,3 +234,15 @@ fn after_the_last_check_was_removed_no_result_is_published() {
     play(&mut core, (20_000, 60_000), |_| panic!("it is not planned any more"));
     assert_eq!(state(&core, server, 60_000), None);
 }
+
+#[test]
+fn a_bot_without_peers_shows_the_results_of_its_checks() {
+    let (node, target) = ("owl".parse().unwrap(), Target::new("owl", 8081).unwrap());
+    let mut core = Core::new(Config::default(), node, target, Labels::default(), 1, at(0));
+    core.handle_planned_checks(planned(&["tcp:db:1"], false), at(0));
+    play(&mut core, (0, 15_000), |_| WORKS);
+    assert_eq!(state(&core, "tcp:db:1", 15_000), Some(CheckState::Ok(None)));
+    assert!(!core.snapshot(at(15_000)).has_failed_check());
+    play(&mut core, (15_000, 35_000), |_| fails(Failure::Refused));
+    assert!(core.snapshot(at(35_000)).has_failed_check());
+}

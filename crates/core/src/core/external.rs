@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Core, Snapshot};
 use crate::context::PartnerRows;
 use crate::external::{CheckReport, PlannedCheck};
-use crate::external_check::{CheckId, CheckKind, CheckResult, CheckState, ExternalCheck};
+use crate::external_check::{CheckId, CheckKind, CheckResult, CheckState, ExternalCheck, entries};
 use crate::identity::Record;
 use crate::limits::EXTERNAL_CHECKS_LISTED_MAX;
 use crate::time::Now;
@@ -21,6 +21,13 @@ pub struct CheckedBy {
 }
 
 impl Snapshot {
+    /// Whether any row has a check that fails. This costs much less than [`Self::checks`].
+    pub fn has_failed_check(&self) -> bool {
+        let rows = self.present().filter_map(|member| member.row.as_ref()).chain(&self.own_row);
+        let mut packed = rows.filter_map(|row| row.packed_checks());
+        packed.any(|(packed, _)| entries(packed).any(|(_, fails, _)| fails))
+    }
+
     /// All checks of services outside the mesh, with the results of the hosts whose rows arrive.
     pub fn checks(&self) -> BTreeMap<ExternalCheck, CheckedBy> {
         let heard = self.present().filter(|member| self.row_state(member).is_heard());
