@@ -14,8 +14,8 @@ use crate::evidence::Layer;
 use crate::finding::{Finding, wall};
 use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
 use crate::limits::{
-    CHECK_ATTEMPT, CHECKS_EXACT, CHECKS_MISSING_MAX, ENDED_KEPT, EXPIRY_CRITICAL, EXPIRY_WARNING,
-    HOLD, SOON_HOLD,
+    CHECK_ATTEMPT, CHECKS_EXACT, CHECKS_MISSING_MAX, CHECKS_READ, ENDED_KEPT, EXPIRY_CRITICAL,
+    EXPIRY_WARNING, HOLD, SOON_HOLD,
 };
 use crate::text::{Sentence, clock, count, list};
 
@@ -26,7 +26,7 @@ type Checks = BTreeMap<ExternalCheck, CheckedBy>;
 ///
 /// After a repair, the services of a host still seem to fail until it measures them again.
 #[derive(Debug, Default)]
-pub(crate) struct Repairs(BTreeMap<NodeName, Time>);
+struct Repairs(BTreeMap<NodeName, Time>);
 
 impl Repairs {
     fn update(&mut self, cut_off: &[BTreeSet<NodeName>], now: Time) {
@@ -57,14 +57,38 @@ fn result_of<'a>(host: &NodeName, by: &'a CheckedBy) -> Option<&'a CheckResult> 
     by.results.get(place).map(|(_, result)| result)
 }
 
-/// Adds the findings about services. Removes those that only follow from a name server that fails.
-pub(crate) fn add(snapshot: &Snapshot, repairs: &mut Repairs, findings: &mut Vec<Finding>) {
-    let checks = snapshot.checks();
-    if checks.is_empty() {
-        return;
+/// Finds the problems of services.
+#[derive(Debug, Default)]
+pub(crate) struct Services {
+    repairs: Repairs,
+    /// When all results were read last, and the certificates that were about to expire then.
+    expiring: Option<(Time, Vec<Finding>)>,
+}
+
+impl Services {
+    /// Adds the findings about services. Removes those that only follow from a name server that fails.
+    pub(crate) fn add(&mut self, snapshot: &Snapshot, findings: &mut Vec<Finding>) {
+        let now = snapshot.now.time;
+        let cut_off: Vec<_> = findings.iter().filter_map(cut_off).collect();
+        self.repairs.update(&cut_off, now);
+        let is_read = self.expiring.as_ref().is_some_and(|(at, _)| now.since(*at) < CHECKS_READ);
+        if !is_read || snapshot.has_failed_check() {
+            let checks = snapshot.checks();
+            add_failing(&checks, &cut_off, &self.repairs, snapshot, findings);
+            let found = checks.iter().filter_map(|(check, by)| expiring(check, by, snapshot));
+            self.expiring = Some((now, found.collect()));
+        }
+        findings.extend(self.expiring.iter().flat_map(|(_, found)| found).cloned());
     }
-    let cut_off: Vec<_> = findings.iter().filter_map(cut_off).collect();
-    repairs.update(&cut_off, snapshot.now.time);
+}
+
+fn add_failing(
+    checks: &Checks,
+    cut_off: &[BTreeSet<NodeName>],
+    repairs: &Repairs,
+    snapshot: &Snapshot,
+    findings: &mut Vec<Finding>,
+) {
     let is_cut_off = |failing: &Failing<'_>| {
         let is_within =
             |nodes: &BTreeSet<NodeName>| failing.hosts.iter().all(|host| nodes.contains(*host));
@@ -73,7 +97,7 @@ pub(crate) fn add(snapshot: &Snapshot, repairs: &mut Repairs, findings: &mut Vec
     let mut failing: Vec<_> =
         checks.iter().filter_map(|(check, by)| Failing::of(check, by)).collect();
     failing.retain(|failing| !is_cut_off(failing));
-    let lacking = Lacking::of(&failing, &checks);
+    let lacking = Lacking::of(&failing, checks);
     findings.retain(|finding| !follows(finding, &lacking.names, snapshot));
     let roots = failing.iter().filter(|one| !one.is_explained(&lacking, &failing));
     let mut causes: BTreeMap<String, Vec<&Failing<'_>>> = BTreeMap::new();
@@ -81,11 +105,10 @@ pub(crate) fn add(snapshot: &Snapshot, repairs: &mut Repairs, findings: &mut Vec
         causes.entry(root.key()).or_default().push(root);
     }
     for (key, all) in causes {
-        let mut finding = finding(key, &all, &checks, snapshot);
-        finding.is_due &= all.iter().any(|one| repairs.have_not_helped(one, &checks, snapshot));
+        let mut finding = finding(key, &all, checks, snapshot);
+        finding.is_due &= all.iter().any(|one| repairs.have_not_helped(one, checks, snapshot));
         findings.push(finding);
     }
-    findings.extend(checks.iter().filter_map(|(check, by)| expiring(check, by, snapshot)));
 }
 
 /// The nodes whose network is broken, as the matrix shows it. Services must fail for them, too.

@@ -87,7 +87,7 @@ pub struct Insight {
     matrix: Matrix,
     clocks: Clocks,
     ended: EndedCauses,
-    repairs: external::Repairs,
+    services: external::Services,
     tracker: Tracker,
 }
 
@@ -208,7 +208,7 @@ impl Insight {
             findings.extend(found);
         }
         findings.extend(known);
-        external::add(snapshot, &mut self.repairs, &mut findings);
+        self.services.add(snapshot, &mut findings);
         self.ended.update(&self.matrix, &stated, found_failing, snapshot.now.time);
         let is_outdated = |source, failing: &_| self.ended.is_outdated(source, failing);
         let failing = Evidence::of(&self.matrix, Layer::Failing, is_outdated);

@@ -151,6 +151,9 @@ pub(crate) const SOON_HOLD: Duration = Duration::from_secs(60);
 /// A service outside the mesh that fails is stated after this time even if some hosts have not measured
 /// it since. By then each host has measured it twice, and has published that.
 pub(crate) const CHECKS_MISSING_MAX: Duration = Duration::from_secs(30);
+/// How often all results of such services are read while none fails. They change no more often, and
+/// reading them doubles the cost of an observation.
+pub(crate) const CHECKS_READ: Duration = Duration::from_secs(10);
 /// The longest time that a measurement of such a service takes, with the error of its time.
 pub(crate) const CHECK_ATTEMPT: Duration = Duration::from_secs(6);
 /// The error of the times in results of such services: an eighth of a second, and that of the age of a
