@@ -77,6 +77,17 @@ fn a_member_whose_bot_has_left_counts_against_a_majority() {
 }
 
 #[test]
+fn a_dead_member_counts_against_a_majority() {
+    let mut mesh = Mesh::with(&[1, 2, 5]);
+    watch(&mut mesh.lab, &mut mesh.insight, 5);
+    mesh.lab.lose(2, Failure::Refused);
+    watch(&mut mesh.lab, &mut mesh.insight, 30);
+    mesh.lose_zone();
+    let advice = mesh.advice(Kind::Partition);
+    assert!(advice.contains("no side is known to have the majority of etcd"), "{advice}");
+}
+
+#[test]
 fn members_that_do_not_reach_each_other_are_no_majority() {
     let mut mesh = Mesh::with(&[1, 2, 5]);
     mesh.cut(&[1], &[2]);
