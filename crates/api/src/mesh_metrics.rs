@@ -16,7 +16,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use canary_core::{LatencyCode, NodeName};
+use canary_core::{CheckedBy, ExternalCheck, LatencyCode, NodeName, Snapshot};
 use http::{HeaderMap, StatusCode, header};
 
 use crate::exposition::Exposition;
@@ -100,10 +100,15 @@ struct Mesh {
     /// The number of pairs that have a known state but were not selected.
     left_out: usize,
     zones: BTreeMap<(String, String), Zones>,
+    checks: BTreeMap<ExternalCheck, CheckedBy>,
+    /// The most results of checks that are written.
+    results_max: usize,
 }
 
 impl Mesh {
-    fn of(matrix: PairMatrix, pairs_max: usize, pins: &[(NodeName, NodeName)]) -> Self {
+    fn of(snapshot: Arc<Snapshot>, pairs_max: usize, pins: &[(NodeName, NodeName)]) -> Self {
+        let checks = snapshot.checks();
+        let matrix = PairMatrix::of(snapshot);
         let nodes = matrix.nodes().len();
         let mut names: Vec<_> = (0..nodes)
             .map(|place| matrix.label(place, "zone").unwrap_or_default().to_owned())
@@ -143,7 +148,31 @@ impl Mesh {
         let mut pairs: Vec<_> =
             chosen.into_iter().map(|Reverse((_, Reverse(pair)))| pair).collect();
         pairs.sort_unstable();
-        Self { matrix, pairs, left_out, zones }
+        Self { matrix, pairs, left_out, zones, checks, results_max: pairs_max }
+    }
+
+    fn write_check_nodes(&self, out: &mut Exposition) {
+        let series = self.checks.iter().flat_map(|(check, by)| {
+            let failed = by.results.iter().filter(|(_, result)| result.state.is_failed()).count();
+            let ok = by.results.len() - failed;
+            [("ok", ok), ("failed", failed), ("not_measured", by.others.len())].map(
+                |(state, count)| (vec![("check", check.as_str()), ("state", state)], count as f64),
+            )
+        });
+        let help = "Nodes that have a check of a service outside the mesh, by its state for them.";
+        gauges(out, "canary_mesh_check_nodes", help, None, series);
+    }
+
+    fn write_check_results(&self, out: &mut Exposition) {
+        let all = || self.checks.values().flat_map(|by| &by.results);
+        let failed = all().filter(|(_, result)| result.state.is_failed());
+        let results = failed.chain(all().filter(|(_, result)| !result.state.is_failed()));
+        let series = results.take(self.results_max).map(|(source, result)| {
+            let labels = vec![("source", source.name.as_str()), ("check", result.check.as_str())];
+            (labels, f64::from(u8::from(!result.state.is_failed())))
+        });
+        let help = "1 if a service outside the mesh works for a node, 0 if it fails; at most --metrics-pairs-max series, failures first.";
+        gauges(out, "canary_mesh_check_up", help, None, series);
     }
 }
 
@@ -158,11 +187,14 @@ enum Family {
     ZonePairs,
     ZoneTotal,
     LeftOut,
+    CheckNodes,
+    CheckUp,
 }
 
 const OF_PAIRS: [Family; 5] =
     [Family::Up, Family::Total, Family::Request, Family::Loss, Family::Age];
-const WHOLE: [Family; 3] = [Family::ZonePairs, Family::ZoneTotal, Family::LeftOut];
+const WHOLE: [Family; 5] =
+    [Family::ZonePairs, Family::ZoneTotal, Family::LeftOut, Family::CheckNodes, Family::CheckUp];
 
 #[derive(Debug)]
 struct Piece(Arc<Mesh>, Family, std::ops::Range<usize>);
@@ -252,6 +284,8 @@ impl Piece {
                 let help = "Quantiles of the duration of the latest probes between two zones: connect, TLS and first request.";
                 gauges(out, "canary_mesh_zone_rtt", help, Some("seconds"), series);
             }
+            Family::CheckNodes => mesh.write_check_nodes(out),
+            Family::CheckUp => mesh.write_check_results(out),
             Family::LeftOut => {
                 let help = "Pairs without series here because there are more than --metrics-pairs-max; the worst pairs have series.";
                 gauges(out, "canary_mesh_pairs_left_out", help, None, [(Vec::new(), mesh.left_out as f64)]);
@@ -271,9 +305,7 @@ pub(crate) async fn metrics(State(api): State<Arc<Api>>, headers: HeaderMap) -> 
         (api.source.snapshot(), api.metrics.pairs_max, api.pins.clone());
     let turn = Arc::clone(&api.whole_scrapes).acquire_owned().await.ok();
     // A mesh of 1000 nodes has a million pairs. A blocking thread keeps the bot responsive.
-    let chosen =
-        tokio::task::spawn_blocking(move || Mesh::of(PairMatrix::of(snapshot), pairs_max, &pins))
-            .await;
+    let chosen = tokio::task::spawn_blocking(move || Mesh::of(snapshot, pairs_max, &pins)).await;
     let Ok(mesh) = chosen.map(Arc::new) else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };

@@ -306,6 +306,7 @@ await step("signing out forgets the token", async () => {
 
 await import("./outages.mjs");
 await import("./views.mjs");
+await import("./checks.mjs");
 await import("./places.mjs");
 await import("./past.mjs");
 
