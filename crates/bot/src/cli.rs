@@ -23,6 +23,7 @@ use crate::ping::Ping;
 use crate::route::PairRoute;
 use crate::run::Ended;
 use crate::secrets::Secrets;
+use crate::services::Services;
 use crate::settings::Settings;
 use crate::sources::{Problem, Sources};
 use crate::status::Status;
@@ -258,7 +259,11 @@ fn matrix(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             false => {
                 let grid = Grid::of(&server, metric, at).await?;
                 let code = if grid.has_no_record() { UNKNOWN } else { 0 };
-                (grid.table(room()), ExitCode::from(code))
+                let services = match at {
+                    Some(_) => Services::default(),
+                    None => Services::of(&server, &server.get("/api/v2/verdict").await?).await?,
+                };
+                (grid.table(room()) + &services.below_matrix(room()), ExitCode::from(code))
             }
         })
     })?;

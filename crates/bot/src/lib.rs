@@ -31,6 +31,7 @@ mod ping;
 mod route;
 mod run;
 mod secrets;
+mod services;
 mod settings;
 mod sources;
 mod status;

@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 use crate::ask::{AskError, Server, query};
 use crate::error::RunError;
 use crate::grid::Grid;
+use crate::services::Services;
 use crate::status::Status;
 use screen::{KeyAction, Loaded, Screen};
 
@@ -33,7 +34,8 @@ async fn load(server: &Server, metric: &str, at: Option<&str>) -> Result<Loaded,
     let incidents = query("/api/v2/incidents", &[("state", Some("open")), ("at", at)]);
     let mut incidents = server.get(&incidents).await?;
     let grid = Grid::of(server, metric, at).await?;
-    Ok(Loaded::new(&verdict, incidents["incidents"].take(), grid))
+    let services = Services::of(server, &verdict).await?;
+    Ok(Loaded::new(&verdict, incidents["incidents"].take(), grid, services))
 }
 
 /// Prints the content of the screen once.

@@ -15,6 +15,7 @@ use serde_json::Value;
 use crate::ask::AskError;
 use crate::grid::{Cell, Grid, METRICS};
 use crate::names::{Names, at_left, at_right, folded};
+use crate::services::Services;
 use crate::status::text as clean;
 
 /// The width of a cell, with the space before it.
@@ -30,6 +31,9 @@ const INCIDENTS_MAX: usize = 6;
 const BAR: u64 = 1_000;
 
 const HELP: &str = "q quit  arrows move  m metric  s sort  f failing only  p pause  g/G first/last";
+/// The same if the mesh has checks.
+const HELP_WITH_CHECKS: &str =
+    "q quit  arrows move  m metric  s sort  f failing only  c checks  p pause";
 
 /// The data from one request to the bot.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +46,7 @@ pub(super) struct Loaded {
     /// The open incidents. If some pairs are not measured, the reason comes first.
     incidents: Vec<String>,
     grid: Grid,
+    services: Services,
     /// The names at the heads of columns and rows.
     heads: Names,
     row_names: Names,
@@ -50,7 +55,7 @@ pub(super) struct Loaded {
 }
 
 impl Loaded {
-    pub(super) fn new(verdict: &Value, incidents: Value, grid: Grid) -> Self {
+    pub(super) fn new(verdict: &Value, incidents: Value, grid: Grid, services: Services) -> Self {
         let (nodes, pairs) = (&verdict["nodes"], &verdict["pairs"]);
         let coverage = &verdict["coverage"];
         let is_whole = coverage["measured_pairs"] == coverage["expected_pairs"];
@@ -59,13 +64,20 @@ impl Loaded {
         let incident = |incident: &Value| {
             format!("{}: {}", clean(&incident["severity"]), clean(&incident["summary"]))
         };
+        let checks = match &verdict["checks"] {
+            Value::Null => String::new(),
+            checks => format!(
+                "; checks: {} ok, {} failed, {} not measured",
+                checks["ok"], checks["failed"], checks["not_measured"]
+            ),
+        };
         Self {
             verdict: clean(&verdict["verdict"]),
             severity: verdict["severity"].as_str().map(str::to_owned),
             // A bot of the first release does not tell.
             is_green: verdict["green"].as_bool().unwrap_or(verdict["severity"].is_null()),
             counts: format!(
-                "{} sees {} of {} nodes; pairs: {} ok, {} failed, {} unknown",
+                "{} sees {} of {} nodes; pairs: {} ok, {} failed, {} unknown{checks}",
                 clean(&verdict["node"]),
                 nodes["visible"],
                 nodes["known"],
@@ -81,6 +93,7 @@ impl Loaded {
             heads: Names::fitted(names(), usize::from(CELL - 1)),
             row_names: Names::fitted(names(), usize::from(NAME_MAX)),
             grid,
+            services,
         }
     }
 }
@@ -101,6 +114,13 @@ enum Sort {
     Worst,
 }
 
+/// The columns of the matrix.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Columns {
+    Nodes,
+    Checks,
+}
+
 #[derive(Debug)]
 pub(super) struct Screen {
     loaded: Loaded,
@@ -110,6 +130,7 @@ pub(super) struct Screen {
     failure: Option<String>,
     metric: usize,
     sort: Sort,
+    columns: Columns,
     failing_only: bool,
     paused: bool,
     /// Names and not indexes, because rows can move.
@@ -127,6 +148,7 @@ impl Screen {
             failure: None,
             metric,
             sort: Sort::Name,
+            columns: Columns::Nodes,
             failing_only: false,
             paused: false,
             cursor: None,
@@ -159,6 +181,9 @@ impl Screen {
         }
         self.loaded = loaded;
         self.failure = None;
+        if self.loaded.services.is_empty() {
+            self.columns = Columns::Nodes;
+        }
         if let Some((source, target)) = self.selected() {
             let value = match self.loaded.grid.cell(source, target) {
                 Cell::Ok(value) => *value,
@@ -192,6 +217,10 @@ impl Screen {
             }
             KeyCode::Char('s') => {
                 self.sort = if self.sort == Sort::Name { Sort::Worst } else { Sort::Name }
+            }
+            KeyCode::Char('c') if self.columns == Columns::Checks => self.columns = Columns::Nodes,
+            KeyCode::Char('c') if !self.loaded.services.is_empty() => {
+                self.columns = Columns::Checks;
             }
             KeyCode::Char('f') => self.failing_only = !self.failing_only,
             KeyCode::Char('p') => {
@@ -304,11 +333,18 @@ impl Screen {
         .areas(area);
         frame.render_widget(Paragraph::new(verdict).style(self.verdict_style()), top);
         frame.render_widget(Paragraph::new(status).style(status_style), middle);
-        frame.render_widget(self.matrix(matrix), matrix);
+        let table = match self.columns {
+            Columns::Nodes => self.matrix(matrix),
+            Columns::Checks => {
+                Text::raw(self.loaded.services.table(Some(wide), Some(usize::from(matrix.height))))
+            }
+        };
+        frame.render_widget(table, matrix);
         frame.render_widget(Text::from(incidents), below);
         self.draw_pair(frame, pair);
+        let keys = if self.loaded.services.is_empty() { HELP } else { HELP_WITH_CHECKS };
         frame.render_widget(
-            Line::styled(HELP, self.style(Color::DarkGray, Modifier::empty())),
+            Line::styled(keys, self.style(Color::DarkGray, Modifier::empty())),
             help,
         );
     }
@@ -435,7 +471,8 @@ pub(super) fn text(loaded: &Loaded, room: Option<usize>) -> String {
     let incidents: String =
         loaded.incidents.iter().map(|incident| format!("{incident}\n")).collect();
     let head = folded(&format!("{}\n{}\n", loaded.verdict, loaded.counts), room);
-    format!("{head}\n{}\n{}", loaded.grid.table(room), folded(&incidents, room))
+    let tables = loaded.grid.table(room) + &loaded.services.below_matrix(room);
+    format!("{head}\n{tables}\n{}", folded(&incidents, room))
 }
 
 #[cfg(test)]
@@ -484,7 +521,7 @@ mod tests {
         } else {
             json!([])
         };
-        Loaded::new(&verdict, incidents, grid)
+        Loaded::new(&verdict, incidents, grid, Services::default())
     }
 
     fn drawn(screen: &Screen) -> String {
@@ -535,6 +572,19 @@ mod tests {
         assert_eq!(press(&mut screen, &[KeyCode::Char('m')]), KeyAction::Load);
         assert_eq!(screen.metric(), "request");
         assert_eq!(press(&mut screen, &[KeyCode::Esc, KeyCode::Esc]), KeyAction::Quit);
+    }
+
+    #[test]
+    fn a_key_shows_the_checks_as_columns_if_there_are_any() {
+        let mut screen = Screen::new(loaded(false), false);
+        press(&mut screen, &[KeyCode::Char('c')]);
+        assert!(drawn(&screen).contains("from \\ to"), "{}", drawn(&screen));
+        screen.load(Loaded { services: crate::services::tests::services(), ..loaded(false) });
+        assert!(drawn(&screen).ends_with(HELP_WITH_CHECKS), "{}", drawn(&screen));
+        press(&mut screen, &[KeyCode::Char('c')]);
+        assert!(drawn(&screen).contains("swan            open HTTP503"), "{}", drawn(&screen));
+        press(&mut screen, &[KeyCode::Char('c')]);
+        assert!(drawn(&screen).contains("from \\ to"), "{}", drawn(&screen));
     }
 
     #[test]
