@@ -1,17 +1,20 @@
 //! Measures the cost of probes and of an idle mesh: forty real bots on one machine, compared with
 //! another version of the program and with bare TCP exchanges in the same run.
 //!
-//! `cargo bench -p canary-bot --bench cost -- [PATH] [plain|alone|tls|sizes]`, where PATH is a
+//! `cargo bench -p canary-bot --bench cost -- [PATH] [plain|alone|tls|sizes|checks]`, where PATH is a
 //! canary-bot to compare with, and a word selects one part. Two paths are compared with each other.
 //! Packets and bytes are counted for the whole network namespace, so nothing else should use it.
 //!
 //! The part `sizes` separates the cost of a probe from that of the mesh, with up to 150 bots. It
-//! runs only if it is selected.
+//! runs only if it is selected. So does the part `checks`, which measures ten checks of services
+//! outside the mesh, and needs root.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
 #[path = "cost/bare.rs"]
 mod bare;
+#[path = "cost/checks.rs"]
+mod checks;
 #[path = "cost/sizes.rs"]
 mod sizes;
 #[path = "../tests/support/mod.rs"]
@@ -88,6 +91,9 @@ fn main() {
         std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
     if arguments.iter().any(|argument| argument == bare::ARGUMENT) {
         return bare::exchange();
+    }
+    if arguments.iter().any(|argument| argument == checks::ARGUMENT) {
+        return checks::look();
     }
     let has_sizes = arguments.iter().any(|argument| argument == sizes::ARGUMENT);
     arguments.retain(|argument| argument != sizes::ARGUMENT);

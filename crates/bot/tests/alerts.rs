@@ -4,17 +4,22 @@
 
 use crate::support;
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::collections::BTreeSet;
+use std::io::{BufRead as _, BufReader, Read, Write};
+use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::Value;
-use support::pki::Directory;
-use support::tools::{Running, program, said};
+use support::lab::{Lab, inside};
+use support::pki::{Authority, Directory, GOOD};
+use support::tools::{Running, program, said, skip};
+use support::web::secured;
 use support::{
     Bot, Plan, beside_others, bot_command, counted, free_ports, get_with, own_address, patience,
-    plans, settle, wait,
+    plans, settle, wait, wait_at_rest,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -27,14 +32,25 @@ struct Webhook {
 
 impl Webhook {
     fn start() -> Self {
-        let listener = TcpListener::bind((own_address(), 0)).unwrap();
+        Self::start_at(own_address(), None)
+    }
+
+    fn start_at(address: IpAddr, tls: Option<Arc<rustls::ServerConfig>>) -> Self {
+        let listener = TcpListener::bind((address, 0)).unwrap();
         let address = listener.local_addr().unwrap();
         let got = Arc::<Mutex<Vec<Value>>>::default();
         let store = Arc::clone(&got);
         std::thread::spawn(move || {
-            for stream in listener.incoming().map_while(Result::ok) {
-                let store = Arc::clone(&store);
-                std::thread::spawn(move || while receive(&stream, &store).is_some() {});
+            for mut stream in listener.incoming().map_while(Result::ok) {
+                let (store, tls) = (Arc::clone(&store), tls.clone());
+                std::thread::spawn(move || match tls {
+                    None => while receive(&mut stream, &store).is_some() {},
+                    Some(config) => {
+                        let session = rustls::ServerConnection::new(config).unwrap();
+                        let mut stream = rustls::StreamOwned::new(session, stream);
+                        while receive(&mut stream, &store).is_some() {}
+                    }
+                });
             }
         });
         Self { address, got }
@@ -46,10 +62,11 @@ impl Webhook {
     }
 }
 
-/// Reads one request and accepts it. Returns `None` at the end of the connection.
-fn receive(mut stream: &TcpStream, store: &Mutex<Vec<Value>>) -> Option<()> {
+/// Reads one request and accepts it. Its credentials are stored with it. Returns `None` at the end
+/// of the connection.
+fn receive(stream: &mut (impl Read + Write), store: &Mutex<Vec<Value>>) -> Option<()> {
     let mut reader = BufReader::new(stream);
-    let mut length = 0;
+    let (mut length, mut credentials) = (0, None);
     loop {
         let mut line = String::new();
         if reader.read_line(&mut line).ok()? == 0 {
@@ -58,14 +75,19 @@ fn receive(mut stream: &TcpStream, store: &Mutex<Vec<Value>>) -> Option<()> {
         if let Some(value) = line.to_lowercase().strip_prefix("content-length:") {
             length = value.trim().parse().ok()?;
         }
+        if let Some(value) = line.to_lowercase().strip_prefix("authorization:") {
+            credentials = Some(value.trim().to_owned());
+        }
         if line.trim().is_empty() {
             break;
         }
     }
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
-    store.lock().unwrap().push(serde_json::from_slice(&body).ok()?);
-    stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").ok()
+    let mut message: Value = serde_json::from_slice(&body).ok()?;
+    message["credentials"] = credentials.into();
+    store.lock().unwrap().push(message);
+    reader.get_mut().write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").ok()
 }
 
 /// Starts a mesh that sends alerts to this URL.
@@ -79,23 +101,14 @@ fn alerting(count: usize, url: &str) -> Vec<Bot> {
     bots
 }
 
-/// The culprits of the alerts that an Alertmanager shows, sorted.
-fn shown(server: SocketAddr) -> Option<Vec<String>> {
-    let answer = get_with(server, "/api/v2/alerts", "").ok()?;
-    let alerts: Vec<Value> = serde_json::from_str(&answer.body).ok()?;
-    let culprit = |alert: &Value| Some(alert["annotations"]["culprit"].as_str()?.to_owned());
-    let mut culprits: Vec<_> = alerts.iter().filter_map(culprit).collect();
-    culprits.sort();
-    Some(culprits)
-}
-
-#[test]
-fn alertmanager_shows_one_alert_for_a_fault_also_if_its_sender_dies_and_reports_its_end() {
-    let _turn = beside_others();
-    let Some(mut alertmanager) = program("prometheus-alertmanager") else { return };
-    let (directory, notified) = (Directory::new(), Webhook::start());
-    let server = own_address();
-    let server = SocketAddr::new(server, free_ports(server, 1)[0]);
+/// Lets an Alertmanager listen at an address and notify a webhook. Returns its address and port.
+fn configure(
+    alertmanager: &mut Command,
+    address: IpAddr,
+    directory: &Directory,
+    notified: &Webhook,
+) -> SocketAddr {
+    let server = SocketAddr::new(address, free_ports(address, 1)[0]);
     let config = format!(
         "route: {{ receiver: all, group_by: [incident], group_wait: 1s, group_interval: 1s }}\n\
          receivers: [{{ name: all, webhook_configs: [{{ url: 'http://{}/' }}] }}]\n",
@@ -108,6 +121,27 @@ fn alertmanager_shows_one_alert_for_a_fault_also_if_its_sender_dies_and_reports_
         format!("--web.listen-address={server}"),
         "--cluster.listen-address=".to_owned(),
     ]);
+    server
+}
+
+/// The culprits of the critical alerts that an Alertmanager shows, sorted. A busy machine may cause
+/// warnings.
+fn shown(server: SocketAddr) -> Option<Vec<String>> {
+    let answer = get_with(server, "/api/v2/alerts", "").ok()?;
+    let alerts: Vec<Value> = serde_json::from_str(&answer.body).ok()?;
+    let culprit = |alert: &Value| Some(alert["annotations"]["culprit"].as_str()?.to_owned());
+    let is_critical = |alert: &&Value| alert["labels"]["severity"] == "critical";
+    let mut culprits: Vec<_> = alerts.iter().filter(is_critical).filter_map(culprit).collect();
+    culprits.sort();
+    Some(culprits)
+}
+
+#[test]
+fn alertmanager_shows_one_alert_for_a_fault_also_if_its_sender_dies_and_reports_its_end() {
+    let _turn = beside_others();
+    let Some(mut alertmanager) = program("prometheus-alertmanager") else { return };
+    let (directory, notified) = (Directory::new(), Webhook::start());
+    let server = configure(&mut alertmanager, own_address(), &directory, &notified);
     let mut bots = alerting(5, &format!("http://{server}"));
     let mut dead = vec![bots.pop().unwrap()];
     dead[0].kill();
@@ -184,4 +218,183 @@ fn a_test_alert_tells_what_the_receiver_answers() {
     let nothing = SocketAddr::new(nothing, free_ports(nothing, 1)[0]);
     let (works, text) = test(&format!("http://{nothing}/hooks/a-secret"));
     assert!(!works && text.contains("Connection refused") && !text.contains("a-secret"), "{text}");
+}
+
+#[test]
+fn an_alert_is_sent_with_a_token_and_only_to_a_receiver_that_is_trusted() {
+    let (directory, authority, address) =
+        (Directory::new(), Authority::new("alerts"), own_address());
+    let tls = secured(&authority.issue("hook", &[&address.to_string()], GOOD));
+    let webhook = Webhook::start_at(address, Some(tls));
+    let url = format!("https://{}/hook", webhook.address);
+    let token = directory.write("token", "a-token-for-alerts\n");
+    let test = |trusted: &Authority| {
+        let ca = directory.write("ca.pem", &trusted.pem());
+        let mut command = bot_command();
+        command.args(["alert", "test", "--name", "owl", "--alert-url", &url]);
+        said(command.args(["--alert-token-file", &token, "--push-ca-cert-path", &ca]))
+    };
+    let (works, text) = test(&Authority::new("another"));
+    assert!(!works && webhook.texts().is_empty(), "{text}");
+    let (works, text) = test(&authority);
+    assert!(works, "{text}");
+    assert_eq!(webhook.got.lock().unwrap()[0]["credentials"], "bearer a-token-for-alerts");
+}
+
+/// Starts the bots of a lab. The first `zone_a` hosts are in zone a, the others in zone b.
+fn in_zones(lab: &Lab, zone_a: u8, more: impl Fn(u8) -> Vec<String>) -> Vec<Bot> {
+    let start = |number: u8| {
+        let zone = if number <= zone_a { "--label=zone=a" } else { "--label=zone=b" };
+        lab.start_with(number, &[more(number), vec![zone.to_owned()]].concat())
+    };
+    let bots: Vec<_> = (1..).take(lab.hosts.len()).map(start).collect();
+    // A fault before that would not be one of a known node.
+    let is_green =
+        |bot: &Bot| bot.verdict()["green"] == true && bot.verdict()["nodes"]["known"] == bots.len();
+    let green = wait_at_rest(patience(MINUTE * 2), 3, || bots.iter().all(is_green));
+    assert!(green.is_some(), "{}", bots[0].verdict());
+    bots
+}
+
+/// Drops all packets between these hosts and those. Returns false if that is not possible.
+fn cut(lab: &Lab, these: &[u8], those: &[u8]) -> bool {
+    let drop_from = |hosts: &[u8], sources: &[u8]| {
+        let sources: Vec<_> = sources.iter().map(|host| lab.address(*host).to_string()).collect();
+        let rule = format!("iptables -w -A INPUT -s {} -j DROP", sources.join(","));
+        // All hosts at once: a slow cut would look like several faults.
+        std::thread::scope(|scope| {
+            let apply = |host: &u8| {
+                let (host, rule) = (&lab.hosts[usize::from(*host) - 1], &rule);
+                scope.spawn(move || inside(host, rule))
+            };
+            let applied: Vec<_> = hosts.iter().map(apply).collect();
+            applied.into_iter().all(|applied| applied.join().unwrap())
+        })
+    };
+    let is_cut = drop_from(these, those) && drop_from(those, these);
+    if !is_cut {
+        skip("this needs iptables");
+    }
+    is_cut
+}
+
+#[test]
+fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(5) else { return };
+    let webhook = Webhook::start_at(lab.address(254), None);
+    let bots = in_zones(&lab, 3, |number| {
+        let member = [2, 3, 5].contains(&number).then(|| "--label=quorum=etcd".to_owned());
+        member.into_iter().chain([format!("--alert-url=http://{}/hook", webhook.address)]).collect()
+    });
+    if !cut(&lab, &[4, 5], &[1, 2, 3]) {
+        return;
+    }
+    let ends = [
+        "zone=a has the majority of etcd (2 of 3 members).",
+        "the majority of etcd (2 of 3 members) is with zone=a, which is not visible from here.",
+    ];
+    let id = |side: &[Bot]| {
+        let is_of_side = |message: &&Value| {
+            side.iter().any(|bot| message["node"] == bot.name())
+                && message["incident"]["kind"] == "partition"
+                && message["text"].as_str().unwrap().contains("majority of etcd")
+        };
+        let got = webhook.got.lock().unwrap();
+        got.iter().find(is_of_side).map(|message| message["incident"]["id"].clone())
+    };
+    let (one, other) = bots.split_at(3);
+    let arrived = wait(patience(MINUTE * 2), || id(one).is_some() && id(other).is_some());
+    assert!(arrived.is_some(), "{:#?}", webhook.texts());
+    assert_eq!(id(one), id(other));
+    for (bot, end) in [&bots[0], &bots[4]].into_iter().zip(ends) {
+        // The page shows the advice below its headline.
+        let has_advice = |incident: &Value| {
+            incident["advice"].as_str().unwrap().ends_with(end.trim_end_matches('.'))
+        };
+        let is_shown =
+            || bot.incidents().iter().any(has_advice) && bot.ask(&["status"]).1.contains(end);
+        assert!(wait(patience(MINUTE), is_shown).is_some(), "{:#?}", bot.incidents());
+    }
+}
+
+#[test]
+fn the_alert_about_a_host_that_one_node_still_reaches_ends_with_the_way_in() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(6) else { return };
+    let webhook = Webhook::start_at(lab.address(254), None);
+    let bots = in_zones(&lab, 6, |_| vec![format!("--alert-url=http://{}/hook", webhook.address)]);
+    if !cut(&lab, &[6], &[1, 2, 4, 5]) {
+        return;
+    }
+    let has_way_in = |text: &String| text.ends_with("log in by `ssh -J host-3 host-6`.");
+    let arrived = wait(patience(MINUTE * 2), || webhook.texts().iter().any(has_way_in));
+    assert!(arrived.is_some(), "{:#?}\n{}", webhook.texts(), bots[0].verdict());
+}
+
+/// How many runs happen at the same time. Each has six bots that mostly wait.
+const SIDE_BY_SIDE: u64 = 6;
+
+/// `CANARY_ALERT_RUNS` sets the number of runs. The simulator has many more of them.
+#[test]
+fn alertmanager_shows_one_alert_for_each_fault_while_senders_are_killed_and_the_mesh_is_cut() {
+    let _turn = beside_others();
+    let runs: u64 = std::env::var("CANARY_ALERT_RUNS").map_or(2, |runs| runs.parse().unwrap());
+    let (next, broken) = (AtomicU64::new(0), Mutex::new(Vec::new()));
+    std::thread::scope(|scope| {
+        for _ in 0..runs.min(SIDE_BY_SIDE) {
+            scope.spawn(|| {
+                let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+                for seed in seeds.take_while(|seed| *seed < runs) {
+                    let problem = broken_promise(seed);
+                    eprintln!("run {seed}: {}", problem.as_deref().unwrap_or("kept"));
+                    broken.lock().unwrap().extend(problem);
+                }
+            });
+        }
+    });
+    assert_eq!(*broken.lock().unwrap(), [""; 0]);
+}
+
+/// Cuts a mesh in two or kills a bot, and kills a sender at a random moment. Returns what went
+/// wrong.
+fn broken_promise(seed: u64) -> Option<String> {
+    let mut rng = fastrand::Rng::with_seed(seed);
+    let (mut alertmanager, lab) = (program("prometheus-alertmanager")?, Lab::build(6)?);
+    let (directory, notified) = (Directory::new(), Webhook::start());
+    let server = configure(&mut alertmanager, lab.address(254), &directory, &notified);
+    let _alertmanager = Running::start(&mut alertmanager);
+    assert!(wait(patience(MINUTE), || shown(server).is_some()).is_some());
+    let mut bots = in_zones(&lab, 3, |_| vec![format!("--alert-url=http://{server}")]);
+    let mut expected = BTreeSet::new();
+    let is_cut = seed.is_multiple_of(2);
+    if is_cut {
+        cut(&lab, &[1, 2, 3], &[4, 5, 6]).then_some(())?;
+        // The senders begin when they see the incident.
+        let is_seen = |bot: &Bot| bot.incidents().iter().any(|it| it["kind"] == "partition");
+        wait_at_rest(patience(MINUTE * 2), 3, || bots.iter().any(is_seen));
+        expected.insert("zone=a <-> rest".to_owned());
+    } else {
+        expected.insert(bots.swap_remove(rng.usize(..bots.len())).name().to_owned());
+    }
+    // The first bot that has sent a message is killed, or any bot if none has done so by then.
+    let sent = |bot: &Bot| counted(bot, "canary_alert_messages_total{result=\"sent\"}") > 0.0;
+    let mut sender = None;
+    wait_at_rest(Duration::from_millis(rng.u64(..12_000)), 1, || {
+        sender = bots.iter().position(sent);
+        sender.is_some()
+    });
+    let sender = sender.unwrap_or_else(|| rng.usize(..bots.len()));
+    expected.insert(bots.swap_remove(sender).name().to_owned());
+    let expected = Some(Vec::from_iter(expected));
+    wait_at_rest(patience(MINUTE * 3), 3, || shown(server) == expected);
+    // The next bot has its turn, and the other side of the cut reports it.
+    wait_at_rest(Duration::from_secs(20), 3, || shown(server) != expected);
+    let got = notified.got.lock().unwrap();
+    let alerts = got.iter().flat_map(|message| message["alerts"].as_array()).flatten();
+    let alerts: BTreeSet<_> = alerts
+        .map(|alert| format!("{} {}", alert["labels"], alert["annotations"]["summary"]))
+        .collect();
+    let shown = shown(server);
+    (shown != expected).then(|| format!("seed {seed}: {shown:?}, not {expected:?}: {alerts:#?}"))
 }

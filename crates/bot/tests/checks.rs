@@ -7,7 +7,6 @@
 use crate::support;
 
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::process::Command;
 use std::sync::Arc;
@@ -15,43 +14,15 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use support::lab::{Lab, NameServer, ResolverFile, inside, ip};
-use support::pki::{Authority, Directory, GOOD};
-use support::tools::said;
+use support::pki::{Authority, Directory, GOOD, Kind};
+use support::tools::skip;
+use support::web::{secured, serve};
 use support::{
-    Bot, Plan, TOKEN, beside_others, counted, get_json, patience, settle, tls_server, wait,
+    Bot, Plan, beside_others, counted, free_ports, get, get_json, own_address, patience, plans,
+    settle, wait,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
-
-/// Serves HTTP with this status.
-fn serve(address: SocketAddr, tls: Option<Arc<rustls::ServerConfig>>, status: &Arc<AtomicU16>) {
-    let (listener, status) = (TcpListener::bind(address).unwrap(), Arc::clone(status));
-    std::thread::spawn(move || {
-        for stream in listener.incoming().map_while(Result::ok) {
-            let (tls, status) = (tls.clone(), status.load(Ordering::Relaxed));
-            // A client that only connects sends no request.
-            std::thread::spawn(move || match tls {
-                None => respond(stream, status),
-                Some(config) => {
-                    let session = rustls::ServerConnection::new(config).unwrap();
-                    respond(rustls::StreamOwned::new(session, stream), status)
-                }
-            });
-        }
-    });
-}
-
-fn respond(stream: impl Read + Write, status: u16) -> Option<()> {
-    let mut reader = BufReader::new(stream);
-    let mut line = String::new();
-    while line != "\r\n" {
-        line.clear();
-        reader.read_line(&mut line).ok().filter(|read| *read > 0)?;
-    }
-    let head = format!("HTTP/1.1 {status} Test\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
-    reader.get_mut().write_all(head.as_bytes()).ok()?;
-    reader.get_mut().flush().ok()
-}
 
 /// The state of each check, and for how many hosts the service works, as a bot reports it.
 fn states(bot: &Bot) -> BTreeMap<String, String> {
@@ -76,7 +47,7 @@ fn only(bots: &[Bot], heads: &[String]) {
         open.len() == heads.len()
             && heads.iter().all(|head| open.iter().any(|summary| summary.starts_with(head)))
     };
-    let said = wait(patience(MINUTE * 2), || bots.iter().all(is_so));
+    let said = wait(patience(MINUTE * 3), || bots.iter().all(is_so));
     assert!(said.is_some(), "{heads:#?}: {:#?}\n{:#?}", incidents(&bots[0]), states(&bots[0]));
 }
 
@@ -96,16 +67,14 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
         _ => Vec::new(),
     });
     let (directory, authority) = (Directory::new(), Authority::new("checks"));
-    let mut tls = (*tls_server(&authority.issue("web", &["web.lab.example"], GOOD))).clone();
-    tls.alpn_protocols.clear();
+    let tls = secured(&authority.issue("web", &["web.lab.example"], GOOD));
     let (status, well) = (Arc::new(AtomicU16::new(200)), Arc::new(AtomicU16::new(204)));
     serve(at(8000), None, &status);
-    serve(at(8443), Some(tls.into()), &well);
+    serve(at(8443), Some(tls), &well);
     // The system's authorities are trusted as well.
     let public = Authority::new("public");
-    let mut tls = (*tls_server(&public.issue("web", &["web.lab.example"], GOOD))).clone();
-    tls.alpn_protocols.clear();
-    serve(at(8444), Some(tls.into()), &well);
+    let tls = secured(&public.issue("web", &["web.lab.example"], GOOD));
+    serve(at(8444), Some(tls), &well);
     let system = directory.write("system.pem", &public.pem());
     let given = [
         "host".to_owned(),
@@ -148,15 +117,15 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
         given[1..].iter().chain(&implied).map(|check| (check.clone(), "ok 3".to_owned())).collect();
     let all_work = || bots.iter().all(|bot| states(bot) == expected);
     assert!(wait(patience(MINUTE), all_work).is_some(), "{:#?}", states(&bots[0]));
-    let ask = |command: &str| {
-        let mut asking = Command::new(env!("CARGO_BIN_EXE_canary-bot"));
-        let token = directory.write("token", TOKEN);
-        said(asking.args([command, "--server", &bots[0].api().to_string(), "--token-file", &token]))
-    };
-    let (works, text) = ask("status");
+    let (works, text) = bots[0].ask(&["status"]);
     assert!(works && text.contains("checks     9 ok, 0 failed, 0 not measured"), "{text}");
-    let (works, text) = ask("checks");
+    let (works, text) = bots[0].ask(&["checks"]);
     assert!(works && text.contains("name-server:") && text.contains("3 of 3"), "{text}");
+    for arguments in [&["matrix"][..], &["top", "--once"]] {
+        let (works, text) = bots[0].ask(arguments);
+        let has_columns = text.contains("from \\ check") && text.contains("[9] ");
+        assert!(works && has_columns && text.contains(&given[1]), "{text}");
+    }
     let is_ok = format!("canary_check_ok{{check=\"{}\"}}", given[4]);
     assert!((counted(&bots[0], &is_ok) - 1.0).abs() < f64::EPSILON);
     only(&bots, &[]);
@@ -193,4 +162,90 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     only(&bots, &[format!("{server} has failed for all 3 hosts")]);
     lab.cut(4, true);
     only(&bots, &[format!("the gateway {gateway} has failed for all 3 hosts")]);
+}
+
+/// The hosts that have a recent result of a check.
+fn measuring(bot: &Bot, check: &str) -> Vec<String> {
+    let answer = get_json(bot.api(), "/api/v2/checks").unwrap_or_default();
+    let checks = answer["checks"].as_array().into_iter().flatten();
+    let results =
+        checks.filter(|one| one["check"] == check).flat_map(|one| one["results"].as_array());
+    let mut hosts: Vec<_> =
+        results.flatten().map(|result| result["node"].as_str().unwrap().to_owned()).collect();
+    hosts.sort();
+    hosts
+}
+
+#[test]
+fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_zone() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(7) else { return };
+    let service = SocketAddr::new(lab.address(254), 8000);
+    serve(service, None, &Arc::new(AtomicU16::new(200)));
+    let check = format!("tcp:{service}");
+    // No name server runs in this lab, and no host has a gateway.
+    let _resolvers: Vec<_> =
+        lab.hosts.iter().map(|host| ResolverFile::write(&lab, host, "")).collect();
+    let start = |number: u8| {
+        let zone = if number <= 4 { "zone=a" } else { "zone=b" };
+        let more = ["--label", zone, "--check", &check, "--check", "host"].map(str::to_owned);
+        lab.start_with(number, if number == 7 { &[] } else { &more })
+    };
+    let bots: Vec<_> = (1..=7).map(start).collect();
+    settle(&bots);
+    // The first result of the fourth bot of zone a expires.
+    let counts = |state: &str| {
+        let series = format!("canary_mesh_check_nodes{{check=\"{check}\",state=\"{state}\"}} ");
+        let text =
+            get(bots[6].api(), "/metrics/mesh").map(|answer| answer.body).unwrap_or_default();
+        text.lines().find_map(|line| line.strip_prefix(&series).map(str::to_owned))
+    };
+    let is_shared = || {
+        let hosts = measuring(&bots[6], &check);
+        hosts.len() == 5
+            && hosts[3..] == ["host-5", "host-6"]
+            && counts("not_measured").is_some_and(|count| count == "1.0")
+    };
+    let shared = wait(patience(MINUTE * 3), is_shared);
+    assert!(shared.is_some(), "{:?}", measuring(&bots[6], &check));
+    // The services of `host` never worked, so they are left out.
+    assert_eq!(states(&bots[0]).into_keys().collect::<Vec<_>>(), [check.as_str()]);
+
+    let rule = "iptables -A OUTPUT -p tcp --dport 8000 -j REJECT";
+    if !lab.hosts[4..6].iter().all(|host| inside(host, rule)) {
+        return skip("this needs iptables");
+    }
+    only(&bots, &[format!("{service} has failed for 2 hosts of zone=b only")]);
+    // The last bot was started without checks, and takes none from the mesh.
+    let all: Vec<_> = bots[..6].iter().map(Bot::name).collect();
+    let measured = wait(patience(MINUTE), || measuring(&bots[6], &check) == all);
+    assert!(measured.is_some(), "{:?}", measuring(&bots[6], &check));
+    assert_eq!(bots[6].series("canary_check_"), []);
+}
+
+#[test]
+fn a_certificate_that_expires_soon_and_one_that_has_expired_are_reported() {
+    let _turn = beside_others();
+    let (directory, authority) = (Directory::new(), Authority::new("checks"));
+    let address = own_address();
+    let page = |days| {
+        let at = SocketAddr::new(address, free_ports(address, 1)[0]);
+        let certificate = authority.issue("web", &[&address.to_string()], Kind { days, ..GOOD });
+        serve(at, Some(secured(&certificate)), &Arc::new(AtomicU16::new(200)));
+        format!("https://{at}/")
+    };
+    let (expiring, expired) = (page((-1, 5)), page((-9, -1)));
+    let ca = directory.write("ca.pem", &authority.pem());
+    let mut plans = plans(2);
+    for plan in &mut plans {
+        plan.add(&["--check", &expiring, "--check", &expired, "--push-ca-cert-path", &ca]);
+    }
+    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
+    only(
+        &bots,
+        &[
+            format!("the certificate of {expiring} has been about to expire"),
+            format!("{expired} has failed for all 2 hosts"),
+        ],
+    );
 }

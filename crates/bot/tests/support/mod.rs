@@ -16,6 +16,7 @@ pub mod pki;
 pub mod puppet;
 pub mod routers;
 pub mod tools;
+pub mod web;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
@@ -358,6 +359,18 @@ impl Bot {
 
     pub fn api(&self) -> SocketAddr {
         self.plan.api()
+    }
+
+    /// Runs a command that asks this bot. Returns whether it succeeded, and its output.
+    pub fn ask(&self, arguments: &[&str]) -> (bool, String) {
+        let directory = pki::Directory::new();
+        let (server, token) = (self.api().to_string(), directory.write("token", TOKEN));
+        tools::said(bot_command().args(arguments).args([
+            "--server",
+            &server,
+            "--token-file",
+            &token,
+        ]))
     }
 
     /// The answer of `/api/v2/verdict`.
