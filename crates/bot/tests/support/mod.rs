@@ -361,18 +361,6 @@ impl Bot {
         self.plan.api()
     }
 
-    /// Runs a command that asks this bot. Returns whether it succeeded, and its output.
-    pub fn ask(&self, arguments: &[&str]) -> (bool, String) {
-        let directory = pki::Directory::new();
-        let (server, token) = (self.api().to_string(), directory.write("token", TOKEN));
-        tools::said(bot_command().args(arguments).args([
-            "--server",
-            &server,
-            "--token-file",
-            &token,
-        ]))
-    }
-
     /// The answer of `/api/v2/verdict`.
     pub fn verdict(&self) -> Value {
         get_json(self.api(), "/api/v2/verdict").unwrap_or_default()

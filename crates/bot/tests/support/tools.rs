@@ -4,6 +4,9 @@
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
+use super::pki::Directory;
+use super::{Bot, TOKEN, bot_command};
+
 /// A program that is killed on drop.
 pub struct Running(Child);
 
@@ -104,6 +107,15 @@ fn found_or_said(name: &str, found: Option<PathBuf>) -> Option<Command> {
 pub fn said(command: &mut Command) -> (bool, String) {
     let Output { status, stdout, stderr } = command.stdin(Stdio::null()).output().unwrap();
     (status.success(), String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned())
+}
+
+impl Bot {
+    /// Runs a command that asks this bot. Returns whether it succeeded, and its output.
+    pub fn ask(&self, arguments: &[&str]) -> (bool, String) {
+        let directory = Directory::new();
+        let (server, token) = (self.api().to_string(), directory.write("token", TOKEN));
+        said(bot_command().args(arguments).args(["--server", &server, "--token-file", &token]))
+    }
 }
 
 /// Helm 3.
