@@ -14,20 +14,81 @@ use crate::evidence::Layer;
 use crate::finding::{Finding, wall};
 use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
 use crate::limits::{
-    CHECKS_EXACT, CHECKS_MISSING_MAX, EXPIRY_CRITICAL, EXPIRY_WARNING, HOLD, SOON_HOLD,
+    CHECK_ATTEMPT, CHECKS_EXACT, CHECKS_MISSING_MAX, CHECKS_READ, ENDED_KEPT, EXPIRY_CRITICAL,
+    EXPIRY_WARNING, HOLD, SOON_HOLD,
 };
 use crate::text::{Sentence, clock, count, list};
 
 /// All checks, with their results.
 type Checks = BTreeMap<ExternalCheck, CheckedBy>;
 
-/// Adds the findings about services. Removes those that only follow from a name server that fails.
-pub(crate) fn add(snapshot: &Snapshot, findings: &mut Vec<Finding>) {
-    let checks = snapshot.checks();
-    if checks.is_empty() {
-        return;
+/// When the network of each host was broken last.
+///
+/// After a repair, the services of a host still seem to fail until it measures them again.
+#[derive(Debug, Default)]
+struct Repairs(BTreeMap<NodeName, Time>);
+
+impl Repairs {
+    fn update(&mut self, cut_off: &[BTreeSet<NodeName>], now: Time) {
+        self.0.retain(|_, at| now.since(*at) < ENDED_KEPT);
+        self.0.extend(cut_off.iter().flatten().map(|host| (host.clone(), now)));
     }
-    let cut_off: Vec<_> = findings.iter().filter_map(cut_off).collect();
+
+    /// Whether a service failed for a host in an attempt that began after the latest repair of that
+    /// host, or of a service that it needs.
+    fn have_not_helped(&self, failing: &Failing<'_>, checks: &Checks, snapshot: &Snapshot) -> bool {
+        let needed: Vec<_> = checks.iter().filter(|(check, _)| failing.needs(check)).collect();
+        let is_later = |host: &&NodeName| {
+            let recovered = needed.iter().filter_map(|(_, by)| result_of(host, by));
+            let recovered = recovered.filter(|result| result.has_recovered);
+            // This bot may have started after the fault, or have been on the other side of it.
+            let returned = snapshot.member(host).map(|member| member.since);
+            let repairs = recovered.map(|result| result.since).chain(returned);
+            let repaired = repairs.chain(self.0.get(*host).copied()).max();
+            let result = checks.get(failing.check).and_then(|by| result_of(host, by));
+            result.is_some_and(|result| repaired.is_none_or(|at| result.at > at + CHECK_ATTEMPT))
+        };
+        failing.hosts.iter().any(is_later)
+    }
+}
+
+fn result_of<'a>(host: &NodeName, by: &'a CheckedBy) -> Option<&'a CheckResult> {
+    let place = by.results.binary_search_by(|(record, _)| record.name.cmp(host)).ok()?;
+    by.results.get(place).map(|(_, result)| result)
+}
+
+/// Finds the problems of services.
+#[derive(Debug, Default)]
+pub(crate) struct Services {
+    repairs: Repairs,
+    /// When all results were read last, and the certificates that were about to expire then.
+    expiring: Option<(Time, Vec<Finding>)>,
+}
+
+impl Services {
+    /// Adds the findings about services. Removes those that only follow from a name server that fails.
+    pub(crate) fn add(&mut self, snapshot: &Snapshot, findings: &mut Vec<Finding>) {
+        let now = snapshot.now.time;
+        let cut_off: Vec<_> = findings.iter().filter_map(cut_off).collect();
+        self.repairs.update(&cut_off, now);
+        let is_read = self.expiring.as_ref().is_some_and(|(at, _)| now.since(*at) < CHECKS_READ);
+        if !is_read || snapshot.has_failed_check() {
+            let checks = snapshot.checks();
+            add_failing(&checks, &cut_off, &self.repairs, snapshot, findings);
+            let found = checks.iter().filter_map(|(check, by)| expiring(check, by, snapshot));
+            self.expiring = Some((now, found.collect()));
+        }
+        findings.extend(self.expiring.iter().flat_map(|(_, found)| found).cloned());
+    }
+}
+
+fn add_failing(
+    checks: &Checks,
+    cut_off: &[BTreeSet<NodeName>],
+    repairs: &Repairs,
+    snapshot: &Snapshot,
+    findings: &mut Vec<Finding>,
+) {
     let is_cut_off = |failing: &Failing<'_>| {
         let is_within =
             |nodes: &BTreeSet<NodeName>| failing.hosts.iter().all(|host| nodes.contains(*host));
@@ -36,15 +97,18 @@ pub(crate) fn add(snapshot: &Snapshot, findings: &mut Vec<Finding>) {
     let mut failing: Vec<_> =
         checks.iter().filter_map(|(check, by)| Failing::of(check, by)).collect();
     failing.retain(|failing| !is_cut_off(failing));
-    let lacking = Lacking::of(&failing, &checks);
+    let lacking = Lacking::of(&failing, checks);
     findings.retain(|finding| !follows(finding, &lacking.names, snapshot));
     let roots = failing.iter().filter(|one| !one.is_explained(&lacking, &failing));
     let mut causes: BTreeMap<String, Vec<&Failing<'_>>> = BTreeMap::new();
     for root in roots {
         causes.entry(root.key()).or_default().push(root);
     }
-    findings.extend(causes.into_iter().map(|(key, all)| finding(key, &all, &checks, snapshot)));
-    findings.extend(checks.iter().filter_map(|(check, by)| expiring(check, by, snapshot)));
+    for (key, all) in causes {
+        let mut finding = finding(key, &all, checks, snapshot);
+        finding.is_due &= all.iter().any(|one| repairs.have_not_helped(one, checks, snapshot));
+        findings.push(finding);
+    }
 }
 
 /// The nodes whose network is broken, as the matrix shows it. Services must fail for them, too.
@@ -235,6 +299,7 @@ impl<'a> Failing<'a> {
             (Place::Label(label), _) => format!("checks {label}"),
             // If one fails after the other, it is one incident.
             (Place::Service, CheckKind::NameServer) => "checks name-server".to_owned(),
+            (Place::Way, CheckKind::NameServer) => "checks way to name-server".to_owned(),
             (Place::Service | Place::Way, _) => format!("checks {}", self.check),
         }
     }
@@ -350,7 +415,7 @@ fn finding(key: String, all: &[&Failing<'_>], checks: &Checks, snapshot: &Snapsh
     let names: Vec<_> = all.iter().map(|one| one.check.service()).collect();
     let (subject, have) = match all {
         [one] => (one.subject(), "has"),
-        _ if first.place == Place::Service => {
+        _ if all.iter().all(|one| one.kind() == CheckKind::NameServer) => {
             (format!("the name servers {}", names.join(", ")), "have")
         }
         _ => (count(all.len(), "check"), "have"),

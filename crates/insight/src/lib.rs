@@ -49,6 +49,7 @@ mod one_way;
 mod parallel;
 mod place;
 mod quality;
+mod quorum;
 mod refused;
 mod reported;
 mod route;
@@ -89,6 +90,7 @@ pub struct Insight {
     matrix: Matrix,
     clocks: Clocks,
     ended: EndedCauses,
+    services: external::Services,
     tracker: Tracker,
 }
 
@@ -215,7 +217,7 @@ impl Insight {
             findings.extend(found);
         }
         findings.extend(known);
-        external::add(snapshot, &mut findings);
+        self.services.add(snapshot, &mut findings);
         self.ended.update(&self.matrix, &stated, found_failing, snapshot.now.time);
         let is_outdated = |source, failing: &_| self.ended.is_outdated(source, failing);
         let failing = Evidence::of(&self.matrix, Layer::Failing, is_outdated);

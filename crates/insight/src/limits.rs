@@ -151,6 +151,11 @@ pub(crate) const SOON_HOLD: Duration = Duration::from_secs(60);
 /// A service outside the mesh that fails is stated after this time even if some hosts have not measured
 /// it since. By then each host has measured it twice, and has published that.
 pub(crate) const CHECKS_MISSING_MAX: Duration = Duration::from_secs(30);
+/// How often all results of such services are read while none fails. They change no more often, and
+/// reading them doubles the cost of an observation.
+pub(crate) const CHECKS_READ: Duration = Duration::from_secs(10);
+/// The longest time that a measurement of such a service takes, with the error of its time.
+pub(crate) const CHECK_ATTEMPT: Duration = Duration::from_secs(6);
 /// The error of the times in results of such services: an eighth of a second, and that of the age of a
 /// row.
 pub(crate) const CHECKS_EXACT: Duration = Duration::from_secs(1);
@@ -162,5 +167,7 @@ pub(crate) const LEFT_LISTED_HOLD: Duration = Duration::from_secs(600);
 /// incident. A rolling upgrade that continues is no incident.
 pub(crate) const SKEW_HOLD: Duration = Duration::from_secs(3600);
 
+/// Quorums whose majority a sentence names. Each takes ten words, and hosts choose their labels.
+pub(crate) const QUORUMS_LISTED: usize = 4;
 /// Names that a sentence lists before it counts the rest.
 pub(crate) const NAMES_LISTED: usize = 3;

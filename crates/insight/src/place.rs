@@ -59,7 +59,7 @@ pub(crate) fn add(finding: &mut Finding, snapshot: &Snapshot) {
     finding.evidence.extend(other);
     // The last router before a host that is down is not to blame.
     if !matches!(finding.culprit, Culprit::Node(_)) {
-        finding.sentence.insert(&first.clause);
+        finding.sentence.prepend(&first.clause);
     }
 }
 

@@ -9,6 +9,7 @@ mod network;
 mod old_bots;
 mod release;
 mod routers;
+mod services;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
@@ -113,6 +114,7 @@ pub struct World {
     directions: direction::Directions,
     /// Whether our bots host old bots.
     hosts_old_bots: bool,
+    services: services::Services,
     fingerprint: Fingerprint,
     /// The hash of the outputs of all cores; `None` unless it is wanted, because it costs more than
     /// everything else.
@@ -142,6 +144,7 @@ impl World {
             routers: None,
             directions: direction::Directions::default(),
             hosts_old_bots: false,
+            services: services::Services::default(),
             fingerprint: Fingerprint::default(),
             outputs: None,
         }
@@ -209,6 +212,7 @@ impl World {
         host.core = Some(core);
         self.listening.insert(host.target.clone(), id);
         self.begin_hosting(id);
+        self.plan_checks(id);
         self.drain(id);
     }
 

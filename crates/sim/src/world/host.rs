@@ -10,6 +10,7 @@ use canary_core::{
 
 use super::cpu::{self, Cpu};
 use super::old_bots::{Hosts, OldBot, Then, V1};
+use super::services::Checked;
 use super::{HostId, Link, Release, World};
 
 /// If a prober is later than this, its measurement shows its own delay rather than that of the
@@ -196,6 +197,8 @@ pub(super) enum Input {
     /// A starved process may run again.
     Thaw,
     Knock(Knock),
+    /// The result of a check of a service outside the mesh.
+    Checked(Box<Checked>),
     Request {
         request: Request,
         from: Waiting,
@@ -226,7 +229,11 @@ impl Input {
     /// The host that sent the packet with this input; `None` if there was no packet.
     pub(super) fn sender(&self) -> Option<HostId> {
         match self {
-            Self::Wake | Self::Thaw | Self::Trace { .. } | Self::Burst { .. } => None,
+            Self::Wake
+            | Self::Thaw
+            | Self::Checked(_)
+            | Self::Trace { .. }
+            | Self::Burst { .. } => None,
             Self::V1(v1) => v1.sender(),
             Self::Knock(knock) => Some(knock.prober),
             Self::Request { from, .. } => Some(from.caller),
@@ -364,6 +371,7 @@ impl World {
             }
             Input::Trace { id, result } => core.handle_trace(id, result, now),
             Input::Burst { id, results } => core.handle_burst(id, &results, now),
+            Input::Checked(checked) => core.handle_check(&checked.check, checked.report, now),
             // These were handled above.
             Input::Knock(_) | Input::V1(_) => {}
         }
@@ -387,14 +395,13 @@ impl World {
                     self.call(id, call, (&target, peer), request, timeout);
                 }
                 Output::Trace { id: trace, peer, flow, .. } => {
-                    self.trace(id, trace, &peer.target, flow)
+                    self.trace(id, trace, &peer.target, flow);
                 }
                 Output::Burst { id: burst, peer, source_ports, patience, .. } => {
                     self.burst(id, burst, &peer.target, &source_ports, patience);
                 }
                 Output::Reply { to, response } => self.reply(id, to, response),
-                // The simulated mesh has no services outside.
-                Output::Check(_) => {}
+                Output::Check(check) => self.check(id, check),
                 Output::NameTaken(_) => host.refused_name = true,
                 Output::Left => host.left = true,
             }
