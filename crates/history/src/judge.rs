@@ -372,19 +372,27 @@ fn spell(gaps: &[RangeInclusive<Minute>]) -> String {
     }
 }
 
-/// How a pair failed at one moment of a minute. `None` if it worked. `changes` are the changes of
-/// the pair in that minute.
-pub fn state_at(sample: &Sample, changes: &[&Change], at: Wall) -> Option<Failure> {
+/// How a pair failed at one moment. `None` if it worked. `sample` is that of the minute, and
+/// `previous` that of the minute before. `changes` are the changes of the pair in both minutes.
+pub fn state_at(
+    sample: &Sample,
+    previous: Option<&Sample>,
+    changes: &[&Change],
+    at: Wall,
+) -> Option<Failure> {
     let before = changes.iter().filter(|change| change.at <= at).max_by_key(|change| change.at);
     let after = changes.iter().filter(|change| change.at > at).min_by_key(|change| change.at);
     match (before, after) {
-        (Some(before), _) => before.failure,
-        // The pair failed already, and the kind of the failure is in an earlier minute.
-        (None, Some(after)) if after.failure.is_none() || after.failed_before => {
-            Some(sample.failure.unwrap_or(Failure::Other))
+        (Some(before), _) if Minute::of(before.at) == Minute::of(at) => before.failure,
+        // The pair failed already. Its failure may be known only after the end of the minute in
+        // which it began, and then that sample does not have it.
+        (_, Some(after)) if after.failure.is_none() || after.failed_before => {
+            let earlier = before.and_then(|before| before.failure);
+            let earlier = earlier.or(previous.and_then(|previous| previous.failure));
+            Some(earlier.or(sample.failure).unwrap_or(Failure::Other))
         }
         // If no probe of the minute was answered, nothing shows that the pair worked.
-        (None, Some(_)) => sample.failure.filter(|_| sample.is_failed()),
-        (None, None) => sample.failure,
+        (_, Some(_)) => sample.failure.filter(|_| sample.is_failed()),
+        (_, None) => sample.failure,
     }
 }

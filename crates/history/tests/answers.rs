@@ -263,7 +263,7 @@ fn a_minute_shows_the_state_at_every_second() {
         let minute = Minute::of(at(seconds));
         let changes: Vec<_> =
             history.changes.iter().filter(|change| Minute::of(change.at) == minute).collect();
-        state_at(&history.samples[&minute], &changes, at(seconds)).is_some()
+        state_at(&history.samples[&minute], None, &changes, at(seconds)).is_some()
     };
     let expected =
         [(239, false), (250, false), (251, true), (299, true), (361, true), (362, false)];
@@ -273,11 +273,35 @@ fn a_minute_shows_the_state_at_every_second() {
 }
 
 #[test]
+fn a_failure_keeps_its_kind_at_whatever_second_it_begins() {
+    let timeout = Some(Failure::Timeout);
+    for (begun, lasted) in (0..60).flat_map(|begun| [(begun, 10), (begun, 130)]) {
+        let ended = begun + lasted;
+        let mut history = good();
+        history.changes = vec![change(begun, timeout), change(ended, None)];
+        for (end, sample) in (60..).step_by(60).zip(history.samples.values_mut()) {
+            // A timeout is known 3 s after its probe began.
+            sample.failure = timeout.filter(|_| (begun + 3..=ended).contains(&end));
+        }
+        for second in 0..200 {
+            let minute = Minute::of(at(second));
+            let is_read =
+                |change: &&Change| (minute.plus(-1)..=minute).contains(&Minute::of(change.at));
+            let changes: Vec<_> = history.changes.iter().filter(is_read).collect();
+            let previous = history.samples.get(&minute.plus(-1));
+            let state = state_at(&history.samples[&minute], previous, &changes, at(second));
+            let expected = timeout.filter(|_| (begun..ended).contains(&second));
+            assert_eq!(state, expected, "at {second} s of {begun} to {ended}");
+        }
+    }
+}
+
+#[test]
 fn a_pair_that_begins_to_fail_in_another_way_did_not_work_before() {
     let timeout = Change { failed_before: true, ..change(20, Some(Failure::Timeout)) };
     let changes = [&timeout, &change(50, None)];
     let sample = Sample { failures: 17, ..healthy(300) };
-    let state = |seconds: u64| state_at(&sample, &changes, at(seconds)).is_some();
+    let state = |seconds: u64| state_at(&sample, None, &changes, at(seconds)).is_some();
     assert_eq!([10, 30, 55].map(state), [true, true, false]);
 }
 

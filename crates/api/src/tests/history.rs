@@ -372,3 +372,14 @@ async fn an_earlier_matrix_has_the_pairs_that_were_slower_than_usual_then() {
     let packed = bytes(api.ask(packed.body(Body::empty()).unwrap()).await).await;
     assert_eq!(packed[packed.len() - 10..][..8], [2, 0, 0, 0, 1, 0, 0, 0]);
 }
+
+#[tokio::test]
+async fn a_failure_has_its_kind_in_the_minute_in_which_it_ends() {
+    let api = api();
+    for (at, state) in [("22:03:29", "ok"), ("22:05:05", "timeout"), ("22:05:10", "ok")] {
+        let matrix = api.get(&format!("/api/v2/matrix?at={at}")).await;
+        assert_eq!(matrix["rows"][0]["states"][1], state, "{at}");
+    }
+    let history = api.get("/api/v2/history?source=duck&target=goose&from=22:05&to=22:06").await;
+    assert_eq!(history["cause"], "network");
+}

@@ -123,7 +123,8 @@ impl Past {
     pub(super) async fn at(api: &Api, at: Wall) -> Self {
         let snapshot = api.source.snapshot();
         let minute = Minute::of(at);
-        let rows = Wanted { notes: false, nodes: false, ..Wanted::all(minute..=minute) };
+        // The minute before has the kind of a failure that ends in this one.
+        let rows = Wanted { notes: false, nodes: false, ..Wanted::all(minute.plus(-1)..=minute) };
         let near = i64::from(NODES_EVERY);
         // A pair of this bot with itself has no measurements.
         let me = Some(snapshot.me.name.clone());
@@ -179,10 +180,16 @@ impl Past {
             nodes.into_iter().flat_map(|nodes| nodes.nodes.iter().cloned()).collect();
         let mut samples: BTreeMap<(&NodeName, &NodeName), Sample> = BTreeMap::new();
         let mut changes: BTreeMap<(&NodeName, &NodeName), Vec<&Change>> = BTreeMap::new();
+        // The pairs that failed at the end of the minute before.
+        let mut previous: BTreeMap<(&NodeName, &NodeName), &Sample> = BTreeMap::new();
         // How many rows have each target.
         let mut named: BTreeMap<&NodeName, usize> = BTreeMap::new();
         for record in rows {
             match record {
+                Record::Row(row) if row.minute != Minute::of(at) => {
+                    let failed = row.samples.iter().filter(|(_, sample)| sample.failure.is_some());
+                    previous.extend(failed.map(|(target, sample)| ((&row.source, target), sample)));
+                }
                 Record::Row(row) => {
                     // A node that measured was alive, even if the list does not have it.
                     all.entry(row.source.clone()).or_insert(Status::Alive);
@@ -210,7 +217,7 @@ impl Past {
         let cell = |source: &NodeName, target: &NodeName| {
             let Some(sample) = samples.get(&(source, target)) else { return PastCell::default() };
             let changes = changes.get(&(source, target)).map_or(&[][..], Vec::as_slice);
-            let state = state_at(sample, changes, at);
+            let state = state_at(sample, previous.get(&(source, target)).copied(), changes, at);
             let share = f64::from(sample.failures) / f64::from(sample.attempts.max(1));
             PastCell {
                 state: Some(state),
