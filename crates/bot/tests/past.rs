@@ -6,7 +6,7 @@ use crate::support;
 
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
 use support::lab::Lab;
@@ -16,6 +16,12 @@ use support::{Bot, Plan, TOKEN, beside_others, get_json, mesh, patience, plans, 
 
 /// Records are written once a minute.
 const WRITTEN: Duration = Duration::from_secs(100);
+/// Within this time, every pair is measured and its result is recorded.
+const MARGIN: Duration = Duration::from_secs(6);
+
+fn time_of(text: &str) -> SystemTime {
+    humantime::parse_rfc3339(text).unwrap()
+}
 
 fn history(bot: &Bot, source: &str, target: &str) -> Value {
     let path = format!("/api/v2/history?source={source}&target={target}&from=-15m");
@@ -95,7 +101,7 @@ fn after_a_partition_both_sides_are_in_the_record() {
     mark(&bots[0], "deploy 120");
     // A whole minute of the clock is within this time.
     assert!(
-        wait(Duration::from_secs(130), || cut_at.elapsed() > Duration::from_secs(121)).is_some()
+        wait(Duration::from_secs(140), || cut_at.elapsed() > Duration::from_secs(126)).is_some()
     );
     lab.cut(4, false);
     // Both rows of the same minute, asked of a bot on one side.
@@ -129,9 +135,14 @@ fn a_new_bot_finds_the_past_of_a_node_that_is_gone() {
     settle(&bots);
     let (stays, gone) = (&plans[0].name, &plans[1].name);
     let recorded = |bot: &Bot| states(&history(bot, gone, stays));
-    // The second minute is a whole one, so the other bot has a copy of it.
-    assert!(wait(WRITTEN * 2, || recorded(&bots[0]).len() >= 3).is_some());
-    let (at, _) = recorded(&bots[0]).swap_remove(1);
+    // The other bot copies a minute if it had the row when that minute began.
+    let copied = SystemTime::now() + MARGIN;
+    let whole = || {
+        let mut minutes = recorded(&bots[0]).into_iter().map(|(at, _)| at);
+        minutes.find(|at| time_of(at) >= copied).filter(|_| minutes.next().is_some())
+    };
+    assert!(wait(WRITTEN * 2, || whole().is_some()).is_some());
+    let at = whole().unwrap();
     bots[1].signal("TERM");
     bots[1].ended(patience(Duration::from_secs(10))).unwrap();
     let new = plans[2].start();
