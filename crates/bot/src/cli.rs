@@ -18,7 +18,7 @@ use crate::grid::Grid;
 use crate::here::Access;
 use crate::list::{self, Form, List};
 use crate::names::folded;
-use crate::past::{Cause, PairPast};
+use crate::past::{Cause, PairPast, with_whole_times};
 use crate::ping::Ping;
 use crate::route::PairRoute;
 use crate::run::Ended;
@@ -39,7 +39,7 @@ const UNKNOWN: u8 = 5;
 pub fn main() -> ExitCode {
     let command = command();
     let arguments = match flags::joined(&command, std::env::args_os()) {
-        Ok(arguments) => arguments,
+        Ok(arguments) => with_whole_times(arguments),
         Err(mistake) => {
             let _ = writeln!(io::stderr(), "{mistake}");
             return ExitCode::from(USAGE);
@@ -311,10 +311,10 @@ fn show_top(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         if matches.get_flag("json") {
             return top::once_json(&server, metric, at).await;
         }
-        if matches.get_flag("once") || !is_terminal || at.is_some() {
+        if matches.get_flag("once") || !is_terminal {
             return top::once(&server, metric, at, room()).await;
         }
-        top::run(server, metric, logs::colours(&io::stdout())).await
+        top::run(server, metric, at, logs::colours(&io::stdout())).await
     })?;
     Ok(ExitCode::SUCCESS)
 }

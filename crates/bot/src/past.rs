@@ -1,6 +1,7 @@
 //! `canary-bot history`: whether the network was the cause of a problem, and the measurements that
 //! show it.
 
+use std::ffi::OsString;
 use std::io::{self, Write};
 
 use canary_core::Wall;
@@ -82,12 +83,19 @@ impl PairPast {
             format!("pair        {source} → {target}"),
             format!("time        {} to {} UTC", time(&past["from"]), time(&past["to"])),
         ];
-        let measured = &past["measured"];
+        let (measured, others) = (&past["measured"], &past["others"]);
+        let counted = |key: &str, what: &str| match count(&measured[key]) {
+            1 => format!("1 {what}"),
+            many => format!("{many} {what}s"),
+        };
+        let failures = count(&measured["failures"]);
+        // The numbers are those of whole minutes.
+        let is_outside = failures > 0 && others.is_null() && self.cause() != Cause::Network;
         lines.push(format!(
-            "measured    {} probes, {} failed, {} packets sent again",
-            count(&measured["attempts"]),
-            count(&measured["failures"]),
-            count(&measured["retransmissions"])
+            "measured    {}, {failures} failed{}, {} sent again",
+            counted("attempts", "probe"),
+            if is_outside { " just before or after this time" } else { "" },
+            counted("retransmissions", "packet")
         ));
         let usual = seconds(&past["usual_seconds"]);
         let usual = usual.unwrap_or_else(|| "not known".to_owned());
@@ -105,7 +113,6 @@ impl PairPast {
                 lost * 100.0
             ));
         }
-        let others = &past["others"];
         if others.is_object() {
             let at = time(&others["at"]);
             let mut add = |missed: &str, reached: &str, words: &dyn Fn(String) -> String| {
@@ -138,7 +145,9 @@ impl PairPast {
             lines.push(format!("change      {} more; --json has all", changes.len() - CHANGES_MAX));
         }
         for incident in array(&past["incidents"]) {
-            lines.push(format!("incident    {}", text(&incident["summary"])));
+            let ended = Some(&incident["closed_at"]).filter(|at| at.is_string());
+            let ended = ended.map(|at| format!(" It ended at {}.", time(at))).unwrap_or_default();
+            lines.push(format!("incident    {}{ended}", text(&incident["summary"])));
         }
         for mark in array(&past["marks"]) {
             lines.push(format!("mark        {}  {}", time(&mark["at"]), text(&mark["text"])));
@@ -154,7 +163,34 @@ impl PairPast {
     }
 }
 
-/// The URL at which the page shows the pair: when it failed first, or in the middle of the period.
+/// Joins the words of a time that was typed without quotes, as in `--at yesterday 10:42`.
+pub(crate) fn with_whole_times(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    /// As in `90 min ago`, or in a day, a time and an offset.
+    const WORDS_MAX: usize = 3;
+    // Whether a text is a time does not depend on the present.
+    let is_time = |text: &str| when::parse(text, Wall::from_unix_millis(1 << 41)).is_ok();
+    let mut flag = 0;
+    while let Some(argument) = arguments.get(flag) {
+        flag += 1;
+        if !["--at", "--from", "--to"].iter().any(|name| argument == name) {
+            continue;
+        }
+        let words = arguments[flag..].iter().map_while(|word| word.to_str());
+        let words: Vec<_> = words.take(WORDS_MAX).collect();
+        // A node that is called `1` would pass for an offset.
+        let is_whole = |count: &usize| {
+            let last = words[count - 1];
+            !last.bytes().all(|byte| byte.is_ascii_digit()) && is_time(&words[..*count].join(" "))
+        };
+        if let Some(count) = (2..=words.len()).rev().find(is_whole) {
+            let time = words[..count].join(" ");
+            arguments.splice(flag..flag + count, [time.into()]);
+        }
+    }
+    arguments
+}
+
+/// The URL at which the page shows the pair: during its first break, or in the middle of the period.
 fn page(server: &str, past: &Value) -> String {
     let wall = |value: &Value| when::parse(value.as_str()?, Wall::from_unix_millis(0)).ok();
     let (from, to) = (wall(&past["from"]), wall(&past["to"]));
@@ -183,6 +219,22 @@ fn array(value: &Value) -> &[Value] {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_time_needs_no_quotes() {
+        for (typed, read) in [
+            ("--at yesterday 10:42 --json", "--at|yesterday 10:42|--json"),
+            (
+                "--from 90 min ago --to 2026-12-21 10:42 UTC",
+                "--from|90 min ago|--to|2026-12-21 10:42 UTC",
+            ),
+            ("--from 10:42 1 2", "--from|10:42|1|2"),
+            ("--from yesterday db-1 --to", "--from|yesterday|db-1|--to"),
+        ] {
+            let arguments = with_whole_times(typed.split(' ').map(OsString::from).collect());
+            assert_eq!(arguments, read.split('|').collect::<Vec<_>>());
+        }
+    }
 
     #[test]
     fn the_link_shows_the_pair_while_it_fails() {

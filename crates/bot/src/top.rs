@@ -30,10 +30,12 @@ const REDRAW: Duration = Duration::from_millis(500);
 
 async fn load(server: &Server, metric: &str, at: Option<&str>) -> Result<Loaded, AskError> {
     let verdict = server.get(&query("/api/v2/verdict", &[("at", at)])).await?;
+    // A time such as `-2h` would be another one in each request.
+    let at = at.map(|at| verdict["as_of"].as_str().unwrap_or(at));
     let incidents = query("/api/v2/incidents", &[("state", Some("open")), ("at", at)]);
     let mut incidents = server.get(&incidents).await?;
     let grid = Grid::of(server, metric, at).await?;
-    Ok(Loaded::new(&verdict, incidents["incidents"].take(), grid))
+    Ok(Loaded::new(&verdict, incidents["incidents"].take(), grid).of_past(at.is_some()))
 }
 
 /// Prints the content of the screen once.
@@ -65,12 +67,17 @@ pub(crate) async fn once_json(
     writeln!(out, "{text}").and_then(|()| out.flush()).map_err(RunError::Stdout)
 }
 
-/// Shows the screen until the user quits.
-pub(crate) async fn run(server: Server, metric: &str, colours: bool) -> Result<(), RunError> {
+/// Shows the screen until the user quits. With `at`, it shows that time.
+pub(crate) async fn run(
+    server: Server,
+    metric: &str,
+    at: Option<&str>,
+    colours: bool,
+) -> Result<(), RunError> {
     let server = Arc::new(server);
     // Load the data before the terminal is switched: then an error, such as a wrong token, is
     // printed normally.
-    let mut screen = Screen::new(load(&server, metric, None).await?, colours);
+    let mut screen = Screen::new(load(&server, metric, at).await?, colours);
     let mut terminal = ratatui::try_init().map_err(RunError::Stdout)?;
     let shown = show(&server, &mut screen, &mut terminal).await;
     let restored = ratatui::try_restore();
@@ -128,7 +135,8 @@ async fn show(
             wanted = false;
             asked_at = Instant::now();
             let (server, metric) = (Arc::clone(server), screen.metric());
-            asking = Some(tokio::spawn(async move { load(&server, metric, None).await }));
+            let at = screen.at();
+            asking = Some(tokio::spawn(async move { load(&server, metric, at.as_deref()).await }));
         }
     }
 }

@@ -112,6 +112,7 @@ fn commands_print_the_reviewed_text() {
         ("history", &["history", "duck", "goose"], 3),
         ("route", &["route", "owl", "duck"], 3),
         ("top", &["top", "--once"], 0),
+        ("top-past", &["top", "--at", "yesterday", "21:00"], 0),
         ("check", &["check"], 0),
         ("check-json", &["check", "--json"], 0),
         ("top-json", &["top", "--json"], 0),

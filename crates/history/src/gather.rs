@@ -20,7 +20,12 @@ pub fn moved(record: Record, millis: i64) -> Record {
     let wall = |at: Wall| Wall::from_unix_millis(at.unix_millis().saturating_add_signed(millis));
     match record {
         Record::Row(mut row) => {
-            row.minute = row.minute.plus((millis + millis.signum() * 30_000) / 60_000);
+            let minutes = (millis + millis.signum() * 30_000) / 60_000;
+            row.minute = row.minute.plus(minutes);
+            // A gap may go on in the next minute, so it must still reach the end of this one.
+            for (_, sample) in &mut row.samples {
+                sample.unmeasured = sample.unmeasured.widened(millis / 1_000 - minutes * 60);
+            }
             Record::Row(row)
         }
         Record::Change(mut change) => {

@@ -1,20 +1,21 @@
 //! Answers whether the network between two nodes was the cause of a problem at some time.
 //!
-//! The answer is "not the network" only if the pair was measured in every minute. It also says how
+//! The answer is "not the network" only if the pair was measured the whole time. It also says how
 //! small a fault may have been without being noticed.
 
 mod fault;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Wall, is_slow};
 
-use self::fault::{Fault, LOSSES_MIN, LOSSES_SHARE, between};
+use self::fault::{Fault, LOSSES_MIN, LOSSES_SHARE};
 use crate::sample::{Minute, Sample};
+use crate::seconds::{self, Seconds};
 use crate::segment::{Change, Record};
-use crate::when::clock;
+use crate::when;
 
 /// A minute with fewer probes than this was measured only for some seconds, if the minutes around it
 /// have more than [`FEW_SHARE`] times as many. A copy has six results in a minute.
@@ -33,6 +34,9 @@ const PACKETS: f64 = 2.0 * 19.0 / 20.0;
 /// the probe.
 const RETRY: Duration = Duration::from_secs(1);
 
+/// The stop of a bot explains a gap that began at most this much earlier.
+const STOP_WITHIN: Duration = Duration::from_secs(30);
+
 /// Everything that was recorded about one pair.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
@@ -46,12 +50,14 @@ pub struct History {
     pub running: Option<Minute>,
 }
 
-/// The first minute in which a pair was recorded. `None` if it was not, or if the opposite direction
+/// When a pair was recorded first. `None` if it was not, or if the opposite direction
 /// was recorded earlier: then the source did not run, or its record is lost.
-pub fn first_record(there: &History, back: &History) -> Option<Minute> {
+pub fn first_record(there: &History, back: &History) -> Option<Wall> {
     let first = |history: &History| history.samples.keys().next().copied();
     // Two nodes that begin to measure each other do not do it at the same moment.
-    first(there).filter(|begun| first(back).is_none_or(|other| other.plus(1) >= *begun))
+    let begun =
+        first(there).filter(|begun| first(back).is_none_or(|other| other.plus(1) >= *begun))?;
+    Some(there.measured(begun).next().map_or(begun.plus(1).start(), |part| part.start))
 }
 
 impl History {
@@ -84,14 +90,21 @@ impl History {
         self.median(&(minutes.start().plus(-USUAL_MINUTES)..=minutes.start().plus(-1)))
     }
 
-    /// Whether the pair was measured only for some seconds of a minute, as before and after a
-    /// restart. That is no gap in the first minute of the record, and in the one that is not over.
+    /// The parts of a minute in which the pair was measured.
+    fn measured(&self, minute: Minute) -> impl Iterator<Item = Range<Wall>> {
+        self.samples.get(&minute).map_or(Seconds::NONE, |sample| !sample.unmeasured).periods(minute)
+    }
+
+    /// Whether the pair was measured only for some seconds of a minute, and the record does not say
+    /// in which, because an earlier release wrote it. That is no gap in the first minute of the
+    /// record, and in the one that is not over.
     fn is_sparse(&self, minute: Minute, sample: &Sample) -> bool {
         // A node that does not answer is probed less often.
         let has_failed = |minute: Minute| {
             self.samples.get(&minute).is_some_and(|sample| sample.failure.is_some())
         };
         if sample.attempts >= FEW_ATTEMPTS
+            || sample.unmeasured != Seconds::NONE
             || has_failed(minute)
             || has_failed(minute.plus(-1))
             || self.samples.keys().next() == Some(&minute)
@@ -167,9 +180,12 @@ pub struct Finding {
     pub cause: Cause,
     /// The answer in a sentence. If it is not known, a second one names a fault of a host.
     pub sentence: String,
-    /// Periods without a record: the first and the last minute.
-    pub gaps: Vec<RangeInclusive<Minute>>,
-    /// The sums over all minutes.
+    /// Periods without a record.
+    pub gaps: Vec<Range<Wall>>,
+    /// A moment of the first break at which other pairs with the same fault had failed, too. It may
+    /// be after the period. `None` if the pair did not fail.
+    pub failed_at: Option<Wall>,
+    /// The sum over all minutes that the period touches.
     pub attempts: u64,
     /// Probes that failed.
     pub failures: u64,
@@ -202,10 +218,40 @@ pub struct Question<'a> {
     pub source: &'a NodeName,
     /// The other node.
     pub target: &'a NodeName,
-    /// The first and the last minute.
-    pub minutes: RangeInclusive<Minute>,
+    /// The time.
+    pub period: Range<Wall>,
     /// The usual latency. `None` if it is not known.
     pub usual: Option<LatencyCode>,
+}
+
+impl Question<'_> {
+    /// A time in words. It has the date if the period has several days.
+    fn time(&self, at: Wall, with_seconds: bool) -> String {
+        let (first, last) = seconds::minutes(&self.period).into_inner();
+        let clock = when::clock(at, with_seconds);
+        let is_of_day = |at: Wall| when::date(at) == when::date(first.start());
+        // The end of a day is written as 00:00.
+        match is_of_day(last.start()) && (is_of_day(at) || at == last.plus(1).start()) {
+            true => clock,
+            false => format!("{} {clock}", when::date(at)),
+        }
+    }
+
+    /// A period in words.
+    fn between(&self, period: &Range<Wall>) -> String {
+        let ends = [period.start, period.end];
+        let with_seconds = ends.iter().any(|at| Minute::of(*at).start() != *at);
+        let [from, to] = ends.map(|at| self.time(at, with_seconds));
+        format!("between {from} and {to}")
+    }
+
+    /// The sentence of an incident. It is about the time in which the incident was open.
+    fn words(&self, Incident { summary, until, .. }: &Incident) -> String {
+        match until {
+            Some(until) => format!("{summary} It ended at {}.", self.time(*until, true)),
+            None => summary.clone(),
+        }
+    }
 }
 
 /// Answers a question. `there` and `back` are the records of the pair in both directions. A fault
@@ -217,12 +263,13 @@ pub fn judge(
     back: &History,
     incidents: &[Incident],
 ) -> Finding {
-    let Question { source, target, minutes, usual } = question;
+    let Question { source, target, period, usual } = question;
+    let minutes = &seconds::minutes(period);
     let samples = || there.samples.range(minutes.clone()).map(|(_, sample)| sample);
     let sum = |part: fn(&Sample) -> u16| samples().map(|sample| u64::from(part(sample))).sum();
     let (attempts, failures, losses): (u64, u64, u64) =
         (sum(|sample| sample.attempts), sum(|sample| sample.failures), sum(|sample| sample.losses));
-    let gaps = gaps(minutes, there);
+    let gaps = gaps(period, there);
     let turned =
         Question { source: target, target: source, usual: back.usual(minutes), ..question.clone() };
     let faults = [
@@ -235,36 +282,42 @@ pub fn judge(
     ];
     let faults: Vec<_> = faults.into_iter().flatten().collect();
     // The restart of a bot must not hide a fault of the network.
-    let fault = faults.iter().find(|fault| fault.is_network).or(faults.first());
-    let (begun, ended) = (minutes.start().start(), minutes.end().plus(1).start());
+    let with = |cause: Cause| faults.iter().find(|fault| fault.cause == cause);
+    let fault = with(Cause::Network).or(with(Cause::Unknown)).or(faults.first());
     let is_then = |incident: &&Incident| {
-        incident.since < ended && incident.until.is_none_or(|until| until > begun)
+        incident.since < period.end && incident.until.is_none_or(|until| until > period.start)
     };
     let incident = incidents.iter().find(is_then);
     let (cause, sentence) = match (fault, incident) {
         (None, _) if !gaps.is_empty() => {
             (Cause::Unknown, format!("Unknown: {}.", unmeasured(question, there, &gaps)))
         }
-        (Some(Fault { is_network: false, words }), _) if !gaps.is_empty() => {
+        (Some(Fault { cause, words, .. }), _) if *cause != Cause::Network && !gaps.is_empty() => {
             let unmeasured = unmeasured(question, there, &gaps);
             (Cause::Unknown, format!("Unknown: {unmeasured}. {words}."))
         }
-        (Some(Fault { is_network: false, .. }), Some(incident)) if incident.kind == "bot_down" => {
-            (Cause::NotNetwork, format!("Not the network: {}", incident.summary))
+        (Some(Fault { cause: Cause::Unknown, words, .. }), _) => {
+            (Cause::Unknown, format!("Unknown: {words}."))
         }
-        (Some(Fault { is_network: false, words }), _) => {
+        (Some(Fault { cause: Cause::NotNetwork, .. }), Some(incident))
+            if incident.kind == "bot_down" =>
+        {
+            (Cause::NotNetwork, format!("Not the network: {}", question.words(incident)))
+        }
+        (Some(Fault { cause: Cause::NotNetwork, words, .. }), _) => {
             (Cause::NotNetwork, format!("Not the network: {words}."))
         }
         // A silent host looks the same from outside, whether it is down or cut off.
-        (Some(_), Some(incident)) if incident.kind == "node_unreachable" => {
-            (Cause::Network, format!("It was the network or the host: {}", incident.summary))
-        }
+        (Some(_), Some(incident)) if incident.kind == "node_unreachable" => (
+            Cause::Network,
+            format!("It was the network or the host: {}", question.words(incident)),
+        ),
         // This incident is about the end of the problem. Before that, the host was silent.
         (Some(Fault { words, .. }), Some(incident)) if incident.kind == "bot_down" => {
             (Cause::Network, format!("It was the network or the host: {words}."))
         }
         (Some(_), Some(incident)) => {
-            (Cause::Network, format!("It was the network: {}", incident.summary))
+            (Cause::Network, format!("It was the network: {}", question.words(incident)))
         }
         (Some(Fault { words, .. }), None) => {
             (Cause::Network, format!("It was the network: {words}."))
@@ -278,6 +331,7 @@ pub fn judge(
         cause,
         sentence,
         gaps,
+        failed_at: fault.into_iter().chain(&faults).find_map(|fault| fault.at),
         attempts,
         failures,
         losses,
@@ -318,50 +372,52 @@ fn expected_for(count: f64) -> f64 {
 }
 
 /// Periods in which the pair was not measured.
-fn gaps(minutes: &RangeInclusive<Minute>, there: &History) -> Vec<RangeInclusive<Minute>> {
-    let mut gaps: Vec<RangeInclusive<Minute>> = Vec::new();
+fn gaps(period: &Range<Wall>, there: &History) -> Vec<Range<Wall>> {
     // The source may measure again before the minute is over.
     let unable = there.changes.iter().filter(|change| change.failure == Some(Failure::Local));
     let unable: BTreeSet<_> = unable.map(|change| Minute::of(change.at)).collect();
-    for minute in (minutes.start().0..=minutes.end().0).map(Minute) {
-        let is_measured = |sample: &Sample| {
-            sample.failure != Some(Failure::Local) && !there.is_sparse(minute, sample)
+    seconds::gaps(period, |minute| {
+        let is_measured = |sample: &&Sample| {
+            sample.failure != Some(Failure::Local)
+                && !unable.contains(&minute)
+                && !there.is_sparse(minute, sample)
         };
-        if !unable.contains(&minute) && there.samples.get(&minute).is_some_and(is_measured) {
-            continue;
-        }
-        match gaps.last_mut() {
-            Some(gap) if gap.end().plus(1) == minute => *gap = *gap.start()..=minute,
-            _ => gaps.push(minute..=minute),
-        }
-    }
-    gaps
+        there
+            .samples
+            .get(&minute)
+            .filter(is_measured)
+            .map_or(Seconds::ALL, |sample| sample.unmeasured)
+    })
 }
 
 /// Says which part of the time has no record, and why.
-fn unmeasured(question: &Question<'_>, there: &History, gaps: &[RangeInclusive<Minute>]) -> String {
+fn unmeasured(question: &Question<'_>, there: &History, gaps: &[Range<Wall>]) -> String {
     let Question { source, target, .. } = question;
-    let stop_before = |gap: &RangeInclusive<Minute>| {
-        let stop = there.stops.iter().filter(|at| Minute::of(**at) <= *gap.start()).max()?;
-        let last = there.samples.range(..gap.start()).next_back();
-        last.is_none_or(|(last, _)| *last <= Minute::of(*stop)).then_some(*stop)
+    let stop_before = |gap: &Range<Wall>| {
+        // A gap begins with the last probe, which is before the stop.
+        let is_before = |at: &&Wall| at.back(STOP_WITHIN) <= gap.start;
+        let stop = there.stops.iter().filter(is_before).max()?;
+        let minutes = there.samples.range(Minute::of(*stop).min(Minute::of(gap.start))..);
+        let parts = minutes.flat_map(|(minute, _)| there.measured(*minute));
+        let mut earlier = parts.take_while(|part| part.start < gap.start);
+        (!earlier.any(|part| part.start > *stop)).then_some(*stop)
     };
     let stops: Option<Vec<_>> = gaps.iter().map(stop_before).collect();
     match stops.and_then(|stops| stops.last().copied()) {
         Some(stop) => format!(
             "{source} did not measure {target} {}, because the bot of {target} was stopped at {}",
-            spell(gaps),
-            clock(stop, true)
+            spell(question, gaps),
+            question.time(stop, true)
         ),
-        None => format!("no record of {source} {}", spell(gaps)),
+        None => format!("no record of {source} {}", spell(question, gaps)),
     }
 }
 
 /// The most periods that a sentence lists.
 const GAPS_TOLD: usize = 3;
 
-fn spell(gaps: &[RangeInclusive<Minute>]) -> String {
-    let mut told: Vec<_> = gaps.iter().take(GAPS_TOLD).map(between).collect();
+fn spell(question: &Question<'_>, gaps: &[Range<Wall>]) -> String {
+    let mut told: Vec<_> = gaps.iter().take(GAPS_TOLD).map(|gap| question.between(gap)).collect();
     if gaps.len() > GAPS_TOLD {
         told.push(format!("in {} more periods", gaps.len() - GAPS_TOLD));
     }

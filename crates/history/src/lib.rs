@@ -11,7 +11,7 @@
 //!   the same format.
 //! * [`judge`] decides for one pair whether the network was the cause of a problem.
 //!
-//! A minute without a record is unknown. Nothing in this crate fills such gaps.
+//! A second without a record is unknown. Nothing in this crate fills such gaps.
 
 mod gather;
 mod judge;
@@ -20,6 +20,7 @@ mod members;
 mod pack;
 mod recorder;
 mod sample;
+mod seconds;
 mod segment;
 mod store;
 pub mod when;
@@ -33,6 +34,7 @@ pub use keepers::{Candidate, candidates, keepers, zone};
 pub use members::Members;
 pub use recorder::{NODES_EVERY, Recorder};
 pub use sample::{Latency, Minute, Sample};
+pub use seconds::{Seconds, gaps, minutes, period};
 pub use segment::{
     Change, FormatError, MAGIC, Nodes, Note, Record, Row, Wanted, Writer, latest_members, read,
 };

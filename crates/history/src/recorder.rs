@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use canary_core::{
     Attempt, CellNews, ExpectedNode, Failure, Instance, LatencyCode, MemberView, NodeName, Note,
-    Now, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
+    Now, Row as Published, Snapshot, State, Status, Time, Turns, Version, Wall, is_slow,
 };
 
 use crate::keepers::{Candidate, candidates, keepers, zone};
 use crate::members::Members;
 use crate::sample::{Latency, Minute, Sample};
+use crate::seconds::{Seconds, period};
 use crate::segment::{Change, Nodes, Record, Row};
 
 /// The nodes of the mesh are recorded when they change, and at least this often in minutes.
@@ -30,6 +31,10 @@ const SAME_PROBE: Duration = Duration::from_millis(700);
 const LATENCIES_MAX: usize = 64;
 /// After a longer pause between two snapshots, this bot may have missed changes of other nodes.
 const PAUSE_MAX: Duration = Duration::from_secs(20);
+/// After a longer pause between two snapshots, this bot may have stood still.
+const STALL_MIN: Duration = Duration::from_secs(5);
+/// If it did, its pairs count as measured only if their probes were at most this late.
+const LATE_MAX: Duration = Duration::from_secs(2);
 /// The evidence from which a pair is slower than usual, in tenths of a nat. Three slow probes in a
 /// row reach it, as in the matrix of the present.
 const SLOWER_FROM: u8 = 45;
@@ -77,6 +82,54 @@ struct Track {
     state: Option<Known>,
     /// The counters of the bot's own pair up to which results were read.
     counted: Counted,
+    /// The seconds of the minute in which the state was known, up to `open`.
+    measured: Seconds,
+    /// Since when the latest result holds. `None` if it no longer does.
+    open: Option<Time>,
+    /// Whether this bot may have stood still since the latest result.
+    is_stalled: bool,
+}
+
+/// The minute that is recorded, and the present time.
+#[derive(Clone, Copy, Debug)]
+struct Clock {
+    minute: Minute,
+    now: Now,
+}
+
+impl Clock {
+    /// The seconds of the minute between two times.
+    fn seconds(self, from: Time, to: Time) -> Seconds {
+        Seconds::of(self.minute, &period(wall_of(self.now, from), wall_of(self.now, to)))
+    }
+}
+
+/// How far apart the results of a pair are.
+#[derive(Clone, Copy, Debug)]
+struct Pace {
+    /// As planned.
+    interval: Duration,
+    /// At most. A success is then no longer valid, as in the matrix of the present.
+    valid: Duration,
+}
+
+impl Pace {
+    fn of(snapshot: &Snapshot, turns: Turns, target: &NodeName) -> Self {
+        match snapshot.member(target) {
+            Some(member) => Self::to(member, turns),
+            None => Self { interval: snapshot.pair_interval, valid: turns.regular },
+        }
+    }
+
+    fn to(target: &MemberView, turns: Turns) -> Self {
+        Self { interval: target.interval, valid: turns.of(target) }
+    }
+
+    /// The pace of so many results together.
+    fn times(self, results: u16) -> Self {
+        let more = self.interval.saturating_mul(results.saturating_sub(1).into());
+        Self { interval: self.interval + more, valid: self.valid + more }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -111,8 +164,33 @@ impl Track {
         self.state.is_some_and(|known| known.failure.is_some())
     }
 
+    /// Since when the latest result holds, if it still does at this time. A dead node is probed
+    /// rarely, so a failure holds until the next result.
+    fn held(&self, at: Time, pace: Pace) -> Option<Time> {
+        let limit = if self.is_stalled { pace.interval + LATE_MAX } else { pace.valid };
+        self.open.filter(|open| self.has_failed() || at.since(*open) <= limit)
+    }
+
+    /// Notes that this bot may have stood still since a time.
+    fn stall(&mut self, since: Time, clock: Clock) {
+        self.is_stalled = true;
+        if let Some(open) = self.open.filter(|_| self.has_failed()) {
+            self.measured = self.measured | clock.seconds(open, since);
+            self.open = Some(clock.now.time);
+        }
+    }
+
+    /// Notes that the bot of the target does not run. Its last success says nothing about this time.
+    fn miss_target(&mut self) {
+        self.open = self.open.filter(|_| self.has_failed());
+    }
+
     /// Adds a result. Returns whether the state of the pair changed.
-    fn add(&mut self, known: Known) -> bool {
+    fn add(&mut self, known: Known, pace: Pace, clock: Clock) -> bool {
+        let from = self.held(known.at, pace).unwrap_or(known.at).min(known.at);
+        self.measured =
+            self.measured | clock.seconds(from, known.at) | clock.seconds(known.at, known.at);
+        (self.open, self.is_stalled) = (Some(known.at), false);
         let before = self.state.map(|before| (before.failure, before.is_accepted));
         self.state = Some(known);
         if let Some(latency) = known.latency
@@ -124,11 +202,13 @@ impl Track {
         before.unwrap_or_default() != (known.failure, known.is_accepted)
     }
 
-    /// The sample of the minute. `None` if the state of the pair is not known. `is_valid` returns
-    /// whether an earlier result is still valid.
-    fn sample(&self, is_valid: impl Fn(Known) -> bool) -> Option<Sample> {
+    /// The sample of the minute up to `until`. `None` if the state of the pair is not known.
+    fn sample(&self, pace: Pace, clock: Clock, until: Wall) -> Option<Sample> {
         let known = self.state?;
-        if self.sample.attempts == 0 && !is_valid(known) {
+        let rest = self.held(clock.now.time, pace).map(|open| wall_of(clock.now, open)..until);
+        let rest = rest.map_or(Seconds::NONE, |rest| Seconds::of(clock.minute, &rest));
+        let measured = self.measured | rest;
+        if self.sample.attempts == 0 && measured == Seconds::NONE {
             return None;
         }
         let mut latencies = self.latencies.clone();
@@ -142,12 +222,13 @@ impl Track {
             failure: known.failure,
             is_accepted: known.is_accepted,
             usual: self.sample.usual.filter(|usual| median.is_some_and(|now| is_slow(now, *usual))),
+            unmeasured: !measured,
             ..self.sample
         })
     }
 
     fn clear(&mut self) {
-        self.sample = Sample::default();
+        (self.sample, self.measured) = (Sample::default(), Seconds::NONE);
         self.latencies.clear();
     }
 }
@@ -157,7 +238,12 @@ impl Recorder {
     pub fn observe(&mut self, snapshot: &Snapshot) -> Vec<Record> {
         let minute = Minute::of(snapshot.now.wall);
         let now = snapshot.now.time;
-        let is_steady = self.observed.replace(now).is_some_and(|then| now.since(then) <= PAUSE_MAX);
+        let observed = self.observed.replace(now);
+        if let Some(then) = observed.filter(|then| now.since(*then) > STALL_MIN) {
+            let clock = self.clock(snapshot);
+            self.own.values_mut().for_each(|track| track.stall(then, clock));
+        }
+        let is_steady = observed.is_some_and(|then| now.since(then) <= PAUSE_MAX);
         self.copies.values_mut().for_each(|copied| copied.is_whole &= is_steady);
         let mut records = Vec::new();
         if minute != self.minute && self.minute != Minute::default() {
@@ -176,6 +262,7 @@ impl Recorder {
             read_usual(row, &mut self.own);
         }
         self.read_others(snapshot);
+        self.read_left(snapshot);
         records
     }
 
@@ -189,7 +276,7 @@ impl Recorder {
     /// The records since the last minute began. The next call of [`observe`](Self::observe) returns
     /// only later ones, so call this before the bot ends.
     pub fn take(&mut self, snapshot: &Snapshot) -> Vec<Record> {
-        let records = self.so_far(snapshot);
+        let records = self.records(snapshot, snapshot.now.wall);
         self.changes.clear();
         let tracks = self.copies.values_mut().map(|copied| &mut copied.pairs);
         for pairs in tracks.chain([&mut self.own]) {
@@ -201,43 +288,50 @@ impl Recorder {
         records
     }
 
-    /// The records of the current minute, which is not over.
+    /// The records of the current minute, which is not over. Valid results hold until its end,
+    /// because the clock of a bot that asks may be a little ahead.
     pub fn so_far(&self, snapshot: &Snapshot) -> Vec<Record> {
-        let mut rows = vec![self.row(snapshot, &snapshot.me.name, &self.own, Duration::ZERO)];
+        self.records(snapshot, self.minute.plus(1).start())
+    }
+
+    fn clock(&self, snapshot: &Snapshot) -> Clock {
+        Clock { minute: self.minute, now: snapshot.now }
+    }
+
+    /// The records of the current minute, in which valid results hold up to `until`.
+    fn records(&self, snapshot: &Snapshot, until: Wall) -> Vec<Record> {
+        let row = |source: &NodeName, pairs: &BTreeMap<NodeName, Track>| {
+            let turns = turns(snapshot, source);
+            let sample = |(target, track): (&NodeName, &Track)| {
+                let pace = Pace::of(snapshot, turns, target);
+                Some((target.clone(), track.sample(pace, self.clock(snapshot), until)?))
+            };
+            let samples = pairs.iter().filter_map(sample).collect();
+            Row { source: source.clone(), minute: self.minute, samples }
+        };
+        let mut rows = vec![row(&snapshot.me.name, &self.own)];
         for (source, copied) in &self.copies {
             if copied.is_whole && is_current(snapshot, source) {
-                rows.push(self.row(snapshot, source, &copied.pairs, snapshot.publish_interval));
+                rows.push(row(source, &copied.pairs));
             }
         }
         let rows = rows.into_iter().filter(|row| !row.samples.is_empty()).map(Record::Row);
         rows.chain(self.changes.iter().cloned().map(Record::Change)).collect()
     }
 
-    /// A row of the current minute. Results stay valid for `held` longer than usual, because they
-    /// arrive later.
-    fn row(
-        &self,
-        snapshot: &Snapshot,
-        source: &NodeName,
-        pairs: &BTreeMap<NodeName, Track>,
-        held: Duration,
-    ) -> Row {
-        let turns = snapshot.turns(None);
-        let sample = |(target, track): (&NodeName, &Track)| {
-            let member = snapshot.member(target);
-            let within = member.map_or(turns.regular, |member| turns.of(member)) + held;
-            let is_present = member.is_none_or(|member| member.status.is_present());
-            let is_valid = |known: Known| {
-                known.failure.is_some() || is_present && snapshot.now.time.since(known.at) <= within
-            };
-            Some((target.clone(), track.sample(is_valid)?))
-        };
-        let samples = pairs.iter().filter_map(sample).collect();
-        Row { source: source.clone(), minute: self.minute, samples }
+    /// Ends the successes of the pairs to nodes whose bots were stopped.
+    fn read_left(&mut self, snapshot: &Snapshot) {
+        for member in snapshot.members.iter().filter(|member| member.status == Status::Left) {
+            let copies = self.copies.values_mut().map(|copied| &mut copied.pairs);
+            let rows = copies.chain([&mut self.own]);
+            rows.filter_map(|pairs| pairs.get_mut(&member.record.name))
+                .for_each(Track::miss_target);
+        }
     }
 
     fn read_own(&mut self, snapshot: &Snapshot) {
         let (me, now) = (&snapshot.me.name, snapshot.now);
+        let (clock, turns) = (self.clock(snapshot), snapshot.turns(None));
         for member in snapshot.nodes() {
             let series = member.pair.main();
             let counted = Counted {
@@ -265,6 +359,7 @@ impl Recorder {
             sample.losses = sample.losses.saturating_add(losses);
             let Some((attempt, wall)) = member.pair.latest() else { continue };
             let begun = now.time.back(since(now, wall));
+            let pace = Pace::to(member, turns).times(successes.saturating_add(failures));
             if let (Attempt::Ok(_), Some(failure)) = (attempt, counted.failure_since(&before))
                 && let Some(worked) = track.state.filter(|known| known.failure.is_none())
             {
@@ -272,7 +367,7 @@ impl Recorder {
                 // between the two that were answered.
                 let at = begun.back(begun.since(worked.at) / 2);
                 let failure = Some(failure);
-                track.add(Known { failure, is_accepted: false, latency: None, at });
+                track.add(Known { failure, is_accepted: false, latency: None, at }, pace, clock);
                 self.changes.push(Change {
                     at: wall_of(now, at),
                     source: me.clone(),
@@ -291,7 +386,7 @@ impl Recorder {
                 }
             };
             let is_accepted = member.pair.note() == Some(Note::Accepted);
-            if track.add(Known { failure, is_accepted, latency, at: begun }) {
+            if track.add(Known { failure, is_accepted, latency, at: begun }, pace, clock) {
                 let (at, source, target) = (wall_of(now, begun), me.clone(), name.clone());
                 let failed_before = failed_before && failure.is_some();
                 self.changes.push(Change {
@@ -307,6 +402,7 @@ impl Recorder {
     }
 
     fn read_others(&mut self, snapshot: &Snapshot) {
+        let clock = self.clock(snapshot);
         for (source, copied) in &mut self.copies {
             copied.is_whole &= is_current(snapshot, source);
             let Some(member) = snapshot.member(source) else { continue };
@@ -316,7 +412,7 @@ impl Recorder {
                 *copied = Copied { instance, ..Copied::default() };
             }
             if row.version() != copied.version && row.roster().is_some() {
-                read_row(source, row, copied, snapshot.now, &mut self.changes);
+                read_row(source, row, copied, snapshot, clock, &mut self.changes);
                 copied.version = row.version();
             }
             read_usual(row, &mut copied.pairs);
@@ -390,6 +486,14 @@ impl Recorder {
     }
 }
 
+/// How long the successes of a node are valid. Those of other nodes arrive later than its own.
+fn turns(snapshot: &Snapshot, source: &NodeName) -> Turns {
+    let member = snapshot.member(source);
+    let Turns { regular, seldom } = snapshot.turns(member);
+    let late = member.map_or(Duration::ZERO, |_| snapshot.publish_interval);
+    Turns { regular: regular.saturating_add(late), seldom: seldom.saturating_add(late) }
+}
+
 /// Whether the results of a node arrive. If not, earlier ones say nothing about the present.
 fn is_current(snapshot: &Snapshot, source: &NodeName) -> bool {
     snapshot.member(source).is_some_and(|member| snapshot.row_state(member).unmeasured().is_none())
@@ -411,10 +515,12 @@ fn read_row(
     source: &NodeName,
     row: &Published,
     copied: &mut Copied,
-    now: Now,
+    snapshot: &Snapshot,
+    clock: Clock,
     changes: &mut Vec<Change>,
 ) {
     let Some(roster) = row.roster() else { return };
+    let (now, turns) = (clock.now, turns(snapshot, source));
     for CellNews { place, cell, note, attempted, is_patch, .. } in row.news(copied.version) {
         let (Some(target), false) = (roster.names().get(place), cell.state == State::Unknown)
         else {
@@ -442,7 +548,8 @@ fn read_row(
         track.sample.failures = track.sample.failures.saturating_add(u16::from(failure.is_some()));
         let is_accepted = note == Some(Note::Accepted);
         let failed_before = track.has_failed() && failure.is_some();
-        if track.add(Known { failure, is_accepted, latency, at: attempted }) {
+        let pace = Pace::of(snapshot, turns, target);
+        if track.add(Known { failure, is_accepted, latency, at: attempted }, pace, clock) {
             let (at, source, target) = (wall_of(now, attempted), source.clone(), target.clone());
             changes.push(Change { at, source, target, failure, is_accepted, failed_before });
         }

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, Wall, is_slow};
 
+use crate::seconds::Seconds;
+
 /// A minute of the wall clock, counted from the Unix epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Minute(pub u32);
@@ -49,6 +51,9 @@ pub struct Sample {
     pub is_accepted: bool,
     /// The usual latency that the source knew then, if the median is slower than that.
     pub usual: Option<LatencyCode>,
+    /// The seconds in which the state of the pair was not known, because one of its bots did not run
+    /// or stood still. Records of earlier releases have none.
+    pub unmeasured: Seconds,
 }
 
 /// The latencies of a minute.
@@ -94,6 +99,7 @@ impl Sample {
             failure: later.failure,
             is_accepted: later.is_accepted,
             usual: later.usual.or(self.usual).filter(is_exceeded),
+            unmeasured: self.unmeasured & later.unmeasured,
         }
     }
 }

@@ -11,6 +11,7 @@ use canary_core::{Failure, JitterCode, LatencyCode, NodeName, Status, Wall, stab
 use crate::members::Members;
 use crate::pack::{Malformed, Reader, put, unzigzag, zigzag};
 use crate::sample::{Latency, Minute, Sample};
+use crate::seconds::Seconds;
 
 /// The first bytes of every segment. The last one is the version of the format.
 pub const MAGIC: &[u8; 8] = b"CANARYH\x01";
@@ -34,6 +35,8 @@ mod kind {
     pub(super) const MEMBERS: u8 = 6;
     /// The usual latencies of the slow pairs in the row that is the next record.
     pub(super) const USUAL: u8 = 7;
+    /// The seconds without a result of the pairs in the next row. It stands before [`USUAL`].
+    pub(super) const UNMEASURED: u8 = 8;
 }
 
 /// The parts of a sample's first byte. Its upper half is the change of the median.
@@ -140,8 +143,9 @@ pub struct Wanted {
     pub minutes: RangeInclusive<Minute>,
     /// Only pairs from this node. `None` for all.
     pub source: Option<NodeName>,
-    /// Only pairs to this node. `None` for all. If it is also the source, the rows have no pairs, and
-    /// show which minutes have a record.
+    /// Only pairs to this node. `None` for all. If it is also the source, the rows show which
+    /// minutes have a record. A pair of the source with itself then has the seconds in which it
+    /// measured nothing.
     pub target: Option<NodeName>,
     /// Whether to include notes.
     pub notes: bool,
@@ -250,7 +254,10 @@ impl Writer {
             row.samples.iter().map(|(target, sample)| (self.place(target), *sample)).collect();
         places.sort_unstable_by_key(|(place, _)| *place);
         places.dedup_by_key(|(place, _)| *place);
-        self.put_usual(&places);
+        self.put_values(kind::UNMEASURED, &places, |sample| {
+            Some(sample.unmeasured.bits()).filter(|bits| *bits != 0)
+        });
+        self.put_values(kind::USUAL, &places, |sample| Some(sample.usual?.get().into()));
         let mut body = Vec::new();
         put(&mut body, source.into());
         put(&mut body, row.minute.0.into());
@@ -269,16 +276,17 @@ impl Writer {
         self.append(kind::ROW, &body);
     }
 
-    fn put_usual(&mut self, samples: &[(u32, Sample)]) {
+    /// Writes a value that few samples of a row have.
+    fn put_values(&mut self, kind: u8, samples: &[(u32, Sample)], of: fn(&Sample) -> Option<u64>) {
         let (mut body, mut next) = (Vec::new(), 0);
         for (place, sample) in samples {
-            let Some(usual) = sample.usual else { continue };
+            let Some(value) = of(sample) else { continue };
             put(&mut body, (place - next).into());
-            put(&mut body, usual.get().into());
+            put(&mut body, value);
             next = place + 1;
         }
         if !body.is_empty() {
-            self.append(kind::USUAL, &body);
+            self.append(kind, &body);
         }
     }
 
@@ -383,18 +391,21 @@ fn read_sample(reader: &mut Reader<'_>, before: &mut Before) -> Result<Sample, M
     Ok(sample)
 }
 
-/// Reads usual latencies by the numbers of their targets.
-fn read_usual(mut reader: Reader<'_>) -> Result<BTreeMap<usize, LatencyCode>, Malformed> {
-    let (mut usual, mut next) = (BTreeMap::new(), 0);
+/// Reads values that few samples of a row have, by the numbers of their targets.
+fn read_values<T>(
+    body: &[u8],
+    parse: fn(u64) -> Option<T>,
+) -> Result<BTreeMap<usize, T>, Malformed> {
+    let (mut reader, mut values, mut next) = (Reader(body), BTreeMap::new(), 0);
     while !reader.0.is_empty() {
         let place = next + usize::from(reader.number::<u16>()?);
         if place >= NAMES_MAX {
             return Err(Malformed);
         }
-        usual.insert(place, LatencyCode::from_raw(reader.number()?).ok_or(Malformed)?);
+        values.insert(place, parse(reader.varint()?).ok_or(Malformed)?);
         next = place + 1;
     }
-    Ok(usual)
+    Ok(values)
 }
 
 /// The part of a state that tells that the host accepts connections.
@@ -444,25 +455,29 @@ pub fn read(
     visit: &mut dyn FnMut(Record),
 ) -> Result<(), FormatError> {
     let mut decoder = Decoder { wanted, names: Vec::new(), before: BTreeMap::new(), pairs: 0 };
-    let mut usual: &[u8] = &[];
+    let mut extras = Extras::default();
     for (kind, body) in records(bytes)? {
-        if decoder.decode(kind, body, usual, visit).is_err() {
+        if decoder.decode(kind, body, extras, visit).is_err() {
             break;
         }
-        usual = if kind == kind::USUAL { body } else { &[] };
+        extras = match kind {
+            kind::USUAL => Extras { usual: body, ..extras },
+            kind::UNMEASURED => Extras { unmeasured: body, ..extras },
+            _ => Extras::default(),
+        };
     }
     Ok(())
 }
 
 /// The last list of members in a segment. Nodes that were alive then are taken to be alive until
-/// the last measurement in the segment, because the list is written again when it changes.
+/// the end of the last recorded minute, because the list is written again when it changes.
 ///
 /// # Errors
 ///
 /// If the bytes do not begin like a segment of this or an earlier release.
 pub fn latest_members(bytes: &[u8]) -> Result<Option<Members>, FormatError> {
     let (latest, last_row) = members_and_last_row(bytes)?;
-    Ok(latest.map(|members| members.alive_until(last_row.start())))
+    Ok(latest.map(|members| members.alive_until(last_row.plus(1).start())))
 }
 
 /// The last list of members in a segment, and the minute of the last measurement.
@@ -508,6 +523,13 @@ fn record<'a>(reader: &mut Reader<'a>) -> Result<(u8, &'a [u8]), Malformed> {
     if checksum(*kind, body) == sum { Ok((*kind, body)) } else { Err(Malformed) }
 }
 
+/// The bodies of the records that belong to the next row.
+#[derive(Clone, Copy, Default)]
+struct Extras<'a> {
+    usual: &'a [u8],
+    unmeasured: &'a [u8],
+}
+
 struct Decoder<'a> {
     wanted: &'a Wanted,
     names: Vec<NodeName>,
@@ -517,12 +539,12 @@ struct Decoder<'a> {
 }
 
 impl Decoder<'_> {
-    /// Reads one record. `usual` is the body of the previous one, if that has usual latencies.
+    /// Reads one record.
     fn decode(
         &mut self,
         kind: u8,
         body: &[u8],
-        usual: &[u8],
+        extras: Extras<'_>,
         visit: &mut dyn FnMut(Record),
     ) -> Result<(), Malformed> {
         let mut reader = Reader(body);
@@ -535,7 +557,7 @@ impl Decoder<'_> {
                     return Err(Malformed);
                 }
             }
-            kind::ROW => self.row(reader, Reader(usual), visit)?,
+            kind::ROW => self.row(reader, extras, visit)?,
             kind::CHANGES => {
                 let at = Wall::from_unix_millis(reader.varint()?);
                 let source = self.name(reader.number()?)?.clone();
@@ -588,7 +610,7 @@ impl Decoder<'_> {
     fn row(
         &mut self,
         mut reader: Reader<'_>,
-        usual: Reader<'_>,
+        extras: Extras<'_>,
         visit: &mut dyn FnMut(Record),
     ) -> Result<(), Malformed> {
         let place: u32 = reader.number()?;
@@ -599,7 +621,12 @@ impl Decoder<'_> {
         let minute = Minute(reader.number()?);
         // The row is read even if its minute is not wanted, because later rows refer to it.
         let is_in_time = self.wanted.minutes.contains(&minute);
-        let usual = if is_in_time { read_usual(usual)? } else { BTreeMap::new() };
+        let extras = if is_in_time { extras } else { Extras::default() };
+        let usual = read_values(extras.usual, |code| LatencyCode::from_raw(code.try_into().ok()?))?;
+        let seconds = read_values(extras.unmeasured, |bits| Some(Seconds::from_bits(bits)))?;
+        let is_of_minutes = self.wanted.target.as_ref() == Some(&source);
+        // The seconds in which no pair was measured.
+        let mut idle = None;
         let before = self.before.entry(place).or_default();
         let mut samples = Vec::new();
         let mut next = 0_usize;
@@ -619,13 +646,21 @@ impl Decoder<'_> {
             for (target, before) in before.iter_mut().enumerate().take(end).skip(first) {
                 let sample = read_sample(&mut reader, before)?;
                 let name = &self.names[target];
-                if is_in_time && is_wanted(&self.wanted.target, name) {
+                if !is_in_time {
+                    continue;
+                }
+                let unmeasured = seconds.get(&target).copied().unwrap_or_default();
+                if is_of_minutes {
+                    idle = Some(idle.unwrap_or(Seconds::ALL) & unmeasured);
+                } else if is_wanted(&self.wanted.target, name) {
                     let usual = usual.get(&target).copied();
-                    samples.push((name.clone(), Sample { usual, ..sample }));
+                    samples.push((name.clone(), Sample { usual, unmeasured, ..sample }));
                 }
             }
         }
-        let is_of_minutes = self.wanted.target.as_ref() == Some(&source);
+        if let Some(unmeasured) = idle.filter(|idle| *idle != Seconds::NONE) {
+            samples.push((source.clone(), Sample { unmeasured, ..Sample::default() }));
+        }
         if is_in_time && (is_of_minutes || !samples.is_empty()) {
             samples.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
             visit(Record::Row(Row { source, minute, samples }));

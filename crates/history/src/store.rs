@@ -345,7 +345,8 @@ impl Store {
             let (members, last) = segment::members_and_last_row(&bytes).ok()?;
             last_row = last_row.max(last);
             let members = members.filter(|members| members.by == *me)?;
-            Some(members.alive_until(last_row.start()))
+            // A bot that stops records its last minute before that is over.
+            Some(members.alive_until(last_row.plus(1).start().min(now).max(last_row.start())))
         })
     }
 

@@ -59,9 +59,14 @@ pub fn is_soon(text: &str, now: Wall) -> bool {
 
 /// The time of day and the date, as `2026-12-21 10:42:00`.
 pub fn date_time(at: Wall) -> String {
+    format!("{} {}", date(at), clock(at, true))
+}
+
+/// The date, as `2026-12-21`.
+pub fn date(at: Wall) -> String {
     let millis = i64::try_from(at.unix_millis()).unwrap_or(i64::MAX);
     let (year, month, day) = date_of(millis.div_euclid(DAY));
-    format!("{year:04}-{month:02}-{day:02} {}", clock(at, true))
+    format!("{year:04}-{month:02}-{day:02}")
 }
 
 /// The time of day, as `10:42` or `10:42:30`.

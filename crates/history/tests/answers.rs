@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Wall};
 use canary_history::{
-    Cause, Change, Finding, History, Incident, Latency, Minute, Question, Record, Row, Sample, add,
-    first_record, judge, state_at,
+    Cause, Change, Finding, History, Incident, Latency, Minute, Question, Record, Row, Sample,
+    Seconds, add, first_record, judge, state_at,
 };
 
 /// 2026-12-22 02:40:00 UTC.
@@ -78,7 +78,7 @@ fn ask(there: &History, back: &History, incidents: &[Incident]) -> Finding {
     let question = Question {
         source: &name("payments-7"),
         target: &name("db-1"),
-        minutes: BEGIN..=BEGIN.plus(MINUTES - 1),
+        period: at(0)..BEGIN.plus(MINUTES).start(),
         usual: Some(code(300)),
     };
     judge(&question, there, back, incidents)
@@ -173,21 +173,21 @@ fn the_first_line_ends_the_argument() {
             good(),
             vec![partition.clone()],
             Cause::Network,
-            "It was the network: zone=a and zone=b do not reach each other.",
+            "It was the network: zone=a and zone=b do not reach each other. It ended at 02:46:02.",
         ),
         (
             broken(Failure::Timeout),
             good(),
             vec![unreachable],
             Cause::Network,
-            "It was the network or the host: db-1 has been unreachable.",
+            "It was the network or the host: db-1 has been unreachable. It ended at 02:46:02.",
         ),
         (
             broken(Failure::Refused),
             restarted(),
             vec![down],
             Cause::NotNetwork,
-            "Not the network: The bot of db-1 does not run.",
+            "Not the network: The bot of db-1 does not run. It ended at 02:46:02.",
         ),
         (
             broken(Failure::Refused),
@@ -210,6 +210,14 @@ fn the_first_line_ends_the_argument() {
             vec![],
             Cause::Unknown,
             "Unknown: no record of payments-7 between 02:40 and 02:44. db-1 accepted connections, but its bot did not answer, from 02:44:11 to 02:46:02, for 1 min 51 s.",
+        ),
+        // A proxy answers like this if it does not reach the target.
+        (
+            broken(Failure::Protocol),
+            good(),
+            vec![],
+            Cause::Unknown,
+            "Unknown: db-1 did not answer, but another server or a proxy did (protocol), from 02:44:11 to 02:46:02, for 1 min 51 s.",
         ),
         // An incident without an effect on the pair is none of its problems.
         (good(), good(), vec![partition], Cause::NotNetwork, "Not the network."),
@@ -251,7 +259,7 @@ fn the_record_of_a_pair_begins_when_both_nodes_are_there() {
     };
     for (there, back, begun) in [(3, 3, Some(3)), (4, 3, Some(4)), (3, 9, Some(3)), (5, 3, None)] {
         let found = first_record(&from(there), &from(back));
-        assert_eq!(found, begun.map(|begun| BEGIN.plus(begun)), "{there} {back}");
+        assert_eq!(found, begun.map(|begun| BEGIN.plus(begun).start()), "{there} {back}");
     }
     assert_eq!(first_record(&History::default(), &good()), None);
 }
@@ -354,7 +362,7 @@ fn faults_of_the_size_that_is_called_noticeable_are_noticed() {
         let question = Question {
             source: &name("payments-7"),
             target: &name("db-1"),
-            minutes: BEGIN..=BEGIN.plus(minutes - 1),
+            period: at(0)..BEGIN.plus(minutes).start(),
             usual: Some(code(300)),
         };
         judge(&question, history, &good(), &[])
@@ -394,7 +402,7 @@ fn a_pair_that_is_slow_from_the_first_day_on_is_found() {
     let question = Question {
         source: &name("payments-7"),
         target: &name("db-1"),
-        minutes: BEGIN..=BEGIN.plus(MINUTES - 1),
+        period: at(0)..BEGIN.plus(MINUTES).start(),
         usual: None,
     };
     assert_eq!(judge(&question, &history, &good(), &[]).cause, Cause::Network);
@@ -493,7 +501,7 @@ fn a_longer_period_does_not_hide_lost_packets() {
         let question = Question {
             source: &name("payments-7"),
             target: &name("db-1"),
-            minutes: BEGIN..=BEGIN.plus(DAY - 1),
+            period: at(0)..BEGIN.plus(DAY).start(),
             usual: Some(code(300)),
         };
         assert_eq!(judge(&question, &there, &good(), &incidents).cause, cause, "{losses}");
@@ -540,4 +548,72 @@ fn a_failure_that_only_a_copy_has_ends_when_it_ended() {
         add(&mut records, copied.iter().cloned().map(Record::Change).collect());
         assert_eq!(History::of(&records, &name("payments-7"), &name("db-1")).changes, expected);
     }
+}
+
+/// Asks about a period in seconds.
+fn ask_about(there: &History, from: u64, to: u64) -> Finding {
+    let (source, target) = (&name("payments-7"), &name("db-1"));
+    let question = Question { source, target, period: at(from)..at(to), usual: Some(code(300)) };
+    judge(&question, there, &good(), &[incident("partition", "The mesh is split.")])
+}
+
+#[test]
+fn a_break_counts_only_for_a_period_that_it_overlaps() {
+    // The pair fails from 251 s to 362 s, and its first probes after that lose packets.
+    let mut there = broken(Failure::Timeout);
+    there.samples.get_mut(&BEGIN.plus(6)).unwrap().losses = 4;
+    for (from, to) in (180..480).flat_map(|from| [(from, from + 1), (from, from + 70)]) {
+        let Finding { cause, sentence, failed_at, .. } = ask_about(&there, from, to);
+        let overlaps = from < 362 && to > 251;
+        assert_eq!(cause == Cause::Network, overlaps, "{from} to {to}: {sentence}");
+        assert_eq!(failed_at.is_some(), overlaps, "{from} to {to}");
+        assert!(failed_at.is_none_or(|failed| (at(251)..at(362)).contains(&failed)));
+    }
+}
+
+#[test]
+fn only_the_ways_of_failing_within_the_period_count() {
+    // The host is silent for 19 s, and then refuses connections for 20 s.
+    let mut there = with_breaks(&[(251, 290, Failure::Timeout)]);
+    there.changes.insert(1, Change { failed_before: true, ..change(270, Some(Failure::Refused)) });
+    let cause = |from, to| ask_about(&there, from, to).cause;
+    assert_eq!([cause(255, 260), cause(275, 280)], [Cause::Network, Cause::NotNetwork]);
+}
+
+#[test]
+fn other_pairs_are_compared_when_all_of_them_were_probed() {
+    let short = with_breaks(&[(251, 257, Failure::Timeout)]);
+    for (there, seconds) in [(broken(Failure::Timeout), 266), (short, 254)] {
+        assert_eq!(ask(&there, &good(), &[]).failed_at, Some(at(seconds)));
+    }
+}
+
+#[test]
+fn seconds_without_a_result_are_unknown() {
+    // The bot of the target is stopped from 02:44:44 to 02:45:54.
+    let mut there = History { stops: vec![at(284)], ..good() };
+    for (minute, sample) in &mut there.samples {
+        sample.unmeasured = Seconds::of(*minute, &(at(283)..at(354)));
+    }
+    let stopped = |time: &str| {
+        format!(
+            "Unknown: payments-7 did not measure db-1 between {time}, because the bot of db-1 was stopped at 02:44:44."
+        )
+    };
+    for (from, to, sentence) in [
+        (240, 283, "Not the network.".to_owned()),
+        (300, 360, stopped("02:45:00 and 02:45:54")),
+        (0, 900, stopped("02:44:43 and 02:45:54")),
+        (354, 360, "Not the network.".to_owned()),
+    ] {
+        assert_eq!(ask_about(&there, from, to).sentence, sentence);
+    }
+}
+
+#[test]
+fn the_times_of_a_period_of_several_days_have_dates() {
+    assert_eq!(
+        ask_about(&good(), 0, 86_400).sentence,
+        "Unknown: no record of payments-7 between 2026-12-22 02:55 and 2026-12-23 02:40."
+    );
 }

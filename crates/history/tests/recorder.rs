@@ -8,9 +8,10 @@ mod support;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Attempt, Failure, LatencyCode, Pair, Status, Timing};
+use canary_core::{Attempt, Failure, LatencyCode, Pair, Status, Timing, Wall};
 use canary_history::{
-    Cause, Change, History, Minute, Question, Record, Recorder, Wanted, judge, packed, read,
+    Cause, Change, History, Minute, Question, Record, Recorder, Seconds, Wanted, gaps, judge,
+    packed, read,
 };
 use support::{Lab, name};
 
@@ -156,7 +157,8 @@ fn a_pair_is_slow_by_what_its_source_knew_as_usual() {
         let history = of_pair(&records, 2, target);
         let minutes = last.plus(-2)..=last;
         let usual = history.median(&minutes);
-        let question = Question { source: &name(2), target: &name(target), minutes, usual };
+        let period = minutes.start().start()..last.plus(1).start();
+        let question = Question { source: &name(2), target: &name(target), period, usual };
         let finding = judge(&question, &history, &History::default(), &[]);
         assert_eq!(finding.cause, cause, "{}", finding.sentence);
         assert!(finding.usual < Some(LatencyCode::encode(Duration::from_millis(3)).decode()));
@@ -212,6 +214,71 @@ fn a_large_mesh_that_changes_all_the_time_is_not_listed_in_every_minute() {
         let last = recorder.finish(&minute(21, Status::Dead));
         assert!(last.iter().any(is_list), "the bot stops");
     }
+}
+
+/// What a test does to a bot that measures its only peer every 3 s.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Pause {
+    Restart,
+    Stall,
+    TargetStops,
+    /// Only the thread of the history waits. The probes go on.
+    SlowDisk,
+}
+
+/// The seconds without a record, of the first 240 in the lab.
+fn unrecorded(pause: Pause, during: std::ops::Range<u64>) -> Vec<u64> {
+    let mut lab = Lab::new(2, 0);
+    let ok = Attempt::Ok(Timing { connect: Duration::from_millis(2), ..Timing::default() });
+    let (mut recorder, mut attempts, mut written) = (Recorder::default(), Vec::new(), Vec::new());
+    let begun = lab.now().wall.unix_millis() + 1_000;
+    for second in 0..300 {
+        let is_paused = during.contains(&second);
+        let has_left = is_paused && pause == Pause::TargetStops;
+        lab.status[1] = if has_left { Status::Left } else { Status::Alive };
+        let mut snapshot = lab.second();
+        if second % 3 == 0 && (!is_paused || pause == Pause::SlowDisk) {
+            attempts.push((ok, snapshot.now));
+        }
+        snapshot.members[0].pair = Arc::new(Pair::measured(attempts.clone()));
+        snapshot.members[0].interval = Duration::from_secs(3);
+        snapshot.planned_interval = Duration::from_secs(3);
+        if pause == Pause::Restart && second == during.start {
+            written.extend(recorder.observe(&snapshot));
+            written.extend(std::mem::take(&mut recorder).finish(&snapshot));
+            attempts.clear();
+        } else if !is_paused || has_left {
+            written.extend(recorder.observe(&snapshot));
+        }
+    }
+    let mut records = Vec::new();
+    let all = Wanted::all(Minute(0)..=Minute(u32::MAX));
+    read(&packed(&written, usize::MAX), &all, &mut |record| records.push(record)).unwrap();
+    let samples = of_pair(&records, 0, 1).samples;
+    let wall = |second: u64| Wall::from_unix_millis(begun + second * 1_000);
+    let gaps = gaps(&(wall(0)..wall(240)), |minute| {
+        samples.get(&minute).map_or(Seconds::ALL, |sample| sample.unmeasured)
+    });
+    (0..240).filter(|second| gaps.iter().any(|gap| gap.contains(&wall(*second)))).collect()
+}
+
+#[test]
+fn the_seconds_in_which_a_bot_did_not_run_have_no_record() {
+    for pause in [Pause::Restart, Pause::Stall, Pause::TargetStops] {
+        for (from, to) in (60..120).flat_map(|from| [(from, from + 12), (from, from + 70)]) {
+            let found = unrecorded(pause, from..to);
+            // A result holds for the time between two probes.
+            let is_whole = (from + 3..to).all(|second| found.contains(&second));
+            let is_near = found.iter().all(|second| (from - 3..to + 3).contains(second));
+            assert!(is_whole && is_near, "{pause:?} from {from} to {to}: {found:?}");
+        }
+    }
+}
+
+#[test]
+fn a_disk_that_delays_the_recording_makes_no_gap() {
+    // The lab begins 20 s after a full minute, so this is right after a write.
+    assert_eq!(unrecorded(Pause::SlowDisk, 101..131), [0; 0]);
 }
 
 /// CPU time of this thread in nanoseconds. `None` if the system does not tell it.

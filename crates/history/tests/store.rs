@@ -1,7 +1,7 @@
 //! The store: what was written is read again, after a crash at any byte, with a full disk, and
 //! within the limit.
 
-#![allow(clippy::unwrap_used, missing_docs)]
+#![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,7 +13,7 @@ use canary_core::{
 };
 use canary_history::{
     Change, Files, FormatError, Latency, MAGIC, Members, Memory, Minute, Nodes, Note, Record, Row,
-    Sample, Store, Wanted, Writer, latest_members, packed_latest, read,
+    Sample, Seconds, Store, Wanted, Writer, latest_members, packed_latest, read,
 };
 use std::time::Duration;
 
@@ -41,6 +41,7 @@ fn sample(random: &mut fastrand::Rng) -> Sample {
         failure: (failed && random.bool()).then_some(Failure::Timeout),
         is_accepted: false,
         usual: failed.then(|| micros(100)),
+        unmeasured: Seconds::of(BEGIN, &(at(0, 0)..at(0, if failed { 44 } else { 0 }))),
     }
 }
 
@@ -215,6 +216,66 @@ fn a_later_run_reads_the_records_of_earlier_ones() {
     assert_eq!(stored(&store, &one), written[77]);
 }
 
+/// The files of a process that is killed after it wrote so many bytes.
+#[derive(Debug)]
+struct Killed(Disk, Arc<Mutex<Option<usize>>>);
+
+impl Killed {
+    /// The bytes that reach the disk. `None` if the process is dead.
+    fn part<'a>(&self, bytes: &'a [u8]) -> Option<&'a [u8]> {
+        let mut left = self.1.lock().unwrap();
+        let before = (*left)?;
+        *left = before.checked_sub(bytes.len());
+        Some(&bytes[..before.min(bytes.len())])
+    }
+}
+
+impl Files for Killed {
+    fn list(&self) -> io::Result<Vec<(String, u64)>> {
+        self.0.list()
+    }
+    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
+        self.0.read(name)
+    }
+    fn create(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        self.part(bytes).map_or(Ok(()), |part| self.0.create(name, part))
+    }
+    fn extend(&mut self, name: &str, len: u64, bytes: &[u8]) -> io::Result<()> {
+        self.part(bytes).map_or(Ok(()), |part| self.0.extend(name, len, part))
+    }
+    fn remove(&mut self, name: &str) -> io::Result<()> {
+        self.part(&[]).map_or(Ok(()), |_| self.0.remove(name))
+    }
+}
+
+#[test]
+fn a_store_that_is_killed_at_1000_points_loses_only_the_minute_that_it_writes() {
+    let mut random = fastrand::Rng::with_seed(13);
+    let written = minutes(400, 2, 5, 13);
+    // Each directory outlives ten runs.
+    for _ in 0..100 {
+        let (disk, mut next, mut complete) = (Disk::default(), 0, Vec::new());
+        for _ in 0..10 {
+            let left = Arc::new(Mutex::new(Some(random.usize(..1_500))));
+            let files = Box::new(Killed(disk.clone(), Arc::clone(&left)));
+            let mut store = Store::new(0).with_disk(files, 1 << 20);
+            while left.lock().unwrap().is_some() {
+                store.write(at(next as u32, 59), &written[next]);
+                complete.extend(left.lock().unwrap().map(|_| next));
+                next += 1;
+            }
+            let store = Store::new(0).with_disk(Box::new(disk.clone()), 1 << 20);
+            assert_eq!(store.trouble(), None);
+            let mut found = stored(&store, &all()).into_iter().peekable();
+            for (minute, records) in written[..next].iter().enumerate() {
+                let kept = records.iter().filter(|record| found.next_if_eq(record).is_some());
+                assert!(kept.count() == records.len() || !complete.contains(&minute), "{minute}");
+            }
+            assert_eq!(found.next(), None, "a record was invented");
+        }
+    }
+}
+
 /// The members that a bot lists: one lives, and one has been silent for an hour.
 fn members(by: usize, at: Wall) -> Members {
     let node = |number: usize| canary_core::Record {
@@ -249,12 +310,13 @@ fn the_next_run_of_a_bot_gets_the_members_back() {
     written.iter().enumerate().for_each(|(minute, records)| {
         store.write(at(minute as u32, 59), records);
     });
-    // It ran until minute 4, and starts again in minute 10.
+    // It ran until the end of minute 4, and starts again in minute 10.
     let store = Store::new(1 << 20).with_disk(Box::new(disk), 1 << 20);
     let found = store.members(&name(1), at(10, 0)).unwrap();
-    assert_eq!(found.at, at(4, 0));
-    assert_eq!(silences(&found.clone().aged(at(10, 0))), [360, 3600 + 600]);
-    assert_eq!(silences(&found.aged(at(0, 0))), [0, 3600 + 240], "the clock was set back");
+    assert_eq!(found.at, at(5, 0));
+    assert_eq!(silences(&found.clone().aged(at(10, 0))), [300, 3600 + 600]);
+    assert_eq!(silences(&found.aged(at(0, 0))), [0, 3600 + 300], "the clock was set back");
+    assert_eq!(store.members(&name(1), at(4, 30)).unwrap().at, at(4, 30), "it starts at once");
     assert_eq!(store.members(&name(3), at(10, 0)), None, "the directory is a copy");
     // Other readers skip them.
     assert_eq!(stored(&store, &all()), written.concat());
@@ -270,9 +332,9 @@ fn a_list_of_members_is_valid_until_the_last_measurement_in_a_later_file() {
     }
     assert_eq!(disk.list().unwrap().len(), 2);
     let store = Store::new(1 << 20).with_disk(Box::new(disk), 1 << 20);
-    let found = store.members(&name(1), at(95, 0)).unwrap();
-    assert_eq!(found.at, at(94, 0));
-    assert_eq!(silences(&found.aged(at(95, 0))), [60, 3600 + 95 * 60]);
+    let found = store.members(&name(1), at(96, 0)).unwrap();
+    assert_eq!(found.at, at(95, 0));
+    assert_eq!(silences(&found.aged(at(96, 0))), [60, 3600 + 96 * 60]);
 }
 
 #[test]
@@ -423,7 +485,7 @@ fn first_version() -> Vec<Record> {
         }),
         failure: (failures > 4).then_some(Failure::Timeout),
         is_accepted: failures > 9,
-        usual: None,
+        ..Sample::default()
     };
     let row = |minute: u32| {
         let targets = [(0, 0), (2, 4 * minute as u16), (7, minute as u16)];
@@ -497,6 +559,26 @@ fn usual_latencies_of_every_version_are_read() {
 }
 
 #[test]
+fn unmeasured_seconds_of_every_version_are_read() {
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/files/1-unmeasured.canary-history");
+    let until = |second| Seconds::of(BEGIN, &(at(0, 0)..at(0, second)));
+    let row = |samples| Record::Row(Row { source: name(1), minute: BEGIN, samples });
+    let sample = |unmeasured| Sample { unmeasured, ..Sample::default() };
+    let slow = Sample { usual: LatencyCode::from_raw(40), ..sample(until(54)) };
+    let written = [row(vec![(name(0), sample(until(20))), (name(7), slow)])];
+    if !path.exists() {
+        std::fs::write(&path, canary_history::packed(&written, usize::MAX)).unwrap();
+    }
+    let bytes = std::fs::read(path).unwrap();
+    assert_eq!(records(&bytes, &all()), written);
+    // The seconds in which the source measured nothing reach another bot, too.
+    let itself = Wanted { source: Some(name(1)), target: Some(name(1)), ..all() };
+    let answer = canary_history::packed(&records(&bytes, &itself), usize::MAX);
+    assert_eq!(records(&answer, &itself), [row(vec![(name(1), sample(until(20)))])]);
+}
+
+#[test]
 fn lists_of_members_of_every_version_are_read() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/files/1-members.canary-history");
@@ -510,13 +592,14 @@ fn lists_of_members_of_every_version_are_read() {
 
 /// The promise for 200 hosts: a bot reads its part of any minute within a second. The other parts
 /// come from other bots at the same time. Reading one minute needs one or two files, however many
-/// there are, so half a day is enough here.
+/// there are, so half a day is enough here. `CANARY_TEST_DAYS=7` fills a week.
 #[test]
 fn any_minute_of_200_hosts_is_read_within_a_second() {
-    const MINUTES: u32 = 12 * 60;
+    let days = std::env::var("CANARY_TEST_DAYS").map(|days| days.parse::<u32>().unwrap());
+    let count = days.map_or(12 * 60, |days| days * 24 * 60);
     let mut store = Store::new(1 << 30);
     let hour = minutes(60, 9, 200, 7);
-    for minute in 0..MINUTES {
+    for minute in 0..count {
         let mut records = hour[minute as usize % 60].clone();
         for record in &mut records {
             if let Record::Row(row) = record {
@@ -529,16 +612,20 @@ fn any_minute_of_200_hosts_is_read_within_a_second() {
     let begun = std::time::Instant::now();
     const READS: u32 = 20;
     for _ in 0..READS {
-        let minute = BEGIN.plus(random.u32(0..MINUTES).into());
+        let minute = BEGIN.plus(random.u32(0..count).into());
         assert_eq!(stored(&store, &Wanted::all(minute..=minute)).len(), 9);
     }
     let each = begun.elapsed() / READS;
     assert!(each < Duration::from_secs(1), "{each:?}");
+    // A matrix also needs the incidents of the week before.
+    let begun = std::time::Instant::now();
+    stored(&store, &Wanted { source: Some(name(0)), target: Some(name(0)), ..all() });
+    println!("{:?}: {each:?} for a minute, {:?} for all events", store.size(), begun.elapsed());
     // The whole past of one pair.
     let wanted = Wanted {
         source: Some(name(3)),
         target: Some(name(9)),
-        ..Wanted::all(BEGIN..=BEGIN.plus(MINUTES.into()))
+        ..Wanted::all(BEGIN..=BEGIN.plus(count.into()))
     };
-    assert_eq!(stored(&store, &wanted).len() as u32, MINUTES);
+    assert_eq!(stored(&store, &wanted).len() as u32, count);
 }

@@ -77,7 +77,8 @@ impl Mesh {
     fn ask(&self, (source, target): (HostId, HostId), minutes: &RangeInclusive<Minute>) -> Finding {
         let name = |id: HostId| -> NodeName { self.world.name(id).clone() };
         let (source, target) = (&name(source), &name(target));
-        let question = Question { source, target, minutes: minutes.clone(), usual: None };
+        let period = minutes.start().start()..minutes.end().plus(1).start();
+        let question = Question { source, target, period, usual: None };
         judge(&question, &History::of(&self.records, source, target), &History::default(), &[])
     }
 }

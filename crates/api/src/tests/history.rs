@@ -1,7 +1,7 @@
 //! The past: a pair, the matrix of a minute, incidents and events of a period.
 
 use canary_history::{
-    Change, Latency, Minute, Nodes, Note, Record as Past, Row as PastRow, Sample,
+    Change, Latency, Minute, Nodes, Note, Record as Past, Row as PastRow, Sample, Seconds,
 };
 use canary_insight::Id;
 
@@ -382,4 +382,67 @@ async fn a_failure_has_its_kind_in_the_minute_in_which_it_ends() {
     }
     let history = api.get("/api/v2/history?source=duck&target=goose&from=22:05&to=22:06").await;
     assert_eq!(history["cause"], "network");
+}
+
+/// Changes the samples for which `is_chosen` is true, by source and target.
+fn unmeasure(api: &Api, period: std::ops::Range<Wall>, is_chosen: fn(&str, &str) -> bool) {
+    for record in api.mesh.past.lock().unwrap().iter_mut() {
+        let Past::Row(row) = record else { continue };
+        for (target, sample) in &mut row.samples {
+            if is_chosen(row.source.as_str(), target.as_str()) {
+                sample.unmeasured = Seconds::of(row.minute, &period);
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_bot_that_was_stopped_for_a_part_of_a_minute_is_not_green_then() {
+    let api = api();
+    // From 21:50:44 to 21:51:54.
+    unmeasure(&api, ago(1_356)..ago(1_286), |source, target| source == "duck" || target == "duck");
+    for (at, unknown) in [("21:50:43", 0), ("21:50:44", 4), ("21:51:20", 4), ("21:51:54", 0)] {
+        let verdict = api.get(&format!("/api/v2/verdict?at={at}")).await;
+        assert_eq!(verdict["pairs"]["unknown"], unknown, "{at}");
+        assert_eq!(verdict["green"], unknown == 0, "{at}");
+    }
+    let history = api.get("/api/v2/history?source=owl&target=duck&from=21:51&to=21:52").await;
+    assert_eq!(history["cause"], "unknown");
+    assert_eq!(history["gaps"][0]["to"], "2023-11-14T21:51:54.000Z");
+}
+
+#[tokio::test]
+async fn an_incident_is_not_shown_while_its_pairs_worked_or_nothing_was_measured() {
+    let api = api();
+    for record in api.mesh.past.lock().unwrap().iter_mut() {
+        if let Past::Note(note) = record {
+            note.text = note.text.replace("22:03:30.000Z", "22:02:00.000Z");
+        }
+    }
+    // No bot ran from 22:04:20 to 22:04:40.
+    unmeasure(&api, ago(540)..ago(520), |_, _| true);
+    for (at, open) in [("22:02:05", 0), ("22:03:35", 1), ("22:04:30", 0), ("22:04:50", 1)] {
+        let found = api.get(&format!("/api/v2/incidents?at={at}")).await;
+        assert_eq!(found["incidents"].as_array().unwrap().len(), open, "{at}");
+        assert_eq!(found["gaps"].as_array().unwrap().len(), usize::from(at == "22:04:30"), "{at}");
+        let verdict = api.get(&format!("/api/v2/verdict?at={at}")).await;
+        assert_eq!(verdict["incidents"]["warning"], open, "{at}");
+    }
+}
+
+#[tokio::test]
+async fn a_node_that_measured_or_was_reached_was_not_dead() {
+    let api = api();
+    for record in api.mesh.past.lock().unwrap().iter_mut() {
+        if let Past::Nodes(list) = record {
+            list.nodes[1].1 = Status::Dead;
+        }
+    }
+    // At 22:04 the goose has no row, and only the owl reaches it.
+    for at in ["21:50", "22:04"] {
+        let matrix = api.get(&format!("/api/v2/matrix?at={at}")).await;
+        assert_eq!(matrix["nodes"][1]["state"], "alive", "{at}");
+    }
+    unmeasure(&api, ago(600)..ago(500), |source, _| source == "owl");
+    assert_eq!(api.get("/api/v2/matrix?at=22:04").await["nodes"][1]["state"], "dead");
 }

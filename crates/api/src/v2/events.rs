@@ -8,7 +8,7 @@ use axum::extract::rejection::{JsonRejection, QueryRejection};
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::{Wall, is_invisible};
-use canary_history::Record;
+use canary_history::{Record, when};
 use http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -110,6 +110,12 @@ async fn recorded(
         let event: Value = serde_json::from_str(&note.text).ok()?;
         Some((event["sequence"].as_u64()?, note.at, event))
     });
+    // The history has no events of paths, because it has their changes with the measurements.
+    let paths = api.live.after(after).into_iter().filter(|event| Topic::of(event) == Topic::Pair);
+    let events = events.chain(paths.filter_map(|event| {
+        let at = when::parse(&event.at, to).ok().filter(|at| (from..=to).contains(at))?;
+        Some((event.sequence, at, serde_json::to_value(&*event).ok()?))
+    }));
     let is_wanted = |event: &Value| {
         topics.contains(&Topic::of_kind(event["kind"].as_str().unwrap_or_default()))
     };

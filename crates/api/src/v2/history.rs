@@ -79,7 +79,7 @@ pub(super) struct PairHistory {
     noticeable: Option<NoticeableFault>,
     /// Parts of the period without a record.
     gaps: Vec<Gap>,
-    /// The measurements of the other nodes when the pair failed first. Null if it did not fail.
+    /// The measurements of the other nodes during the first break of the pair. Null if it did not fail.
     others: Option<Others>,
     /// Every change of the state of the pair, in both directions.
     changes: Vec<PairChanged>,
@@ -99,7 +99,7 @@ pub(super) struct PairHistory {
     unanswered: Vec<Unanswered>,
 }
 
-/// The sums over the whole period.
+/// The sums over all minutes that the period touches.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 struct PastMeasured {
@@ -236,10 +236,10 @@ pub(super) async fn history(
         }
     }
     // Before a new pair was measured, there was nothing to record.
-    let first = first_record(&histories.0, &histories.1).filter(|first| first > span.start());
-    let first = first.filter(|first| !is_whole && first <= span.end());
+    let first = first_record(&histories.0, &histories.1);
+    let first = first.filter(|first| !is_whole && period.0 < *first && *first <= period.1);
     let (period, span) = match first {
-        Some(first) => ((first.start(), period.1), first..=*span.end()),
+        Some(first) => ((first, period.1), minutes((first, period.1))),
         None => (period, span),
     };
     let notes: Vec<_> = there.records.iter().chain(&back.records).cloned().collect();
@@ -251,10 +251,11 @@ pub(super) async fn history(
     });
     let known: Vec<_> = incidents.iter().map(known).collect();
     let usual = histories.0.usual(&span);
-    let question = Question { source: &source, target: &target, minutes: span.clone(), usual };
+    let asked = canary_history::period(period.0, period.1);
+    let question = Question { source: &source, target: &target, period: asked, usual };
     let finding = judge(&question, &histories.0, &histories.1, &known);
-    let others = match first_failure(&histories.0, period).or(first_failure(&histories.1, period)) {
-        Some(at) => Some(Others::of(&Past::at(&api, at).await, &source, &target)),
+    let others = match finding.failed_at {
+        Some(at) => Some(Others::of(&Past::measured(&api, at.min(now)).await, &source, &target)),
         None => None,
     };
     let marks = notes.iter().filter_map(|record| mark_of(record, period));
@@ -272,7 +273,7 @@ pub(super) async fn history(
         cause: finding.cause.as_str(),
         answer: match first {
             Some(first) => {
-                let begun = when::clock(first.start(), false);
+                let begun = when::clock(first, Minute::of(first).start() != first);
                 match finding.sentence.as_str() {
                     "Not the network." => {
                         format!("Not the network since {begun}. There is no earlier record.")
@@ -288,7 +289,7 @@ pub(super) async fn history(
             break_seconds: noticeable.break_of.as_secs_f64(),
             loss_ratio: noticeable.loss_ratio,
         }),
-        gaps: finding.gaps.iter().map(|gap| Gap::of(*gap.start(), gap.end().plus(1))).collect(),
+        gaps: finding.gaps.iter().map(Gap::of).collect(),
         others,
         changes: changes(&histories, period),
         incidents: incidents.into_iter().map(|incident| incident.json).collect(),
@@ -326,19 +327,6 @@ fn known(episode: &Episode) -> Known {
         until: episode.until,
         summary: episode.text("summary").to_owned(),
     }
-}
-
-/// When the pair failed first in a period.
-fn first_failure(history: &History, (from, to): (Wall, Wall)) -> Option<Wall> {
-    let begins =
-        |change: &&canary_history::Change| change.failure.is_some() && !change.failed_before;
-    let mut failing = history.changes.iter().filter(begins);
-    let change = failing.find(|change| (from..=to).contains(&change.at)).map(|change| change.at);
-    let sample = || {
-        let mut samples = history.samples.range(minutes((from, to)));
-        samples.find(|(_, sample)| sample.failure.is_some()).map(|(minute, _)| minute.start())
-    };
-    change.or_else(sample)
 }
 
 fn mark_of(record: &canary_history::Record, (from, to): (Wall, Wall)) -> Option<(Wall, Value)> {

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Status, Wall};
-use canary_history::{Change, Minute, NODES_EVERY, Record, Sample, Wanted, state_at, when};
+use canary_history::{
+    Change, Minute, NODES_EVERY, Record, Sample, Seconds, Wanted, state_at, when,
+};
 use canary_insight::Report;
 use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
@@ -32,6 +34,17 @@ const UNLISTED_MAX: usize = 1_000;
 /// The most nodes that are gone and whose rows are requested, and how many at the same time.
 const GONE_MAX: usize = 256;
 const GONE_AT_ONCE: usize = 8;
+/// The kinds of incidents in which pairs fail, unless a subkind says more.
+const FAILING: [&str; 8] = [
+    "bot_down",
+    "node_unreachable",
+    "host_cut_off",
+    "inbound_broken",
+    "outbound_broken",
+    "partition",
+    "one_way",
+    "path_failing",
+];
 
 /// A time or a period from the query, which must not be in the future.
 pub(super) fn time_of(text: &str, now: Wall) -> Result<Wall, Problem> {
@@ -87,8 +100,7 @@ pub(super) fn period_of(
 
 /// The minutes of a period. A period that ends with a full minute does not include the next one.
 pub(super) fn minutes((from, to): (Wall, Wall)) -> RangeInclusive<Minute> {
-    let last = Minute::of(to.back(Duration::from_millis(1))).max(Minute::of(from));
-    Minute::of(from)..=last
+    canary_history::minutes(&(from..to))
 }
 
 /// The state of one pair at an earlier time.
@@ -121,6 +133,13 @@ pub(super) struct Past {
 impl Past {
     /// Collects the records of this bot and of others.
     pub(super) async fn at(api: &Api, at: Wall) -> Self {
+        let (mut past, (open, gaps)) = tokio::join!(Self::measured(api, at), reported_at(api, at));
+        (past.open, past.has_incidents) = (past.confirmed(open), gaps.is_empty());
+        past
+    }
+
+    /// The same without incidents.
+    pub(super) async fn measured(api: &Api, at: Wall) -> Self {
         let snapshot = api.source.snapshot();
         let minute = Minute::of(at);
         // The minute before has the kind of a failure that ends in this one.
@@ -135,12 +154,9 @@ impl Past {
             notes: false,
             nodes: true,
         };
-        let (mut found, nodes, (open, gaps)) = tokio::join!(
-            api.source.recall(rows.clone()),
-            api.source.recall(nodes),
-            incidents_at(api, at)
-        );
-        let past = Self::of(at, &found.records, &nodes.records, open, gaps.is_empty());
+        let (mut found, nodes) =
+            tokio::join!(api.source.recall(rows.clone()), api.source.recall(nodes));
+        let past = Self::of(at, &found.records, &nodes.records);
         // The rows so far are those of present members. Other bots have copies of former ones.
         let is_gone = |name: &&NodeName| {
             **name != snapshot.me.name && !snapshot.member(name).is_some_and(|member| member.known)
@@ -155,16 +171,10 @@ impl Past {
         let copies = stream::iter(gone).map(|row| api.source.recall(row));
         let copies: Vec<_> = copies.buffer_unordered(GONE_AT_ONCE).collect().await;
         found.records.extend(copies.into_iter().flat_map(|copy| copy.records));
-        Self::of(at, &found.records, &nodes.records, past.open, past.has_incidents)
+        Self::of(at, &found.records, &nodes.records)
     }
 
-    fn of(
-        at: Wall,
-        rows: &[Record],
-        notes: &[Record],
-        open: Vec<Episode>,
-        has_incidents: bool,
-    ) -> Self {
+    fn of(at: Wall, rows: &[Record], notes: &[Record]) -> Self {
         let nodes = notes.iter().filter_map(|record| match record {
             Record::Nodes(nodes) => Some(nodes),
             _ => None,
@@ -191,8 +201,9 @@ impl Past {
                     previous.extend(failed.map(|(target, sample)| ((&row.source, target), sample)));
                 }
                 Record::Row(row) => {
-                    // A node that measured was alive, even if the list does not have it.
-                    all.entry(row.source.clone()).or_insert(Status::Alive);
+                    if !is_listed {
+                        all.entry(row.source.clone()).or_insert(Status::Alive);
+                    }
                     for (target, sample) in row.samples.iter().filter(|(to, _)| *to != row.source) {
                         if !is_listed {
                             *named.entry(target).or_default() += 1;
@@ -209,6 +220,10 @@ impl Past {
                 _ => {}
             }
         }
+        samples.retain(|_, sample| !sample.unmeasured.contains(at));
+        // A node that measured was alive, even if this bot did not know it or did not reach it.
+        let sources: BTreeSet<_> = samples.keys().map(|(source, _)| *source).collect();
+        all.extend(sources.iter().map(|source| ((*source).clone(), Status::Alive)));
         let mut unlisted: Vec<_> =
             named.into_iter().filter(|(name, _)| !all.contains_key(*name)).collect();
         unlisted.sort_by_key(|(_, rows)| Reverse(*rows));
@@ -226,14 +241,53 @@ impl Past {
                 usual: sample.usual.filter(|_| state.is_none()),
             }
         };
-        let nodes: Vec<_> = all.into_iter().collect();
-        let sources: BTreeSet<_> = samples.keys().map(|(source, _)| *source).collect();
+        let mut nodes: Vec<_> = all.into_iter().collect();
+        // So was a node that was reached.
+        for (target, status) in nodes.iter_mut().filter(|(_, status)| *status != Status::Alive) {
+            if sources.iter().any(|source| cell(source, target).state == Some(None)) {
+                *status = Status::Alive;
+            }
+        }
         let row = |(source, _): &(NodeName, Status)| {
             let is_known = sources.contains(source);
             is_known.then(|| nodes.iter().map(|(target, _)| cell(source, target)).collect())
         };
         let rows = nodes.iter().map(row).collect();
-        Self { at, nodes, rows, open, has_incidents }
+        Self { at, nodes, rows, open: Vec::new(), has_incidents: false }
+    }
+
+    /// The incidents that the measurements do not contradict. A bot estimates when an incident
+    /// began, and continues it after a time in which no bot ran.
+    fn confirmed(&self, mut open: Vec<Episode>) -> Vec<Episode> {
+        let is_unmeasured = self.nodes.len() > 1 && self.rows.iter().all(Option::is_none);
+        open.retain(|episode| !is_unmeasured && !self.contradicts(episode));
+        open
+    }
+
+    /// Whether the incident is about pairs that fail, and all of them with a record worked.
+    fn contradicts(&self, episode: &Episode) -> bool {
+        if !FAILING.contains(&episode.text("kind")) || episode.json["subkind"].is_string() {
+            return false;
+        }
+        let place = |name: &Value| {
+            let name = name.as_str()?;
+            self.nodes.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()
+        };
+        let pairs = &episode.json["pairs"];
+        let places = |key: &str| pairs[key].as_array().into_iter().flatten().filter_map(place);
+        let (mut sources, mut targets): (Vec<_>, Vec<_>) =
+            (places("sources").collect(), places("targets").collect());
+        // The incident of a node that is missing since a restart may have no pairs.
+        if sources.is_empty() {
+            sources.extend(0..self.nodes.len());
+            targets.extend(place(&episode.json["culprit"]["node"]));
+        }
+        let state = |source: usize, target: usize| self.rows[source].as_ref()?[target].state;
+        let is_mutual = pairs["both_ways"] == true;
+        let each = sources.iter().flat_map(|one| targets.iter().map(move |other| (*one, *other)));
+        let both = |(one, other)| [state(one, other), state(other, one).filter(|_| is_mutual)];
+        let mut states = each.flat_map(both).flatten().peekable();
+        states.peek().is_some() && states.all(|failure| failure.is_none())
     }
 
     /// The numbers of pairs that worked, that failed, and without a record.
@@ -277,9 +331,13 @@ impl Past {
         let (ok, failed, unknown) = self.counts();
         let pairs = ok + failed + unknown;
         if let Some(first) = self.open.first() {
-            let summary = first.text("summary");
+            let ended = first.until.map(|until| match when::date(until) == when::date(self.at) {
+                true => format!(" It ended at {} UTC.", when::clock(until, true)),
+                false => format!(" It ended at {} UTC.", when::date_time(until)),
+            });
+            let summary = format!("{}{}", first.text("summary"), ended.unwrap_or_default());
             return match self.unexplained() {
-                0 => summary.to_owned(),
+                0 => summary,
                 many => format!("{summary} {many} other failed pairs have no incident."),
             };
         }
@@ -390,7 +448,7 @@ pub(super) fn episodes(records: &[Record], report: &Report, now: Wall) -> Vec<Ep
     let measured = measured(records);
     let end_before = |next_run: Wall| {
         let started = Minute::of(next_run);
-        let last = measured.range(..started).next_back().map(|last| last.plus(1));
+        let last = measured.range(..started).next_back().map(|(last, _)| last.plus(1));
         last.filter(|end| *end < started).map_or(next_run, Minute::start)
     };
     for episode in episodes.iter_mut().filter(|episode| episode.until.is_none()) {
@@ -436,13 +494,22 @@ pub(super) async fn incidents_of(api: &Api, period: (Wall, Wall)) -> (Vec<Episod
     (episodes, gaps(&records, period, now))
 }
 
-/// The incidents that were open at a time. If this bot did not run then, they are those of another
-/// one. The gap is that minute, if no bot that answers has a record of it.
+/// The incidents that were open at a time, and a gap if no bot that answers has a record of it.
 pub(super) async fn incidents_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
+    match reported_at(api, at).await {
+        (open, gaps) if open.is_empty() => (open, gaps),
+        (open, gaps) => (Past::measured(api, at).await.confirmed(open), gaps),
+    }
+}
+
+/// The same as this bot reported them or, if it did not run then, another one.
+async fn reported_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
     let snapshot = api.source.snapshot();
     let now = snapshot.now.wall;
     let mut records = notes_of(api, &snapshot.me.name, (at, at), OPEN_BEFORE).await;
-    let mut missing = gaps(&records, (at, at), now);
+    let second = Wall::from_unix_millis(at.unix_millis() / 1_000 * 1_000);
+    let second = (second, Wall::from_unix_millis(second.unix_millis() + 1_000));
+    let mut missing = gaps(&records, second, now);
     let others = snapshot.present().filter(|member| member.takes_part);
     let mut others: Vec<_> = others.map(|member| &member.record).collect();
     // The bots that have run for the longest time most probably have the record.
@@ -452,7 +519,7 @@ pub(super) async fn incidents_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>
             break;
         }
         let theirs = notes_of(api, &other.name, (at, at), OPEN_BEFORE).await;
-        if gaps(&theirs, (at, at), now).is_empty() {
+        if gaps(&theirs, second, now).is_empty() {
             (records, missing) = (theirs, Vec::new());
         }
     }
@@ -461,26 +528,30 @@ pub(super) async fn incidents_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>
     (episodes, missing)
 }
 
-/// The minutes with measurements.
-fn measured(records: &[Record]) -> BTreeSet<Minute> {
-    let measured = records.iter().filter_map(|record| match record {
-        Record::Row(row) => Some(row.minute),
-        _ => None,
-    });
-    measured.collect()
+/// The minutes with measurements, each with the seconds that have none.
+fn measured(records: &[Record]) -> BTreeMap<Minute, Seconds> {
+    let mut measured = BTreeMap::new();
+    for record in records {
+        let Record::Row(row) = record else { continue };
+        let each = row.samples.iter().map(|(_, sample)| sample.unmeasured);
+        let idle = each.reduce(|one, other| one & other).unwrap_or_default();
+        // A bot that was restarted has two rows of one minute.
+        let known = measured.entry(row.minute).or_insert(Seconds::ALL);
+        *known = *known & idle;
+    }
+    measured
 }
 
-fn gaps(records: &[Record], period: (Wall, Wall), now: Wall) -> Vec<Gap> {
+fn gaps(records: &[Record], (from, to): (Wall, Wall), now: Wall) -> Vec<Gap> {
     let measured = measured(records);
-    let mut gaps: Vec<(Minute, Minute)> = Vec::new();
-    let all = minutes(period);
-    // The present minute is not over.
-    for minute in (all.start().0..=all.end().0.min(Minute::of(now).plus(-1).0)).map(Minute) {
-        match gaps.last_mut() {
-            _ if measured.contains(&minute) => {}
-            Some((_, end)) if *end == minute => *end = minute.plus(1),
-            _ => gaps.push((minute, minute.plus(1))),
-        }
-    }
-    gaps.into_iter().map(|(from, to)| Gap::of(from, to)).collect()
+    let unmeasured = |minute: Minute| match measured.get(&minute) {
+        Some(idle) => *idle,
+        // The present minute is not over.
+        None if minute >= Minute::of(now) => Seconds::NONE,
+        None => Seconds::ALL,
+    };
+    canary_history::gaps(&canary_history::period(from, to), unmeasured)
+        .iter()
+        .map(Gap::of)
+        .collect()
 }

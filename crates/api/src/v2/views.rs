@@ -7,7 +7,6 @@ use std::time::{Duration, UNIX_EPOCH};
 use canary_core::{
     EventKind, Failure, MemberView, NodeName, Note, Outcome, Snapshot, Status, Unmeasured, Wall,
 };
-use canary_history::Minute;
 use canary_insight::{Change, Culprit as Blamed, Group as Nodes, Report, Severity, Subkind};
 use serde::Serialize;
 #[cfg(test)]
@@ -274,9 +273,8 @@ pub(super) struct Gap {
 }
 
 impl Gap {
-    /// The minutes from `from` up to `to`, which is not a part of it.
-    pub(super) fn of(from: Minute, to: Minute) -> Self {
-        Self { from: time(from.start()), to: time(to.start()) }
+    pub(super) fn of(period: &std::ops::Range<Wall>) -> Self {
+        Self { from: time(period.start), to: time(period.end) }
     }
 }
 

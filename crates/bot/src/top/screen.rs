@@ -4,6 +4,8 @@
 use std::collections::VecDeque;
 use std::time::SystemTime;
 
+use canary_core::Wall;
+use canary_history::when;
 use ratatui::Frame;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use ratatui::layout::{Constraint, Layout, Rect};
@@ -30,6 +32,7 @@ const INCIDENTS_MAX: usize = 6;
 const BAR: u64 = 1_000;
 
 const HELP: &str = "q quit  arrows move  m metric  s sort  f failing only  p pause  g/G first/last";
+const HELP_PAST: &str = "q quit  arrows move  m metric  s sort  f failing only  [ ] 1 min  , . 5 s";
 
 /// The data from one request to the bot.
 #[derive(Clone, Debug, Default)]
@@ -47,6 +50,8 @@ pub(super) struct Loaded {
     row_names: Names,
     /// When the bot made this report.
     as_of: String,
+    /// The earlier time that this is about. `None` for the present.
+    past: Option<Wall>,
 }
 
 impl Loaded {
@@ -81,7 +86,18 @@ impl Loaded {
             heads: Names::fitted(names(), usize::from(CELL - 1)),
             row_names: Names::fitted(names(), usize::from(NAME_MAX)),
             grid,
+            past: None,
         }
+    }
+
+    /// Notes whether the answers are about an earlier time.
+    pub(super) fn of_past(mut self, is_past: bool) -> Self {
+        self.past = when::parse(&self.as_of, Wall::default()).ok().filter(|_| is_past);
+        if let Some(at) = self.past {
+            let pairs = self.counts.rsplit("; ").next().unwrap_or_default();
+            self.counts = format!("as it was at {} UTC; {pairs}", when::date_time(at));
+        }
+        self
     }
 }
 
@@ -112,6 +128,8 @@ pub(super) struct Screen {
     sort: Sort,
     failing_only: bool,
     paused: bool,
+    /// The earlier time that the user has chosen.
+    at: Option<Wall>,
     /// Names and not indexes, because rows can move.
     cursor: Option<(String, String)>,
     history: VecDeque<Option<f64>>,
@@ -129,6 +147,7 @@ impl Screen {
             sort: Sort::Name,
             failing_only: false,
             paused: false,
+            at: loaded.past,
             cursor: None,
             history: VecDeque::new(),
             colours,
@@ -146,11 +165,23 @@ impl Screen {
     }
 
     pub(super) fn is_paused(&self) -> bool {
-        self.paused
+        self.paused || self.at.is_some()
+    }
+
+    /// The earlier time to ask for.
+    pub(super) fn at(&self) -> Option<String> {
+        self.at.map(|at| at.unix_millis().to_string())
+    }
+
+    /// Moves the earlier time.
+    fn travel(&mut self, seconds: i64) -> KeyAction {
+        let Some(at) = &mut self.at else { return KeyAction::Nothing };
+        *at = Wall::from_unix_millis(at.unix_millis().saturating_add_signed(seconds * 1_000));
+        KeyAction::Load
     }
 
     pub(super) fn load(&mut self, loaded: Loaded) {
-        if loaded.grid.metric != self.loaded.grid.metric {
+        if loaded.grid.metric != self.loaded.grid.metric || loaded.past.is_some() {
             self.history.clear();
         }
         // A bot may answer with data that no longer changes. Then the age of the data must grow.
@@ -173,6 +204,8 @@ impl Screen {
 
     pub(super) fn fail(&mut self, error: &AskError) {
         self.failure = Some(error.to_string());
+        // The bot refuses a time in the future.
+        self.at = self.loaded.past;
     }
 
     pub(super) fn press(&mut self, key: KeyEvent) -> KeyAction {
@@ -188,8 +221,16 @@ impl Screen {
             KeyCode::Esc => self.select(None),
             KeyCode::Char('m') => {
                 self.metric = (self.metric + 1) % METRICS.len();
+                // The history has no other metrics.
+                while self.at.is_some() && !["total", "loss"].contains(&self.metric()) {
+                    self.metric = (self.metric + 1) % METRICS.len();
+                }
                 return KeyAction::Load;
             }
+            KeyCode::Char('[') => return self.travel(-60),
+            KeyCode::Char(']') => return self.travel(60),
+            KeyCode::Char(',') => return self.travel(-5),
+            KeyCode::Char('.') => return self.travel(5),
             KeyCode::Char('s') => {
                 self.sort = if self.sort == Sort::Name { Sort::Worst } else { Sort::Name }
             }
@@ -308,7 +349,10 @@ impl Screen {
         frame.render_widget(Text::from(incidents), below);
         self.draw_pair(frame, pair);
         frame.render_widget(
-            Line::styled(HELP, self.style(Color::DarkGray, Modifier::empty())),
+            Line::styled(
+                if self.at.is_some() { HELP_PAST } else { HELP },
+                self.style(Color::DarkGray, Modifier::empty()),
+            ),
             help,
         );
     }
@@ -334,7 +378,8 @@ impl Screen {
         let sort = if self.sort == Sort::Name { "" } else { ", worst first" };
         let filter = if self.failing_only { ", failing only" } else { "" };
         let state = if self.paused { "paused, " } else { "" };
-        let shown = format!("{}{sort}{filter}; {state}{age} s ago", self.loaded.grid.metric);
+        let age = if self.at.is_some() { String::new() } else { format!("; {state}{age} s ago") };
+        let shown = format!("{}{sort}{filter}{age}", self.loaded.grid.metric);
         (format!("{shown}; {}", self.loaded.counts), Style::new())
     }
 
@@ -510,6 +555,17 @@ mod tests {
             goose        0.30       -    0.90\n\
             owl          0.60    0.90       -\n";
         assert_eq!(drawn(&screen), format!("{expected}{HELP}"));
+    }
+
+    #[test]
+    fn an_earlier_time_is_named_and_only_keys_change_it() {
+        let earlier = Loaded { as_of: "2023-11-14T22:13:20.000Z".to_owned(), ..loaded(false) };
+        let mut screen = Screen::new(earlier.of_past(true), false);
+        let status = "total; as it was at 2023-11-14 22:13:20 UTC; pairs: 6 ok";
+        assert!(drawn(&screen).contains(status), "{}", drawn(&screen));
+        assert!(screen.is_paused());
+        assert_eq!(press(&mut screen, &['[', '.', 'm'].map(KeyCode::Char)), KeyAction::Load);
+        assert_eq!((screen.at().unwrap().as_str(), screen.metric()), ("1699999945000", "loss"));
     }
 
     #[test]

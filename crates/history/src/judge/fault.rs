@@ -1,14 +1,15 @@
 //! Finds the faults of one direction of a pair: failures, lost packets and slowness.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use canary_core::{Failure, Wall, is_slow};
 
-use super::{History, Incident, Question};
+use super::{Cause, History, Incident, Question};
 use crate::sample::{Minute, Sample};
+use crate::seconds::minutes;
 use crate::segment::Change;
-use crate::when::{clock, length};
+use crate::when::length;
 
 /// A pair is slow if this many minutes are slower than usual. A busy host can make one minute slow.
 const SLOW_MINUTES: usize = 2;
@@ -27,12 +28,17 @@ const RAN_ATTEMPTS_MIN: u16 = 4;
 const TARGET_RUNS: [&str; 4] = ["path_failing", "one_way", "inbound_broken", "outbound_broken"];
 /// Other pairs may show the begin of an incident this much earlier.
 const INCIDENT_EARLIER: Duration = Duration::from_secs(10);
+/// The probes of different pairs begin at different times. This long after one pair failed, the
+/// others with the same fault have failed, too.
+const OTHERS_WITHIN: Duration = Duration::from_secs(15);
 
 /// A fault of the pair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Fault {
     pub(super) words: String,
-    pub(super) is_network: bool,
+    pub(super) cause: Cause,
+    /// A moment of the first break. `None` if it is no break.
+    pub(super) at: Option<Wall>,
 }
 
 /// How a pair failed. Without a `failure`, the kind is not in the record.
@@ -53,14 +59,14 @@ impl How {
         failure.map(|_| Self { failure, is_accepted })
     }
 
-    /// Why the network is not the cause. `None` if nothing shows that.
+    /// What else than the network failed. `None` if nothing shows that.
     fn other_cause(self, Question { source, target, .. }: &Question<'_>) -> Option<String> {
         let answered = match self.failure? {
             _ if self.is_accepted => "accepted connections, but its bot did not answer",
             Failure::Refused => "refused the connection: its bot did not run",
             Failure::Auth => "did not accept the credentials",
             Failure::Identity => "was another node",
-            Failure::Protocol => "answered with another protocol",
+            Failure::Protocol => "did not answer, but another server or a proxy did (protocol)",
             Failure::Tls => "did not agree on TLS",
             Failure::Local => {
                 return Some(format!(
@@ -86,7 +92,12 @@ struct Break {
 }
 
 /// The breaks of a period, in the order of time.
-fn breaks(minutes: &RangeInclusive<Minute>, history: &History) -> Vec<Break> {
+fn breaks(period: &Range<Wall>, history: &History) -> Vec<Break> {
+    let breaks = breaks_of_minutes(&minutes(period), history).into_iter();
+    breaks.filter_map(|known| known.within(period, history)).collect()
+}
+
+fn breaks_of_minutes(minutes: &RangeInclusive<Minute>, history: &History) -> Vec<Break> {
     let mut breaks: Vec<Break> = Vec::new();
     let earlier = history.changes.partition_point(|change| change.at < minutes.start().start());
     let mut changes = history.changes[earlier..].iter().peekable();
@@ -137,18 +148,18 @@ fn breaks(minutes: &RangeInclusive<Minute>, history: &History) -> Vec<Break> {
 }
 
 /// When and for how long the pair failed. Each break is given with the begin that counts.
-fn spell(minutes: &RangeInclusive<Minute>, breaks: &[(Option<Wall>, &Break)]) -> Option<String> {
+fn spell(question: &Question<'_>, breaks: &[(Option<Wall>, &Break)]) -> Option<String> {
     let ((begun, first), (_, last)) = (breaks.first()?, breaks.last()?);
     let since = match begun {
-        Some(at) => format!("from {}", clock(*at, true)),
-        None => format!("since before {}", clock(first.first.start(), false)),
+        Some(at) => format!("from {}", question.time(*at, true)),
+        None => format!("since before {}", question.time(first.first.start(), false)),
     };
     let until = match last.ended {
-        Some(at) => format!("to {}", clock(at, true)),
-        None if last.last >= *minutes.end() => {
+        Some(at) => format!("to {}", question.time(at, true)),
+        None if last.last >= *minutes(&question.period).end() => {
             "and was not over at the end of this time".to_owned()
         }
-        None => format!("to {}", clock(last.last.plus(1).start(), false)),
+        None => format!("to {}", question.time(last.last.plus(1).start(), false)),
     };
     let millis = breaks.iter().map(|(begun, known)| {
         Some(known.ended?.unix_millis().saturating_sub(begun.as_ref()?.unix_millis()))
@@ -170,8 +181,8 @@ impl Fault {
         back: &History,
         incidents: &[Incident],
     ) -> Option<Self> {
-        let Question { source, target, minutes, .. } = question;
-        let breaks = breaks(minutes, history);
+        let Question { source, target, period, .. } = question;
+        let breaks = breaks(period, history);
         // The breaks with such a way of failing, and the first of these ways.
         let select = |is_wanted: &dyn Fn(&Break, How) -> bool| {
             let way =
@@ -179,19 +190,22 @@ impl Fault {
             let how = breaks.iter().find_map(way)?.1;
             let found: Vec<_> =
                 breaks.iter().filter_map(|known| Some((way(known)?.0, known))).collect();
-            Some((how, spell(minutes, &found)?))
+            let (begun, first) = found.first()?;
+            Some((how, spell(question, &found)?, Some(first.moment(*begun).max(period.start))))
         };
-        let network = |words: String| Self {
+        let network = |words: String, at| Self {
             words: format!("{source} did not reach {target} {words}"),
-            is_network: true,
+            cause: Cause::Network,
+            at,
         };
         // A host that starts again refuses connections only for a part of the time.
-        if let Some((how, time)) = select(&|_, how| how.other_cause(question).is_none()) {
+        if let Some((how, time, at)) = select(&|_, how| how.other_cause(question).is_none()) {
             let why = how.failure.map(|failure| format!("({}) ", failure.as_str()));
-            return Some(network(format!("{}{time}", why.unwrap_or_default())));
+            return Some(network(format!("{}{time}", why.unwrap_or_default()), at));
         }
-        if let Some((_, time)) = select(&|known, _| known.is_rejected(history, back, incidents)) {
-            return Some(network(format!("(refused, although its bot ran) {time}")));
+        if let Some((_, time, at)) = select(&|known, _| known.is_rejected(history, back, incidents))
+        {
+            return Some(network(format!("(refused, although its bot ran) {time}"), at));
         }
         // Earlier releases recorded no change if a pair recovered within a second.
         let is_unexplained = |(minute, sample): &(&Minute, &Sample)| {
@@ -201,13 +215,17 @@ impl Fault {
                 && sample.failure.is_none()
                 && history.changes.get(next).is_none_or(|change| change.at >= to)
         };
-        if let Some((minute, sample)) = history.samples.range(minutes.clone()).find(is_unexplained)
+        if let Some((minute, sample)) = history.samples.range(minutes(period)).find(is_unexplained)
         {
-            let (Sample { failures, attempts, .. }, time) = (sample, between(&(*minute..=*minute)));
-            return Some(network(format!("in {failures} of {attempts} probes {time}")));
+            let (Sample { failures, attempts, .. }, time) =
+                (sample, between(question, &(*minute..=*minute)));
+            return Some(network(format!("in {failures} of {attempts} probes {time}"), None));
         }
-        let (how, time) = select(&|_, _| true)?;
-        Some(Self { words: format!("{}, {time}", how.other_cause(question)?), is_network: false })
+        // A proxy answers with an error if it does not reach the target, whatever the reason is.
+        let is_open = |how: How| how.failure == Some(Failure::Protocol);
+        let (how, time, at) = select(&|_, how| is_open(how)).or_else(|| select(&|_, _| true))?;
+        let cause = if is_open(how) { Cause::Unknown } else { Cause::NotNetwork };
+        Some(Self { words: format!("{}, {time}", how.other_cause(question)?), cause, at })
     }
 
     /// Finds lost packets: in the whole period, during an incident, or in a short part.
@@ -216,7 +234,11 @@ impl Fault {
         history: &History,
         incidents: &[Incident],
     ) -> Option<Self> {
-        let Question { source, target, minutes, .. } = question;
+        let Question { source, target, period, .. } = question;
+        let minutes = &counted(period, history);
+        if minutes.is_empty() {
+            return None;
+        }
         let (begun, ended) = (*minutes.start(), *minutes.end());
         let of_incidents = incidents.iter().map(|incident| {
             let until = incident.until.map_or(ended, Minute::of);
@@ -235,17 +257,21 @@ impl Fault {
             if losses < losses_min || losses * LOSSES_SHARE < attempts {
                 return None;
             }
-            let time = if part == *minutes { String::new() } else { format!(" {}", between(&part)) };
+            let time = match whole(&part) == *period {
+                true => String::new(),
+                false => format!(" {}", between(question, &part)),
+            };
             let words = format!(
                 "packets between {source} and {target} were lost: {losses} were sent again during {attempts} probes{time}"
             );
-            Some(Self { words, is_network: true })
+            Some(Self { words, cause: Cause::Network, at: None })
         })
     }
 
     /// Finds minutes that were slower than usual.
     pub(super) fn of_slowness(question: &Question<'_>, history: &History) -> Option<Self> {
-        let Question { source, target, minutes, usual } = question;
+        let Question { source, target, period, usual } = question;
+        let minutes = &minutes(period);
         // A new record has no day before. Its faster part is the next best.
         let normal = usual.or_else(|| history.fast(minutes));
         let is_slower = |(_, sample): &(&Minute, &Sample)| {
@@ -256,7 +282,8 @@ impl Fault {
         let slow = history.samples.range(minutes.clone()).filter(is_slower).count();
         (slow >= SLOW_MINUTES).then(|| Self {
             words: format!("{source} → {target} was slower than usual for {slow} min"),
-            is_network: true,
+            cause: Cause::Network,
+            at: None,
         })
     }
 }
@@ -264,6 +291,28 @@ impl Fault {
 impl Break {
     fn new(minute: Minute, begun: Option<Wall>, how: How) -> Self {
         Self { ways: vec![(begun, how)], ended: None, first: minute, last: minute }
+    }
+
+    /// The break with those of its ways that lasted into a period. `None` if it was at another time.
+    fn within(mut self, period: &Range<Wall>, history: &History) -> Option<Self> {
+        // Without a recovery, the pair is known to have failed for as long as it was measured.
+        let ended = self.ended.or_else(|| Some(history.measured(self.last).last()?.end));
+        let begun = self.ways.first()?.0;
+        if ended.is_some_and(|at| at <= period.start) || begun.is_some_and(|at| at >= period.end) {
+            return None;
+        }
+        self.ways.retain(|(begun, _)| begun.is_none_or(|at| at < period.end));
+        let has_begun =
+            |(begun, _): &(Option<Wall>, How)| begun.is_some_and(|at| at <= period.start);
+        self.ways.drain(..self.ways.iter().rposition(has_begun).unwrap_or_default());
+        Some(self)
+    }
+
+    /// A moment after `begun` at which the pair failed, and others with the same fault, too.
+    fn moment(&self, begun: Option<Wall>) -> Wall {
+        let begun = begun.unwrap_or(self.first.start()).unix_millis();
+        let middle = self.ended.map_or(u64::MAX, |ended| begun.midpoint(ended.unix_millis()));
+        Wall::from_unix_millis(middle.min(begun + OTHERS_WITHIN.as_millis() as u64))
     }
 
     /// Whether connections were refused while the bot of the target ran. A firewall does that.
@@ -288,8 +337,22 @@ impl Break {
     }
 }
 
-/// A period in words.
-pub(super) fn between(minutes: &RangeInclusive<Minute>) -> String {
-    let (from, to) = (minutes.start().start(), minutes.end().plus(1).start());
-    format!("between {} and {}", clock(from, false), clock(to, false))
+/// The minutes whose losses count for a period. Losses have no time within their minute. If the pair
+/// began or ceased to fail in the part of a minute that is outside, they belong to that break.
+fn counted(period: &Range<Wall>, history: &History) -> RangeInclusive<Minute> {
+    let (first, last) = minutes(period).into_inner();
+    let has_changed = |minute: Minute| {
+        let mut times = history.changes.iter().map(|change| change.at);
+        let is_outside = |at: Wall| at <= period.start || at >= period.end;
+        i64::from(times.any(|at| Minute::of(at) == minute && is_outside(at)))
+    };
+    first.plus(has_changed(first))..=last.plus(-has_changed(last))
+}
+
+fn whole(minutes: &RangeInclusive<Minute>) -> Range<Wall> {
+    minutes.start().start()..minutes.end().plus(1).start()
+}
+
+fn between(question: &Question<'_>, minutes: &RangeInclusive<Minute>) -> String {
+    question.between(&whole(minutes))
 }
