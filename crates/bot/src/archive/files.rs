@@ -5,7 +5,7 @@ use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use canary_history::Files;
-use rustix::fs::{Access, FlockOperation, access, flock};
+use rustix::fs::{Access, FlockOperation, access, flock, statvfs};
 
 /// The largest file that is read. The files of a history are smaller, whatever its limit is.
 const FILE_BYTES_MAX: u64 = 256 << 20;
@@ -27,7 +27,12 @@ pub(crate) fn test_directory(path: &Path) -> io::Result<()> {
     for existing in path.ancestors() {
         match fs::metadata(existing) {
             Ok(found) if found.is_dir() => {
-                return Ok(access(existing, Access::WRITE_OK | Access::EXEC_OK)?);
+                access(existing, Access::WRITE_OK | Access::EXEC_OK)?;
+                // Root has access to /proc, too, but such a file system has no blocks.
+                return match statvfs(existing)?.f_bavail {
+                    0 => Err(io::Error::other("its file system has no free space")),
+                    _ => Ok(()),
+                };
             }
             Ok(_) => return Err(io::ErrorKind::NotADirectory.into()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -134,5 +139,16 @@ impl Files for Directory {
 
     fn test(&mut self) -> io::Result<()> {
         self.own()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_in_a_file_system_of_the_kernel_is_refused() {
+        assert!(test_directory(Path::new("/proc/x")).is_err());
+        assert!(test_directory(&std::env::temp_dir().join("x")).is_ok());
     }
 }
