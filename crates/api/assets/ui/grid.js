@@ -19,8 +19,13 @@ const TONES = {
   unmeasured: "not measured",
 };
 
-/** Of an earlier time, the usual latencies are not known. Incidents say which pairs were slow. */
-const PAST = { calm: "worked", slower: "part of an incident", unmeasured: "no record" };
+/** The words for an earlier time. */
+const PAST = {
+  calm: "worked",
+  slower: "slower than usual, or packets were lost",
+  failed: "failed",
+  unmeasured: "no record",
+};
 
 /** Failures whose name says too little. */
 const FAILURES = { dns: "DNS", tls: "TLS", identity: "other node", local: "source cannot try" };
@@ -209,7 +214,7 @@ export class Grid {
     const tone = (tone) => entry(swatch(tone), words[tone]);
     const [low, high] = this.#ends.map((end) => spelled(end, unit));
     const entries = isChange
-      ? ["calm", "slower", ...(isPast ? [] : ["slowest"])].map(tone)
+      ? ["calm", "slower", "slowest"].map(tone)
       : [entry(low, swatch("scale"), high)];
     for (const failure of failures) {
       const letter = letterOf({ tone: "failed", failure });

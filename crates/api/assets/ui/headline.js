@@ -104,7 +104,8 @@ export function headline(incident, matrix = null, isPast = false) {
   const text = template.replace(/\{(\w+)\}/g, (_, word) => words[word] ?? words.who);
   const detail = known.endsWith("_slow") && !isPast ? slowness(incident, matrix) : "";
   // A sentence begins with a capital letter, unless it begins with a name.
-  const isName = culprit.type !== "groups" || /=.*\D/.test(culprit.from.label ?? "");
+  const { label, is_rest: isRest } = culprit.from ?? {};
+  const isName = label ? /=.*\D/.test(label) : !isRest;
   return { text: isName ? text : sentence(text), detail };
 }
 

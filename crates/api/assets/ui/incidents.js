@@ -27,7 +27,8 @@ export class IncidentsView extends CardView {
     const { text, detail } = headline(incident, matrix, isPast || !isOpen);
     const about = `${sentence(severity)}, confidence ${confidence}`;
     const explained = pairs.explained ? `, explains ${count(pairs.explained, "pair")}` : "";
-    const proof = [summary, ...evidence].map((text) => element("li", { text: sentence(text) }));
+    const facts = [summary, ...evidence.map((text) => matrix?.sentence(text) ?? text)];
+    const proof = facts.map((text) => element("li", { text }));
     return element(
       "button",
       {

@@ -1,6 +1,7 @@
 // The matrix as the bot sends it: names, and for each pair a state and a value.
 
 import { FAILURES } from "./failures.js";
+import { sentence } from "./words.js";
 
 /** What the matrix can show, by the name in the address. The bot is asked for `metric`. */
 export const METRICS = {
@@ -8,7 +9,7 @@ export const METRICS = {
     label: "Change",
     metric: "total",
     about: "with a colour where it differs from usual",
-    past: "median of the minute, with a colour where a pair failed or was part of an incident",
+    past: "median of the minute, with a colour where it differed from usual",
   },
   total: {
     label: "Latency",
@@ -76,8 +77,8 @@ export class Matrix {
   }
 
   /**
-   * Marks the pairs of open incidents that neither fail nor are slow, such as lossy ones. An
-   * earlier matrix has no usual latencies, so `isPast` also marks the slow ones.
+   * Marks the pairs of open incidents that neither fail nor are slow, such as lossy ones.
+   * Records of earlier releases have no usual latencies, so `isPast` also marks the slow ones.
    */
   blame(incidents, isPast = false) {
     this.troubled.clear();
@@ -106,6 +107,11 @@ export class Matrix {
     const word = byte & STALE ? "stale" : known;
     const value = low === SELF || low === 0 ? null : decode(this.values[at], this.metric);
     return { word, failure, value, usual: this.usual.get(at) ?? null, tone: this.tone(at) };
+  }
+
+  /** A sentence begins with a capital letter, but the name of a node stays as it is. */
+  sentence(text) {
+    return this.places.has(text.split(/[ ,:']/)[0]) ? text : sentence(text);
   }
 
   /** The kinds of the present failures. */

@@ -60,7 +60,9 @@ export class MissingView extends CardView {
   /** Nodes that measure nothing, or whose results do not arrive. */
   #silent({ matrix, at }) {
     const words = (node) => {
-      if (at) return node.state === "dead" ? " was dead" : ": no record of its measurements";
+      // A node that was cut off may have measured, and may still be out of reach.
+      const unreached = node.state === "dead" ? " was not reached" : "";
+      if (at) return `${unreached}: no record of its measurements`;
       return node.state === "dead"
         ? " is dead, so it measures nothing"
         : ": no results arrive from it";

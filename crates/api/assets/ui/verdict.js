@@ -102,7 +102,7 @@ export class VerdictView {
       this.#isToday(since) ? time(since) : moment(since),
       ` (${age}). `,
       all && covered.length === 1 ? affected : "",
-      covered.length === 1 ? `${this.#capital(advice)}.` : "",
+      covered.length === 1 ? `${matrix?.sentence(advice) ?? sentence(advice)}.` : "",
       rest ? ` ${count(rest, "more incident")}.` : "",
     ];
     return { ...found, more };
@@ -110,12 +110,6 @@ export class VerdictView {
 
   #isToday(at) {
     return date(at) === date(this.#page.follower.now);
-  }
-
-  /** A sentence begins with a capital letter, but a name stays as it is. */
-  #capital(text) {
-    const { matrix } = this.#page.follower.known;
-    return matrix?.places.has(text.split(/[ ,:]/)[0]) ? text : sentence(text);
   }
 
   #calm() {
@@ -138,6 +132,7 @@ export class VerdictView {
     const { verdict, at } = this.#page.shown;
     const { nodes, pairs, coverage } = verdict;
     const { expected_pairs: all, measured_pairs: measured } = coverage;
+    if (at && !measured) return [];
     const has = at ? "recorded" : "visible";
     const seen = `${nodes.visible} of ${count(nodes.known, "node")} ${has}. `;
     const failed = pairs.failed ? `${count(pairs.failed, "pair")} failed. ` : "";

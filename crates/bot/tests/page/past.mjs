@@ -69,6 +69,7 @@ await step("a time without a record is not shown as healthy", async () => {
   await page.goto(`${home.url}/?at=-20h`);
   await until(page, "verdict-text", "There is no record of this time.");
   assert.equal(await text(page, "verdict-mark"), "?");
+  assert.equal(await text(page, "counts"), "");
   // The URL has the time itself, so that it means the same tomorrow.
   await page.waitForURL(/[?&]at=\d{4}-/);
   await page.goto(`${home.url}/?at=2999-01-01`);
