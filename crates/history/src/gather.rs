@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use canary_core::{NodeName, Wall};
 
-use crate::sample::Minute;
+use crate::minute::Minute;
 use crate::segment::{Change, Record, Writer};
 
 /// Smaller differences between clocks are ignored. They are within the time of a message.

@@ -12,7 +12,8 @@ use std::time::Duration;
 use canary_core::{Failure, LatencyCode, NodeName, Wall, is_slow};
 
 use self::fault::{Fault, LOSSES_MIN, LOSSES_SHARE};
-use crate::sample::{Minute, Sample};
+use crate::minute::Minute;
+use crate::sample::Sample;
 use crate::seconds::{self, Seconds};
 use crate::segment::{Change, Record};
 use crate::when;

@@ -17,6 +17,7 @@ mod gather;
 mod judge;
 mod keepers;
 mod members;
+mod minute;
 mod pack;
 mod recorder;
 mod sample;
@@ -32,8 +33,9 @@ pub use judge::{
 };
 pub use keepers::{Candidate, candidates, keepers, zone};
 pub use members::Members;
+pub use minute::Minute;
 pub use recorder::{NODES_EVERY, Recorder};
-pub use sample::{Latency, Minute, Sample};
+pub use sample::{Latency, Sample};
 pub use seconds::{Seconds, gaps, minutes, period};
 pub use segment::{
     Change, FormatError, MAGIC, Nodes, Note, Record, Row, Wanted, Writer, latest_members, read,

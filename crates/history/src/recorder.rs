@@ -11,7 +11,8 @@ use canary_core::{
 
 use crate::keepers::{Candidate, candidates, keepers, zone};
 use crate::members::Members;
-use crate::sample::{Latency, Minute, Sample};
+use crate::minute::Minute;
+use crate::sample::{Latency, Sample};
 use crate::seconds::{Seconds, period};
 use crate::segment::{Change, Nodes, Record, Row};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::Wall;
 
-use crate::sample::Minute;
+use crate::minute::Minute;
 
 /// A set of seconds of one minute.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

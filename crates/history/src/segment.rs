@@ -9,8 +9,9 @@ use std::ops::RangeInclusive;
 use canary_core::{Failure, JitterCode, LatencyCode, NodeName, Status, Wall, stable_hash};
 
 use crate::members::Members;
+use crate::minute::Minute;
 use crate::pack::{Malformed, Reader, put, unzigzag, zigzag};
-use crate::sample::{Latency, Minute, Sample};
+use crate::sample::{Latency, Sample};
 use crate::seconds::Seconds;
 
 /// The first bytes of every segment. The last one is the version of the format.

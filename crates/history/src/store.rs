@@ -11,7 +11,7 @@ use std::io;
 use canary_core::{NodeName, Wall};
 
 use crate::members::Members;
-use crate::sample::Minute;
+use crate::minute::Minute;
 use crate::segment::{self, FormatError, Record, Wanted, Writer};
 
 /// How many minutes one file covers at most. Reading one minute means reading one file.

@@ -6,7 +6,8 @@ use std::time::Duration;
 use canary_core::{Failure, Wall, is_slow};
 
 use super::{Cause, History, Incident, Question};
-use crate::sample::{Minute, Sample};
+use crate::minute::Minute;
+use crate::sample::Sample;
 use crate::seconds::minutes;
 use crate::segment::Change;
 use crate::when::length;
