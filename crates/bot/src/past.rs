@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::ask::{AskError, Server, query};
 use crate::list::{duration, meant, node_names};
 use crate::names::folded;
-use crate::status::{escaped, text, time};
+use crate::status::{escaped, summary, text, time};
 
 /// The most changes that are listed. `--json` has all.
 const CHANGES_MAX: usize = 20;
@@ -145,9 +145,7 @@ impl PairPast {
             lines.push(format!("change      {} more; --json has all", changes.len() - CHANGES_MAX));
         }
         for incident in array(&past["incidents"]) {
-            let ended = Some(&incident["closed_at"]).filter(|at| at.is_string());
-            let ended = ended.map(|at| format!(" It ended at {}.", time(at))).unwrap_or_default();
-            lines.push(format!("incident    {}{ended}", text(&incident["summary"])));
+            lines.push(format!("incident    {}", summary(incident)));
         }
         for mark in array(&past["marks"]) {
             lines.push(format!("mark        {}  {}", time(&mark["at"]), text(&mark["text"])));

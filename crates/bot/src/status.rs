@@ -138,7 +138,7 @@ impl Status {
                 "\n{severity}: {kind} ({confidence} confidence, {})",
                 text(&incident["id"])
             )?;
-            writeln!(out, "  {}", text(&incident["summary"]))?;
+            writeln!(out, "  {}", summary(incident))?;
             for evidence in incident["evidence"].as_array().into_iter().flatten() {
                 writeln!(out, "  - {}", text(evidence))?;
             }
@@ -172,4 +172,14 @@ pub(crate) fn time(value: &Value) -> String {
 /// A text from another bot, without characters that could disturb a terminal.
 pub(crate) fn text(value: &Value) -> String {
     value.as_str().unwrap_or("?").chars().filter(|c| !canary_core::is_invisible(*c)).collect()
+}
+
+/// The sentence of an incident. It was written while the incident was open, so its end follows.
+pub(crate) fn summary(incident: &Value) -> String {
+    match &incident["closed_at"] {
+        at @ Value::String(_) => {
+            format!("{} It ended at {}.", text(&incident["summary"]), time(at))
+        }
+        _ => text(&incident["summary"]),
+    }
 }

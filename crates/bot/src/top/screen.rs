@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::ask::AskError;
 use crate::grid::{Cell, Grid, METRICS};
 use crate::names::{Names, at_left, at_right, folded};
-use crate::status::text as clean;
+use crate::status::{summary, text as clean};
 
 /// The width of a cell, with the space before it.
 const CELL: u16 = 8;
@@ -61,9 +61,8 @@ impl Loaded {
         let is_whole = coverage["measured_pairs"] == coverage["expected_pairs"];
         let coverage = (!is_whole).then(|| clean(&coverage["summary"]));
         let names = || grid.names.iter().map(String::as_str);
-        let incident = |incident: &Value| {
-            format!("{}: {}", clean(&incident["severity"]), clean(&incident["summary"]))
-        };
+        let incident =
+            |incident: &Value| format!("{}: {}", clean(&incident["severity"]), summary(incident));
         Self {
             verdict: clean(&verdict["verdict"]),
             severity: verdict["severity"].as_str().map(str::to_owned),
@@ -316,7 +315,11 @@ impl Screen {
         };
         // The verdict already contains the sentence of the worst incident.
         let others = self.loaded.incidents.iter();
-        let others = others.filter(|incident| !incident.ends_with(&self.loaded.verdict));
+        let others = others.filter(|incident| {
+            let first =
+                |text: &str| text.split(" It ended at ").next().unwrap_or_default().to_owned();
+            !first(incident).ends_with(&first(&self.loaded.verdict))
+        });
         let others: Vec<_> = others.map(|incident| lines(incident)).collect();
         let mut incidents = Vec::new();
         for (shown, incident) in others.iter().enumerate() {
