@@ -1,6 +1,6 @@
 //! The history of real bots: after a partition, after a crash, and with a disk that fails.
 
-#![allow(clippy::unwrap_used)]
+#![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 use crate::support;
 
@@ -90,41 +90,59 @@ fn a_bot_that_started_while_it_was_cut_off_gets_the_marks_later() {
     assert!(has("deploy 121").is_some());
 }
 
+fn text_of(at: SystemTime) -> String {
+    humantime::format_rfc3339_millis(at).to_string()
+}
+
+/// `CANARY_TEST_CUT=5m` makes the partition longer.
 #[test]
-fn after_a_partition_both_sides_are_in_the_record() {
+fn after_a_partition_both_sides_of_every_second_are_in_the_record() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(4) else { return };
+    let length = std::env::var("CANARY_TEST_CUT").unwrap_or_else(|_| "2m".to_owned());
+    let length = humantime::parse_duration(&length).unwrap();
     let bots: Vec<_> = (1..=4).map(|number| lab.start(number)).collect();
     settle(&bots);
     lab.cut(4, true);
-    let cut_at = Instant::now();
+    let cut = SystemTime::now();
     mark(&bots[0], "deploy 120");
-    // A whole minute of the clock is within this time.
-    assert!(
-        wait(Duration::from_secs(140), || cut_at.elapsed() > Duration::from_secs(126)).is_some()
-    );
+    assert!(wait(length * 2, || SystemTime::now() > cut + length).is_some());
     lab.cut(4, false);
-    // Both rows of the same minute, asked of a bot on one side.
-    let is_seen = || {
-        let there = history(&bots[0], "host-4", "host-2");
-        let back = history(&bots[0], "host-2", "host-4");
-        let failed = |history: &Value| {
-            let states = states(history).into_iter();
-            states.filter(|(_, state)| state == "failed").map(|(at, _)| at).collect::<Vec<_>>()
-        };
-        let there_failed = failed(&there);
-        failed(&back).iter().any(|at| there_failed.contains(at)) && there["cause"] == "network"
+    // A probe that began just before the repair may be answered.
+    let seconds = 2 * MARGIN.as_secs()..(length - MARGIN).as_secs();
+    let mut wrong: Vec<_> = seconds.map(|second| cut + Duration::from_secs(second)).collect();
+    // On a busy machine a bot may stand still, and then has no record of some seconds.
+    let wrong_max = wrong.len() / 10;
+    let matrix = |bot: &Bot, at: SystemTime| {
+        get_json(bot.api(), &format!("/api/v2/matrix?at={}", text_of(at))).unwrap_or_default()
     };
-    let seen = wait(patience(Duration::from_secs(60)), is_seen);
+    let is_right = |bot: &Bot, at: SystemTime| {
+        let matrix = matrix(bot, at);
+        let mut pairs = (0..4).flat_map(|source| (0..4).map(move |target| (source, target)));
+        pairs.all(|(source, target): (usize, usize)| {
+            let state = matrix["rows"][source]["states"][target].as_str().unwrap_or("unknown");
+            let is_cut = (source == 3) != (target == 3);
+            let is_right = match is_cut {
+                true => ["timeout", "unreachable"].contains(&state),
+                false => ["ok", "self"].contains(&state),
+            };
+            is_right && matrix["nodes"][source]["state"] == "alive"
+        })
+    };
+    let seen = wait(patience(Duration::from_secs(60)), || {
+        wrong.retain(|at| !is_right(&bots[0], *at) || !is_right(&bots[3], *at));
+        wrong.is_empty()
+    });
+    assert!(wrong.len() <= wrong_max, "{:#}", matrix(&bots[0], wrong[0]));
+    println!("after {seen:?}, {} seconds have no record", wrong.len());
+    let path = format!("/api/v2/history?source=host-4&target=host-2&from={}", text_of(cut));
+    let there = get_json(bots[0].api(), &path).unwrap();
+    assert_eq!(there["cause"], "network", "{there:#}");
+    assert_eq!(there["others"]["reached_by_source"], 0, "{there:#}");
+    let events = get_json(bots[0].api(), "/api/v2/events?from=-1h&topics=pair").unwrap();
+    assert!(events.to_string().contains("path_failed"), "{events:#}");
     let is_marked = || bots.iter().all(|bot| has_mark(bot, "deploy 120"));
     assert!(wait(patience(Duration::from_secs(40)), is_marked).is_some());
-    assert!(seen.is_some(), "{:#}", history(&bots[0], "host-4", "host-2"));
-    let at = states(&history(&bots[0], "host-4", "host-2"));
-    let (at, _) = at.iter().find(|(_, state)| state == "failed").unwrap();
-    let matrix = get_json(bots[1].api(), &format!("/api/v2/matrix?at={at}")).unwrap();
-    let row = matrix["rows"].as_array().unwrap().iter().find(|row| row["source"] == "host-4");
-    let states = row.unwrap()["states"].as_array().unwrap().clone();
-    assert!(states.iter().any(|state| state != "ok" && state != "self"), "{matrix:#}");
 }
 
 #[test]
@@ -241,6 +259,26 @@ fn a_disk_that_fails_stops_the_storing_and_not_the_bot() {
     let [one, other] = [&plans[0].name, &plans[1].name];
     let states = states(&history(&bots[0], one, other));
     assert!(states.last().is_some_and(|(_, state)| state == "ok"), "{states:?}");
+}
+
+#[test]
+fn the_oldest_files_are_removed_at_the_size_that_is_set() {
+    let _turn = beside_others();
+    let directory = Directory::new();
+    let file = |hour: u64| format!("{:014}.canary-history", hour * 3_600_000);
+    for hour in 1..=3 {
+        directory.write(&file(hour), &"x".repeat(600_000));
+    }
+    let mut plans = plans(2);
+    plans[0].more =
+        ["--data-dir", &directory.path(""), "--history-size", "1MB"].map(String::from).into();
+    let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
+    settle(&bots);
+    // A bot writes its records when it stops, and after each minute.
+    bots[0].signal("TERM");
+    bots[0].ended(patience(Duration::from_secs(10))).unwrap();
+    let is_kept = [1, 2, 3].map(|hour| Path::new(&directory.path(&file(hour))).exists());
+    assert_eq!(is_kept, [false, false, true]);
 }
 
 #[test]

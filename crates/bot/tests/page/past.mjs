@@ -54,7 +54,9 @@ await step("the keyboard alone reaches an earlier time, and the present again", 
   await page.focus("#strip-chart");
   await page.keyboard.press("ArrowLeft");
   await until(page, "strip-text", " UTC: ");
-  await page.keyboard.press("Enter");
+  // The page sets its clock by each answer, so a minute that just ended may be the present again.
+  const deadline = Date.now() + 30_000;
+  while (!page.url().includes("at=") && Date.now() < deadline) await page.keyboard.press("Enter");
   await until(page, "earlier-text", "The mesh as it was at");
   await until(page, "matrix-title", `${bots.length} nodes`);
   await page.focus("#strip-chart");
