@@ -43,7 +43,7 @@ fn rule(router: &str, rule: &str) {
 }
 
 fn after(addresses: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
-    addresses.into_iter().map(|address| format!("after {};", address.to_string())).collect()
+    addresses.into_iter().map(|address| format!("end after {}", address.to_string())).collect()
 }
 
 /// The words for lost packets in one direction. A sentence names one of the zones by its label.
@@ -103,12 +103,8 @@ const FAULTS: &[Fault] = &[
             rule(zones.routers()[1], "FORWARD -j REJECT --reject-with icmp-admin-prohibited");
             let addresses = (0..LINKS).map(|link| on_link(link, 2).to_string());
             let addresses = addresses.chain([zones.middle_from_b()]);
-            let reject = ["rejects the packets", "reject the packets"].map(str::to_owned);
             Expected {
-                says: vec![
-                    addresses.map(|address| format!("): {address}")).collect(),
-                    reject.to_vec(),
-                ],
+                says: vec![addresses.map(|address| format!("rejected by {address}")).collect()],
                 never: after([0, 1].map(|zone| zones.gateway(zone))),
             }
         },

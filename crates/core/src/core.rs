@@ -527,7 +527,6 @@ impl Core {
                 schedule.give_turn(slot, TurnReason::AtOnce, cx);
             }
             Fact::Restarted(slot) => {
-                parallel.forget(slot, cx);
                 checks.cancel(slot, cx);
                 gossip.rows.forget(slot);
                 gossip.spread_record(slot, cx);
@@ -594,7 +593,13 @@ impl Core {
                 gossip.send_exchange(slot, exchange, Leg::Inquiry, cx);
             }
             Fact::Admitted(slot) => gossip.begin_exchange(slot, cx),
-            Fact::PortsChanged(slot) => routes.ports_changed(slot, parallel.flows(slot), cx),
+            Fact::PortsChanged(slot) => {
+                routes.ports_changed(slot, parallel.flows(slot), cx);
+                // If the survey of this pair has ended, another pair takes its place.
+                if let Some((other, flows)) = parallel.any() {
+                    routes.ports_changed(other, Some(flows), cx);
+                }
+            }
         }
     }
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 use crate::cell::Failure;
 use crate::code::LatencyCode;
 use crate::context::{Context, Fact};
+use crate::identity::Target;
 use crate::limits::{
     BURST_PORTS, BURST_REPEATS, CHECK_AFTER, PORTS_CONFIRMED_EVERY, PORTS_SUSPECTED_MAX,
 };
@@ -31,6 +32,9 @@ const PATIENCE_MIN: Duration = Duration::from_millis(300);
 const RECOVERED_MAX: u8 = 1;
 /// Failing ports are forgotten if this many confirmations in a row had no result.
 const UNCONFIRMED_MAX: u32 = 3;
+/// A suspect is forgotten if none of its ports was tried for this long. This is also the pause after
+/// a burst without a result, so that a pair that fails often causes few of them.
+const KEPT: Duration = Duration::from_secs(20);
 /// A source port that the kernel chooses. Firewalls may allow only the ports of its range.
 const ANY_PORT: u16 = 0;
 
@@ -38,11 +42,17 @@ const ANY_PORT: u16 = 0;
 #[derive(Debug)]
 struct Suspect {
     flow: Flow,
+    /// The target of its node. At another one, the ports say nothing.
+    target: Target,
     /// When its probe was ordered.
     since: Time,
     stage: Stage,
     /// The attempts that are under way.
     sent: Option<BurstId>,
+    /// When attempts were last ordered.
+    tried_at: Time,
+    /// When attempts were last ordered of which one was answered.
+    answered_at: Time,
 }
 
 /// The next attempts for a suspect.
@@ -55,7 +65,9 @@ enum Stage {
     /// The ports that failed, and one that works.
     Repeat { found: Found, repeats: u8, recovered: u8 },
     /// Its port and one that works, now and then, until the link is repaired.
-    Confirm { found: Found, tried_at: Time, unconfirmed: u32 },
+    Confirm { found: Found, unconfirmed: u32 },
+    /// None: all ports failed, or they failed by chance.
+    Rest,
 }
 
 /// The result of a burst.
@@ -85,44 +97,56 @@ impl ParallelLinks {
         // Any other failure is an answer of the target, so the links work.
         let is_of_path = matches!(failure, Some(Failure::Timeout | Failure::Unreachable));
         // A pair that keeps failing was examined after its first failure.
-        let is_new =
-            |member: &Member| is_fit(member) && !member.pair.failed_again() && !member.pair.hangs();
+        let is_new = |member: &&Member| {
+            is_fit(member) && !member.pair.failed_again() && !member.pair.hangs()
+        };
         if let Some(flow) = probing.flow
             && self.is_on
             && is_of_path
             && self.suspects.len() < PORTS_SUSPECTED_MAX
-            && cx.members.get(probing.slot).is_some_and(is_new)
+            && let Some(member) = cx.members.get(probing.slot).filter(is_new)
         {
-            let suspect =
-                Suspect { flow, since: probing.ordered_at, stage: Stage::Retry, sent: None };
-            self.suspects.entry(probing.slot).or_insert(suspect);
+            self.suspects.entry(probing.slot).or_insert_with(|| Suspect {
+                flow,
+                target: member.record.target.clone(),
+                since: probing.ordered_at,
+                stage: Stage::Retry,
+                sent: None,
+                tried_at: cx.now.time,
+                answered_at: Time::ZERO,
+            });
         }
     }
 
-    /// Whether the latest attempts to reach a node show that some ports fail and others work.
-    pub(crate) fn others_work(&self, slot: Slot) -> bool {
-        let stage = self.suspects.get(&slot).map(|suspect| &suspect.stage);
-        matches!(stage, Some(Stage::Repeat { .. } | Stage::Confirm { unconfirmed: 0, .. }))
+    /// Whether a node answered an attempt of a burst that was ordered after this time.
+    pub(crate) fn was_answered_after(&self, slot: Slot, at: Time) -> bool {
+        self.suspects.get(&slot).is_some_and(|suspect| suspect.answered_at > at)
     }
 
     /// Orders the next attempts, with at most one burst. Call it once a second.
     pub(crate) fn send(&mut self, cx: &mut Context) {
-        let is_unfit = |slot: &Slot| !cx.members.get(*slot).is_some_and(is_fit);
-        for slot in self.suspects.keys().copied().filter(is_unfit).collect::<Vec<_>>() {
-            self.forget(slot, cx);
-        }
+        let now = cx.now.time;
+        let is_over = |(slot, suspect): &(&Slot, &Suspect)| {
+            let has_moved =
+                cx.members.get(**slot).is_none_or(|member| member.record.target != suspect.target);
+            has_moved || now.since(suspect.tried_at) > KEPT
+        };
+        let over: Vec<_> = self.suspects.iter().filter(is_over).map(|(slot, _)| *slot).collect();
+        over.into_iter().for_each(|slot| self.forget(slot, cx));
         if !cx.load.keeps_up() {
             return;
         }
         let mut may_burst = true;
         for (slot, suspect) in &mut self.suspects {
-            let Some(member) = cx.members.get(*slot) else { continue };
-            let Some(source_ports) = suspect.next_ports(&mut may_burst, cx.now.time) else {
+            let Some(member) = cx.members.get(*slot).filter(|member| is_fit(member)) else {
+                continue;
+            };
+            let Some(source_ports) = suspect.next_ports(member, &mut may_burst, now) else {
                 continue;
             };
             let patience = patience(member).min(cx.config.probe_timeout);
             let (id, peer) = (BurstId(cx.outbox.number()), Arc::clone(&member.record));
-            suspect.sent = Some(id);
+            (suspect.sent, suspect.tried_at) = (Some(id), now);
             let target = suspect.flow.target;
             cx.outbox.push(Output::Burst { id, peer, target, source_ports, patience });
         }
@@ -136,7 +160,7 @@ impl ParallelLinks {
             return;
         };
         let was_known = suspect.known().is_some();
-        if let Some(suspect) = suspect.after(results, cx.now.time) {
+        if let Some(suspect) = suspect.after(results) {
             self.suspects.insert(slot, suspect);
         }
         if self.flows(slot).is_some() != was_known {
@@ -147,6 +171,11 @@ impl ParallelLinks {
     /// The connections to a node that fail and that work, if the same ones fail every time.
     pub(crate) fn flows(&self, slot: Slot) -> Option<&SortedFlows> {
         Some(&self.suspects.get(&slot)?.known()?.flows)
+    }
+
+    /// One of the pairs in which the same ports fail every time.
+    pub(crate) fn any(&self) -> Option<(Slot, &SortedFlows)> {
+        self.suspects.keys().find_map(|slot| Some((*slot, self.flows(*slot)?)))
     }
 
     /// The pairs in which the same ports fail every time, and since when, for the own row.
@@ -188,10 +217,11 @@ impl Suspect {
     }
 
     /// The source ports to try now. `None` if it has to wait.
-    fn next_ports(&self, may_burst: &mut bool, now: Time) -> Option<Vec<u16>> {
+    fn next_ports(&self, member: &Member, may_burst: &mut bool, now: Time) -> Option<Vec<u16>> {
         let own = self.flow.source_port;
         match &self.stage {
             _ if self.sent.is_some() => None,
+            Stage::Rest => None,
             Stage::Retry => Some(vec![own]),
             Stage::Burst => std::mem::take(may_burst)
                 .then(|| [own].into_iter().chain([ANY_PORT; BURST_PORTS]).collect()),
@@ -199,27 +229,29 @@ impl Suspect {
                 let flows = found.flows.failing.iter().chain(found.flows.working.first());
                 Some(flows.map(|flow| flow.source_port).collect())
             }
-            Stage::Confirm { found, tried_at, .. } => {
+            Stage::Confirm { found, .. } => {
                 let control = found.flows.working.first()?.source_port;
-                (now.since(*tried_at) >= PORTS_CONFIRMED_EVERY).then(|| vec![own, control])
+                // While probes fail, this shows at once whether the whole way is down.
+                let is_due = member.pair.failing_since().is_some()
+                    || now.since(self.tried_at) >= PORTS_CONFIRMED_EVERY;
+                is_due.then(|| vec![own, control])
             }
         }
     }
 
-    /// The suspect after these results. `None` if its port works, or ports fail by chance.
-    fn after(self, results: &[PortResult], now: Time) -> Option<Self> {
+    /// The suspect after these results. `None` if its port works.
+    fn after(self, results: &[PortResult]) -> Option<Self> {
         let is_answered = |flow: &Flow| {
             let result = results.iter().find(|result| result.source_port == flow.source_port);
             result.map(|result| result.is_answered)
         };
         let own = is_answered(&self.flow);
-        if own == Some(true) {
-            return None;
-        }
         // Without an answer to another port, the whole way may have been down.
-        let still_fails = own == Some(false) && results.iter().any(|result| result.is_answered);
+        let is_any_answered = results.iter().any(|result| result.is_answered);
+        let still_fails = own == Some(false) && is_any_answered;
         let stage = match self.stage {
             Stage::Retry if own == Some(false) => Stage::Burst,
+            Stage::Retry => return None,
             Stage::Burst if still_fails => {
                 Stage::Repeat { found: Found::of(self.flow, results), repeats: 0, recovered: 0 }
             }
@@ -231,22 +263,24 @@ impl Suspect {
                 // The port that was just used may not be free yet.
                 working.rotate_left(1);
                 match repeats + 1 {
-                    _ if recovered > RECOVERED_MAX => return None,
-                    BURST_REPEATS => Stage::Confirm { found, tried_at: now, unconfirmed: 0 },
+                    // A firewall or its table of connections may block one single port.
+                    _ if recovered > RECOVERED_MAX || failing.len() == 1 => Stage::Rest,
+                    BURST_REPEATS => Stage::Confirm { found, unconfirmed: 0 },
                     repeats => Stage::Repeat { found, repeats, recovered },
                 }
             }
-            Stage::Confirm { mut found, unconfirmed, .. } => {
+            Stage::Confirm { mut found, unconfirmed } => {
                 let unconfirmed = if still_fails { 0 } else { unconfirmed + 1 };
-                if unconfirmed >= UNCONFIRMED_MAX {
+                if own == Some(true) || unconfirmed >= UNCONFIRMED_MAX {
                     return None;
                 }
                 found.flows.working.rotate_left(1);
-                Stage::Confirm { found, tried_at: now, unconfirmed }
+                Stage::Confirm { found, unconfirmed }
             }
-            Stage::Retry | Stage::Burst | Stage::Repeat { .. } => return None,
+            Stage::Burst | Stage::Repeat { .. } | Stage::Rest => Stage::Rest,
         };
-        Some(Self { stage, sent: None, ..self })
+        let answered_at = if is_any_answered { self.tried_at } else { self.answered_at };
+        Some(Self { stage, sent: None, answered_at, ..self })
     }
 }
 

@@ -345,9 +345,9 @@ impl Routes {
         let answer = match (result, cx.members.get(slot)) {
             (Ok(trace), Some(member)) => {
                 let others_work = self.always_failing.get(&slot) == Some(&trace.flow);
-                // If the packets pass all routers, only the host is gone.
+                // If the packets are seen to pass all routers, only the host is gone.
                 let ends_early = |usual: &Kept| {
-                    !trace.has_arrived() && trace.answered_hops() < usual.trace.answered_hops()
+                    !trace.has_arrived() && trace.answered_hops() < usual.trace.hops.len()
                 };
                 let usual = self.usual_in_zone(member).filter(ends_early);
                 self.keep(slot, Trace { others_work, ..trace }, member, now);

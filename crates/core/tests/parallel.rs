@@ -94,9 +94,10 @@ fn ports_that_fail_every_time_are_counted_traced_and_published_until_the_repair(
 #[test]
 fn other_faults_cost_few_attempts_and_are_no_broken_link() {
     // The fault, and the most attempts that it may cause in two minutes.
-    let table: [(&str, Fails, usize); 4] = [
+    let table: [(&str, Fails, usize); 5] = [
         ("no fault", |_, _| false, 0),
         ("the whole way is down", |_, _| true, 18),
+        ("one port is blocked", |port, _| port == 40_020, 25),
         ("a short break", |_, now| now < FAULT_FROM + 3500, 18),
         (
             "loss by chance",
@@ -111,4 +112,16 @@ fn other_faults_cost_few_attempts_and_are_no_broken_link() {
         let attempts: usize = lab.bursts.iter().map(|(_, ports)| ports).sum();
         assert!(attempts <= attempts_max, "{name}: {:?}", lab.bursts);
     }
+}
+
+#[test]
+fn a_cut_of_the_whole_way_is_not_taken_for_the_broken_link_from_before() {
+    let mut lab = Lab::new();
+    lab.run((FAULT_FROM, 100_500), |port, _| port % 4 == 0);
+    lab.run((100_500, 104_500), |_, _| true);
+    let snapshot = lab.core.snapshot(at(104_500));
+    let pair = &snapshot.member(&"node-1".parse().unwrap()).unwrap().pair;
+    assert_eq!((pair.failing_since().is_some(), pair.note()), (true, None));
+    lab.run((104_500, 120_000), |_, _| true);
+    assert_eq!(lab.published(120_000).0, []);
 }

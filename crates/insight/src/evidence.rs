@@ -262,7 +262,13 @@ impl<'a> Evidence<'a> {
         let good: usize = evidence.good.iter().map(|good| good.count_ones(..)).sum();
         // If most pairs are worse than usual, all hosts are overloaded, and no single cause stands
         // out.
-        let is_general = !layer.is_hard() && total > GENERAL_FROM && total > 2 * good;
+        // Ports that fail every time do not come from overload.
+        let has_same_ports = || {
+            let mut pairs = matrix.nodes().flat_map(|(_, node)| node.row_data.unsteady.iter());
+            layer == Layer::Unsteady && pairs.any(|pair| pair.same_ports.is_some())
+        };
+        let is_general =
+            !layer.is_hard() && total > GENERAL_FROM && total > 2 * good && !has_same_ports();
         (total > 0 && !is_general).then_some(evidence)
     }
 

@@ -12,6 +12,7 @@ use canary_core::{DatedTrace, NodeName, Snapshot, Trace, TraceEnd};
 use crate::finding::Finding;
 use crate::incident::{Culprit, Pairs};
 use crate::route::{Next, next_router};
+use crate::text::list;
 
 /// At least this many traces must agree until an incident names a router.
 const TRACES_MIN: usize = 3;
@@ -43,24 +44,34 @@ struct Traces {
 /// Where the failing paths of one direction end.
 #[derive(Debug)]
 struct Place {
-    /// Some words for the summary of the incident.
-    clause: String,
+    /// Such as `end after 10.4.0.1`, for the summary of the incident.
+    fate: String,
     evidence: String,
 }
 
 /// Adds the place of the fault to a finding, if several traces agree.
 pub(crate) fn add(finding: &mut Finding, snapshot: &Snapshot) {
-    let directions = traces_of(&finding.pairs, snapshot);
-    let place = |traces: &Traces| traces.rejection().or_else(|| traces.silence());
-    let places: Vec<_> = directions.iter().filter_map(place).collect();
-    let Some((first, other)) = places.split_first() else { return };
-    finding.evidence.push(first.evidence.clone());
-    let other = other.iter().map(|other| format!("in the other direction, {}", other.evidence));
-    finding.evidence.extend(other);
-    // The last router before a host that is down is not to blame.
-    if !matches!(finding.culprit, Culprit::Node(_)) {
-        finding.sentence.prepend(&first.clause);
+    let Finding { pairs, culprit, evidence, sentence, .. } = finding;
+    let directions = traces_of(pairs, snapshot).into_iter().zip([&pairs.sources, &pairs.targets]);
+    let places = directions.filter_map(|(traces, sources)| {
+        Some((traces.rejection().or_else(|| traces.silence())?, name_of(sources, culprit)))
+    });
+    for (number, (place, sources)) in places.enumerate() {
+        evidence.push(format!("from {sources}, {}", place.evidence));
+        // The last router before a host that is down is not to blame.
+        if number == 0 && !matches!(culprit, Culprit::Node(_)) {
+            sentence.prepend(&format!("packets from {sources} {}", place.fate));
+        }
     }
+}
+
+/// One side of an incident, by its label if it has one.
+fn name_of(nodes: &[NodeName], culprit: &Culprit) -> String {
+    let labelled = match culprit {
+        Culprit::Groups { from, to, .. } => [from, to].into_iter().find(|side| side.nodes == nodes),
+        _ => None,
+    };
+    labelled.and_then(|side| side.label.clone()).unwrap_or_else(|| list(nodes))
 }
 
 /// The traces of both directions. The same fault has another last router in each of them.
@@ -106,10 +117,10 @@ impl Traces {
         let traces = rejecting.clone().count();
         let routers: BTreeSet<_> = rejecting.collect();
         let verb = if routers.len() == 1 { "rejects" } else { "reject" };
-        let reject = format!("{} {verb}", addresses(&routers));
+        let routers = addresses(&routers);
         (traces >= TRACES_MIN && traces * 2 > self.failing.len()).then(|| Place {
-            clause: format!("{reject} the packets"),
-            evidence: format!("{reject} {}", self.paths(traces)),
+            fate: format!("are rejected by {routers}"),
+            evidence: format!("{routers} {verb} {}", self.paths(traces)),
         })
     }
 
@@ -140,14 +151,19 @@ impl Traces {
         let is_agreed = traces >= TRACES_MIN
             && elsewhere * ELSEWHERE_ONE_IN <= traces + elsewhere
             && self.is_more_than_chance(*router);
-        is_agreed.then(|| Place {
-            clause: format!("packets end after {router}"),
-            evidence: format!(
-                "{} end after {router}{}",
-                self.paths(traces),
-                self.next(*router, ending)
-            ),
-        })
+        let passing = self.arrived().filter(|trace| passes(trace, *router));
+        let is_silent = |trace: &&Trace| next_router(trace, *router) == Next::Unknown;
+        let fate = match passing.clone().filter(is_silent).count() * 2 > passing.count() {
+            true => format!("end after {router} or after the next router, which does not answer"),
+            false => format!("end after {router}"),
+        };
+        let evidence = format!("{} {fate}{}", self.paths(traces), self.next(*router, ending));
+        is_agreed.then_some(Place { fate, evidence })
+    }
+
+    /// The traces that arrived, during the fault or before it.
+    fn arrived(&self) -> impl Iterator<Item = &Trace> + Clone {
+        self.working.iter().chain(self.failing.iter().filter_map(|failed| failed.before.as_ref()))
     }
 
     /// Whether more failing traces end at a router than by chance. Traces that arrive show how often
@@ -165,8 +181,7 @@ impl Traces {
             passing.clone().filter(ends).count() as f64 / passing.count().max(1) as f64
         };
         let failing = self.failing.iter().map(|failed| &failed.trace);
-        let before = self.failing.iter().filter_map(|failed| failed.before.as_ref());
-        let by_chance = ending_share(self.working.iter().chain(before).collect());
+        let by_chance = ending_share(self.arrived().collect());
         ending_share(failing.collect()) >= ENDING_MIN + by_chance
     }
 
@@ -222,5 +237,5 @@ fn next_routers<'a>(traces: impl Iterator<Item = &'a Trace>, router: IpAddr) -> 
 
 /// A few addresses, and how many more there are.
 fn addresses(routers: &BTreeSet<IpAddr>) -> String {
-    crate::text::list(&routers.iter().collect::<Vec<_>>())
+    list(&routers.iter().collect::<Vec<_>>())
 }

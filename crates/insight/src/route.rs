@@ -43,7 +43,7 @@ fn clause(source: &NodeName, target: &NodeName, Route { now, before }: &Route) -
                 (Some(_), Some(usual)) if trace.answered_hops() >= usual.answered_hops() => {
                     format!("{fail}: they pass all routers, so the answers seem to be lost")
                 }
-                (Some(last), _) => format!("{fail}: they end after {last}"),
+                (Some(last), _) => format!("{fail}: no router beyond {last} answers them"),
                 (None, _) => fail,
             }
         }

@@ -43,7 +43,7 @@ fn incident(traces: Vec<Vec<Trace>>, fault: impl Fn(&mut Lab)) -> Incident {
 }
 
 fn place(incident: &Incident) -> Option<&str> {
-    incident.evidence.iter().map(String::as_str).find(|line| line.contains("traced"))
+    incident.evidence.iter().find_map(|line| line.strip_prefix("from zone=0, "))
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
     let thrice = |traces: &[Trace]| vec![traces.to_vec(); 3];
     let before = |routers: &[u8]| trace(1, routers, TraceEnd::Reached);
     #[rustfmt::skip]
-    let table: [(&str, Vec<Vec<Trace>>, Option<&str>); 9] = [
+    let table: [(_, Vec<Vec<Trace>>, _); 10] = [
         ("three agree", thrice(&[ends(&[1])]), Some("the 3 failing paths that were traced end after 10.4.0.1")),
         ("two are too few", each(&[ends(&[1]), ends(&[1])]), None),
         ("they end on different routes", each(&[ends(&[1]), ends(&[1]), ends(&[2]), ends(&[2])]), None),
@@ -62,6 +62,8 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
         ("the same ports arrived before", thrice(&[before(&[1, 2, 3]), ends(&[1])]),
             Some("the 3 failing paths that were traced end after 10.4.0.1, and went on to 10.4.0.2 before")),
         ("the later routers never answer", thrice(&[before(&[1, 0, 0]), ends(&[1])]), None),
+        ("the next router never answers", thrice(&[before(&[1, 0, 3]), ends(&[1])]),
+            Some("the 3 failing paths that were traced end after 10.4.0.1 or after the next router, which does not answer")),
         ("a firewall", thrice(&[rejected(2)]), Some("10.4.0.2 rejects the 3 failing paths that were traced")),
         ("a firewall with two addresses", each(&[rejected(2), rejected(2), rejected(6)]),
             Some("10.4.0.2, 10.4.0.6 reject the 3 failing paths that were traced")),
@@ -99,7 +101,9 @@ fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fai
         format!("2 of 16 connections from {from} to {to} have failed, always the same ones,")
     );
     assert!(
-        tail.ends_with("packets end after 10.4.0.1; one of several parallel links is broken."),
+        tail.ends_with(
+            "packets from zone=0 end after 10.4.0.1; one of several parallel links is broken."
+        ),
         "{tail}"
     );
     let traced = "4 of 7 failing paths that were traced end after 10.4.0.1";

@@ -197,6 +197,10 @@ impl Builder {
         }
         let listen_error = |source| StartError::Listen { address: self.listen, source };
         let listener = TcpListener::bind(self.listen).await.map_err(listen_error)?;
+        if self.listen.is_ipv6() {
+            // The answers to one source port must always take the same one of several links.
+            crate::kernel::fix_flow_label(&listener);
+        }
         let address = listener.local_addr().map_err(listen_error)?;
         let core = self.core(address)?;
         Ok((listener, address, core))

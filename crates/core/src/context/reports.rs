@@ -142,8 +142,7 @@ fn meaning(note: Note) -> Option<&'static str> {
     match note {
         Note::Accepted => Some("the host accepts connections, its bot hangs"),
         Note::Gateway => Some("the proxy in front of it answers, the bot behind it is down"),
-        Note::Intermittent => Some("other connections to it work"),
-        Note::LargeLost(_) => None,
+        Note::Intermittent | Note::LargeLost(_) => None,
     }
 }
 

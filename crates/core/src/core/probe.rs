@@ -99,7 +99,7 @@ impl Core {
         match probing.purpose {
             // The outage of a dead node goes on, so its failures are recorded as well.
             Purpose::Schedule | Purpose::Dial => {
-                let others_work = parallel.others_work(slot)
+                let others_work = parallel.was_answered_after(slot, probing.ordered_at)
                     || cx
                         .members
                         .get(slot)

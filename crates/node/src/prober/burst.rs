@@ -15,7 +15,7 @@ use super::dial::ProbeTarget;
 use super::fast_probe::{encode_request, exchange};
 use crate::connect::{begin, open_from};
 
-/// How long the target may take to answer a probe on a connection that only tests the way.
+/// The least time that the target gets to answer a probe on a connection that only tests the way.
 pub(super) const FINISH_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Prober {
@@ -49,7 +49,7 @@ impl Prober {
             Err(_) => stream.peer_addr().err().map(|_| io::ErrorKind::TimedOut),
         };
         if error.is_none() {
-            self.finish(stream, peer).await;
+            self.finish(stream, peer, FINISH_TIMEOUT.max(patience * 2)).await;
         }
         let is_answered = matches!(error, None | Some(io::ErrorKind::ConnectionRefused));
         Ok(PortResult { source_port, is_answered })
@@ -57,7 +57,12 @@ impl Prober {
 
     /// Ends a connection that only tested the way. With TLS, it sends a probe first. Otherwise the
     /// target would count a failed handshake.
-    pub(super) async fn finish(&self, stream: TcpStream, peer: &ProbeTarget<'_>) {
+    pub(super) async fn finish(
+        &self,
+        stream: TcpStream,
+        peer: &ProbeTarget<'_>,
+        timeout: Duration,
+    ) {
         if self.guard.tls.get().client.is_none() || SockRef::from(&stream).set_linger(None).is_err()
         {
             return;
@@ -71,6 +76,6 @@ impl Prober {
             exchange(peer, dialled, request).await.ok()
         };
         // The way is tested, whatever the target answers.
-        let _ = tokio::time::timeout(FINISH_TIMEOUT, probing).await;
+        let _ = tokio::time::timeout(timeout, probing).await;
     }
 }

@@ -144,7 +144,7 @@ mod system {
             match send(&mut flow, ttl, patience).await? {
                 Reply::Connected(stream) => {
                     if limit_hops(&SockRef::from(&stream), flow.target, TTL).is_ok() {
-                        prober.finish(stream, peer).await;
+                        prober.finish(stream, peer, FINISH_TIMEOUT).await;
                     }
                     break TraceEnd::Reached;
                 }

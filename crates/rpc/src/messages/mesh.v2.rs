@@ -3435,7 +3435,8 @@ pub struct RecallRequest {
     ///
     /// Field 3: `source`
     pub source: ::buffa::alloc::string::String,
-    /// Only measurements of this node; empty for all.
+    /// Only measurements of this node; empty for all, and then for at most about ten minutes. If it is the source, the answer only shows when the source
+    /// measured.
     ///
     /// Field 4: `target`
     pub target: ::buffa::alloc::string::String,

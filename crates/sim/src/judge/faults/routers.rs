@@ -24,7 +24,7 @@ fn spare_other_zones(mesh: &Mesh, expect: &mut Expect) {
     for zone in 0..last_zone(mesh) {
         let routers = [Router::Inner(zone), Router::Border(zone)].map(Router::address);
         for address in routers.into_iter().chain(wires(zone).map(Wire::address)) {
-            expect.never.extend([format!("after {address}"), format!("{address} reject")]);
+            expect.never.extend([format!("after {address}"), format!("rejected by {address}")]);
         }
     }
 }
@@ -142,10 +142,7 @@ pub(super) const FIREWALL: Fault = fault(
         // The firewall answers with the address at which a packet arrived.
         let inside = wires(zone).filter(|wire| wire.is_outbound).map(Wire::address);
         let addresses = inside.chain([Router::Border(zone).address()]);
-        expect
-            .says
-            .push(addresses.map(|address| format!("(network unreachable): {address}")).collect());
-        expect.says.push(vec!["reject the packets".to_owned(), "rejects the packets".to_owned()]);
+        expect.says.push(addresses.map(|address| format!("rejected by {address}")).collect());
         spare_other_zones(mesh, expect);
         expect.blame_groups(CUT);
     },
