@@ -122,6 +122,6 @@ fn a_cut_of_the_whole_way_is_not_taken_for_the_broken_link_from_before() {
     let snapshot = lab.core.snapshot(at(104_500));
     let pair = &snapshot.member(&"node-1".parse().unwrap()).unwrap().pair;
     assert_eq!((pair.failing_since().is_some(), pair.note()), (true, None));
-    lab.run((104_500, 120_000), |_, _| true);
-    assert_eq!(lab.published(120_000).0, []);
+    lab.run((104_500, 140_000), |_, _| true);
+    assert_eq!(lab.published(140_000).0, []);
 }
