@@ -234,20 +234,33 @@ pub enum EventKind {
     NotLetIn(String),
 }
 
-/// The latest events, oldest first.
-#[derive(Clone, Debug, Default)]
-pub struct Events {
+/// The latest `MAX` events, oldest first. Incidents and the API use it with their own types.
+#[derive(Clone, Debug)]
+pub struct Events<T = Arc<Event>, const MAX: usize = EVENTS_MAX> {
     next: u64,
-    ring: VecDeque<Arc<Event>>,
+    ring: VecDeque<T>,
 }
 
-impl Events {
-    pub(crate) fn push(&mut self, wall: Wall, kind: EventKind) {
-        if self.ring.len() >= EVENTS_MAX {
+impl<T, const MAX: usize> Default for Events<T, MAX> {
+    fn default() -> Self {
+        Self { next: 0, ring: VecDeque::new() }
+    }
+}
+
+impl<T, const MAX: usize> Events<T, MAX> {
+    /// Adds the event that `event` builds from the next sequence number.
+    pub fn push(&mut self, event: impl FnOnce(u64) -> T) -> &T {
+        if self.ring.len() >= MAX {
             self.ring.pop_front();
         }
-        self.ring.push_back(Arc::new(Event { sequence: self.next, wall, kind }));
+        self.ring.push_back(event(self.next));
         self.next += 1;
+        &self.ring[self.ring.len() - 1]
+    }
+
+    /// Leaves a gap of `count` sequence numbers.
+    pub fn skip(&mut self, count: u64) {
+        self.next += count;
     }
 
     /// The sequence number of the next event.
@@ -255,10 +268,16 @@ impl Events {
         self.next
     }
 
+    /// All stored events, oldest first.
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.ring.iter()
+    }
+}
+
+impl Events {
     /// Events with a sequence number of at least `sequence`, oldest first.
     pub fn since(&self, sequence: u64) -> impl Iterator<Item = &Arc<Event>> {
-        let oldest = self.next - self.ring.len() as u64;
-        self.ring.iter().skip(sequence.saturating_sub(oldest) as usize)
+        self.ring.range(self.ring.partition_point(|event| event.sequence < sequence)..)
     }
 }
 
@@ -280,7 +299,7 @@ impl Journal {
     /// not push out all other events.
     pub(crate) fn note_joiner(&mut self, now: Moment, who: String) {
         let kind = EventKind::NotLetIn(who);
-        if self.events.ring.iter().any(|event| event.kind == kind) {
+        if self.events.iter().any(|event| event.kind == kind) {
             return;
         }
         if now.time >= self.joiners.1 {
@@ -294,7 +313,7 @@ impl Journal {
 
     /// Records an event.
     pub(crate) fn note(&mut self, now: Moment, kind: EventKind) {
-        self.events.push(now.wall, kind);
+        self.events.push(|sequence| Arc::new(Event { sequence, wall: now.wall, kind }));
     }
 
     /// Counts a refusal.

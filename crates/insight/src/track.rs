@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Now, Time, Wall};
+use canary_core::{Events, Now, Time, Wall};
 
 use crate::cause::Cause;
 use crate::evidence::Layer;
@@ -30,8 +30,7 @@ const REPLACED: &str = " Another incident explains it now.";
 pub(crate) struct Tracker {
     tracked: BTreeMap<String, Tracked>,
     closed: VecDeque<(Time, String, Arc<Incident>)>,
-    events: VecDeque<Event>,
-    sequence: u64,
+    events: Events<Event, EVENTS_MAX>,
     /// When incidents began that were open when this bot stopped, and when it started again.
     former: (BTreeMap<Id, Wall>, Time),
 }
@@ -254,11 +253,7 @@ impl Tracker {
     }
 
     fn happened(&mut self, change: Change, incident: Arc<Incident>, now: Now) {
-        self.sequence += 1;
-        self.events.push_back(Event { sequence: self.sequence, at: now.wall, change, incident });
-        if self.events.len() > EVENTS_MAX {
-            self.events.pop_front();
-        }
+        self.events.push(|before| Event { sequence: before + 1, at: now.wall, change, incident });
     }
 
     /// Open incidents: the most severe first, then the largest.

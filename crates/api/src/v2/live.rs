@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use canary_core::{RowState, Snapshot, Version, Wall};
+use canary_core::{Events, RowState, Snapshot, Version, Wall};
 use canary_history::{Note, when};
 use canary_insight::Report;
 use http::StatusCode;
@@ -130,9 +130,7 @@ pub(crate) struct Live {
 /// The stored events, and the positions up to which the sources were read.
 #[derive(Debug, Default)]
 struct Journal {
-    /// The sequence number of the next event. Zero before the first check.
-    next: u64,
-    ring: VecDeque<Arc<Event>>,
+    events: Events<Arc<Event>, EVENTS_MAX>,
     /// The positions up to which the events of the mesh and the events of incidents were read.
     read: (u64, u64),
     verdict: String,
@@ -205,7 +203,7 @@ impl Live {
     /// Returns the events with a larger sequence number, oldest first.
     pub(super) fn after(&self, sequence: u64) -> Vec<Arc<Event>> {
         let journal = self.journal();
-        journal.ring.iter().filter(|event| event.sequence > sequence).cloned().collect()
+        journal.events.iter().filter(|event| event.sequence > sequence).cloned().collect()
     }
 
     /// Adds a mark.
@@ -258,19 +256,13 @@ impl Journal {
     /// The first sequence number is derived from the time, so that numbers increase across
     /// restarts. They stay small enough for JavaScript.
     fn begin(&mut self, now: Wall) {
-        if self.next == 0 {
-            self.next = now.unix_millis().saturating_mul(1_000).clamp(1, 1 << 52);
+        if self.events.next() == 0 {
+            self.events.skip(now.unix_millis().saturating_mul(1_000).clamp(1, 1 << 52));
         }
     }
 
     fn push(&mut self, event: impl FnOnce(u64) -> Event) -> Arc<Event> {
-        let event = Arc::new(event(self.next));
-        self.next += 1;
-        if self.ring.len() >= EVENTS_MAX {
-            self.ring.pop_front();
-        }
-        self.ring.push_back(Arc::clone(&event));
-        event
+        Arc::clone(self.events.push(|sequence| Arc::new(event(sequence))))
     }
 
     fn look(
@@ -286,13 +278,13 @@ impl Journal {
         let (mesh_from, incidents_after) = self.read;
         for event in snapshot.events.since(mesh_from) {
             // Events that were dropped before they were read also leave a gap in these numbers.
-            self.next += event.sequence.saturating_sub(self.read.0);
+            self.events.skip(event.sequence.saturating_sub(self.read.0));
             self.read.0 = event.sequence + 1;
             let event = self.push(|sequence| Event::of_mesh(sequence, event));
             messages.push(Message::new(Topic::of(&event), Some(event.sequence), &*event));
         }
         for event in report.events.iter().filter(|event| event.sequence > incidents_after) {
-            self.next += event.sequence.saturating_sub(self.read.1 + 1);
+            self.events.skip(event.sequence.saturating_sub(self.read.1 + 1));
             self.read.1 = event.sequence;
             let event = self.push(|sequence| Event::of_incident(sequence, event));
             messages.push(Message::new(Topic::Incident, Some(event.sequence), &*event));
