@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    BurstId, CallError, CallId, CheckReport, Core, ExternalCheck, Failure, Output, PortResult,
-    ProbeId, ProbeReport, Record, Request, RequestId, Response, Secured, Snapshot, Trace, TraceId,
+    BurstId, CallError, CallId, CheckReport, Core, ExternalCheck, Output, PortResult, ProbeId,
+    Record, Request, RequestId, Response, Secured, Snapshot, Trace, TraceId,
 };
 use canary_net::tls::{Facts, PeerNames};
 use canary_net::{Alarm, Boxed, RefusedClients};
@@ -359,29 +359,21 @@ impl Driver {
         match output {
             Output::Probe { id, peer, packets, .. } => {
                 let prober = Arc::clone(&self.parts.prober);
-                let original = self.parts.old_bots.clone().filter(|_| v1::is_old_bot(&peer));
+                let old_bots = self.parts.old_bots.clone();
                 self.run(async move {
-                    let mut probed = prober.probe(&peer, original.is_some(), packets).await;
-                    if let (Some(original), ProbeReport::Answered { .. }) =
-                        (original, &probed.report)
-                        && original.is_another(&peer)
-                    {
-                        probed.report = ProbeReport::Failed(Failure::Identity);
-                    }
-                    Done::Probe(id, probed)
+                    Done::Probe(id, v1::probe(&prober, old_bots.as_ref(), &peer, packets).await)
                 });
             }
             Output::Call { id, target, peer, request, timeout } => {
                 let links = Arc::clone(&self.parts.links);
-                let original = self.parts.old_bots.clone();
-                if let Some(original) =
-                    original.filter(|_| v1::may_reach_old_bot(peer.as_deref(), &request))
+                if v1::may_reach_old_bot(peer.as_deref(), &request)
+                    && let Some(old_bots) = self.parts.old_bots.clone()
                 {
                     let heartbeat =
                         |peer: &Record| self.parts.core.heartbeat_of(peer.instance).unwrap_or(0);
                     let peer = peer.map(|peer| (Arc::clone(&peer), heartbeat(&peer)));
                     self.run(async move {
-                        let asked = pin!(original.call_peer(peer, &target, request));
+                        let asked = pin!(old_bots.call_peer(peer, &target, request));
                         Done::Call(id, links.within(&target, timeout, asked).await)
                     });
                     return None;

@@ -20,6 +20,27 @@ pub(crate) use server::{METHODS, OldBotService, PUSH_PATH, SHORT_BYTES_MAX};
 
 use std::str::FromStr;
 
+use canary_core::{Failure, Packets, ProbeReport, Record};
+
+use crate::prober::{Probed, Prober};
+
+/// Probes `peer` in its protocol. The answer of an old bot has no name, so `host` decides whether
+/// another node answered.
+pub(crate) async fn probe(
+    prober: &Prober,
+    host: Option<&Host>,
+    peer: &Record,
+    packets: Packets,
+) -> Probed {
+    let host = host.filter(|_| is_old_bot(peer));
+    let mut probed = prober.probe(peer, host.is_some(), packets).await;
+    let is_answered = matches!(probed.report, ProbeReport::Answered { .. });
+    if is_answered && host.is_some_and(|host| host.is_another(peer)) {
+        probed.report = ProbeReport::Failed(Failure::Identity);
+    }
+    probed
+}
+
 /// The protocols that a bot uses with its peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
