@@ -119,13 +119,13 @@ pub struct Turns {
     /// For a pair to a node that takes part in gossip.
     pub regular: Duration,
     /// For a pair to a node outside gossip, which is measured less often.
-    pub seldom: Duration,
+    pub outside_gossip: Duration,
 }
 
 impl Turns {
     /// The limit for the pair to this node.
     pub fn of(&self, target: &MemberView) -> Duration {
-        if target.takes_part { self.regular } else { self.seldom }
+        if target.takes_part { self.regular } else { self.outside_gossip }
     }
 }
 
@@ -172,12 +172,15 @@ impl Snapshot {
         if source.is_some_and(|source| !source.takes_part) {
             let nodes = u32::try_from(self.members.len()).unwrap_or(u32::MAX);
             let all = RANDOM_TURN.saturating_mul(nodes.saturating_mul(RANDOM_ROUNDS));
-            return Turns { regular: all, seldom: all };
+            return Turns { regular: all, outside_gossip: all };
         }
         let within = |interval: Duration| interval * TURNS + TURN_MARGIN;
-        let seldom = self.members.iter().find(|member| !member.takes_part);
+        let outside_gossip = self.members.iter().find(|member| !member.takes_part);
         let regular = within(self.planned_interval);
-        Turns { regular, seldom: seldom.map_or(regular, |member| within(member.interval)) }
+        Turns {
+            regular,
+            outside_gossip: outside_gossip.map_or(regular, |member| within(member.interval)),
+        }
     }
 }
 

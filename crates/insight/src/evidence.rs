@@ -132,9 +132,9 @@ pub(crate) struct Evidence<'a> {
     lost: Vec<Option<(Time, bool)>>,
     /// By source: pairs that were good when they were last measured, as far as this bot knows.
     pub(crate) good: Vec<FixedBitSet>,
-    /// The same without original bots, which are measured rarely. Empty if there are none.
+    /// The same without old bots, which are measured rarely. Empty if there are none.
     good_lately: Vec<FixedBitSet>,
-    /// By source: since when it has measured all pairs except those with original bots, and since
+    /// By source: since when it has measured all pairs except those with old bots, and since
     /// when it has measured all pairs. For slowness and loss, both are the time of the latest
     /// frame.
     good_since: Vec<(Time, Time)>,
@@ -191,16 +191,16 @@ impl<'a> Evidence<'a> {
             return None;
         }
         let (mut all, mut witnesses, mut present) = (empty(matrix), empty(matrix), empty(matrix));
-        let (mut regular, mut outsider_interval) = (empty(matrix), Duration::ZERO);
+        let (mut regular, mut old_bot_interval) = (empty(matrix), Duration::ZERO);
         for (index, node) in matrix.nodes().filter(|(_, node)| node.expected) {
             all.set(index, true);
             witnesses.set(index, is_witness(node));
             present.set(index, node.status.is_present());
-            regular.set(index, node.takes_part);
-            outsider_interval = if node.takes_part {
-                outsider_interval
+            regular.set(index, node.can_gossip);
+            old_bot_interval = if node.can_gossip {
+                old_bot_interval
             } else {
-                outsider_interval.max(node.interval)
+                old_bot_interval.max(node.interval)
             };
         }
         let mut evidence = Self {
@@ -215,7 +215,7 @@ impl<'a> Evidence<'a> {
             bad: vec![Vec::new(); matrix.len()],
             lost: vec![None; matrix.len()],
             good: vec![empty(matrix); matrix.len()],
-            good_lately: if outsider_interval > Duration::ZERO {
+            good_lately: if old_bot_interval > Duration::ZERO {
                 vec![empty(matrix); matrix.len()]
             } else {
                 Vec::new()
@@ -251,7 +251,7 @@ impl<'a> Evidence<'a> {
             evidence.good[index] = good;
             evidence.good_since[index] = if layer.is_hard() || layer == Layer::Unsteady {
                 let lately = evidence.measured_since(node);
-                (lately, lately.back(outsider_interval.saturating_sub(matrix.pair_interval())))
+                (lately, lately.back(old_bot_interval.saturating_sub(matrix.pair_interval())))
             } else {
                 (node.row_data.framed_at, node.row_data.framed_at)
             };
@@ -453,7 +453,7 @@ impl<'a> Evidence<'a> {
         }
     }
 
-    /// Since when a node has measured all its pairs, except those with original bots, as far as its
+    /// Since when a node has measured all its pairs, except those with old bots, as far as its
     /// row shows.
     fn measured_since(&self, node: &Node) -> Time {
         let interval = node.interval.max(self.matrix.pair_interval());
@@ -467,7 +467,7 @@ impl<'a> Evidence<'a> {
     pub(crate) fn results_since(&self, began: Option<Time>) -> Results {
         let mut results = Results::default();
         for (index, node) in self.matrix.nodes() {
-            if self.present.contains(index) && node.takes_part && !node.is_behind {
+            if self.present.contains(index) && node.can_gossip && !node.is_behind {
                 let is_complete = began.is_none_or(|began| self.measured_since(node) >= began);
                 results.nodes += 1;
                 results.current += usize::from(node.row_holds);

@@ -56,7 +56,7 @@ pub(crate) struct Node {
     /// Whether its row is current, outdated or silent, or the node is dead.
     pub(crate) row_state: RowState,
     /// Whether it takes part in gossip. Old bots do not.
-    pub(crate) takes_part: bool,
+    pub(crate) can_gossip: bool,
     /// Whether its row is evidence of failures: the node is alive, its row advances and is current,
     /// and the results in it are recent.
     pub(crate) is_witness: bool,
@@ -84,7 +84,7 @@ struct Observed<'a> {
     expected: bool,
     evidence_at: Time,
     interval: Duration,
-    takes_part: bool,
+    can_gossip: bool,
     row: Option<&'a Row>,
     row_state: RowState,
     row_holds: bool,
@@ -99,7 +99,7 @@ impl<'a> Observed<'a> {
             expected: view.expected,
             evidence_at: view.evidence_at,
             interval: view.interval,
-            takes_part: view.takes_part,
+            can_gossip: view.takes_part,
             row: view.row.as_deref(),
             row_state: snapshot.row_state(view),
             row_holds: view.row_holds,
@@ -124,7 +124,7 @@ impl Matrix {
             expected: true,
             evidence_at: now,
             interval: snapshot.pair_interval,
-            takes_part: true,
+            can_gossip: true,
             row: snapshot.own_row.as_deref(),
             row_state: RowState::Current,
             row_holds: true,
@@ -132,7 +132,7 @@ impl Matrix {
         };
         let others = snapshot.nodes().map(|view| Observed::of(view, snapshot));
         let turns = snapshot.turns(None);
-        let turns_of_originals = snapshot
+        let turns_of_old_bots = snapshot
             .nodes()
             .find(|view| !view.takes_part)
             .map_or(turns, |view| snapshot.turns(Some(view)));
@@ -144,7 +144,7 @@ impl Matrix {
         };
         let has_quality = self.index.len().pow(2) <= QUALITY_PAIRS_MAX;
         for observed in std::iter::once(own).chain(others) {
-            let Observed { record, takes_part, row, row_state, .. } = observed;
+            let Observed { record, can_gossip, row, row_state, .. } = observed;
             let Some(&index) = self.index.get(&record.name) else { continue };
             let places = row.and_then(|row| self.places_of(row));
             let nodes = self.nodes.len();
@@ -152,7 +152,7 @@ impl Matrix {
             node.row_data.fit(nodes, has_quality);
             if let (Some(row), Some(places)) = (row, places) {
                 node.expires = row.frame().secured().map(|secured| secured.expires);
-                let turns = if takes_part { turns } else { turns_of_originals };
+                let turns = if can_gossip { turns } else { turns_of_old_bots };
                 let pace = Pace { turns, ..pace };
                 node.row_data.read(row, record.succession(), &places, &present, now, pace);
             }
@@ -161,21 +161,21 @@ impl Matrix {
             node.interval = observed.interval;
             node.expected = observed.expected;
             node.evidence_at = observed.evidence_at;
-            node.takes_part = takes_part;
+            node.can_gossip = can_gossip;
             node.row_state = row_state;
             node.is_heard = row_state.is_heard();
-            // An original bot does not publish changes at once, and measures rarely. So its row is
+            // An old bot does not publish changes at once, and measures rarely. So its row is
             // only right up to its latest frame.
             node.holds_at =
-                if takes_part { observed.row_holds_at } else { node.row_data.framed_at };
+                if can_gossip { observed.row_holds_at } else { node.row_data.framed_at };
             // If a newer row has not arrived yet, it may contradict this one.
-            node.row_holds = observed.row_holds || !takes_part;
+            node.row_holds = observed.row_holds || !can_gossip;
             let is_behind = node.is_heard && node.row_data.behind > 1;
             node.is_witness = row_state == RowState::Current && !is_behind;
             node.has_samples = node.is_heard && !is_behind;
-            // An original bot measures each pair rarely. That is no fault, but its results are
+            // An old bot measures each pair rarely. That is no fault, but its results are
             // still old.
-            node.is_behind = is_behind && takes_part;
+            node.is_behind = is_behind && can_gossip;
         }
     }
 
@@ -324,7 +324,7 @@ impl Node {
             holds_at: Time::ZERO,
             row_holds: false,
             row_state: RowState::Silent,
-            takes_part: true,
+            can_gossip: true,
             is_witness: false,
             has_samples: false,
             is_heard: false,

@@ -15,7 +15,7 @@ use crate::text::{Sentence, count, list};
 pub(crate) fn findings(snapshot: &Snapshot, is_cut_off: bool) -> Vec<Finding> {
     let mut findings: Vec<_> = name_conflict(snapshot).into_iter().collect();
     let stuck = snapshot.stuck();
-    findings.extend(originals(snapshot, &stuck));
+    findings.extend(stuck_old_bots(snapshot, &stuck));
     if !is_cut_off {
         findings.extend(targets(snapshot, &stuck));
     }
@@ -43,9 +43,9 @@ fn name_conflict(snapshot: &Snapshot) -> Option<Finding> {
     ))
 }
 
-/// Old bots whose loops are stuck. Other original bots still list and
+/// Old bots whose loops are stuck. Other old bots still list and
 /// measure them, so nothing else reports the problem.
-fn originals<'a>(
+fn stuck_old_bots<'a>(
     snapshot: &'a Snapshot,
     stuck: &'a BTreeSet<&Target>,
 ) -> impl Iterator<Item = Finding> + use<'a> {

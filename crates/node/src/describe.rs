@@ -37,7 +37,7 @@ pub struct Described {
 pub enum DescribeError {
     /// The source does not speak our protocol.
     #[error("{0} is an old (Go) bot, which tells no details")]
-    Original(NodeName),
+    OldBot(NodeName),
     /// Too many requests are under way.
     #[error("too many details are being asked for; try again in a second")]
     Busy,
@@ -78,7 +78,7 @@ impl Describer {
     ) -> Result<Described, DescribeError> {
         let name = &source.record.name;
         if v1::is_old_bot(&source.record) {
-            return Err(DescribeError::Original(name.clone()));
+            return Err(DescribeError::OldBot(name.clone()));
         }
         let key = (source.record.instance, target.clone());
         if let Some((at, result)) = self.kept(&key) {

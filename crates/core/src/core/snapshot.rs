@@ -98,6 +98,7 @@ pub struct MemberView {
     pub interval: Duration,
     /// Whether it takes part in gossip. A node that does not measures at intervals of its own, and
     /// other members publish its row.
+    #[doc(alias = "can_gossip")]
     pub takes_part: bool,
     /// Whether it reports missing nodes. A bot that does not is of the first release, which has no
     /// marks and no history.

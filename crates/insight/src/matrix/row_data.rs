@@ -208,7 +208,7 @@ impl RowData {
             // A frame repeats attempts of earlier frames. Patches are no fair sample, because they
             // contain only changes.
             let is_sample = !news.is_patch && news.attempted > read_until;
-            // Original bots are measured less often.
+            // Old bots are measured less often.
             let attempts = if present.contains(target as usize) { attempts } else { 1 };
             self.attempted_at = self.attempted_at.max(news.attempted);
             match news.cell.state {
@@ -224,8 +224,11 @@ impl RowData {
                     self.unsteady.see(target, None, news.attempted, pair_interval);
                 }
             }
-            let within =
-                if present.contains(target as usize) { turns.regular } else { turns.seldom };
+            let within = if present.contains(target as usize) {
+                turns.regular
+            } else {
+                turns.outside_gossip
+            };
             let is_overdue = unmeasured(news.cell.state.into(), news.cell.age(), within, true)
                 == Some(Unmeasured::SourceBusy);
             if (target as usize) < self.overdue.len() {

@@ -606,19 +606,19 @@ const PROTOCOLS: &[&str] = &["mesh.v1.MeshService", "mesh.v2.MeshService"];
 /// supports it and the driver runs.
 pub(super) fn services(
     ours: Arc<MeshService>,
-    original: Option<Arc<v1::OldBotService>>,
+    old_bots: Option<Arc<v1::OldBotService>>,
 ) -> Service {
-    let (snapshot, has_original) = (ours.snapshot.clone(), original.is_some());
+    let (snapshot, hosts_old_bots) = (ours.snapshot.clone(), old_bots.is_some());
     let health = Health::new(Box::new(move |service| {
         let is_known = service.is_empty() || PROTOCOLS.contains(&service);
-        let is_spoken = has_original || service != PROTOCOLS[0];
+        let is_spoken = hosts_old_bots || service != PROTOCOLS[0];
         let age = clock::now().time.since(snapshot.borrow().now.time);
         is_known.then_some(is_spoken && age < STUCK_AFTER)
     }));
     let mut services: Vec<(_, _, Arc<dyn Calls>)> =
         vec![(PROTOCOLS[1], METHODS, ours), (HEALTH_SERVICE, Health::METHODS, health)];
-    if let Some(original) = original {
-        services.push((PROTOCOLS[0], v1::METHODS, original));
+    if let Some(old_bots) = old_bots {
+        services.push((PROTOCOLS[0], v1::METHODS, old_bots));
     }
     Service::new(services, PROTOCOLS)
 }

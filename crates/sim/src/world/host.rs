@@ -33,7 +33,7 @@ pub(super) struct Host {
     pub(super) labels: Labels,
     /// `None` while none of our bots runs here.
     pub(super) core: Option<Core>,
-    /// `None` while no original bot runs here.
+    /// `None` while no old bot runs here.
     pub(super) old_bot: Option<OldBot>,
     /// The state for hosting old bots, if the process does this.
     pub(super) hosting: Option<Hosts>,
@@ -192,7 +192,7 @@ pub(super) struct Knock {
 #[derive(Debug)]
 pub(super) enum Input {
     Wake,
-    /// A message between original bots and ours.
+    /// A message between old bots and ours.
     V1(V1),
     /// A starved process may run again.
     Thaw,

@@ -46,7 +46,7 @@ pub(super) enum Reply {
 #[derive(Debug)]
 pub(super) enum Then {
     Nothing,
-    /// Calls of an original bot itself.
+    /// Calls of an old bot itself.
     Joined,
     Pinged(NodeName, u32),
     Measured(NodeName, Time),
@@ -58,7 +58,7 @@ pub(super) enum Then {
 pub(super) enum V1 {
     /// One of our bots checks its old bots.
     Look,
-    /// A loop of an original bot.
+    /// A loop of an old bot.
     Join,
     Measure,
     Push,
@@ -95,21 +95,21 @@ impl V1 {
 
 /// Functions for tests and scenarios.
 impl World {
-    /// The same world. Our bots that start from now on host original bots.
+    /// The same world. Our bots that start from now on host old bots.
     #[must_use]
     pub fn with_old_bots(mut self) -> Self {
         self.hosts_old_bots = true;
         self
     }
 
-    /// Adds a host with an original bot that joins at `seeds`.
+    /// Adds a host with an old bot that joins at `seeds`.
     pub fn add_old_bot(&mut self, name: &str, seeds: &[HostId]) -> HostId {
         let id = self.place(name, super::target_of(HostId(self.hosts.len())));
         self.start_old_bot(id, seeds);
         id
     }
 
-    /// Starts an original bot on a host that has no process.
+    /// Starts an old bot on a host that has no process.
     pub fn start_old_bot(&mut self, id: HostId, seeds: &[HostId]) {
         let seeds = seeds.iter().map(|seed| self.hosts[seed.0].target.clone()).collect();
         let host = &mut self.hosts[id.0];
@@ -120,53 +120,53 @@ impl World {
         self.begin_loops(id);
     }
 
-    /// From now on, the loops of an original bot are stuck.
+    /// From now on, the loops of an old bot are stuck.
     pub fn wedge_old_bot(&mut self, id: HostId) {
         if let Some(old_bot) = &mut self.hosts[id.0].old_bot {
             old_bot.stuck = true;
         }
     }
 
-    /// All hosts with a running original bot.
+    /// All hosts with a running old bot.
     pub fn old_bots(&self) -> impl Iterator<Item = HostId> + '_ {
         let hosts = self.hosts.iter().enumerate();
         hosts.filter(|(_, host)| host.old_bot.is_some()).map(|(index, _)| HostId(index))
     }
 
-    /// Whether an original bot received a request during its own join. Then it hangs forever.
+    /// Whether an old bot received a request during its own join. Then it hangs forever.
     pub fn old_bot_died(&self, id: HostId) -> bool {
         self.hosts[id.0].old_bot.as_ref().is_some_and(|old_bot| old_bot.died)
     }
 
-    /// Sets how long an original bot takes to answer a request to join.
+    /// Sets how long an old bot takes to answer a request to join.
     pub fn slow_old_bot(&mut self, id: HostId, joins_take: Duration) {
         if let Some(old_bot) = &mut self.hosts[id.0].old_bot {
             old_bot.joins_take = joins_take;
         }
     }
 
-    /// How many samples an original bot received, including repeated ones.
+    /// How many samples an old bot received, including repeated ones.
     pub fn samples_sent_to_old_bot(&self, id: HostId) -> usize {
         self.hosts[id.0].old_bot.as_ref().map_or(0, |old_bot| old_bot.samples_pushed)
     }
 
-    /// How many requests to join an original bot received.
+    /// How many requests to join an old bot received.
     pub fn joins_at_old_bot(&self, id: HostId) -> usize {
         self.hosts[id.0].old_bot.as_ref().map_or(0, |old_bot| old_bot.joins)
     }
 
-    /// How many calls an original bot never answers.
+    /// How many calls an old bot never answers.
     pub fn held_by_old_bot(&self, id: HostId) -> usize {
         self.hosts[id.0].old_bot.as_ref().map_or(0, |old_bot| old_bot.held)
     }
 
-    /// The nodes that an original bot knows.
+    /// The nodes that an old bot knows.
     pub fn known_to_old_bot(&self, id: HostId) -> Vec<NodeName> {
         let old_bot = self.hosts[id.0].old_bot.as_ref();
         old_bot.map_or_else(Vec::new, |old_bot| old_bot.nodes.keys().cloned().collect())
     }
 
-    /// The pairs for which an original bot has a sample, and when each was measured.
+    /// The pairs for which an old bot has a sample, and when each was measured.
     pub fn samples_of_old_bot(&self, id: HostId) -> BTreeMap<(NodeName, NodeName), u64> {
         let old_bot = self.hosts[id.0].old_bot.as_ref();
         let samples = old_bot.into_iter().flat_map(|old_bot| old_bot.samples.values());

@@ -11,7 +11,7 @@ use super::{Message, Reply, Then, V1};
 use crate::world::host::Input;
 use crate::world::{HostId, World};
 
-/// How often an original bot joins, measures, pushes and pings, and when it repeats a ping that was
+/// How often an old bot joins, measures, pushes and pings, and when it repeats a ping that was
 /// not answered.
 const JOIN_INTERVAL: Duration = Duration::from_secs(3);
 const MEASURE_INTERVAL: Duration = Duration::from_secs(3);
@@ -128,7 +128,7 @@ impl World {
         Some(Reply::Empty)
     }
 
-    /// Some random nodes that an original bot considers reachable.
+    /// Some random nodes that an old bot considers reachable.
     fn some_nodes(&mut self, id: HostId, count: usize) -> Vec<(NodeName, Target)> {
         let old_bot = self.hosts[id.0].old_bot.as_ref();
         let nodes = old_bot.into_iter().flat_map(|old_bot| &old_bot.nodes);
