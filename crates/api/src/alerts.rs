@@ -22,7 +22,7 @@ use http::{HeaderValue, StatusCode, header};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::push::request::{Answer, Connection, Post, Problem, Told};
+use crate::push::request::{Connection, Delivered, FailureThrottle, Post, Problem};
 use crate::state::Api;
 use counts::AlertCounts;
 
@@ -117,7 +117,7 @@ impl AlertReceiver {
         now: Wall,
         version: &str,
         connection: &mut Option<Connection>,
-    ) -> Result<Answer, Problem> {
+    ) -> Result<Delivered, Problem> {
         let body = match self.protocol {
             AlertProtocol::Alertmanager => message::for_alertmanager(message, from, now),
             AlertProtocol::Webhook => message::for_webhook(message, from),
@@ -244,7 +244,7 @@ struct Delivery<'a> {
     version: &'a str,
     counts: &'a AlertCounts,
     connection: Option<Connection>,
-    told: Told,
+    throttle: FailureThrottle,
     is_failing: bool,
     pause: Duration,
     next: Instant,
@@ -257,7 +257,7 @@ impl<'a> Delivery<'a> {
             version,
             counts,
             connection: None,
-            told: Told::default(),
+            throttle: FailureThrottle::default(),
             is_failing: false,
             pause: PAUSES.0,
             next: Instant::now(),
@@ -281,7 +281,7 @@ impl<'a> Delivery<'a> {
         self.connection = None;
         self.is_failing = true;
         counts.failed.fetch_add(1, Relaxed);
-        if let Some(left_out) = self.told.allows(&problem.kind) {
+        if let Some(left_out) = self.throttle.allows(&problem.kind) {
             tracing::warn!(
                 receiver = %receiver.url,
                 incident = %message.incident.id,

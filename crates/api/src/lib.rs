@@ -59,7 +59,7 @@ pub trait Source: Send + Sync + 'static {
     fn remove(&self, name: NodeName, by: String) -> Removing;
     /// Requests from the node `source` the details of its pair to `target`, which only that node
     /// has.
-    fn describe(&self, source: MemberView, target: NodeName) -> Telling;
+    fn describe(&self, source: MemberView, target: NodeName) -> DetailFuture;
     /// Finds the route from one node to another.
     fn route(&self, source: NodeName, target: NodeName) -> Routing {
         drop((source, target));
@@ -153,7 +153,7 @@ pub type Removing = Pin<Box<dyn Future<Output = Result<(), NotRemoved>> + Send>>
 
 /// The details that a node has about one of its pairs, and their age, or why the node did not
 /// answer.
-pub type Telling = Pin<Box<dyn Future<Output = Result<(Detail, Duration), String>> + Send>>;
+pub type DetailFuture = Pin<Box<dyn Future<Output = Result<(Detail, Duration), String>> + Send>>;
 
 /// Counters of the mesh's transport.
 #[derive(Clone, Debug, Default)]

@@ -32,7 +32,7 @@ pub use counts::PushProtocol;
 use otlp::Otlp;
 use queue::{Batch, Queue};
 use remote_write::RemoteWrite;
-use request::{Connection, Post, Problem, Told, words};
+use request::{Connection, FailureThrottle, Post, Problem, words};
 
 /// The job name of these metrics, which a scrape would take from its configuration.
 const JOB: &str = "canary-bot";
@@ -215,7 +215,7 @@ fn give_up(push: &Push, outbox: &Outbox, lost: u64) {
 
 async fn deliver(push: &Push, version: &str, outbox: &Outbox) {
     let counts = &outbox.counts;
-    let (mut is_failing, mut told, mut pause) = (false, Told::default(), PAUSES.0);
+    let (mut is_failing, mut throttle, mut pause) = (false, FailureThrottle::default(), PAUSES.0);
     let mut connection = None;
     loop {
         let Some(batch) = outbox.change(|queue| queue.take()) else {
@@ -249,7 +249,7 @@ async fn deliver(push: &Push, version: &str, outbox: &Outbox) {
         };
         connection = None;
         counts.failures.fetch_add(1, Relaxed);
-        if let Some(left_out) = told.allows(&problem.kind) {
+        if let Some(left_out) = throttle.allows(&problem.kind) {
             tracing::warn!(receiver = %push.receiver, why = problem.why, tried_again = problem.is_passing, left_out, "the receiver of metrics does not take them");
         }
         if !problem.is_passing {

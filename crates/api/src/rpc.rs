@@ -7,7 +7,7 @@ use bytes::Bytes;
 use canary_core::Snapshot;
 use canary_rpc::messages::api as pb;
 use canary_rpc::{
-    Answer, Call, Calls, ConnectError, ErrorCode, HEALTH_SERVICE, Health, Method, Service,
+    AnswerFuture, Call, Calls, ConnectError, ErrorCode, HEALTH_SERVICE, Health, Method, Service,
 };
 use tokio::sync::Semaphore;
 
@@ -55,7 +55,7 @@ impl ApiService {
 }
 
 impl Calls for ApiService {
-    fn answer(self: Arc<Self>, call: Call) -> Answer {
+    fn answer(self: Arc<Self>, call: Call) -> AnswerFuture {
         Box::pin(async move {
             match call.method {
                 "ListSamples" => self.list_samples(&call).await,

@@ -33,7 +33,8 @@ use tower::ServiceExt as _;
 use crate::push::counts::Counts;
 use crate::v2::live::Live as Journal;
 use crate::{
-    Config, Content, HistoryState, Messages, Push, PushProtocol, Source, Telling, Transport, routes,
+    Config, Content, DetailFuture, HistoryState, Messages, Push, PushProtocol, Source, Transport,
+    routes,
 };
 
 const TOKEN: &str = "a-token-for-tests";
@@ -101,7 +102,7 @@ impl Source for Mesh {
     }
 
     /// All nodes except the goose answer.
-    fn describe(&self, source: MemberView, _target: NodeName) -> Telling {
+    fn describe(&self, source: MemberView, _target: NodeName) -> DetailFuture {
         let timing = Timing {
             connect: Duration::from_micros(300),
             first_request: Duration::from_micros(700),

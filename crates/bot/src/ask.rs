@@ -38,7 +38,7 @@ pub(crate) struct Server {
     /// The authorities to trust with `https`; the system's authorities if empty.
     ca: Vec<Material>,
     /// Other possible reasons why no bot was found.
-    doubts: Vec<String>,
+    warnings: Vec<String>,
 }
 
 /// An address at which a bot may listen.
@@ -118,7 +118,7 @@ impl Server {
             proxy_login: None,
             advice: WANTS_TOKEN.to_owned(),
             ca: Vec::new(),
-            doubts: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 
@@ -182,8 +182,8 @@ impl Server {
 
     /// Sets other possible reasons why no bot is found.
     #[must_use]
-    pub(crate) fn with_doubts(self, doubts: Vec<String>) -> Self {
-        Self { doubts, ..self }
+    pub(crate) fn with_warnings(self, warnings: Vec<String>) -> Self {
+        Self { warnings, ..self }
     }
 
     /// Reads the first token of a file, or of the pipe that a shell creates for `<(COMMAND)`.
@@ -315,7 +315,7 @@ impl Server {
                 }
             }
         }
-        tried.extend(self.doubts.iter().map(|doubt| format!("\n  {doubt}")));
+        tried.extend(self.warnings.iter().map(|warning| format!("\n  {warning}")));
         Err(AskError::Nowhere { tried })
     }
 

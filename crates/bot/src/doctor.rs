@@ -518,7 +518,7 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                 }
             };
             let other = if key == "source" { "target" } else { "source" };
-            let told = pairs.as_array().into_iter().flatten().map(|pair| {
+            let reported = pairs.as_array().into_iter().flatten().map(|pair| {
                 let word = |key: &str| pair[key].as_str().unwrap_or("?").to_owned();
                 let state = match pair["state"].as_str() {
                     Some("ok") => Way::Ok,
@@ -532,9 +532,9 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                 };
                 (word(other), state)
             });
-            let told: Vec<_> = told.collect();
-            pairs_known += told.len();
-            self.ways(check, told)?;
+            let reported: Vec<_> = reported.collect();
+            pairs_known += reported.len();
+            self.ways(check, reported)?;
         }
         let mut has_others = false;
         for seed in &settings.seeds {

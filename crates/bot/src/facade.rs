@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_api::{
-    Content, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing, Routing, Source,
-    Telling, Transport,
+    Content, DetailFuture, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing,
+    Routing, Source, Transport,
 };
 use canary_core::{MemberView, NodeName, SentAlerts, Snapshot};
 use canary_history::{Note, Wanted};
@@ -105,12 +105,12 @@ impl Source for ReaderSource {
         self.reader.snapshot_age()
     }
 
-    fn describe(&self, source: MemberView, target: NodeName) -> Telling {
+    fn describe(&self, source: MemberView, target: NodeName) -> DetailFuture {
         let reader = self.reader.clone();
         Box::pin(async move {
-            let told =
+            let described =
                 reader.describe(&source, &target).await.map_err(|error| error.to_string())?;
-            Ok((told.detail, told.age))
+            Ok((described.detail, described.age))
         })
     }
 

@@ -13,7 +13,7 @@ use canary_net::{Token, Tokens};
 use canary_node::Seed;
 
 pub use canary_api::fuzz::accept;
-pub use canary_node::fuzz::{flight, mesh_message};
+pub use canary_node::fuzz::{fast_probe, mesh_message};
 
 use crate::settings::Settings;
 use crate::sources::Sources;
@@ -29,7 +29,7 @@ pub const TARGETS: &[(&str, Take)] = &[
     ("pem", pem),
     ("authorization", authorization),
     ("accept", accept),
-    ("flight", flight),
+    ("fast_probe", fast_probe),
     ("history", history),
 ];
 

@@ -79,9 +79,9 @@ pub(crate) fn server(access: Access) -> Server {
     problems.extend(unread);
     // If the address of the bot is unknown, its token may belong to another server.
     let is_known = problems.is_empty();
-    let doubts = problems.iter().map(ToString::to_string).collect();
+    let warnings = problems.iter().map(ToString::to_string).collect();
     let server = Server::new(places(&api, || listeners(api.listen.port())));
-    let server = server.with_doubts(doubts).trusting(api.ca);
+    let server = server.with_warnings(warnings).trusting(api.ca);
     match access {
         Access::Open => server,
         _ if !is_known => server.with_token(None, "wants a token, and the settings of this host have mistakes (canary-bot config check); give a token by --token-file".to_owned()),

@@ -104,13 +104,13 @@ fn is_temporary(status: http::StatusCode) -> bool {
 
 fn places(node: &Value) -> Vec<(String, String)> {
     let labels = &node["metadata"]["labels"];
-    let told = |(key, name): &(&str, &str)| {
+    let read_label = |(key, name): &(&str, &str)| {
         Some((
             (*name).to_owned(),
             labels[*key].as_str().filter(|value| !value.is_empty())?.to_owned(),
         ))
     };
-    KEYS.iter().filter_map(told).collect()
+    KEYS.iter().filter_map(read_label).collect()
 }
 
 #[cfg(test)]

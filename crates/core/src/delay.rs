@@ -201,7 +201,7 @@ impl DelayTracker {
             (self.latest, self.confirmed) = (None, None);
             return;
         };
-        if timing.sent_again() || ends.peer_retransmissions > 0 {
+        if timing.has_retransmissions() || ends.peer_retransmissions > 0 {
             return;
         }
         let sample =

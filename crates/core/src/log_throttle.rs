@@ -10,24 +10,24 @@ const PAUSE: Duration = Duration::from_secs(60);
 /// Allows one log line per minute.
 #[derive(Debug, Default)]
 pub struct LogThrottle {
-    again: Time,
+    next_at: Time,
     omitted: u64,
 }
 
 impl LogThrottle {
     /// Allows the first line at once.
     pub const fn new() -> Self {
-        Self { again: Time::ZERO, omitted: 0 }
+        Self { next_at: Time::ZERO, omitted: 0 }
     }
 
     /// Returns how many lines were omitted since the last one. `None` if this line has to be
     /// omitted as well.
     pub fn allows(&mut self, now: Time) -> Option<u64> {
-        if now < self.again {
+        if now < self.next_at {
             self.omitted += 1;
             return None;
         }
-        self.again = now + PAUSE;
+        self.next_at = now + PAUSE;
         Some(std::mem::take(&mut self.omitted))
     }
 }

@@ -249,7 +249,7 @@ impl Pair {
         match attempt {
             Attempt::Ok(timing) => {
                 self.usual_max = timing.total().max(self.usual_max - self.usual_max / 16);
-                if !timing.sent_again() {
+                if !timing.has_retransmissions() {
                     self.pace = Some(timing.total());
                     self.usual.measured(timing.total());
                 }
@@ -301,7 +301,7 @@ impl Pair {
     /// Whether the latency jumped. An attempt with lost packets does not count.
     fn is_jump(&self, attempt: &Attempt) -> bool {
         let Attempt::Ok(timing) = attempt else { return false };
-        let after = Some(timing.total()).filter(|_| !timing.sent_again());
+        let after = Some(timing.total()).filter(|_| !timing.has_retransmissions());
         self.pace.zip(after).is_some_and(|(before, after)| {
             let (low, high) = (before.min(after), before.max(after));
             high > low * 2 && high - low > JUMP_MIN

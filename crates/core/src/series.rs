@@ -81,7 +81,7 @@ impl Timing {
     }
 
     /// Whether the kernel retransmitted packets during the attempt.
-    pub(crate) fn sent_again(&self) -> bool {
+    pub(crate) fn has_retransmissions(&self) -> bool {
         self.kernel.is_some_and(|kernel| kernel.retransmissions > 0)
     }
 }
@@ -107,7 +107,7 @@ pub struct Series {
     /// Smoothed difference between successive totals in nanoseconds (RFC 3550 section 6.4.1).
     jitter: Option<f64>,
     /// Segments that the kernel retransmitted since the latest frame.
-    sent_again: u32,
+    retransmissions_in_frame: u32,
     /// The previous total, for the jitter.
     previous: Option<Duration>,
     /// When an attempt last succeeded, by our clock.
@@ -196,18 +196,19 @@ impl Series {
         if let Some(kernel) = timing.kernel {
             self.segments += u64::from(kernel.segments);
             self.retransmissions += u64::from(kernel.retransmissions);
-            self.sent_again = self.sent_again.saturating_add(kernel.retransmissions);
+            self.retransmissions_in_frame =
+                self.retransmissions_in_frame.saturating_add(kernel.retransmissions);
         }
     }
 
     /// Segments that the kernel retransmitted since the latest frame.
     pub fn sent_again(&self) -> u32 {
-        self.sent_again
+        self.retransmissions_in_frame
     }
 
     /// Resets the retransmission counter after its value was published.
     pub(crate) fn reset_retransmissions(&mut self) {
-        self.sent_again = 0;
+        self.retransmissions_in_frame = 0;
     }
 
     /// Attempts in the loss window, and how many of them failed.
@@ -240,7 +241,7 @@ impl Series {
             state,
             age_ticks: u32::try_from(ticks(label).saturating_sub(ticks(begun))).unwrap_or(u32::MAX),
             loss: u8::try_from((lost * 255).div_ceil(attempts.max(1))).unwrap_or(u8::MAX),
-            retransmissions: u8::try_from(self.sent_again).unwrap_or(u8::MAX),
+            retransmissions: u8::try_from(self.retransmissions_in_frame).unwrap_or(u8::MAX),
         }
     }
 }

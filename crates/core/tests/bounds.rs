@@ -15,7 +15,7 @@ use canary_core::{
     Instance, KernelTiming, Labels, Lines, NodeName, Output, ProbeReport, Record, Refusal, Request,
     RequestId, Response, Roster, RowNews, State, Status, Target, Wall,
 };
-use support::{Deed, admit, answer_of, at, core, drain, fails, play, record, tell, well};
+use support::{Mock, admit, answer_of, at, core, drain, fails, play, record, tell, well};
 
 fn refused(core: &Core, refusal: Refusal) -> u64 {
     core.snapshot(at(0)).refusals.of(refusal)
@@ -234,7 +234,7 @@ fn requests_of_peers_do_not_delay_the_own_row_or_digests() {
 /// Runs a core with one member, `owl`. Every probe of it ends with `report`.
 fn measure(core: &mut Core, report: impl Fn(&Record) -> ProbeReport, until: u64) {
     play(core, 0, until, |output, _| match output {
-        Output::Probe { peer, .. } => Deed::Probe(report(peer)),
+        Output::Probe { peer, .. } => Mock::Probe(report(peer)),
         output => well(output),
     });
 }

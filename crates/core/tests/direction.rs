@@ -11,7 +11,7 @@ use canary_core::{
     BothEnds, Cell, Config, Core, Frame, KernelTiming, Lost, Output, Packets, ProbeReport, Roster,
     Row, Timing, Wall,
 };
-use support::{Deed, admit, at, core, record, well};
+use support::{Mock, admit, at, core, record, well};
 
 /// A probe as both hosts see it. By default nothing was lost, and the request and its answer take
 /// 10 ms each.
@@ -57,12 +57,12 @@ fn measured(results: &[Timing]) -> Core {
     support::play(&mut core, 0, 60_000, |output, _| match (output, well(output)) {
         (
             Output::Probe { packets: Packets::Usual, .. },
-            Deed::Probe(ProbeReport::Answered { name, incarnation, instance, timing }),
+            Mock::Probe(ProbeReport::Answered { name, incarnation, instance, timing }),
         ) => {
             let timing = results.next().copied().unwrap_or(timing);
-            Deed::Probe(ProbeReport::Answered { timing, name, incarnation, instance })
+            Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance })
         }
-        (_, deed) => deed,
+        (_, mock) => mock,
     });
     assert_eq!(results.len(), 0, "too little time");
     core
@@ -142,14 +142,14 @@ fn each_lost_packet_is_published_once() {
     let (mut probes, mut published, mut version) = (0, 0, 0);
     for second in 0..120 {
         support::play(&mut core, second * 1000, (second + 1) * 1000, |output, _| {
-            let Deed::Probe(ProbeReport::Answered { name, incarnation, instance, .. }) =
+            let Mock::Probe(ProbeReport::Answered { name, incarnation, instance, .. }) =
                 well(output)
             else {
                 return well(output);
             };
             probes += 1;
             let timing = if probes % 7 == 6 { seen } else { Seen::default() }.timing();
-            Deed::Probe(ProbeReport::Answered { timing, name, incarnation, instance })
+            Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance })
         });
         let row = core.snapshot(at((second + 1) * 1000)).own_row.unwrap();
         for news in row.news(version).filter(|news| !news.is_patch) {

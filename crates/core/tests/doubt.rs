@@ -13,7 +13,7 @@ use canary_core::{
     Response, Status, Suspicion,
 };
 use support::{
-    Deed, World, admit, answer, answer_of, at, core, drain, entry, fails, introduction, orders,
+    Mock, World, admit, answer, answer_of, at, core, drain, entry, fails, introduction, orders,
     peer_of, play, record, say, status, tell, well,
 };
 
@@ -123,7 +123,7 @@ fn pass_in_vain(core: &mut Core, from: u64, to: u64, peers_heard: bool) -> usize
     let mut pushed = 0;
     play(core, from, to, |output, _| match output {
         Output::Call { request: Request::IndirectProbe(_), .. } if peers_heard => {
-            Deed::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout))))
+            Mock::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout))))
         }
         output => {
             if let Output::Call { request: Request::Exchange(exchange), .. } = output
@@ -173,9 +173,9 @@ fn a_late_probe_result_is_no_sign_of_recent_contact() {
     play(&mut core, 20, 2520, |output, now| match output {
         Output::Probe { peer, .. } if first.is_none() => {
             first = Some(now);
-            Deed::Probe(answer_of(peer)).after(1500)
+            Mock::Probe(answer_of(peer)).after(1500)
         }
-        _ => Deed::Nothing,
+        _ => Mock::Nothing,
     });
     assert!(first.is_some_and(|begun| begun < 900));
     assert!(peers.iter().any(|peer| status(&core, peer, at(2500)) == Status::Suspect));
@@ -197,10 +197,10 @@ fn long_intervals_between_messages_are_not_taken_for_isolation() {
     let mut world = World::new(|output: &Output, now| match output {
         Output::Call { request: Request::IndirectProbe(_), .. } => {
             asked.set(asked.get().or(Some(now)));
-            Deed::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout)))).after(1000)
+            Mock::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout)))).after(1000)
         }
         output if now < 10_000 => well(output),
-        _ => Deed::Nothing,
+        _ => Mock::Nothing,
     });
     for now in (20..100_000).step_by(20) {
         world.step(&mut core, now);
@@ -236,7 +236,7 @@ fn broadcasts_and_indirect_probes_only_go_to_nodes_that_gossip() {
         Output::Call { request: Request::IndirectProbe(_), .. } => {
             assert_eq!(peer_of(output).unwrap().name, hearing.name);
             asked += 1;
-            Deed::Nothing
+            Mock::Nothing
         }
         Output::Probe { peer, .. } if peer.name == deaf[0].name => {
             doubted = true;
@@ -337,7 +337,7 @@ fn suspicions_about_half_of_a_mesh_do_not_delay_measurements() {
             output => fails(output, Failure::Timeout).after(3000),
         },
         Output::Call { request: Request::IndirectProbe(_), .. } => {
-            Deed::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout))))
+            Mock::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout))))
         }
         output => well(output),
     });

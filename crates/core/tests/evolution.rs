@@ -12,7 +12,7 @@ use canary_core::{
     CellView, Config, Core, Exchange, Failure, Frame, JoinAnswer, Note, Output, Patch, ProbeKind,
     Record, Refusal, Release, Request, Response, Roster, RowNews, State, Status, Wall,
 };
-use support::{Deed, admit, answer, at, core, drain, entry, play, record, tell};
+use support::{Mock, admit, answer, at, core, drain, entry, play, record, tell};
 
 /// Numbers of sections in frames and patches. The last one is not used by any release yet.
 const SECURED: u32 = 2;
@@ -260,9 +260,9 @@ fn an_unknown_answer_of_a_later_release_causes_no_suspicion() {
     play(&mut core, 1000, 20_000, |output, _| match output {
         Output::Call { request: Request::Exchange(_), .. } => {
             answered += 1;
-            Deed::Call(Ok(Response::Unknown)).after(1)
+            Mock::Call(Ok(Response::Unknown)).after(1)
         }
-        _ => Deed::Nothing,
+        _ => Mock::Nothing,
     });
     assert!(answered > 10, "{answered} exchanges");
     let snapshot = core.snapshot(at(20_000));
@@ -281,9 +281,9 @@ fn an_unknown_answer_to_a_join_is_reported_and_the_join_repeated() {
     play(&mut core, 0, 10_000, |output, _| match output {
         Output::Call { request: Request::Join(_), .. } => {
             asked += 1;
-            Deed::Call(Ok(Response::Join(JoinAnswer::Unknown(9))))
+            Mock::Call(Ok(Response::Join(JoinAnswer::Unknown(9))))
         }
-        _ => Deed::Nothing,
+        _ => Mock::Nothing,
     });
     assert!(asked > 1, "asked {asked} times");
     let problems = core.snapshot(at(10_000)).join_problems;

@@ -12,7 +12,7 @@ use canary_core::{
     Cell, CheckReport, CheckResult, CheckState, Config, Core, Exchange, ExternalCheck, Failure,
     Frame, HostChecks, Labels, Output, PlannedCheck, Roster, RowNews, Target, Wall,
 };
-use support::{Deed, admit, answer_of, at, record, tell, well};
+use support::{Mock, admit, answer_of, at, record, tell, well};
 
 const NAMES: [&str; 6] = ["duck", "eagle", "goose", "heron", "owl", "swan"];
 
@@ -75,7 +75,7 @@ fn play(
                     core.handle_probe(*id, answer_of(peer), at(now));
                 }
                 Output::Call { id, .. } => {
-                    if let Deed::Call(result) = well(&output) {
+                    if let Mock::Call(result) = well(&output) {
                         core.handle_response(*id, result, at(now));
                     }
                 }

@@ -12,22 +12,22 @@ use canary_core::{
     Attempt, CallError, Config, Core, Exchange, Failure, Note, Output, Packets, ProbeReport,
     Record, Request, Response, State, Status,
 };
-use support::{Deed, admit, answer_of, at, core, drain, play, record, status, well};
+use support::{Mock, admit, answer_of, at, core, drain, play, record, status, well};
 
 const INTERVAL: u64 = 3000;
 
 /// Returns the result of a probe while large packets to `owl` are lost. `bytes_max` is the largest
 /// size that arrives.
-fn limited(output: &Output, owl: &Record, bytes_max: u16) -> Deed {
+fn limited(output: &Output, owl: &Record, bytes_max: u16) -> Mock {
     let Output::Probe { peer, packets, .. } = output else { return well(output) };
     match packets {
-        _ if peer.name != owl.name => Deed::Probe(answer_of(peer)),
-        Packets::Usual | Packets::Small => Deed::Probe(answer_of(peer)),
+        _ if peer.name != owl.name => Mock::Probe(answer_of(peer)),
+        Packets::Usual | Packets::Small => Mock::Probe(answer_of(peer)),
         Packets::Full | Packets::Again => {
-            Deed::Probe(answer_of(peer).with_note(Some(Note::LargeLost(None)))).after(700)
+            Mock::Probe(answer_of(peer).with_note(Some(Note::LargeLost(None)))).after(700)
         }
         Packets::Largest => {
-            Deed::Probe(ProbeReport::Discarded.with_note(Some(Note::LargeLost(Some(bytes_max)))))
+            Mock::Probe(ProbeReport::Discarded.with_note(Some(Note::LargeLost(Some(bytes_max)))))
                 .after(2800)
         }
     }
@@ -112,7 +112,7 @@ fn next_large(
     core: &mut Core,
     owl: &Record,
     from: u64,
-    mut deed: impl FnMut(&Output) -> Deed,
+    mut mock: impl FnMut(&Output) -> Mock,
 ) -> u64 {
     let mut tried = None;
     play(core, from, from + 30 * INTERVAL, |output, now| {
@@ -121,7 +121,7 @@ fn next_large(
         {
             tried.get_or_insert(now);
         }
-        deed(output)
+        mock(output)
     });
     tried.unwrap() - from
 }
@@ -135,7 +135,7 @@ fn a_large_probe_follows_soon_after_an_exchange_that_hangs() {
             if peer.name == owl.name =>
         {
             let (failure, detail) = (Failure::Timeout, String::new());
-            Deed::Call(Err(CallError { failure, detail })).after(3000)
+            Mock::Call(Err(CallError { failure, detail })).after(3000)
         }
         output => well(output),
     });
@@ -149,12 +149,12 @@ fn a_large_probe_follows_soon_after_a_connection_without_an_answer() {
     let hangs = ProbeReport::Failed(Failure::Timeout).with_note(Some(Note::Accepted));
     let took = next_large(&mut core, &owl, 2 * INTERVAL, |output| match output {
         Output::Probe { peer, .. } if peer.name == owl.name => {
-            Deed::Probe(hangs.clone()).after(3000)
+            Mock::Probe(hangs.clone()).after(3000)
         }
         // Other nodes can reach the owl.
         Output::Call { request: Request::Exchange(exchange), .. } => {
             let answer = Exchange { from: exchange.to, to: exchange.from, ..Exchange::default() };
-            Deed::Call(Ok(Response::Exchange(Box::new(answer))))
+            Mock::Call(Ok(Response::Exchange(Box::new(answer))))
         }
         output => well(output),
     });

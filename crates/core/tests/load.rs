@@ -13,7 +13,7 @@ use canary_core::{
     RequestId, Response, Status, Suspicion,
 };
 use support::{
-    Deed, World, admit, answer_of, at, core, entry, fails, introduction, orders, peer_of, play,
+    Mock, World, admit, answer_of, at, core, entry, fails, introduction, orders, peer_of, play,
     record, say, status, tell, well,
 };
 
@@ -51,7 +51,7 @@ fn drive(
     play(core, from, to, |output, _| match output {
         Output::Probe { peer, .. } => {
             done.probes.push(Arc::clone(peer));
-            report(peer).map_or(Deed::Nothing, Deed::Probe)
+            report(peer).map_or(Mock::Nothing, Mock::Probe)
         }
         Output::Call { request: Request::Exchange(exchange), .. }
             if peer_of(output).is_none_or(|peer| report(peer).is_some()) =>
@@ -59,7 +59,7 @@ fn drive(
             done.exchanges.push((**exchange).clone());
             well(output)
         }
-        _ => Deed::Nothing,
+        _ => Mock::Nothing,
     });
     done
 }
@@ -134,9 +134,9 @@ fn nodes_that_never_answer_do_not_block_the_probes_of_others() {
     play(&mut core, 2000, 7500, |output, _| match output {
         output if peer_of(output).is_some_and(|peer| silent(peer)) => match output {
             Output::Probe { .. } => fails(output, Failure::Timeout).after(3000),
-            _ => Deed::Nothing,
+            _ => Mock::Nothing,
         },
-        Output::Call { request: Request::IndirectProbe(_), .. } => Deed::Nothing,
+        Output::Call { request: Request::IndirectProbe(_), .. } => Mock::Nothing,
         output => well(output),
     });
     let snapshot = core.snapshot(at(7500));
@@ -351,11 +351,11 @@ fn asks_about_a_node_that_flaps(report: impl Fn(&Record) -> Option<ProbeReport>)
     let mut asks = 0;
     let mut world = World::new(|output: &Output, _| match output {
         Output::Probe { peer, .. } if peer.name != victim.name => {
-            Deed::Probe(report(peer).unwrap())
+            Mock::Probe(report(peer).unwrap())
         }
         Output::Call { request: Request::IndirectProbe(about), .. } => {
             asks += usize::from(*about == victim.instance);
-            Deed::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout))))
+            Mock::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout))))
         }
         output if peer_of(output).is_some_and(|peer| peer.name == victim.name) => {
             fails(output, Failure::Timeout)

@@ -15,7 +15,7 @@ use canary_core::{
     Target, Timing,
 };
 use support::{
-    Deed, admit, at, core, drain, fails, orders, peer_of, play, record, say, tell, well,
+    Mock, admit, at, core, drain, fails, orders, peer_of, play, record, say, tell, well,
 };
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -224,13 +224,13 @@ fn a_dead_node_ends_once_the_deciding_name_no_longer_lists_it() {
             is_joined: true,
         };
         core.handle_listings(vec![listing(&all)], at(20_000));
-        let deed = |output: &Output, _| match peer_of(output) == Some(goose) {
+        let mock = |output: &Output, _| match peer_of(output) == Some(goose) {
             true => fails(output, Failure::Refused),
             false => well(output),
         };
         for second in 21..90 {
             core.handle_listings(vec![listing(listed)], at(second * 1000));
-            play(&mut core, second * 1000, second * 1000 + 1000, deed);
+            play(&mut core, second * 1000, second * 1000 + 1000, mock);
             let member =
                 core.snapshot(at(second * 1000 + 999)).member(&goose.name).unwrap().clone();
             assert_eq!(member.expected, expected, "{what}, after {second} s");
@@ -254,7 +254,7 @@ fn a_listed_address_at_which_no_bot_answers_is_reported_unless_a_known_node_may_
             fails(output, Failure::Refused)
         }
         Output::Call { request: Request::Join(_), .. } => {
-            Deed::Call(Ok(Response::Join(JoinAnswer::Admitted(Arc::clone(&members[0])))))
+            Mock::Call(Ok(Response::Join(JoinAnswer::Admitted(Arc::clone(&members[0])))))
         }
         output => well(output),
     });
@@ -290,7 +290,7 @@ fn a_node_that_only_appears_in_two_rows_is_also_missing() {
     let goose = record("goose");
     for is_reported in [false, true] {
         let (mut core, members) = with_members(&["owl", "duck"]);
-        let deed = |output: &Output, _| match peer_of(output) == Some(&goose) {
+        let mock = |output: &Output, _| match peer_of(output) == Some(&goose) {
             true => fails(output, Failure::Timeout),
             false => well(output),
         };
@@ -302,7 +302,7 @@ fn a_node_that_only_appears_in_two_rows_is_also_missing() {
             let until = 12_000 * tellers as u64;
             let names = ["duck", "goose", "me", "owl"];
             tell_row(&mut core, &members[tellers - 1], &names, "goose", &[], until - 11_000);
-            play(&mut core, until - 11_000, until, deed);
+            play(&mut core, until - 11_000, until, mock);
             let what = format!("{tellers} tell of it, reported: {is_reported}");
             assert_eq!(listed(&core, &goose, until), status, "{what}");
         }
@@ -365,18 +365,18 @@ fn hosts_that_are_forgotten_together_do_not_return_through_the_rows_of_others() 
         members.iter().for_each(|member| tell(&mut core, member, saying(lost), at(1)));
         tell(&mut core, &members[0], silent_for(lost, retain_nodes / 2), at(2));
     }
-    let deed = |output: &Output, _| match peer_of(output) {
+    let mock = |output: &Output, _| match peer_of(output) {
         Some(peer) if [&goose, &swan].contains(&peer) => fails(output, Failure::Timeout),
         _ => well(output),
     };
-    play(&mut core, 20, 50_000, deed);
+    play(&mut core, 20, 50_000, mock);
     assert_eq!([&goose, &swan].map(|lost| listed(&core, lost, 50_000)), [Some(Status::Dead); 2]);
-    play(&mut core, 50_000, 70_000, deed);
+    play(&mut core, 50_000, 70_000, mock);
     // The others have forgotten one of them a moment earlier than the other.
     for member in &members {
         tell_row(&mut core, member, &["duck", "me", "owl", "swan"], "swan", &[], 70_000);
     }
-    play(&mut core, 70_000, 75_000, deed);
+    play(&mut core, 70_000, 75_000, mock);
     assert_eq!([&goose, &swan].map(|lost| listed(&core, lost, 75_000)), [None; 2]);
 }
 
@@ -386,20 +386,20 @@ fn the_reason_for_the_end_of_a_node_may_arrive_late_even_if_the_node_died_long_a
     let mut core = restarted(&[&owl, &goose], HOUR * 30);
     let owl = next_run(&owl);
     admit(&mut core, &owl, at(10));
-    let deed = |output: &Output, _| match peer_of(output).is_none_or(|peer| peer.name == goose.name)
+    let mock = |output: &Output, _| match peer_of(output).is_none_or(|peer| peer.name == goose.name)
     {
         true => fails(output, Failure::Timeout),
         false => well(output),
     };
-    play(&mut core, 20, 16_000, deed);
+    play(&mut core, 20, 16_000, mock);
     assert_eq!(listed(&core, &goose, 16_000), Some(Status::Dead));
     let line = Line { left: true, age: HOUR * 30, ..Line::default() };
     let entries = vec![Entry { instance: goose.instance, line }];
     tell(&mut core, &owl, Exchange { entries, ..Exchange::default() }, at(16_000));
-    play(&mut core, 16_000, 20_000, deed);
+    play(&mut core, 16_000, 20_000, mock);
     let end = End { instance: goose.instance, why: "removed by ops".into() };
     tell_row(&mut core, &owl, &["me", "owl"], "", &[end], 20_000);
-    play(&mut core, 20_000, 22_000, deed);
+    play(&mut core, 20_000, 22_000, mock);
     let removed = EventKind::Removed(goose.name.clone(), "removed by ops (owl)".into());
     assert!(events(&core).contains(&removed), "{:?}", events(&core));
 }
@@ -447,16 +447,16 @@ fn a_host_that_stays_down_after_all_bots_were_restarted_is_missing() {
     let (owl, goose) = (record("owl"), record("goose"));
     let mut core = restarted(&[&owl, &goose], HOUR * 30);
     admit(&mut core, &next_run(&owl), at(10));
-    let deed = |output: &Output, _| match peer_of(output).is_none_or(|peer| peer.name == goose.name)
+    let mock = |output: &Output, _| match peer_of(output).is_none_or(|peer| peer.name == goose.name)
     {
         true => fails(output, Failure::Timeout),
         false => well(output),
     };
-    play(&mut core, 20, 9_000, deed);
+    play(&mut core, 20, 9_000, mock);
     let snapshot = core.snapshot(at(9_000));
     assert_eq!(listed(&core, &goose, 9_000), None, "it may still start");
     assert!(!snapshot.settled, "this bot claims nothing before it knows");
-    play(&mut core, 9_000, 16_000, deed);
+    play(&mut core, 9_000, 16_000, mock);
     let snapshot = core.snapshot(at(16_000));
     assert!(snapshot.settled);
     assert_eq!(listed(&core, &goose, 16_000), Some(Status::Dead));
@@ -509,7 +509,7 @@ fn a_member_that_ran_all_the_time_knows_better_than_the_stored_list() {
         Output::Call { request: Request::Exchange(sent), .. } => {
             let (from, to, missing_digest) = (sent.to, sent.from, sent.missing_digest);
             let answer = Exchange { from, to, missing_digest, ..Exchange::default() };
-            Deed::Call(Ok(Response::Exchange(Box::new(answer))))
+            Mock::Call(Ok(Response::Exchange(Box::new(answer))))
         }
         output => well(output),
     };
@@ -527,7 +527,7 @@ fn bots_whose_join_targets_stay_down_find_each_other_again() {
     let returned = next_run(&owl);
     play(&mut core, 20, 16_000, |output, _| match output {
         Output::Call { target, request: Request::Join(_), .. } if *target == owl.target => {
-            Deed::Call(Ok(Response::Join(JoinAnswer::Admitted(Arc::clone(&returned)))))
+            Mock::Call(Ok(Response::Join(JoinAnswer::Admitted(Arc::clone(&returned)))))
         }
         output if peer_of(output).is_some_and(|peer| peer.name == owl.name) => well(output),
         output => fails(output, Failure::Timeout),
@@ -563,11 +563,11 @@ fn a_path_that_is_slow_after_a_restart_is_slower_than_usual() {
     core.handle_stored(MemberList { expected, ended: Vec::new() }, at(0));
     admit(&mut core, &next_run(&owl), at(10));
     play(&mut core, 20, 40_000, |output, _| match well(output) {
-        Deed::Probe(ProbeReport::Answered { timing, name, incarnation, instance }) => {
+        Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance }) => {
             let timing = Timing { first_request: Duration::from_millis(80), ..timing };
-            Deed::Probe(ProbeReport::Answered { timing, name, incarnation, instance }).after(80)
+            Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance }).after(80)
         }
-        deed => deed,
+        mock => mock,
     });
     let row = core.snapshot(at(40_000)).own_row.unwrap();
     let slower = row.frame().slower().unwrap();
@@ -584,7 +584,7 @@ fn a_bot_that_moved_to_another_mesh_leaves_the_stored_nodes_alone() {
             Output::Call { target, .. } if *target != owl.target => panic!("{output:?}"),
             output if now < answers_from => fails(output, Failure::Timeout),
             Output::Call { request: Request::Join(_), .. } => {
-                Deed::Call(Ok(Response::Join(JoinAnswer::Admitted(Arc::clone(&owl)))))
+                Mock::Call(Ok(Response::Join(JoinAnswer::Admitted(Arc::clone(&owl)))))
             }
             output => well(output),
         });

@@ -13,7 +13,7 @@ use canary_core::{
     Config, Core, Exchange, Frame, JoinAnswer, Output, PendingJoin, Request, Response, Roster,
     RowNews, Wall,
 };
-use support::{Deed, admit, at, core, play, record, tell, well};
+use support::{Mock, admit, at, core, play, record, tell, well};
 
 fn mesh(ours: usize, config: Config) -> Core {
     let mut core = core(config).with_gossipers(|record| !record.name.as_str().starts_with("old"));
@@ -107,9 +107,9 @@ fn a_target_that_defers_a_join_is_rarely_asked_and_its_reason_is_reported() {
         Output::Call { request: Request::Join(_), .. } => {
             asked.push(now);
             let (why, pause) = ("restart it", Some(Duration::from_secs(15)));
-            Deed::Call(Ok(Response::Join(JoinAnswer::Deferred { why, pause })))
+            Mock::Call(Ok(Response::Join(JoinAnswer::Deferred { why, pause })))
         }
-        _ => Deed::Nothing,
+        _ => Mock::Nothing,
     });
     assert_eq!(asked.len(), 4, "{asked:?}");
     let problems = core.snapshot(at(60_000)).join_problems;

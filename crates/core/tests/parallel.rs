@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::{Config, Core, FailingPorts, Flow, Hop, Output, PortResult, Trace, TraceEnd};
 
-use crate::support::{Deed, World, admit, at, core, record, well};
+use crate::support::{Mock, World, admit, at, core, record, well};
 
 const FAULT_FROM: u64 = 40_000;
 
@@ -41,7 +41,7 @@ impl Lab {
         let mut world = World::new(|output: &Output, now| match output {
             Output::Probe { peer, .. } if peer.name.as_str() == "node-1" => {
                 let flow = flow(0);
-                if fails(flow.source_port, now) { Deed::Timeout(flow) } else { well(output) }
+                if fails(flow.source_port, now) { Mock::Timeout(flow) } else { well(output) }
             }
             Output::Burst { source_ports, .. } => {
                 bursts.push((now, source_ports.len()));
@@ -49,7 +49,7 @@ impl Lab {
                     let source_port = flow(*wanted).source_port;
                     PortResult { source_port, is_answered: !fails(source_port, now) }
                 };
-                Deed::Burst(source_ports.iter().map(result).collect()).after(300)
+                Mock::Burst(source_ports.iter().map(result).collect()).after(300)
             }
             Output::Trace { flow: wanted, .. } => {
                 let flow = flow(wanted.map_or(0, |wanted| wanted.source_port));
@@ -57,7 +57,7 @@ impl Lab {
                 let end =
                     if fails(flow.source_port, now) { TraceEnd::Silent } else { TraceEnd::Reached };
                 let (is_of_failure, hops) = (wanted.is_some(), vec![Some(hop)]);
-                Deed::Trace(Trace { flow, is_of_failure, others_work: false, hops, end })
+                Mock::Trace(Trace { flow, is_of_failure, others_work: false, hops, end })
             }
             output => well(output),
         });

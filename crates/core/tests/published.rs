@@ -11,7 +11,7 @@ use canary_core::{
     Cell, Config, Core, Entry, Exchange, Failure, Frame, Heard, Instance, KernelTiming, Line,
     Output, Patch, ProbeReport, Record, Request, Roster, RowNews, Timing, Version, Wall,
 };
-use support::{Deed, admit, answer, at, core, drain, fails, record, say, well};
+use support::{Mock, admit, answer, at, core, drain, fails, record, say, well};
 
 /// Returns the readable version of a node's row, or `None` if there is none yet.
 fn readable(core: &Core, node: &Record) -> Option<Version> {
@@ -131,14 +131,14 @@ fn versions_with(config: Config, is_slow: impl Fn(u32) -> Option<u32>) -> Versio
     admit(&mut core, &record("owl"), at(0));
     let mut probes = 0_u32;
     support::play(&mut core, 0, 60_000, |output, _| match well(output) {
-        Deed::Probe(ProbeReport::Answered { timing, name, incarnation, instance }) => {
+        Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance }) => {
             probes += 1;
             let slow = is_slow(probes).map(|again| (Duration::from_millis(200), again));
             let (wait, retransmissions) = slow.unwrap_or_default();
             let first_request = timing.first_request + wait;
             let kernel = Some(KernelTiming { retransmissions, ..KernelTiming::default() });
             let timing = Timing { first_request, kernel, ..timing };
-            Deed::Probe(ProbeReport::Answered { timing, name, incarnation, instance })
+            Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance })
         }
         other => other,
     });

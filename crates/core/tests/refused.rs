@@ -9,7 +9,7 @@ use canary_core::{
     CallError, Client, Config, Failure, JoinAnswer, MeshName, Output, RefusedFor, RefusedHost,
     Request, Response,
 };
-use support::{Deed, admit, at, core, drain, play, record, well};
+use support::{Mock, admit, at, core, drain, play, record, well};
 
 fn refused(address: &str, since: u64) -> RefusedHost {
     RefusedHost {
@@ -58,12 +58,12 @@ fn a_target_that_does_not_admit_this_bot_has_a_failure_and_a_start_time() {
         core.handle_seeds(vec!["owl:8081".parse().unwrap()], at(1000));
         play(&mut core, 1000, 30_000, |output, _| match (output, &answer) {
             (Output::Call { request: Request::Join(_), .. }, Ok(answer)) => {
-                Deed::Call(Ok(Response::Join(answer.clone())))
+                Mock::Call(Ok(Response::Join(answer.clone())))
             }
             (Output::Call { .. }, Err(failure)) => {
-                Deed::Call(Err(CallError { failure: *failure, detail: String::new() }))
+                Mock::Call(Err(CallError { failure: *failure, detail: String::new() }))
             }
-            _ => Deed::Nothing,
+            _ => Mock::Nothing,
         });
         let failures = core.snapshot(at(30_000)).join_failures;
         let [failing] = &failures[..] else { panic!("{failures:?}") };

@@ -13,7 +13,7 @@ use canary_core::{
 };
 
 use crate::support::{
-    Deed, World, admit, answer_of, at, core, drain, entry, introduction, orders, play, record,
+    Mock, World, admit, answer_of, at, core, drain, entry, introduction, orders, play, record,
     status, tell, well,
 };
 
@@ -51,9 +51,9 @@ fn traces(
         Output::Trace { peer, flow, .. } => {
             traced.push((now, peer.name.to_string(), *flow));
             let end = if fails(peer, now) { TraceEnd::Silent } else { TraceEnd::Reached };
-            Deed::Trace(trace(end)).after(100)
+            Mock::Trace(trace(end)).after(100)
         }
-        Output::Probe { peer, .. } if fails(peer, now) => Deed::Timeout(flow()),
+        Output::Probe { peer, .. } if fails(peer, now) => Mock::Timeout(flow()),
         output => well(output),
     });
     traced
@@ -74,7 +74,7 @@ fn a_pair_that_fails_for_a_moment_is_traced_with_the_ports_that_failed() {
     traces(&mut core, (0, 40_000), |_, _| false);
     let mut lost = BTreeSet::new();
     play(&mut core, 40_000, 60_000, |output, _| match output {
-        Output::Probe { peer, .. } if lost.insert(peer.name.clone()) => Deed::Timeout(flow()),
+        Output::Probe { peer, .. } if lost.insert(peer.name.clone()) => Mock::Timeout(flow()),
         Output::Trace { .. } => panic!("{output:?}"),
         output => well(output),
     });
@@ -90,14 +90,14 @@ fn a_bot_starts_at_most_one_trace_a_second_and_few_for_one_fault() {
     play(&mut core, 40_000, 160_000, |output, now| match output {
         Output::Trace { .. } => {
             traced.push(now);
-            Deed::Trace(trace(TraceEnd::Silent)).after(100)
+            Mock::Trace(trace(TraceEnd::Silent)).after(100)
         }
-        Output::Probe { .. } => Deed::Timeout(flow()),
+        Output::Probe { .. } => Mock::Timeout(flow()),
         Output::Call { request: Request::Exchange(exchange), .. } => {
             let entries = nodes.iter().map(|node| entry(node, now)).collect();
             let (from, to) = (exchange.to, exchange.from);
             let answer = Exchange { from, to, entries, ..Exchange::default() };
-            Deed::Call(Ok(Response::Exchange(Box::new(answer))))
+            Mock::Call(Ok(Response::Exchange(Box::new(answer))))
         }
         output => well(output),
     });
@@ -190,9 +190,9 @@ fn the_trace_of_a_failing_pair_is_published() {
     let nodes = named(4);
     let mut core = tracer(&nodes);
     let mut world = World::new(|output: &Output, now| match output {
-        Output::Trace { .. } => Deed::Trace(trace(TraceEnd::Silent)),
+        Output::Trace { .. } => Mock::Trace(trace(TraceEnd::Silent)),
         Output::Probe { peer, .. } if now > 20_000 && peer.name.as_str() == "node-1" => {
-            Deed::Timeout(flow())
+            Mock::Timeout(flow())
         }
         output => well(output),
     });
@@ -207,7 +207,7 @@ fn the_trace_of_a_failing_pair_is_published() {
 #[test]
 fn a_failing_pair_is_traced_once_whatever_the_trace_shows() {
     // A proxy that accepts each connection and then resets it, and a trace without a result.
-    for result in [Deed::Trace(trace(TraceEnd::Reached)), Deed::Nothing] {
+    for result in [Mock::Trace(trace(TraceEnd::Reached)), Mock::Nothing] {
         let mut core = tracer(&named(3));
         traces(&mut core, (0, 40_000), |_, _| false);
         let mut traced = 0;
@@ -216,7 +216,7 @@ fn a_failing_pair_is_traced_once_whatever_the_trace_shows() {
                 traced += 1;
                 result.clone()
             }
-            Output::Probe { peer, .. } if peer.name.as_str() == "node-1" => Deed::Timeout(flow()),
+            Output::Probe { peer, .. } if peer.name.as_str() == "node-1" => Mock::Timeout(flow()),
             output => well(output),
         });
         assert_eq!(traced, 1, "{result:?}");
@@ -234,14 +234,14 @@ fn dead_nodes_are_traced_once_and_do_not_displace_the_trace_of_a_new_fault() {
     let mut world = World::new(|output: &Output, now| match output {
         Output::Trace { peer, .. } => {
             traced.push((now, peer.name.to_string()));
-            Deed::Trace(trace(TraceEnd::Silent))
+            Mock::Trace(trace(TraceEnd::Silent))
         }
-        Output::Probe { peer, .. } if is_dead(peer.instance) => Deed::Timeout(flow()),
+        Output::Probe { peer, .. } if is_dead(peer.instance) => Mock::Timeout(flow()),
         Output::Probe { peer, .. } if now > 700_000 && peer.name == newly.name => {
-            Deed::Timeout(flow())
+            Mock::Timeout(flow())
         }
         Output::Call { request: Request::IndirectProbe(about), .. } if is_dead(*about) => {
-            Deed::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout))))
+            Mock::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout))))
         }
         output => well(output),
     });
@@ -351,9 +351,9 @@ fn a_slow_pair_leaves_time_for_routers_that_do_not_answer() {
     play(&mut core, 0, 100_000, |output, now| match output {
         Output::Trace { patience, .. } => {
             last = *patience;
-            Deed::Nothing
+            Mock::Nothing
         }
-        Output::Probe { .. } if now > 90_000 => Deed::Timeout(flow()),
+        Output::Probe { .. } if now > 90_000 => Mock::Timeout(flow()),
         Output::Probe { peer, .. } => {
             let ProbeReport::Answered { timing, name, incarnation, instance } = answer_of(peer)
             else {
@@ -361,7 +361,7 @@ fn a_slow_pair_leaves_time_for_routers_that_do_not_answer() {
             };
             let timing = Timing { connect: slow, ..timing };
             let report = ProbeReport::Answered { timing, name, incarnation, instance };
-            Deed::Probe(report).after(701)
+            Mock::Probe(report).after(701)
         }
         output => well(output),
     });

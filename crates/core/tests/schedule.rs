@@ -7,7 +7,7 @@ use crate::support;
 use std::collections::{BTreeMap, BTreeSet};
 
 use canary_core::{Config, Failure, Output, ProbeReport};
-use support::{Deed, admit, answer_of, at, core, drain, introduction, play, record, tell, well};
+use support::{Mock, admit, answer_of, at, core, drain, introduction, play, record, tell, well};
 
 #[test]
 fn nodes_that_joined_together_are_not_probed_in_step() {
@@ -20,9 +20,9 @@ fn nodes_that_joined_together_are_not_probed_in_step() {
     play(&mut core, 20, 3 * interval, |output, now| match output {
         Output::Probe { peer, .. } => {
             turns.entry(peer.name.clone()).or_default().push(now);
-            Deed::Probe(answer_of(peer))
+            Mock::Probe(answer_of(peer))
         }
-        _ => Deed::Nothing,
+        _ => Mock::Nothing,
     });
     assert_eq!(turns.len(), nodes.len());
     assert!(
@@ -55,10 +55,10 @@ fn second_dial(report: ProbeReport) -> u64 {
     play(&mut core, 20, 20_000, |output, now| match output {
         Output::Probe { peer, .. } if peer.name == owl.name => {
             dialled.push(now);
-            Deed::Probe(report.clone())
+            Mock::Probe(report.clone())
         }
-        Output::Probe { peer, .. } => Deed::Probe(answer_of(peer)),
-        _ => Deed::Nothing,
+        Output::Probe { peer, .. } => Mock::Probe(answer_of(peer)),
+        _ => Mock::Nothing,
     });
     dialled[1]
 }
@@ -83,7 +83,7 @@ fn turns_close_to_each_other_are_taken_together() {
     play(&mut core, 20, 50 * interval, |output, now| match output {
         Output::Probe { peer, .. } => {
             turns.entry(peer.name.clone()).or_default().push(now);
-            Deed::Probe(answer_of(peer))
+            Mock::Probe(answer_of(peer))
         }
         output => well(output),
     });

@@ -11,14 +11,14 @@ pub(crate) struct Quality {
     pub(crate) lossy: Suspicion,
     /// Whether packets were lost in the time of the latest frame.
     pub(crate) loses: bool,
-    /// Retransmissions per attempt, smoothed, in units of 1/[`AGAIN_PARTS`].
-    again: u8,
+    /// Retransmissions per attempt, smoothed, in units of 1/[`RETRANSMISSION_PARTS`].
+    retransmissions: u8,
 }
 
 /// Units into which [`Quality`] divides one retransmission.
-const AGAIN_PARTS: f64 = 64.0;
+const RETRANSMISSION_PARTS: f64 = 64.0;
 /// Attempts over which it smooths the retransmissions.
-const AGAIN_OVER: f64 = 8.0;
+const SMOOTHED_ATTEMPTS: f64 = 8.0;
 /// Packets of an attempt whose loss causes a retransmission by the source.
 pub(crate) const PACKETS: f64 = 5.0;
 /// Those of them that travel in the same direction.
@@ -156,15 +156,17 @@ impl Quality {
             for attempt in 0..attempts {
                 self.lossy.see(attempt < retransmissions, LOSSY_ODDS);
             }
-            let now = f64::from(retransmissions) / f64::from(attempts.max(1)) * AGAIN_PARTS;
-            let share = f64::from(attempts) / (AGAIN_OVER + f64::from(attempts));
-            self.again = (f64::from(self.again) * (1.0 - share) + now * share).round() as u8;
+            let now =
+                f64::from(retransmissions) / f64::from(attempts.max(1)) * RETRANSMISSION_PARTS;
+            let share = f64::from(attempts) / (SMOOTHED_ATTEMPTS + f64::from(attempts));
+            self.retransmissions =
+                (f64::from(self.retransmissions) * (1.0 - share) + now * share).round() as u8;
         }
     }
 
     /// The approximate share of lost packets, from 0 to 1.
     pub(crate) fn lost(&self) -> f64 {
-        (f64::from(self.again) / AGAIN_PARTS / PACKETS).min(1.0)
+        (f64::from(self.retransmissions) / RETRANSMISSION_PARTS / PACKETS).min(1.0)
     }
 
     /// Whether there is any evidence of loss.

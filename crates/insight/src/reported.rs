@@ -59,10 +59,10 @@ fn stuck_old_bots<'a>(
             format!("{culprit} answers, but its own loops have been stuck"),
             "it measures nothing and admits no node; restart it",
         );
-        let told = snapshot
+        let reports = snapshot
             .pending()
             .filter(|(_, pending)| pending.target == **target && pending.is_stuck());
-        let evidence = told.map(|(bot, pending)| {
+        let evidence = reports.map(|(bot, pending)| {
             let calls = count(pending.unanswered as usize, "call");
             format!(
                 "it answers Ping and Rtt to {bot}, and left {calls} of JoinMesh without an answer"

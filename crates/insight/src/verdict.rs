@@ -257,9 +257,9 @@ pub(crate) fn problem_text(
 ) -> Option<String> {
     let sight = counted.sight;
     let Some(first) = open.first() else { return without_incident(counted, snapshot) };
-    let (mut text, told) =
+    let (mut text, mentioned) =
         down_together(open, snapshot.now.wall).unwrap_or_else(|| (first.summary.clone(), 1));
-    match open.len() - told {
+    match open.len() - mentioned {
         0 => {}
         1 => text.push_str(" There is 1 more incident."),
         more => text.push_str(&format!(" There are {more} more incidents.")),

@@ -209,7 +209,10 @@ impl Case<'_> {
                         _ => "the host is down or cut off, or its bot hangs",
                     }),
                 };
-                Sentence::new(format!("{name} has been unreachable {}", self.for_whom(index)), why)
+                Sentence::new(
+                    format!("{name} has been unreachable {}", self.for_which_nodes(index)),
+                    why,
+                )
             }
             (Kind::HostCutOff, _) if main == Some(Failure::Refused) => Sentence::new(
                 format!("this host, {name}, has reached no other node"),
@@ -371,7 +374,7 @@ impl Case<'_> {
     }
 
     /// For which nodes a node is unreachable. Only nodes that are known to have tried count.
-    fn for_whom(&self, index: Index) -> String {
+    fn for_which_nodes(&self, index: Index) -> String {
         let others = self.evidence.all.count_ones(..).saturating_sub(1);
         match self.reached_by(index) {
             (0 | 1, 0) => "from here".to_owned(),

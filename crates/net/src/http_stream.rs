@@ -196,10 +196,10 @@ impl Others {
     /// queue.
     fn wait(waker: Waker) -> Arc<Self> {
         let others = Arc::new(Self { have_run: AtomicBool::new(false), waker: Mutex::new(waker) });
-        let told = Arc::clone(&others);
+        let shared = Arc::clone(&others);
         drop(tokio::spawn(async move {
-            told.have_run.store(true, Ordering::Release);
-            crate::lock(&told.waker).wake_by_ref();
+            shared.have_run.store(true, Ordering::Release);
+            crate::lock(&shared.waker).wake_by_ref();
         }));
         others
     }

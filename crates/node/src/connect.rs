@@ -112,11 +112,11 @@ async fn connect(
     }
     speak_first(&socket);
     let begun = Instant::now();
-    let stream = begin(socket, address).map_err(|error| told_apart(error, address))?;
+    let stream = begin(socket, address).map_err(|error| refine_error(error, address))?;
     flow.note(&stream, address);
     stream.writable().await?;
     if let Some(error) = stream.take_error()? {
-        return Err(told_apart(error, address));
+        return Err(refine_error(error, address));
     }
     let took = begun.elapsed();
     complete_handshake(&stream);
@@ -194,7 +194,7 @@ fn limit_segments(_socket: &Socket, _bytes_max: u16) -> io::Result<()> {
 
 /// The error "Cannot assign requested address" has two causes: no port is free, or this host has no
 /// address of the family. A UDP socket needs no TCP port, so it shows which one it is.
-fn told_apart(error: io::Error, address: SocketAddr) -> io::Error {
+fn refine_error(error: io::Error, address: SocketAddr) -> io::Error {
     if error.raw_os_error() != Some(libc::EADDRNOTAVAIL) {
         return error;
     }

@@ -31,7 +31,7 @@ use crate::connect::connect_any;
 use crate::failure::{ErrorSource, connect_error_source, error_source};
 use crate::parts::Command;
 use crate::resolve::Resolver;
-use dns::{Answer, Record};
+use dns::{DnsAnswer, Record};
 use guard::{DNS_PORT, Forbidden, Purpose, allow};
 use host::{HostConfig, NAME_SERVERS_MAX, ResolverConfig};
 
@@ -357,7 +357,7 @@ impl Checker {
                 let begun = Instant::now();
                 let answer = query(*server, domain, Record::Soa, resolver).await?;
                 match answer.code {
-                    Answer::SERVER_FAILED => Err(Problem::Failed(Failure::Dns)),
+                    DnsAnswer::SERVER_FAILED => Err(Problem::Failed(Failure::Dns)),
                     _ => Ok(works(Some(begun.elapsed()))),
                 }
             }
@@ -462,7 +462,7 @@ async fn query(
     name: &str,
     record: Record,
     resolver: &ResolverConfig,
-) -> Result<Answer, Problem> {
+) -> Result<DnsAnswer, Problem> {
     let address = SocketAddr::new(server, DNS_PORT);
     allow(address, Purpose::Dns { servers: &resolver.servers }).map_err(Problem::Forbidden)?;
     dns::ask(address, name, record).await.map_err(|error| Problem::of_connect(&error))
@@ -475,11 +475,11 @@ async fn resolves(name: &str, resolver: &ResolverConfig) -> Result<CheckReport, 
     for server in &resolver.servers {
         for record in [Record::A, Record::Aaaa] {
             match query(*server, name, record, resolver).await {
-                Ok(Answer { code: 0, has_records: true }) => {
+                Ok(DnsAnswer { code: 0, has_records: true }) => {
                     return Ok(works(Some(begun.elapsed())));
                 }
                 // The name may only have addresses of the other family.
-                Ok(Answer { code: 0, .. }) if record == Record::A => {}
+                Ok(DnsAnswer { code: 0, .. }) if record == Record::A => {}
                 Ok(answer) if answer.is_unknown() => {
                     problem = Problem::Failed(Failure::Dns);
                     break;

@@ -8,6 +8,6 @@ pub fn mesh_message(bytes: &[u8]) {
 
 /// Decodes bytes as a fast probe. If that succeeds, encoding it must return the same
 /// bytes.
-pub fn flight(bytes: &[u8]) {
+pub fn fast_probe(bytes: &[u8]) {
     crate::prober::codec::foreign(bytes);
 }

@@ -149,7 +149,7 @@ impl From<SecureError> for ProbeError {
 
 /// The identity of the node that answered, and the measured times.
 #[derive(Clone, Debug)]
-struct Answer {
+struct ProbeAnswer {
     name: NodeName,
     incarnation: Incarnation,
     instance: Instance,
@@ -240,7 +240,9 @@ impl Prober {
             measured = self.attempt(target, None, Packets::Usual, &flow).await;
         }
         let (kind, note, detail) = match measured {
-            Ok(Answer { name, timing, secured, .. }) => return Ok(Once { name, timing, secured }),
+            Ok(ProbeAnswer { name, timing, secured, .. }) => {
+                return Ok(Once { name, timing, secured });
+            }
             Err(ProbeError::Failed(kind, note, detail)) => (kind, note, detail),
             Err(ProbeError::Discarded(detail)) => (Failure::Local, None, detail),
             Err(ProbeError::Late(why)) => (Failure::Local, None, why.to_string()),
@@ -272,7 +274,7 @@ impl Prober {
             _ => (self.attempt(target, old_bot, packets, &flow).await, false),
         };
         match measured {
-            Ok(Answer { name, incarnation, instance, timing, secured }) => {
+            Ok(ProbeAnswer { name, incarnation, instance, timing, secured }) => {
                 let report = ProbeReport::Answered { timing, name, incarnation, instance };
                 let is_large_lost = is_lost
                     && (packets == Packets::Again
@@ -318,7 +320,7 @@ impl Prober {
         &self,
         target: &Target,
         flow: &LatestFlow,
-    ) -> (Result<Answer, ProbeError>, bool) {
+    ) -> (Result<ProbeAnswer, ProbeError>, bool) {
         let is_lost = if self.http2_fallback.needs_http2(target) {
             // The full packet only tests the path to the proxy. The probe itself uses HTTP/2 as
             // usual.
@@ -343,7 +345,7 @@ impl Prober {
         old_bot: Option<&Record>,
         packets: Packets,
         flow: &LatestFlow,
-    ) -> Result<Answer, ProbeError> {
+    ) -> Result<ProbeAnswer, ProbeError> {
         let begun = Instant::now();
         let mut progress = Progress::Resolving;
         let (ended, is_late) = {
@@ -370,7 +372,7 @@ impl Prober {
     }
 
     /// The result of a measurement that took too long.
-    fn timed_out(&self, target: &Target, progress: Progress) -> Result<Answer, ProbeError> {
+    fn timed_out(&self, target: &Target, progress: Progress) -> Result<ProbeAnswer, ProbeError> {
         let hangs = || {
             let timeout = self.timeout;
             let detail = format!(
@@ -409,7 +411,7 @@ impl Prober {
         old_bot: Option<&Record>,
         packets: Packets,
         progress: &mut Progress,
-    ) -> Result<Answer, ProbeError> {
+    ) -> Result<ProbeAnswer, ProbeError> {
         let peer = ProbeTarget::find(target, self.timeout, &self.resolver).await?;
         let peer = ProbeTarget { flow: flow.clone(), ..peer };
         *progress = Progress::Dialling;
@@ -460,5 +462,5 @@ enum Progress {
     /// The fast probe got some other answer after this time. HTTP/2 is next.
     Fallback(Duration),
     /// The first request was answered.
-    Answered(Answer),
+    Answered(ProbeAnswer),
 }

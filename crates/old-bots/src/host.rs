@@ -396,20 +396,20 @@ impl<N: Network> Host<N> {
                 .membership()
                 .any(|member| member.record.target == *target && member.record.name != old_bot.name)
         };
-        let is_doubted = snapshot.member(&old_bot.name).is_some_and(is_unsound) || claimed();
+        let is_suspect = snapshot.member(&old_bot.name).is_some_and(is_unsound) || claimed();
         let now = self.network.now();
         // A bot that yields its name does not use it.
         if snapshot.name_conflict().is_some() {
             return self.joins.at(target, now);
         }
         let (host, at) = (self.clone(), target.clone());
-        if is_doubted && self.joins.is_check_due(target, now) {
+        if is_suspect && self.joins.is_check_due(target, now) {
             self.network.spawn(async move {
                 if host.network.settles(&at, SETTLED).await {
                     let _ = host.within(CALL_TIMEOUT, host.find(&at, None)).await;
                 }
             });
-        } else if !is_doubted && self.tries_v2_first && self.joins.is_rare_check_due(target, now) {
+        } else if !is_suspect && self.tries_v2_first && self.joins.is_rare_check_due(target, now) {
             self.network.spawn(async move {
                 let asked = host.network.ask_ours(&at, Request::Identify);
                 if let Some(Ok(Response::Identify(record))) = host.within(CALL_TIMEOUT, asked).await

@@ -6,7 +6,7 @@ use connectrpc::ConnectError;
 
 use crate::messages::health::health_check_response::ServingStatus;
 use crate::messages::health::{HealthCheckRequest, HealthCheckResponse};
-use crate::service::{Answer, Call, Calls, Method};
+use crate::service::{AnswerFuture, Call, Calls, Method};
 
 /// The full name of the service.
 pub const HEALTH_SERVICE: &str = "grpc.health.v1.Health";
@@ -45,7 +45,7 @@ impl Health {
 }
 
 impl Calls for Health {
-    fn answer(self: Arc<Self>, call: Call) -> Answer {
+    fn answer(self: Arc<Self>, call: Call) -> AnswerFuture {
         Box::pin(std::future::ready(self.check(&call)))
     }
 }

@@ -14,4 +14,4 @@ mod service;
 
 pub use connectrpc::{ConnectError, ErrorCode, RequestContext};
 pub use health::{HEALTH_SERVICE, Health, Serving};
-pub use service::{Answer, AnswerBody, Call, Calls, Method, Service};
+pub use service::{AnswerBody, AnswerFuture, Call, Calls, Method, Service};

@@ -28,12 +28,12 @@ use crate::messages::mesh::ProbeRequest;
 use crate::reflection::Reflection;
 
 /// The message that answers a call, in the form in which it was asked.
-pub type Answer = Boxed<Result<Bytes, ConnectError>>;
+pub type AnswerFuture = Boxed<Result<Bytes, ConnectError>>;
 
 /// Answers the calls of one service, all of them unary.
 pub trait Calls: Send + Sync + 'static {
     /// Answers a call of one of the methods that it was mounted with.
-    fn answer(self: Arc<Self>, call: Call) -> Answer;
+    fn answer(self: Arc<Self>, call: Call) -> AnswerFuture;
 }
 
 /// A call of a service.

@@ -67,7 +67,7 @@ pub fn print(
 /// faults affect three bots at once. A separate mesh for each would take days.
 const TOGETHER_FROM: usize = 1000;
 /// The most false deaths of a row that are listed.
-const FALSE_DEATHS_TOLD: usize = 20;
+const FALSE_DEATHS_PRINTED: usize = 20;
 /// The loss rates of the detector's table.
 pub const LOSSES: [f64; 4] = [0.0, 0.01, 0.05, 0.1];
 
@@ -178,7 +178,7 @@ impl Row {
             )?;
             held &= taken.quantile(0.99).is_some_and(|taken| taken <= Duration::from_secs(6));
         }
-        for death in self.false_deaths.iter().take(FALSE_DEATHS_TOLD) {
+        for death in self.false_deaths.iter().take(FALSE_DEATHS_PRINTED) {
             let (name, observer, at) = (&death.name, death.observer.0, death.at.as_secs_f64());
             writeln!(out, "# {name} was considered dead by host {observer} at {at:.2} s")?;
         }

@@ -379,7 +379,7 @@ impl World {
                 input if self.hosts[event.host.0].run == event.run => {
                     self.give(event.host, input);
                 }
-                Input::Knock(knock) => self.reset_knock(knock),
+                Input::ProbeRequest(request) => self.reset_probe(request),
                 _ => {}
             }
         }

@@ -286,11 +286,13 @@ fn secured(scrape: &Scrape, out: &mut Exposition) {
     let others = scrape.reported(&everyone).filter(|member| member.status.is_present());
     let others = others.map(|member| (&member.record.name, member.row.as_ref()));
     let rows = std::iter::once((&snapshot.me.name, snapshot.own_row.as_ref())).chain(others);
-    let told: Vec<_> =
+    let reported: Vec<_> =
         rows.filter_map(|(name, row)| Some((name.as_str(), row?.frame().secured()?))).collect();
-    let names: Vec<_> =
-        told.iter().map(|(_, secured)| (secured.version_name(), secured.group_name())).collect();
-    let infos = told.iter().zip(&names).map(|((node, _), (version, group))| {
+    let names: Vec<_> = reported
+        .iter()
+        .map(|(_, secured)| (secured.version_name(), secured.group_name()))
+        .collect();
+    let infos = reported.iter().zip(&names).map(|((node, _), (version, group))| {
         (vec![("node", *node), ("version", version.as_ref()), ("group", group.as_ref())], 1.0)
     });
     gauges(
@@ -301,7 +303,7 @@ fn secured(scrape: &Scrape, out: &mut Exposition) {
         infos,
     );
     let expiries =
-        told.iter().map(|(node, secured)| (vec![("node", *node)], secured.expires as f64));
+        reported.iter().map(|(node, secured)| (vec![("node", *node)], secured.expires as f64));
     gauges(
         out,
         "canary_node_certificate_expiry_timestamp",

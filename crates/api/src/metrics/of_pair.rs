@@ -47,10 +47,10 @@ pub(super) fn segments(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition)
 }
 
 pub(super) fn retransmissions(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition) {
-    let sent_again = pairs(snapshot, nodes)
+    let retransmissions = pairs(snapshot, nodes)
         .map(|(target, pair)| (vec![("target", target)], pair.main().retransmissions));
     let help = "TCP segments that the kernel retransmitted for successful probes, which makes their latencies higher.";
-    counters(out, "canary_probe_retransmissions", help, sent_again);
+    counters(out, "canary_probe_retransmissions", help, retransmissions);
 }
 
 /// Only pairs with lost packets have series, so that a healthy mesh has none.

@@ -10,7 +10,7 @@ use prost::{Message, Oneof};
 use super::Round;
 use super::queue::Batch;
 use super::remote_write::ENDED;
-use crate::exposition::{Kind, Metric as Told, MetricFamily};
+use crate::exposition::{Kind, Metric as Series, MetricFamily};
 use crate::metrics::is_of_process;
 
 /// The maximum number of data points in one request.
@@ -189,7 +189,7 @@ impl KeyValue {
 
 /// `ExportMetricsServiceResponse`: which part of an accepted request the receiver rejected.
 #[derive(Clone, PartialEq, Message)]
-struct Answer {
+struct ExportResponse {
     #[prost(message, optional, tag = "1")]
     partial: Option<Partial>,
 }
@@ -205,7 +205,7 @@ struct Partial {
 /// Returns how many points of an accepted request the receiver rejected, and why. A count of zero
 /// with a text is a warning.
 pub(crate) fn refused(answer: &[u8]) -> Option<(u64, String)> {
-    let Partial { refused, why } = Answer::decode(answer).ok()?.partial?;
+    let Partial { refused, why } = ExportResponse::decode(answer).ok()?.partial?;
     let refused = u64::try_from(refused).unwrap_or_default();
     (refused > 0 || !why.is_empty()).then_some((refused, why))
 }
@@ -244,14 +244,14 @@ impl Otlp {
         let (mut batches, mut now) = (Vec::new(), HashMap::with_capacity(self.before.len()));
         let (mut metrics, mut points) = (Vec::new(), 0);
         for family in families.flatten() {
-            for told in family.metrics.chunks(POINTS_MAX) {
-                if points > 0 && points + told.len() > POINTS_MAX {
+            for series in family.metrics.chunks(POINTS_MAX) {
+                if points > 0 && points + series.len() > POINTS_MAX {
                     batches.extend(packed(round, std::mem::take(&mut metrics), points));
                     points = 0;
                 }
-                points += told.len();
-                let since = |told: &Told, count| {
-                    let labels = told.labels.iter().map(|label| (&*label.name, &*label.value));
+                points += series.len();
+                let since = |series: &Series, count| {
+                    let labels = series.labels.iter().map(|label| (&*label.name, &*label.value));
                     let point = fingerprint(&family.name, labels);
                     // The start must not be in the future, which could happen after the clock was
                     // set back.
@@ -259,7 +259,7 @@ impl Otlp {
                     now.insert(point, (since, count));
                     nanos(since)
                 };
-                metrics.push(metric(round, &family, told, since));
+                metrics.push(metric(round, &family, series, since));
             }
         }
         if points > 0 {
@@ -373,36 +373,37 @@ fn packed(round: &Round<'_>, metrics: Vec<Metric>, points: usize) -> Option<Batc
 fn metric(
     round: &Round<'_>,
     family: &MetricFamily,
-    told: &[Told],
-    mut since: impl FnMut(&Told, f64) -> u64,
+    series: &[Series],
+    mut since: impl FnMut(&Series, f64) -> u64,
 ) -> Metric {
     let unix_nanos = nanos(round.unix_millis);
-    let attributes =
-        |told: &Told| told.labels.iter().map(|pair| attribute(&pair.name, &pair.value)).collect();
-    let number = |told: &Told, start_unix_nanos, value| Number {
+    let attributes = |series: &Series| {
+        series.labels.iter().map(|pair| attribute(&pair.name, &pair.value)).collect()
+    };
+    let number = |series: &Series, start_unix_nanos, value| Number {
         start_unix_nanos,
         unix_nanos,
         value,
-        attributes: attributes(told),
+        attributes: attributes(series),
         flags: 0,
     };
     let data = match Kind::try_from(family.kind) {
         Ok(Kind::Counter) => Data::Sum(Sum {
-            points: told
+            points: series
                 .iter()
-                .filter_map(|told| {
-                    let count = told.counter.as_ref()?.value;
-                    Some(number(told, since(told, count), Some(count)))
+                .filter_map(|series| {
+                    let count = series.counter.as_ref()?.value;
+                    Some(number(series, since(series, count), Some(count)))
                 })
                 .collect(),
             temporality: CUMULATIVE,
             is_monotonic: true,
         }),
         Ok(Kind::Histogram) => Data::Histogram(Histogram {
-            points: told
+            points: series
                 .iter()
-                .filter_map(|told| {
-                    let histogram = told.histogram.as_ref()?;
+                .filter_map(|series| {
+                    let histogram = series.histogram.as_ref()?;
                     let finite =
                         histogram.buckets.iter().filter(|bucket| bucket.upper_bound.is_finite());
                     let cumulative: Vec<_> = finite
@@ -412,7 +413,7 @@ fn metric(
                         .collect();
                     let before = std::iter::once(0).chain(cumulative.iter().copied());
                     Some(Buckets {
-                        start_unix_nanos: since(told, histogram.count as f64),
+                        start_unix_nanos: since(series, histogram.count as f64),
                         unix_nanos,
                         count: histogram.count,
                         sum: Some(histogram.sum),
@@ -422,7 +423,7 @@ fn metric(
                             .map(|(count, before)| count.saturating_sub(before))
                             .collect(),
                         bounds: finite.map(|bucket| bucket.upper_bound).collect(),
-                        attributes: attributes(told),
+                        attributes: attributes(series),
                         flags: 0,
                     })
                 })
@@ -430,12 +431,12 @@ fn metric(
             temporality: CUMULATIVE,
         }),
         Ok(Kind::Summary) => Data::Summary(Summary {
-            points: told
+            points: series
                 .iter()
-                .filter_map(|told| {
-                    let (summary, attributes) = (told.summary.as_ref()?, attributes(told));
+                .filter_map(|series| {
+                    let (summary, attributes) = (series.summary.as_ref()?, attributes(series));
                     let (count, sum) = (summary.count, summary.sum);
-                    let start_unix_nanos = since(told, count as f64);
+                    let start_unix_nanos = since(series, count as f64);
                     Some(SumAndCount {
                         start_unix_nanos,
                         unix_nanos,
@@ -448,13 +449,13 @@ fn metric(
                 .collect(),
         }),
         _ => Data::Gauge(Gauge {
-            points: told
+            points: series
                 .iter()
-                .map(|told| {
+                .map(|series| {
                     // A gauge has no start time. The call records the point, so that its end is
                     // also sent.
-                    since(told, 0.0);
-                    number(told, 0, told.gauge.as_ref().map(|gauge| gauge.value))
+                    since(series, 0.0);
+                    number(series, 0, series.gauge.as_ref().map(|gauge| gauge.value))
                 })
                 .collect(),
         }),

@@ -73,7 +73,7 @@ impl RemoteWrite {
             }
         }
         writing.close();
-        let told = writing.batches.len();
+        let complete = writing.batches.len();
         if self.before.iter().any(|series| !writing.seen.contains(series)) {
             for series in self.sent.iter().filter_map(read).flat_map(|request| request.series) {
                 if !is_ended(&series) && !writing.seen.contains(&fingerprint(&series.labels)) {
@@ -82,7 +82,7 @@ impl RemoteWrite {
             }
             writing.close();
         }
-        self.sent = writing.batches.iter().take(told).map(|batch| batch.body.clone()).collect();
+        self.sent = writing.batches.iter().take(complete).map(|batch| batch.body.clone()).collect();
         self.before = writing.seen;
         writing.batches
     }

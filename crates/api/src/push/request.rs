@@ -17,12 +17,12 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Limits log lines about failures. A new kind of failure is logged immediately, and the same kind
 /// once per minute.
 #[derive(Default)]
-pub(crate) struct Told {
+pub(crate) struct FailureThrottle {
     kind: String,
     line: LogThrottle,
 }
 
-impl Told {
+impl FailureThrottle {
     pub(crate) fn allows(&mut self, kind: &str) -> Option<u64> {
         if self.kind != kind {
             (self.kind, self.line) = (kind.to_owned(), LogThrottle::new());
@@ -70,7 +70,7 @@ pub(crate) struct Post<'a> {
 
 /// The answer of a receiver that accepted a request.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Delivered {
     pub(crate) status: StatusCode,
     pub(crate) body: Bytes,
 }
@@ -83,7 +83,7 @@ impl Post<'_> {
         describe: impl FnOnce(&mut HeaderMap),
         is_passing: impl FnOnce(StatusCode) -> bool,
         connection: &mut Option<Connection>,
-    ) -> Result<Answer, Problem> {
+    ) -> Result<Delivered, Problem> {
         let Self { receiver, credentials: tokens, tls, version, body } = self;
         let mut warm = connection.take();
         if let Some(sender) = &mut warm
@@ -126,7 +126,7 @@ impl Post<'_> {
             _ => Bytes::new(),
         };
         if status.is_success() {
-            return Ok(Answer { status, body });
+            return Ok(Delivered { status, body });
         }
         let why = match (moved, String::from_utf8(body.to_vec())) {
             (Some(moved), _) => format!(

@@ -17,7 +17,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use canary_api::{Config, Content, Removing, Source, Telling, Transport};
+use canary_api::{Config, Content, DetailFuture, Removing, Source, Transport};
 use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
 use canary_insight::Report;
 use canary_net::{Guard, Live, Token, Tokens};
@@ -49,7 +49,7 @@ impl Source for Shown {
         Box::pin(async { Err(NotRemoved::Busy) })
     }
 
-    fn describe(&self, _source: MemberView, _target: NodeName) -> Telling {
+    fn describe(&self, _source: MemberView, _target: NodeName) -> DetailFuture {
         Box::pin(async { Err("nobody runs there".to_owned()) })
     }
 }

@@ -45,7 +45,7 @@ enum Topic {
 
 /// Changes of one kind that are collected before they are logged.
 #[derive(Debug)]
-struct Gathered {
+struct PendingChanges {
     first_at: Time,
     latest_at: Time,
     changes: Vec<Change>,
@@ -64,7 +64,7 @@ struct Change {
 /// Changes that wait to be logged, and when repeated events may be logged again.
 #[derive(Debug)]
 pub(crate) struct Reports {
-    gathered: BTreeMap<Topic, Gathered>,
+    gathered: BTreeMap<Topic, PendingChanges>,
     names_claimed: LogThrottle,
     joiners: LogThrottle,
     other_meshes: LogThrottle,
@@ -121,8 +121,12 @@ impl Reports {
     }
 
     fn gather(&mut self, topic: Topic, change: Change, now: Moment) {
-        let fresh =
-            || Gathered { first_at: now.time, latest_at: now.time, changes: Vec::new(), more: 0 };
+        let fresh = || PendingChanges {
+            first_at: now.time,
+            latest_at: now.time,
+            changes: Vec::new(),
+            more: 0,
+        };
         let gathered = self.gathered.entry(topic).or_insert_with(fresh);
         gathered.latest_at = now.time;
         // A node that dies and comes back repeatedly counts once.
@@ -235,7 +239,7 @@ impl Context {
     /// Logs the collected changes that are due. Runs once a second.
     pub(crate) fn report(&mut self, rows: &PartnerRows) {
         let now = self.now;
-        let due = |gathered: &Gathered| {
+        let due = |gathered: &PendingChanges| {
             now.time.since(gathered.latest_at) >= GATHER.0
                 || now.time.since(gathered.first_at) >= GATHER.1
         };
@@ -258,7 +262,7 @@ impl Context {
         }
     }
 
-    fn log(&self, topic: Topic, gathered: &Gathered, rows: &PartnerRows) {
+    fn log(&self, topic: Topic, gathered: &PendingChanges, rows: &PartnerRows) {
         let count = gathered.changes.len() + gathered.more;
         if count <= LINES_MAX {
             return gathered.changes.iter().for_each(|change| log_one(topic, change, rows));

@@ -98,9 +98,9 @@ pub(super) fn recent_suspicions(cx: &Context) -> Vec<Suspicion> {
     let now = cx.now.time;
     let lately =
         cx.members.others().filter(|(_, member)| now.since(member.changed_at) < CHANGED_LATELY);
-    let doubted = lately
+    let candidates = lately
         .filter(|(_, member)| matches!(member.liveness.status(), Status::Suspect | Status::Dead));
-    doubted.filter_map(|(_, member)| member.suspicion(now)).take(SUSPICIONS_MAX).collect()
+    candidates.filter_map(|(_, member)| member.suspicion(now)).take(SUSPICIONS_MAX).collect()
 }
 
 /// Whether a peer that does not know a member would accept it. Peers do not accept nodes that died

@@ -93,10 +93,10 @@ impl Membership {
     fn is_in(&self, joiner: &Record, cx: &mut Context) -> bool {
         let held = cx.members.of_instance(joiner.instance).and_then(|slot| cx.members.get(slot));
         held.is_some_and(|held| {
-            let undoubted = held.proven
+            let is_healthy = held.proven
                 && held.liveness.status() == Status::Alive
                 && held.pair.failing_since().is_none();
-            undoubted && *held.record == *joiner && held.can_gossip
+            is_healthy && *held.record == *joiner && held.can_gossip
         })
     }
 

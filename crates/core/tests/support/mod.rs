@@ -128,7 +128,7 @@ pub fn nothing_new(exchange: &Exchange) -> Response {
 
 /// The result of a probe or a call that a core requested.
 #[derive(Clone, Debug)]
-pub enum Deed {
+pub enum Mock {
     /// There is never an answer.
     Nothing,
     /// The probe ends with this report.
@@ -145,7 +145,7 @@ pub enum Deed {
     After(u64, Box<Self>),
 }
 
-impl Deed {
+impl Mock {
     pub fn after(self, millis: u64) -> Self {
         Self::After(millis, Box::new(self))
     }
@@ -153,25 +153,25 @@ impl Deed {
 
 /// The result in a healthy mesh. All nodes answer probes, have no new data, and report success for
 /// indirect probes.
-pub fn well(output: &Output) -> Deed {
+pub fn well(output: &Output) -> Mock {
     match output {
-        Output::Probe { peer, .. } => Deed::Probe(answer_of(peer)),
+        Output::Probe { peer, .. } => Mock::Probe(answer_of(peer)),
         Output::Call { request: Request::Exchange(exchange), .. } => {
-            Deed::Call(Ok(nothing_new(exchange)))
+            Mock::Call(Ok(nothing_new(exchange)))
         }
         Output::Call { request: Request::IndirectProbe(_), .. } => {
-            Deed::Call(Ok(Response::IndirectProbe(Answer::Reached)))
+            Mock::Call(Ok(Response::IndirectProbe(Answer::Reached)))
         }
-        _ => Deed::Nothing,
+        _ => Mock::Nothing,
     }
 }
 
 /// The result of a probe or a call that fails in this way.
-pub fn fails(output: &Output, failure: Failure) -> Deed {
+pub fn fails(output: &Output, failure: Failure) -> Mock {
     match output {
-        Output::Probe { .. } => Deed::Probe(ProbeReport::Failed(failure)),
-        Output::Call { .. } => Deed::Call(Err(CallError { failure, detail: String::new() })),
-        _ => Deed::Nothing,
+        Output::Probe { .. } => Mock::Probe(ProbeReport::Failed(failure)),
+        Output::Call { .. } => Mock::Call(Err(CallError { failure, detail: String::new() })),
+        _ => Mock::Nothing,
     }
 }
 
@@ -184,11 +184,11 @@ pub fn peer_of(output: &Output) -> Option<&Arc<Record>> {
     }
 }
 
-/// Drives a core as the real driver does. `deed` returns the result of each request of the core.
+/// Drives a core as the real driver does. `mock` returns the result of each request of the core.
 pub struct World<F> {
-    deed: F,
+    mock: F,
     /// The pending results, ordered by their time.
-    open: BTreeMap<(u64, usize), (Order, Deed)>,
+    open: BTreeMap<(u64, usize), (Order, Mock)>,
     orders: usize,
 }
 
@@ -200,9 +200,9 @@ enum Order {
     Burst(BurstId),
 }
 
-impl<F: FnMut(&Output, u64) -> Deed> World<F> {
-    pub fn new(deed: F) -> Self {
-        Self { deed, open: BTreeMap::new(), orders: 0 }
+impl<F: FnMut(&Output, u64) -> Mock> World<F> {
+    pub fn new(mock: F) -> Self {
+        Self { mock, open: BTreeMap::new(), orders: 0 }
     }
 
     /// Returns the number of running probes.
@@ -212,12 +212,12 @@ impl<F: FnMut(&Output, u64) -> Deed> World<F> {
 
     /// Advances the time to `now` in milliseconds, and passes all due results to the core.
     pub fn step(&mut self, core: &mut Core, now: u64) {
-        while let Some(((due, number), (order, deed))) = self.open.pop_first() {
+        while let Some(((due, number), (order, mock))) = self.open.pop_first() {
             if due > now {
-                self.open.insert((due, number), (order, deed));
+                self.open.insert((due, number), (order, mock));
                 break;
             }
-            self.carry_out(core, order, deed, now);
+            self.carry_out(core, order, mock, now);
         }
         core.handle_timeout(at(now));
         while let Some(output) = core.poll_output() {
@@ -228,33 +228,33 @@ impl<F: FnMut(&Output, u64) -> Deed> World<F> {
                 Output::Burst { id, .. } => Order::Burst(*id),
                 _ => continue,
             };
-            let deed = (self.deed)(&output, now);
-            self.carry_out(core, order, deed, now);
+            let mock = (self.mock)(&output, now);
+            self.carry_out(core, order, mock, now);
         }
     }
 
-    fn carry_out(&mut self, core: &mut Core, order: Order, deed: Deed, now: u64) {
-        match (order, deed) {
-            (Order::Probe(id), Deed::Probe(report)) => core.handle_probe(id, report, at(now)),
-            (Order::Probe(id), Deed::Timeout(flow)) => {
+    fn carry_out(&mut self, core: &mut Core, order: Order, mock: Mock, now: u64) {
+        match (order, mock) {
+            (Order::Probe(id), Mock::Probe(report)) => core.handle_probe(id, report, at(now)),
+            (Order::Probe(id), Mock::Timeout(flow)) => {
                 core.handle_failed_connection(id, flow);
                 core.handle_probe(id, ProbeReport::Failed(Failure::Timeout), at(now));
             }
-            (Order::Trace(id), Deed::Trace(trace)) => core.handle_trace(id, Ok(trace), at(now)),
-            (Order::Burst(id), Deed::Burst(results)) => core.handle_burst(id, &results, at(now)),
-            (Order::Call(id), Deed::Call(result)) => core.handle_response(id, result, at(now)),
-            (order, Deed::After(millis, deed)) => {
+            (Order::Trace(id), Mock::Trace(trace)) => core.handle_trace(id, Ok(trace), at(now)),
+            (Order::Burst(id), Mock::Burst(results)) => core.handle_burst(id, &results, at(now)),
+            (Order::Call(id), Mock::Call(result)) => core.handle_response(id, result, at(now)),
+            (order, Mock::After(millis, mock)) => {
                 self.orders += 1;
-                self.open.insert((now + millis, self.orders), (order, *deed));
+                self.open.insert((now + millis, self.orders), (order, *mock));
             }
-            (_, Deed::Nothing) => {}
-            (_, deed) => panic!("{deed:?} is no end of such an order"),
+            (_, Mock::Nothing) => {}
+            (_, mock) => panic!("{mock:?} is no end of such an order"),
         }
     }
 }
 
 /// Advances the time from `from` to `to` in milliseconds, in steps of 20 ms.
-pub fn play(core: &mut Core, from: u64, to: u64, deed: impl FnMut(&Output, u64) -> Deed) {
-    let mut world = World::new(deed);
+pub fn play(core: &mut Core, from: u64, to: u64, mock: impl FnMut(&Output, u64) -> Mock) {
+    let mut world = World::new(mock);
     (from..to).step_by(20).for_each(|now| world.step(core, now));
 }

@@ -24,14 +24,14 @@ pub(super) enum Record {
 
 /// The answer of a name server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(super) struct DnsAnswer {
     /// The response code: 0 no error, 2 the server failed, 3 there is no such name.
     pub(super) code: u8,
     /// Whether there are records, in this answer or in a longer one.
     pub(super) has_records: bool,
 }
 
-impl Answer {
+impl DnsAnswer {
     /// The server could not find out the answer.
     pub(super) const SERVER_FAILED: u8 = 2;
     /// It does not support the question, or does not serve this host.
@@ -67,7 +67,7 @@ pub(super) fn is_name(text: &str) -> bool {
 }
 
 /// Reads an answer. `None` if it belongs to another question.
-fn answer(question: &[u8], packet: &[u8]) -> Option<Answer> {
+fn answer(question: &[u8], packet: &[u8]) -> Option<DnsAnswer> {
     let (head, rest) = packet.split_at_checked(12)?;
     let (is_answer, is_cut) = (head[2] & 0x80 != 0, head[2] & 2 != 0);
     // Servers may change the case of the name. An error may come without the question.
@@ -75,11 +75,11 @@ fn answer(question: &[u8], packet: &[u8]) -> Option<Answer> {
         || rest[..question.len() - 12].eq_ignore_ascii_case(&question[12..]);
     let count = u16::from_be_bytes([head[6], head[7]]);
     (is_answer && head[..2] == question[..2] && is_same)
-        .then_some(Answer { code: head[3] & 0xf, has_records: count > 0 || is_cut })
+        .then_some(DnsAnswer { code: head[3] & 0xf, has_records: count > 0 || is_cut })
 }
 
 /// Sends a question to a name server, and returns its answer.
-pub(super) async fn ask(server: SocketAddr, name: &str, record: Record) -> io::Result<Answer> {
+pub(super) async fn ask(server: SocketAddr, name: &str, record: Record) -> io::Result<DnsAnswer> {
     let any = match server {
         SocketAddr::V4(_) => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
         SocketAddr::V6(_) => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
@@ -134,15 +134,15 @@ mod tests {
         let mut packet = asked.clone();
         assert_eq!(answer(&asked, &packet), None, "it is a question");
         (packet[2], packet[3], packet[7]) = (0x81, 0x83, 0);
-        assert_eq!(answer(&asked, &packet), Some(Answer { code: 3, has_records: false }));
+        assert_eq!(answer(&asked, &packet), Some(DnsAnswer { code: 3, has_records: false }));
         (packet[3], packet[7]) = (0x80, 2);
-        assert_eq!(answer(&asked, &packet), Some(Answer { code: 0, has_records: true }));
+        assert_eq!(answer(&asked, &packet), Some(DnsAnswer { code: 0, has_records: true }));
         // A long answer is cut, and another server fails without repeating the question.
         (packet[2], packet[7]) = (0x83, 0);
         assert!(answer(&asked, &packet).unwrap().has_records);
         assert_eq!(answer(&asked, &[0, 7, 0x80, 2, 0, 0, 0, 0, 0, 0, 0, 0]).unwrap().code, 2);
         for (code, is_unknown) in [(0, false), (2, true), (3, false), (4, true), (5, true)] {
-            assert_eq!(Answer { code, has_records: false }.is_unknown(), is_unknown, "{code}");
+            assert_eq!(DnsAnswer { code, has_records: false }.is_unknown(), is_unknown, "{code}");
         }
         packet[14] ^= 1;
         assert_eq!(answer(&asked, &packet), None, "another name");

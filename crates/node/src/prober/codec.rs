@@ -331,7 +331,7 @@ mod tests {
     fn the_bytes_of_fast_probes_never_change() {
         macro_rules! corpus {
             ($name:literal) => {
-                include_bytes!(concat!("../../../../fuzz/corpus/flight/", $name))
+                include_bytes!(concat!("../../../../fuzz/corpus/fast_probe/", $name))
             };
         }
         let request = |token| ProbeRequest {
@@ -356,7 +356,7 @@ mod tests {
     /// Earlier releases answer without the view of the other host, and skip it in an answer.
     #[test]
     fn the_view_of_the_other_host_follows_the_released_bytes() {
-        let released = include_bytes!("../../../../fuzz/corpus/flight/answer");
+        let released = include_bytes!("../../../../fuzz/corpus/fast_probe/answer");
         let ParsedResponse::Whole { body, .. } = parse_response(released) else { unreachable!() };
         let mut answer = ProbeResponse::decode_from_slice(&body[5..]).unwrap();
         let encode = |answer: &ProbeResponse| {

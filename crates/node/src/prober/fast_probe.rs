@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, ReadBuf};
 
 use super::codec::{self, ParsedResponse, ProbeRequest};
 use super::dial::{Dialled, ProbeTarget, take_lap};
-use super::{Answer, ProbeError, Progress};
+use super::{ProbeAnswer, ProbeError, Progress};
 use crate::clock;
 use crate::transport::decode_probe_response;
 
@@ -22,7 +22,7 @@ pub(super) async fn fast_probe(
     peer: &ProbeTarget<'_>,
     guard: &Guard,
     progress: &mut Progress,
-) -> Result<Option<Answer>, ProbeError> {
+) -> Result<Option<ProbeAnswer>, ProbeError> {
     let dialled = peer.dial(guard, progress).await?;
     *progress = Progress::FastProbe;
     let Some(request) = encode_request(peer, guard, &dialled, None) else { return Ok(None) };
@@ -55,7 +55,7 @@ pub(super) async fn exchange(
     peer: &ProbeTarget<'_>,
     mut dialled: Dialled,
     request: Vec<u8>,
-) -> Result<Option<Answer>, ProbeError> {
+) -> Result<Option<ProbeAnswer>, ProbeError> {
     if has_spoken(&mut dialled).await? {
         return Ok(None);
     }
@@ -105,7 +105,7 @@ pub(super) async fn exchange(
             both_ends,
         };
         let secured = dialled.secured;
-        return Ok(Some(Answer { name, incarnation, instance, timing, secured }));
+        return Ok(Some(ProbeAnswer { name, incarnation, instance, timing, secured }));
     }
 }
 

@@ -10,7 +10,7 @@ use canary_rpc::client::{self, EMPTY_MESSAGE, Head};
 
 use super::codec::PROBE_PATH;
 use super::dial::{Dialled, ProbeTarget, take_lap};
-use super::{Answer, ProbeError, Progress};
+use super::{ProbeAnswer, ProbeError, Progress};
 use crate::failure::first_failure;
 use crate::transport::read_probe_response;
 use crate::v1::RTT_PATH;
@@ -24,7 +24,7 @@ pub(super) async fn ask(
     old_bot: Option<&Record>,
     guard: &Guard,
     progress: &mut Progress,
-) -> Result<Answer, ProbeError> {
+) -> Result<ProbeAnswer, ProbeError> {
     let Dialled { stream, clock, scheme, connect, tls, secured } =
         peer.dial(guard, progress).await?;
     let stream = HttpStream::new(stream, COALESCED_BYTES_MAX);
@@ -61,10 +61,10 @@ pub(super) async fn ask(
         // The first answer proves the pair. If the second request fails, only its time is missing.
         let resolve = peer.resolve;
         let timing = Timing { resolve, connect, tls, first_request, ..Timing::default() };
-        let first = Answer { name, incarnation, instance, timing, secured };
+        let first = ProbeAnswer { name, incarnation, instance, timing, secured };
         *progress = Progress::Answered(first.clone());
         let request = send_request().await.ok().and_then(|_| take_lap(&clock));
-        Ok::<_, ProbeError>(Answer { timing: Timing { request, ..timing }, ..first })
+        Ok::<_, ProbeError>(ProbeAnswer { timing: Timing { request, ..timing }, ..first })
     };
     let mut requests = std::pin::pin!(requests);
     // One task drives both. A switch to another task would be part of the measured time.

@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use super::dial::{Dialled, ProbeTarget};
 use super::fast_probe::{encode_request, exchange};
-use super::{Answer, Late, ProbeError, Progress};
+use super::{Late, ProbeAnswer, ProbeError, Progress};
 use crate::kernel;
 
 /// How long to wait for the acknowledgement of a large packet, in addition to two round trips. By
@@ -59,7 +59,7 @@ pub(super) async fn fast_probe_full_packet(
     guard: &Guard,
     lost_at: Instant,
     progress: &mut Progress,
-) -> Result<Answer, ProbeError> {
+) -> Result<ProbeAnswer, ProbeError> {
     let unanswered = |is_lost| ProbeError::Late(Late::FullPacket { is_lost });
     let (stream, connect) = peer.connect().await?;
     *progress = Progress::Connected;

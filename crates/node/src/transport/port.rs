@@ -28,7 +28,7 @@ const REQUEST_TIME: Duration = Duration::from_secs(10);
 /// the API and for outgoing connections.
 const MESH_PORT_SHARE: u64 = 2;
 
-type Answer = Response<Held<Either<AnswerBody, Empty<Bytes>>>>;
+type PortResponse = Response<Held<Either<AnswerBody, Empty<Bytes>>>>;
 
 /// Limits for the clients of the mesh port. All bots of a mesh of two thousand may connect through
 /// one proxy, and so share one address.
@@ -110,7 +110,7 @@ impl Port {
         self.service.probed(arrival, socket)
     }
 
-    async fn answer(self: Arc<Self>, mut request: Accepted) -> Answer {
+    async fn answer(self: Arc<Self>, mut request: Accepted) -> PortResponse {
         if let Some(refused) = self.refuse(&mut request) {
             return refused;
         }
@@ -149,7 +149,7 @@ impl Port {
     }
 
     /// Refuses a request before its body is read. None if it may pass.
-    fn refuse(&self, request: &mut Accepted) -> Option<Answer> {
+    fn refuse(&self, request: &mut Accepted) -> Option<PortResponse> {
         if let Some(refusal) = self.service.refuse_early(&self.guard, request) {
             return Some(empty(refusal));
         }
@@ -169,7 +169,7 @@ pub(crate) fn address_of<B>(request: &http::Request<B>) -> IpAddr {
     request.extensions().get::<Peer>().map_or(IpAddr::from([0, 0, 0, 0]), |peer| peer.0.ip())
 }
 
-fn empty(response: Response<Empty<Bytes>>) -> Answer {
+fn empty(response: Response<Empty<Bytes>>) -> PortResponse {
     response.map(|empty| Held::new(Either::Right(empty), None))
 }
 

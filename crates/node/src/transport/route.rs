@@ -16,7 +16,7 @@ use super::server::{MeshService, malformed, unexpected};
 use super::{pb, wire};
 use crate::traffic::{Direction, Kind};
 
-type Answer = Result<Box<Route>, NoTrace>;
+type TraceResult = Result<Box<Route>, NoTrace>;
 
 fn dated(trace: &DatedTrace) -> pb::Trace {
     pb::Trace {
@@ -26,7 +26,7 @@ fn dated(trace: &DatedTrace) -> pb::Trace {
     }
 }
 
-fn pack(route: &Answer) -> pb::TraceResponse {
+fn pack(route: &TraceResult) -> pb::TraceResponse {
     match route {
         Ok(route) => pb::TraceResponse {
             now: Some(dated(&route.now)).into(),
@@ -40,7 +40,7 @@ fn pack(route: &Answer) -> pb::TraceResponse {
     }
 }
 
-fn read(answer: pb::TraceResponse) -> Answer {
+fn read(answer: pb::TraceResponse) -> TraceResult {
     let read = |trace: pb::Trace| {
         Some(DatedTrace {
             target: trace.target.parse().ok()?,

@@ -16,8 +16,8 @@ use canary_net::tls::PeerNames;
 use canary_net::token::Verdict;
 use canary_net::{Guard, IpNet, LogThrottle, Peer, Quota, Rates, RefusedClients};
 use canary_rpc::{
-    Answer, Call, Calls, ConnectError, ErrorCode, HEALTH_SERVICE, Health, Method, RequestContext,
-    Service,
+    AnswerFuture, Call, Calls, ConnectError, ErrorCode, HEALTH_SERVICE, Health, Method,
+    RequestContext, Service,
 };
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -452,7 +452,7 @@ const fn method(name: &'static str) -> Method {
 }
 
 impl Calls for MeshService {
-    fn answer(self: Arc<Self>, call: Call) -> Answer {
+    fn answer(self: Arc<Self>, call: Call) -> AnswerFuture {
         Box::pin(async move {
             let received = call.bytes()?.len();
             let (kind, answer) = match call.method {

@@ -186,7 +186,7 @@ fn sections<'a>(sections: impl Iterator<Item = (u32, Cow<'a, [u8]>)>) -> Vec<pb:
     sections.map(|(kind, packed)| pb::Section { kind, packed: packed.into_owned() }).collect()
 }
 
-fn told(sections: &[pb::Section]) -> impl Iterator<Item = (u32, &[u8])> {
+fn raw_sections(sections: &[pb::Section]) -> impl Iterator<Item = (u32, &[u8])> {
     sections.iter().map(|section| (section.kind, &*section.packed))
 }
 
@@ -265,11 +265,11 @@ pub(super) fn exchange(gossip: pb::Gossip) -> Exchange {
         range = range.map(|_| InstanceRange::NOBODY);
     }
     let (entries, lines) = (entries.unwrap_or_default(), lines.unwrap_or_default());
-    let suspicion = |told: pb::Suspicion| {
+    let suspicion = |reported: pb::Suspicion| {
         Ok(Suspicion {
-            instance: Instance(told.instance),
-            age: Duration::from_millis(told.age_ms),
-            refused: told.refused,
+            instance: Instance(reported.instance),
+            age: Duration::from_millis(reported.age_ms),
+            refused: reported.refused,
         })
     };
     let cells_left = Cell::new(EXCHANGE_CELLS_MAX);
@@ -326,7 +326,7 @@ fn news(news: pb::RowNews, cells_left: &Cell<usize>) -> Result<RowNews, Malforme
                 frame.version,
                 roster_id(&frame.roster)?,
                 wall,
-                told(&frame.sections),
+                raw_sections(&frame.sections),
             );
             spend(read.as_ref().ok().map(Frame::cells_len));
             let read = read.map_err(malformed)?;
@@ -337,7 +337,7 @@ fn news(news: pb::RowNews, cells_left: &Cell<usize>) -> Result<RowNews, Malforme
     let patch = |patch: pb::Patch| {
         has_room()?;
         let wall = Wall::from_unix_millis(patch.unix_ms);
-        let read = Patch::from_sections(patch.version, wall, told(&patch.sections));
+        let read = Patch::from_sections(patch.version, wall, raw_sections(&patch.sections));
         spend(read.as_ref().ok().map(Patch::cells_len));
         Ok::<_, Malformed>(Arc::new(read.map_err(malformed)?))
     };
@@ -496,16 +496,17 @@ mod tests {
     #[test]
     fn malformed_parts_of_gossip_do_not_affect_the_rest() {
         let long_label = [("zone".to_owned(), "z".repeat(1000))].into_iter().collect();
-        let told = |node| pb::Heard { node: Some(node).into(), heartbeat: 3, ..Default::default() };
+        let reported =
+            |node| pb::Heard { node: Some(node).into(), heartbeat: 3, ..Default::default() };
         let gossip = pb::Gossip {
             from: 1,
             range: Some(pb::Range { low: 0, high: u64::MAX }).into(),
             // Cut off inside a number.
             entries: vec![1, 0, 0, 0, 0, 0, 0, 0, 0x80],
             records: vec![
-                told(pb::Node { labels: long_label, ..node_called("owl") }),
-                told(node_called("duck")),
-                told(node_called("")),
+                reported(pb::Node { labels: long_label, ..node_called("owl") }),
+                reported(node_called("duck")),
+                reported(node_called("")),
             ],
             // A tag that no release may use.
             rows: vec![row_of(7, &cells_of(16, 1)), row_of(8, &cells_of(0, 1))],

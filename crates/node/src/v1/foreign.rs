@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use canary_old_bots::{Measured, gossip_of, is_old_bot, record_for};
 
-use super::network::told_of;
+use super::network::valid_nodes;
 use super::samples::{pages, read};
 use crate::transport::original as pb;
 
@@ -30,9 +30,9 @@ pub(crate) fn pushed(
         .collect::<Vec<_>>();
     for page in pages(&taken) {
         let bytes = page.encode_to_vec();
-        let told_on = pb::SamplesView::decode_view(&bytes).expect("what was written can be read");
+        let forwarded = pb::SamplesView::decode_view(&bytes).expect("what was written can be read");
         assert!(
-            told_on.samples.iter().all(|sample| read(sample).is_some()),
+            forwarded.samples.iter().all(|sample| read(sample).is_some()),
             "another host would not take it"
         );
     }
@@ -47,7 +47,7 @@ pub(crate) fn joined(answer: pb::JoinMeshResponse, core: &Core) -> Vec<Request> 
     let own = answer.my_name.parse::<NodeName>().ok();
     let at = own.and_then(|name| Some((name.clone(), format!("{name}:1").parse().ok()?)));
     let records =
-        told_of(answer.nodes).chain(at).map(|(name, target)| record_for(&name, &target, None));
+        valid_nodes(answer.nodes).chain(at).map(|(name, target)| record_for(&name, &target, None));
     records
         .inspect(|record| assert!(is_old_bot(record) && record.instance != core.record().instance))
         .map(|record| Request::Join(Arc::new(record)))

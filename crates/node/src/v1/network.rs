@@ -123,7 +123,7 @@ impl canary_old_bots::Network for Network {
             let detail = format!("{target} gave a malformed answer: {why}");
             CallError { failure: Failure::Protocol, detail }
         })?;
-        let nodes = told_of(answer.nodes).collect();
+        let nodes = valid_nodes(answer.nodes).collect();
         Ok(Admission { is_unique: answer.name_unique, name: answer.my_name, nodes })
     }
 
@@ -156,7 +156,7 @@ impl canary_old_bots::Network for Network {
 }
 
 /// The nodes that an old bot reports, without invalid ones.
-pub(super) fn told_of(nodes: Vec<pb::Node>) -> impl Iterator<Item = (NodeName, Target)> {
+pub(super) fn valid_nodes(nodes: Vec<pb::Node>) -> impl Iterator<Item = (NodeName, Target)> {
     nodes
         .into_iter()
         .take(HEARD_PER_INTRODUCER_MAX)

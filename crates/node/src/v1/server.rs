@@ -10,7 +10,7 @@ use canary_core::{Client, NodeName, Record, Request, Response, Target};
 use canary_net::tls::PeerNames;
 use canary_net::{Full, IpNet, Peer, Quota};
 use canary_old_bots::{DiscoveredBy, OldBotEvent, is_old_bot};
-use canary_rpc::{Answer, Call, Calls, ConnectError, ErrorCode, Method, RequestContext};
+use canary_rpc::{AnswerFuture, Call, Calls, ConnectError, ErrorCode, Method, RequestContext};
 use tokio::sync::Semaphore;
 
 use super::events::{Place, QueuedEvent};
@@ -131,7 +131,7 @@ const fn method(name: &'static str, bytes_max: usize) -> Method {
 }
 
 impl Calls for OldBotService {
-    fn answer(self: Arc<Self>, call: Call) -> Answer {
+    fn answer(self: Arc<Self>, call: Call) -> AnswerFuture {
         Box::pin(async move {
             match call.method {
                 "JoinMesh" => return self.join_mesh(&call).await,

@@ -60,7 +60,7 @@ pub(super) fn of_input(input: &Input) -> Duration {
         Input::Request { request: received, .. } => of_request(received),
         Input::Response { result: Ok(received), .. } => of_response(received),
         Input::Response { result: Err(_), .. } | Input::Probe { .. } => Duration::ZERO,
-        Input::Knock(_) | Input::Trace { .. } | Input::Checked(_) => PROBE,
+        Input::ProbeRequest(_) | Input::Trace { .. } | Input::Checked(_) => PROBE,
         Input::Burst { results, .. } => CONNECTION * results.len() as u32,
         Input::V1(_) => MESSAGE,
     }

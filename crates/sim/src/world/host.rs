@@ -174,7 +174,7 @@ pub(super) struct Waiting {
 
 /// The request of a probe, when it arrives at the host that it measures.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Knock {
+pub(super) struct ProbeRequest {
     pub(super) prober: HostId,
     pub(super) prober_run: u64,
     pub(super) probe: ProbeId,
@@ -196,7 +196,7 @@ pub(super) enum Input {
     V1(V1),
     /// A starved process may run again.
     Thaw,
-    Knock(Knock),
+    ProbeRequest(ProbeRequest),
     /// The result of a check of a service outside the mesh.
     Checked(Box<Checked>),
     Request {
@@ -235,7 +235,7 @@ impl Input {
             | Self::Trace { .. }
             | Self::Burst { .. } => None,
             Self::V1(v1) => v1.sender(),
-            Self::Knock(knock) => Some(knock.prober),
+            Self::ProbeRequest(request) => Some(request.prober),
             Self::Request { from, .. } => Some(from.caller),
             Self::Response { from, .. } | Self::Probe { from, .. } => *from,
         }
@@ -319,12 +319,12 @@ impl World {
         self.spend(id, cpu::of_input(&input));
         let input = match input {
             Input::V1(input) => return self.take_v1(id, input),
-            Input::Knock(knock) => {
+            Input::ProbeRequest(request) => {
                 let record = match &self.hosts[id.0].core {
                     Some(core) => std::sync::Arc::clone(core.record()),
-                    None => self.old_bot_for(id, knock.prober),
+                    None => self.old_bot_for(id, request.prober),
                 };
-                return self.answer_knock(id, knock, &record);
+                return self.answer_probe(id, request, &record);
             }
             input => input,
         };
@@ -373,7 +373,7 @@ impl World {
             Input::Burst { id, results } => core.handle_burst(id, &results, now),
             Input::Checked(checked) => core.handle_check(&checked.check, checked.report, now),
             // These were handled above.
-            Input::Knock(_) | Input::V1(_) => {}
+            Input::ProbeRequest(_) | Input::V1(_) => {}
         }
         self.drain(id);
     }

@@ -9,7 +9,7 @@ use canary_core::{
 };
 
 use super::cpu;
-use super::host::{Input, Knock, Waiting};
+use super::host::{Input, ProbeRequest, Waiting};
 use super::{HostId, Link, REORDERED_BY, Release, World};
 
 /// How long the kernel waits before it sends a lost SYN again (RFC 6298 section 2).
@@ -72,16 +72,16 @@ impl World {
         let jitter = link.jitter.mul_f64(self.rng.f64());
         let mut taken = link.delay + jitter;
         let mut pause = retry;
-        let mut again = 0;
+        let mut retransmissions = 0;
         while self.rng.f64() < link.loss {
-            again += 1;
+            retransmissions += 1;
             taken += pause;
             pause *= 2;
         }
         if link.reorder > 0.0 && self.rng.f64() < link.reorder {
             taken += REORDERED_BY.mul_f64(self.rng.f64());
         }
-        (taken, again)
+        (taken, retransmissions)
     }
 
     /// The note of a probe with large packets, and how much longer the probe takes.
@@ -121,7 +121,7 @@ impl World {
         }
         let link = to.map_or(self.link, |to| self.way(from, to));
         let link_back = to.map_or(self.link, |to| self.way(to, from));
-        let ((there, again), (back, once_more)) =
+        let ((there, lost_there), (back, lost_back)) =
             (self.carry(link, SYN_RETRY), self.carry(link_back, SYN_RETRY));
         let connect = there + back;
         let fail = |failure: Failure| Input::Probe {
@@ -151,11 +151,11 @@ impl World {
                 let (note, hung) = self.large(from, to, packets);
                 let sent = self.now + hung + connect;
                 let (there, lost) = self.carry(link, DATA_RETRY);
-                let retransmissions = again + once_more + lost + u32::from(is_delayed);
-                let handshake = [again + u32::from(is_delayed), once_more];
+                let retransmissions = lost_there + lost_back + lost + u32::from(is_delayed);
+                let handshake = [lost_there + u32::from(is_delayed), lost_back];
                 let both_ends =
                     self.directions.both_ends((from, sent), (to, sent + there), handshake);
-                let knock = Knock {
+                let request = ProbeRequest {
                     prober: from,
                     prober_run,
                     probe,
@@ -165,15 +165,23 @@ impl World {
                     note,
                     both_ends,
                 };
-                self.schedule(sent + there, to, Input::Knock(knock));
+                self.schedule(sent + there, to, Input::ProbeRequest(request));
             }
         }
     }
 
     /// Answers the request of a probe.
-    pub(super) fn answer_knock(&mut self, id: HostId, knock: Knock, record: &Record) {
-        let Knock { prober, prober_run, probe, sent, connect, retransmissions, note, both_ends } =
-            knock;
+    pub(super) fn answer_probe(&mut self, id: HostId, request: ProbeRequest, record: &Record) {
+        let ProbeRequest {
+            prober,
+            prober_run,
+            probe,
+            sent,
+            connect,
+            retransmissions,
+            note,
+            both_ends,
+        } = request;
         if self.hosts[prober.0].run != prober_run
             || !self.hosts[prober.0].open_probes.contains_key(&probe)
         {
@@ -209,8 +217,8 @@ impl World {
     }
 
     /// The process for which the probe was sent has ended, so the kernel refuses the connection.
-    pub(super) fn reset_knock(&mut self, knock: Knock) {
-        let Knock { prober, prober_run, probe, .. } = knock;
+    pub(super) fn reset_probe(&mut self, request: ProbeRequest) {
+        let ProbeRequest { prober, prober_run, probe, .. } = request;
         let at = self.now + self.travel(self.link, DATA_RETRY);
         let report = ProbeReport::Failed(Failure::Refused);
         self.schedule_for(at, prober, prober_run, Input::Probe { probe, report, from: None });

@@ -240,7 +240,7 @@ impl World {
                 self.loop_of_old_bot(id, input);
             }
         }
-        self.go_on(id);
+        self.poll_tasks(id);
         if self.hosts[id.0].core.is_some() {
             self.drain(id);
         }

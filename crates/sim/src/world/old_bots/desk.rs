@@ -35,7 +35,7 @@ impl Task {
     }
 
     /// Runs the task as far as possible. It is polled again whenever a result has arrived.
-    pub(super) fn go_on(&mut self) -> Poll<Ended> {
+    pub(super) fn poll(&mut self) -> Poll<Ended> {
         self.0.as_mut().poll(&mut Context::from_waker(Waker::noop()))
     }
 }

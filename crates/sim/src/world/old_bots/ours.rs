@@ -25,14 +25,14 @@ pub(in crate::world) struct Hosts {
 
 impl Hosts {
     /// Starts a task for each new order, and runs all tasks as far as possible.
-    fn go_on(&mut self) -> Vec<Ended> {
+    fn poll_tasks(&mut self) -> Vec<Ended> {
         while let Some(order) = self.hosting.poll_order() {
             let host = self.host.clone();
             let carried_out = async move { Ended::Order(host.carry_out(order).await) };
             self.tasks.push((None, Task::new(carried_out)));
         }
         let mut ended = Vec::new();
-        self.tasks.retain_mut(|(_, task)| match task.go_on() {
+        self.tasks.retain_mut(|(_, task)| match task.poll() {
             Poll::Ready(outcome) => {
                 ended.push(outcome);
                 false
@@ -128,17 +128,17 @@ impl World {
     pub(super) fn came(&mut self, id: HostId, number: u64, came: Came) {
         let desk = self.hosts[id.0].hosting.as_ref().map(|own| own.desk.clone());
         if desk.is_some_and(|desk| desk.deliver(number, came)) {
-            self.go_on(id);
+            self.poll_tasks(id);
         }
     }
 
     /// Runs the tasks of a bot until all of them wait.
-    pub(super) fn go_on(&mut self, id: HostId) {
+    pub(super) fn poll_tasks(&mut self, id: HostId) {
         while let Some(snapshot) = self.snapshot_of(id) {
             let now = self.now;
             let Some(own) = &mut self.hosts[id.0].hosting else { return };
             own.desk.set(snapshot, now);
-            let (ended, wishes) = (own.go_on(), own.desk.take_wishes());
+            let (ended, wishes) = (own.poll_tasks(), own.desk.take_wishes());
             if ended.is_empty() && wishes.is_empty() {
                 return;
             }
@@ -235,7 +235,7 @@ impl World {
         let spoken =
             async move { Ended::Call(call, speaker.call_peer(peer, &target, request).await) };
         own.tasks.push((Some(call), Task::new(spoken)));
-        self.go_on(id);
+        self.poll_tasks(id);
     }
 
     /// Ends the task of a call of the core, after the answer or the timeout of the call.
