@@ -5,6 +5,9 @@ use std::time::Duration;
 use crate::code::{JitterCode, LatencyCode};
 
 /// Why a probe failed.
+///
+/// This enum gets no new variants, because programs that embed the bot match it exhaustively. For a
+/// new kind of failure, use the closest variant and add a [`Note`](crate::Note).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Failure {
     /// The name could not be resolved.

@@ -8,7 +8,8 @@ use crate::limits::LOSS_WINDOW;
 use crate::tally::{Histogram, Native, Summary};
 use crate::time::{Moment, Time, Wall};
 
-/// A kind of probe. The core only knows its number. The driver decides what it measures and how.
+/// A kind of probe. Bots only measure [`Self::MAIN`]. The type exists for the library API:
+/// [`Pair::series`](crate::Pair::series) and [`Row::series`](crate::Row::series) take it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProbeKind(u8);
 

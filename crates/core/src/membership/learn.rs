@@ -1,5 +1,5 @@
 //! Merges reports about members, and decides how far to trust each source. Also decides whether a
-//! restarted node replaces its former incarnation.
+//! restarted node replaces its former incarnation, or whether `names.rs` must ask it first.
 
 use std::sync::Arc;
 

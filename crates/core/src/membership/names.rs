@@ -1,5 +1,5 @@
-//! Decides which node holds a name: restarts, two living nodes with the same name, and leftover
-//! records of former incarnations.
+//! Asks the nodes themselves which of them holds a name, if reports cannot decide it. Also defends
+//! the name of this bot against another living node, and against records of its former runs.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
