@@ -103,7 +103,7 @@ async fn run_at(settings: Settings, signals: &mut Signals) -> Result<Stop, RunEr
         address = %me.target,
         targets = targets.join(","),
         mesh_name = me.mesh.as_str(),
-        tls = ?Words(mode),
+        tls = %mode_name(mode),
         mesh_token = if has_mesh_token { "yes" } else { "no" },
         mesh = %bot.address(),
         api = %api_address,
@@ -201,15 +201,11 @@ pub(crate) fn described(settings: &Settings, guard: canary_net::Guard) -> crate:
 }
 
 /// A mode as its flag spells it.
-struct Words(Mode);
-
-impl std::fmt::Debug for Words {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self.0 {
-            Mode::None => "none",
-            Mode::Edge => "edge",
-            Mode::Mutual => "mutual",
-        })
+fn mode_name(mode: Mode) -> &'static str {
+    match mode {
+        Mode::None => "none",
+        Mode::Edge => "edge",
+        Mode::Mutual => "mutual",
     }
 }
 

@@ -43,8 +43,8 @@ fn name_conflict(snapshot: &Snapshot) -> Option<Finding> {
     ))
 }
 
-/// Old bots whose loops are stuck. Other old bots still list and
-/// measure them, so nothing else reports the problem.
+/// Old bots whose loops are stuck. Other old bots still list and measure them, so nothing else
+/// reports the problem.
 fn stuck_old_bots<'a>(
     snapshot: &'a Snapshot,
     stuck: &'a BTreeSet<&Target>,
