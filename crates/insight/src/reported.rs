@@ -15,7 +15,7 @@ use crate::text::{Sentence, count, list};
 pub(crate) fn findings(snapshot: &Snapshot, is_cut_off: bool) -> Vec<Finding> {
     let mut findings: Vec<_> = name_conflict(snapshot).into_iter().collect();
     let stuck = snapshot.stuck();
-    findings.extend(originals(snapshot, &stuck));
+    findings.extend(stuck_old_bots(snapshot, &stuck));
     if !is_cut_off {
         findings.extend(targets(snapshot, &stuck));
     }
@@ -43,9 +43,9 @@ fn name_conflict(snapshot: &Snapshot) -> Option<Finding> {
     ))
 }
 
-/// Old bots whose loops are stuck. Other original bots still list and
-/// measure them, so nothing else reports the problem.
-fn originals<'a>(
+/// Old bots whose loops are stuck. Other old bots still list and measure them, so nothing else
+/// reports the problem.
+fn stuck_old_bots<'a>(
     snapshot: &'a Snapshot,
     stuck: &'a BTreeSet<&Target>,
 ) -> impl Iterator<Item = Finding> + use<'a> {
@@ -59,10 +59,10 @@ fn originals<'a>(
             format!("{culprit} answers, but its own loops have been stuck"),
             "it measures nothing and admits no node; restart it",
         );
-        let told = snapshot
+        let reports = snapshot
             .pending()
             .filter(|(_, pending)| pending.target == **target && pending.is_stuck());
-        let evidence = told.map(|(bot, pending)| {
+        let evidence = reports.map(|(bot, pending)| {
             let calls = count(pending.unanswered as usize, "call");
             format!(
                 "it answers Ping and Rtt to {bot}, and left {calls} of JoinMesh without an answer"
