@@ -7,7 +7,7 @@ use canary_core::{Failure, Note, Time};
 use fixedbitset::FixedBitSet;
 
 use crate::limits::{ALIVE_AFTER, ATTEMPT, CAUSES_MAX, HOLD, PROPAGATION, TOGETHER};
-use crate::low_loss::Chances;
+use crate::loss_chances::Chances;
 use crate::matrix::{Failing, Index, Matrix, Node, Recovered, attempts};
 use crate::quality::{Quality, Slow};
 use crate::unsteady::{STEADY_AFTER, Unsteady};

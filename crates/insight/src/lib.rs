@@ -43,6 +43,7 @@ mod judge;
 mod kind;
 pub mod limits;
 mod listed;
+mod loss_chances;
 mod low_loss;
 mod matrix;
 mod one_way;

@@ -1,32 +1,14 @@
 //! Tells a broken parallel link from a link that goes up and down: with the first, the same source
 //! ports fail every time.
 
-use std::time::Duration;
-
 use canary_core::PortShare;
 
 use crate::block::Block;
 use crate::evidence::Evidence;
+use crate::unsteady::SamePorts;
 
-/// The evidence of a pair whose ports fail every time, in nats: at first, and more for each second.
-/// It begins low, so that other pairs can show whether more is broken than this one path.
-const WEIGHT_FIRST: f64 = 2.0;
-const WEIGHT_PER_SECOND: f64 = 0.3;
 /// With this much evidence, an incident says that a parallel link is broken. One pair needs 20 s.
 const CLEAR: f64 = 8.0;
-
-/// A pair in which the same source ports fail every time.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SamePorts {
-    pub(crate) lasting: Duration,
-    pub(crate) share: PortShare,
-}
-
-impl SamePorts {
-    pub(crate) fn weight(&self) -> f64 {
-        WEIGHT_FIRST + WEIGHT_PER_SECOND * self.lasting.as_secs_f64()
-    }
-}
 
 /// How many connections of a block fail every time, on average. `None` if this is not clear.
 pub(crate) fn failing_share(block: &Block, evidence: &Evidence<'_>) -> Option<PortShare> {

@@ -5,9 +5,7 @@
 
 use std::time::Duration;
 
-use canary_core::{Failure, Time};
-
-use crate::parallel::SamePorts;
+use canary_core::{Failure, PortShare, Time};
 
 /// A pair is steady again after this many answers in a row. If every third attempt fails, one pair
 /// of 25 reaches this by chance.
@@ -22,6 +20,23 @@ const MOMENT: u16 = 3;
 /// Attempts have timestamps in eighths of a second. If two differ by less than this, they are the
 /// same attempt.
 const SAME: Duration = Duration::from_millis(250);
+/// The evidence of a pair whose ports fail every time, in nats: at first, and more for each second.
+/// It begins low, so that other pairs can show whether more is broken than this one path.
+const PORTS_FIRST: f64 = 2.0;
+const PORTS_PER_SECOND: f64 = 0.3;
+
+/// A pair in which the same source ports fail every time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SamePorts {
+    pub(crate) lasting: Duration,
+    pub(crate) share: PortShare,
+}
+
+impl SamePorts {
+    pub(crate) fn weight(&self) -> f64 {
+        PORTS_FIRST + PORTS_PER_SECOND * self.lasting.as_secs_f64()
+    }
+}
 
 /// The results of one pair since its first failure.
 #[derive(Clone, Copy, Debug)]

@@ -10,9 +10,8 @@ use fixedbitset::FixedBitSet;
 
 use super::{Index, UNKNOWN_NODE, attempts};
 use crate::limits::{ENDED_KEPT, PROPAGATION, REPEATED_WITHIN};
-use crate::parallel::SamePorts;
 use crate::quality::{Quality, RecentlyLost, Slow, Suspicion};
-use crate::unsteady::Unsteadiness;
+use crate::unsteady::{SamePorts, Unsteadiness};
 
 /// The contents of the row of one node.
 #[derive(Debug, Default)]
