@@ -155,11 +155,11 @@ impl Mesh {
         let series = self.checks.iter().flat_map(|(check, by)| {
             let failed = by.results.iter().filter(|(_, result)| result.state.is_failed()).count();
             let ok = by.results.len() - failed;
-            [("ok", ok), ("failed", failed), ("not_measured", by.others.len())].map(
+            [("ok", ok), ("failed", failed), ("not_measuring", by.others.len())].map(
                 |(state, count)| (vec![("check", check.as_str()), ("state", state)], count as f64),
             )
         });
-        let help = "Nodes that have a check of a service outside the mesh, by its state for them.";
+        let help = "Nodes that have a check of a service outside the mesh, by its state for them. While a service works, most nodes leave it to three of their zone and are not_measuring.";
         gauges(out, "canary_mesh_check_nodes", help, None, series);
     }
 

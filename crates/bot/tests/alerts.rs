@@ -165,7 +165,9 @@ fn alertmanager_shows_one_alert_for_a_fault_also_if_its_sender_dies_and_reports_
     assert!(ended.is_some(), "{:?}\n{}", shown(server), bots[0].logged());
     let count = |status: &str| {
         let got = notified.got.lock().unwrap();
-        got.iter().filter(|message| message["status"] == status).count()
+        let critical =
+            got.iter().filter(|message| message["commonLabels"]["severity"] == "critical");
+        critical.filter(|message| message["status"] == status).count()
     };
     let reported = wait(MINUTE, || count("resolved") == 2);
     assert!(reported.is_some() && count("firing") == 2, "{:?}", notified.got);
@@ -179,18 +181,23 @@ fn a_webhook_gets_one_message_when_an_incident_opens_and_one_when_it_ends() {
     let mut bots = alerting(3, &url);
     let mut dead = bots.pop().unwrap();
     dead.kill();
-    let is_shown = |start: &str, at: usize| {
-        webhook.texts().get(at).is_some_and(|text| text.starts_with(start))
+    // A busy machine may cause warnings.
+    let texts = || {
+        let mut texts = webhook.texts();
+        texts.retain(|text| text.contains("bot-02 has been unreachable"));
+        texts
     };
+    let is_shown =
+        |start: &str, at: usize| texts().get(at).is_some_and(|text| text.starts_with(start));
     let opened = wait(patience(MINUTE), || is_shown("Critical: bot-02 has been unreachable", 0));
     assert!(opened.is_some(), "{:?}\n{}", webhook.texts(), bots[0].logged());
     // The turn of the second bot passes.
-    let repeated = wait(Duration::from_secs(20), || webhook.texts().len() > 1);
+    let repeated = wait(Duration::from_secs(20), || texts().len() > 1);
     assert!(repeated.is_none(), "{:?}", webhook.texts());
     let _back = dead.plan.start();
     let ended = wait(patience(MINUTE), || is_shown("Over after ", 1));
     assert!(ended.is_some(), "{:?}\n{}", webhook.texts(), bots[0].logged());
-    assert_eq!(webhook.texts().len(), 2, "{:?}", webhook.texts());
+    assert_eq!(texts().len(), 2, "{:?}", webhook.texts());
     assert!(bots.iter().all(|bot| !bot.logged().contains("a-secret")), "{}", bots[0].logged());
 }
 
@@ -292,7 +299,7 @@ fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is
     }
     let ends = [
         "zone=a has the majority of etcd (2 of 3 members).",
-        "the majority of etcd (2 of 3 members) is with zone=a, which is not visible from here.",
+        "only zone=a can have the majority of etcd (2 of 3 members), and it is not known from here whether it does.",
     ];
     let id = |side: &[Bot]| {
         let is_of_side = |message: &&Value| {

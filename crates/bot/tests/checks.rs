@@ -204,7 +204,7 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
         let hosts = measuring(&bots[6], &check);
         hosts.len() == 5
             && hosts[3..] == ["host-5", "host-6"]
-            && counts("not_measured").is_some_and(|count| count == "1.0")
+            && counts("not_measuring").is_some_and(|count| count == "1.0")
     };
     let shared = wait(patience(MINUTE * 3), is_shared);
     assert!(shared.is_some(), "{:?}", measuring(&bots[6], &check));

@@ -183,8 +183,10 @@ fn incidents_name_the_direction_the_link_and_the_hop_of_a_fault() {
             "{name}: {} right, median {median:.0?}, worst {worst:.0?}; wrong: {wrong:#?}",
             times.len()
         );
-        // Packets are lost by chance, so one run in twenty may fail.
-        too_often_wrong.extend((wrong.len() > usize::div_ceil(runs, 20)).then_some(*name));
+        // Packets are lost by chance, so one run in twenty may fail. In a series, none may mislead.
+        let is_misleading = runs >= 20 && wrong.iter().any(|why| why.starts_with("misleading"));
+        too_often_wrong
+            .extend((is_misleading || wrong.len() > usize::div_ceil(runs, 20)).then_some(*name));
     }
     assert!(too_often_wrong.is_empty(), "{too_often_wrong:?}");
 }

@@ -39,7 +39,13 @@ impl Repairs {
     fn have_not_helped(&self, failing: &Failing<'_>, checks: &Checks, snapshot: &Snapshot) -> bool {
         let needed: Vec<_> = checks.iter().filter(|(check, _)| failing.needs(check)).collect();
         let is_later = |host: &&NodeName| {
-            let recovered = needed.iter().filter_map(|(_, by)| result_of(host, by));
+            // Until this host has measured a needed service again, others show when it came back.
+            let recovered = needed.iter().flat_map(|(_, by)| {
+                let is_failed = result_of(host, by).is_some_and(|own| own.state.is_failed());
+                let results =
+                    by.results.iter().filter(move |(of, _)| is_failed || of.name == **host);
+                results.map(|(_, result)| result)
+            });
             let recovered = recovered.filter(|result| result.has_recovered);
             // This bot may have started after the fault, or have been on the other side of it.
             let returned = snapshot.member(host).map(|member| member.since);
@@ -433,7 +439,10 @@ fn finding(key: String, all: &[&Failing<'_>], checks: &Checks, snapshot: &Snapsh
             "look at the way from there".to_owned(),
         ),
         Place::Way => (
-            format!("{} of {} hosts ({})", hosts.len(), first.measured, list(&hosts)),
+            match all {
+                [one] => format!("{} of {} hosts ({})", hosts.len(), one.measured, list(&hosts)),
+                _ => format!("{} ({})", count(hosts.len(), "host"), list(&hosts)),
+            },
             "look at the way from there".to_owned(),
         ),
     };

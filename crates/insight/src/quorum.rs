@@ -132,7 +132,7 @@ impl Cut<'_> {
         if let Some(side) = (0..2).find(|side| is_majority(silent[*side].len())) {
             let (name, share) = (self.name(side, &silent[side]), share(silent[side].len()));
             return format!(
-                "the majority of {quorum} ({share}) is with {name}, which is not visible from here"
+                "only {name} can have the majority of {quorum} ({share}), and it is not known from here whether it does"
             );
         }
         let placed = [0, 1].map(|side| reached[side] + silent[side].len());

@@ -53,8 +53,8 @@ fn a_partition_names_the_side_that_has_the_majority() {
         (&[1, 2, 5, 6], "no side has the majority of etcd (2 and 2 of 4 members)"),
         (
             &[1, 5, 6],
-            "the majority of etcd (2 of 3 members) is with the side of host-0005, host-0006, \
-             which is not visible from here",
+            "only the side of host-0005, host-0006 can have the majority of etcd (2 of 3 members), \
+             and it is not known from here whether it does",
         ),
         (&[], "or the 4 silent nodes are down"),
     ] {

@@ -1,5 +1,5 @@
 //! How often incidents name the direction of delay and of loss: `cargo run --release -p canary-sim
-//! --example direction -- NODES SEEDS`. Exits with 1 if a direction is wrong.
+//! --example direction -- NODES SEEDS [CASE]`. Exits with 1 if a direction is wrong.
 
 use std::process::ExitCode;
 
@@ -9,10 +9,13 @@ use canary_sim::direction::{CASES, Named, play};
 fn main() -> ExitCode {
     let mut arguments = std::env::args()
         .skip(1)
+        .take(2)
         .map(|argument| argument.parse::<u64>().expect("give numbers: nodes, seeds"));
     let (nodes, seeds) = (arguments.next().unwrap_or(12), arguments.next().unwrap_or(40));
     let mut code = ExitCode::SUCCESS;
-    for case in CASES {
+    let only = std::env::args().nth(3);
+    for case in CASES.into_iter().filter(|case| only.as_ref().is_none_or(|only| only == case.name))
+    {
         let (mut right, mut unnamed, mut missed, mut wrong) = (Vec::new(), 0, 0, 0);
         for seed in 1..=seeds {
             match play(case, nodes as usize, seed) {

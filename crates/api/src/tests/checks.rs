@@ -55,7 +55,7 @@ async fn each_check_has_its_results_and_one_without_any_is_not_ok() {
     let response = api.ask(request("/metrics/mesh").body(Body::empty()).unwrap()).await;
     let text = String::from_utf8(bytes(response).await).unwrap();
     for series in [
-        "canary_mesh_check_nodes{check=\"tcp:db.example:5432\",state=\"not_measured\"} 1.0",
+        "canary_mesh_check_nodes{check=\"tcp:db.example:5432\",state=\"not_measuring\"} 1.0",
         "canary_mesh_check_nodes{check=\"tcp:db.example:5432\",state=\"ok\"} 0.0",
         "canary_mesh_check_up{source=\"owl\",check=\"https://pay.example/health\"} 0.0",
         "canary_mesh_check_up{source=\"owl\",check=\"name-server:10.0.0.2\"} 1.0",
