@@ -490,9 +490,12 @@ impl Recorder {
 /// How long the successes of a node are valid. Those of other nodes arrive later than its own.
 fn turns(snapshot: &Snapshot, source: &NodeName) -> Turns {
     let member = snapshot.member(source);
-    let Turns { regular, seldom } = snapshot.turns(member);
+    let Turns { regular, outside_gossip } = snapshot.turns(member);
     let late = member.map_or(Duration::ZERO, |_| snapshot.publish_interval);
-    Turns { regular: regular.saturating_add(late), seldom: seldom.saturating_add(late) }
+    Turns {
+        regular: regular.saturating_add(late),
+        outside_gossip: outside_gossip.saturating_add(late),
+    }
 }
 
 /// Whether the results of a node arrive. If not, earlier ones say nothing about the present.
