@@ -473,7 +473,7 @@ fn alert_test(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     };
     let (.., receivers) = Secrets::load(&settings)?;
     let Some(receiver) = receivers.alerts else {
-        let words = "the bot on this host has no receiver of alerts; set --alert-url";
+        let words = "no receiver of alerts is set in the configuration file or the environment; give --alert-url, also if the bot runs with this flag";
         return Ok(refuse(&[Problem(words.to_owned())]));
     };
     let (mesh, name) = (&settings.config.mesh_name, &settings.name);

@@ -160,6 +160,10 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     only(&bots, &[]);
     name_server.fall_silent();
     only(&bots, &[format!("{server} has failed for all 3 hosts")]);
+    // Applications do not find a service without its name, so it does not count as working.
+    let fails = || states(&bots[0]).get(&given[4]).is_some_and(|state| state.starts_with("failed"));
+    assert!(wait(patience(MINUTE * 2), fails).is_some(), "{:#?}", states(&bots[0]));
+    only(&bots, &[format!("{server} has failed for all 3 hosts")]);
     lab.cut(4, true);
     only(&bots, &[format!("the gateway {gateway} has failed for all 3 hosts")]);
 }

@@ -46,12 +46,9 @@ fn after(addresses: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     addresses.into_iter().map(|address| format!("end after {}", address.to_string())).collect()
 }
 
-/// The words for lost packets in one direction. A sentence names one of the zones by its label.
+/// The words for lost packets in one direction.
 fn sends(from: &str, to: &str) -> Vec<String> {
-    vec![
-        format!("of the packets from zone={from}"),
-        format!("to zone={to} (2 nodes) have been lost"),
-    ]
+    vec![format!("of the packets from zone={from} (2 nodes) to zone={to} ")]
 }
 
 const FAULTS: &[Fault] = &[

@@ -327,7 +327,7 @@ impl<'a> Failing<'a> {
         match (self.status, self.failure) {
             (Some(status), _) => format!("status {status}"),
             (None, Failure::Other) if self.kind() == CheckKind::Closed => {
-                "it must be closed".to_owned()
+                "it is open, and should be closed".to_owned()
             }
             (None, Failure::Dns) if self.kind() == CheckKind::NameServer => {
                 "it answers that it failed".to_owned()
@@ -351,6 +351,7 @@ impl<'a> Failing<'a> {
             (_, Failure::Dns) => "look at its name",
             (_, Failure::Tls) => "look at its certificate",
             (_, Failure::Protocol) => "it answers with an error",
+            _ if self.measured == 1 => "it is down, or the network of this host is",
             _ => "it is down",
         }
     }

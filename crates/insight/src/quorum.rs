@@ -115,6 +115,9 @@ impl Cut<'_> {
         let is_majority = |number: usize| number * 2 > all;
         let share = |number: usize| format!("{number} of {}", count(all, "member"));
         let Members { alive, silent, bridges, unknown } = self.place(members);
+        if bridges > 0 && alive.iter().any(|side| side.len() + bridges == all) {
+            return format!("the cut separates no members of {quorum}");
+        }
         if let Some(side) = (0..2).find(|side| is_majority(alive[*side].len())) {
             let (name, share) = (self.name(side, &alive[side]), share(alive[side].len()));
             return format!("{name} has the majority of {quorum} ({share})");

@@ -13,11 +13,28 @@ pub fn route_text(
     back: Option<&Route>,
 ) -> String {
     let works = |route: &Route| route.now.trace.end == TraceEnd::Reached;
-    let there_text = there.map(|route| clause(source, target, route));
+    // A router that stops one direction also stops the answers to the other one.
+    let is_stopped = |route: &Route| {
+        matches!(route.now.trace.end, TraceEnd::Rejected(_) | TraceEnd::Unreachable(_))
+    };
+    let text = |from: &NodeName, to: &NodeName, route: &Route, other: Option<&Route>| match route
+        .now
+        .trace
+        .end
+        == TraceEnd::Silent
+        && other.is_some_and(is_stopped)
+    {
+        true => format!("{from} gets no answers from {to}, probably for the same reason"),
+        false => clause(from, to, route),
+    };
+    let there_text = there.map(|route| text(source, target, route, back));
     // If both directions work, one of them says enough.
     let back = back.filter(|back| !(works(back) && there.is_some_and(works)));
-    let back_text = back.map(|route| clause(target, source, route));
-    let parts: Vec<_> = there_text.into_iter().chain(back_text).collect();
+    let back_text = back.map(|route| text(target, source, route, there));
+    let mut parts: Vec<_> = there_text.into_iter().chain(back_text).collect();
+    if back.is_some_and(is_stopped) && !there.is_some_and(is_stopped) {
+        parts.reverse();
+    }
     if parts.is_empty() {
         return format!("The route from {source} to {target} is not known.");
     }
@@ -176,6 +193,11 @@ mod tests {
             "Packets from duck to owl end after 10.4.0.3; packets from owl to duck end after 10.4.0.3."
         );
         assert_eq!(text(None, Some(&ends)), "Packets from owl to duck end after 10.4.0.3.");
+        let rejected = route((&[], TraceEnd::Rejected(router)), None);
+        assert_eq!(
+            text(Some(&ends), Some(&rejected)),
+            "10.4.0.1 rejects packets from owl to duck; duck gets no answers from owl, probably for the same reason."
+        );
         assert_eq!(text(None, None), "The route from duck to owl is not known.");
     }
 }

@@ -1,6 +1,7 @@
 //! Describes a cause in one sentence, and the evidence for it.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use canary_core::{Failure, NodeName, Note, PortShare};
 
@@ -606,17 +607,20 @@ impl Case<'_> {
         let nodes = count(group.nodes.len(), "node");
         match (&group.label, group.is_rest) {
             (Some(label), _) => format!("{label} ({nodes})"),
-            (None, true) => format!("the other {nodes}"),
+            (None, true) => match self.labels(&group.nodes, 1..=1) {
+                Some(label) => format!("{label} ({nodes})"),
+                None => format!("the other {nodes}"),
+            },
             (None, false) if group.nodes.len() == 1 => list(&group.nodes),
-            (None, false) => match self.labels(&group.nodes) {
+            (None, false) => match self.labels(&group.nodes, 2..=NAMES_LISTED) {
                 Some(labels) => format!("the {nodes} of {labels}"),
                 None => format!("{nodes} ({})", list(&group.nodes)),
             },
         }
     }
 
-    /// A few labels that together name exactly these nodes, such as `zone=a and zone=b`.
-    fn labels(&self, nodes: &[NodeName]) -> Option<String> {
+    /// So many labels that together name exactly these nodes, such as `zone=a and zone=b`.
+    fn labels(&self, nodes: &[NodeName], number: RangeInclusive<usize>) -> Option<String> {
         let matrix = self.evidence.matrix;
         let node = |name: &NodeName| matrix.node(matrix.index(name)?);
         let expected = || self.evidence.all.ones().filter_map(|index| matrix.node(index));
@@ -627,7 +631,7 @@ impl Case<'_> {
                 nodes.iter().map(|name| value(node(name)?, key)).collect();
             let values = values?;
             let is_one = |node: &&Node| value(node, key).is_some_and(|of| values.contains(&of));
-            let is_exact = (2..=NAMES_LISTED).contains(&values.len())
+            let is_exact = number.contains(&values.len())
                 && values.len() < nodes.len()
                 && expected().filter(is_one).count() == nodes.len();
             let labels: Vec<_> = values.iter().map(|value| format!("{key}={value}")).collect();

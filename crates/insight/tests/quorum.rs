@@ -100,7 +100,8 @@ fn members_that_do_not_reach_each_other_are_no_majority() {
 fn a_member_that_reaches_both_sides_counts_for_both() {
     for (members, expected) in [
         (&[1, 3, 5][..], "both sides still reach a majority of etcd"),
-        (&[3, 5, 6], "zone=1 has the majority of etcd (2 of 3 members)"),
+        (&[3, 5, 6], "the cut separates no members of etcd"),
+        (&[1, 3, 5, 6, 7], "zone=1 has the majority of etcd (3 of 5 members)"),
         (&[1, 3, 5, 6], "zone=1 still reaches a majority of etcd (3 of 4 members)"),
     ] {
         let mut mesh = Mesh::with(members);

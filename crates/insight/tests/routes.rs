@@ -95,7 +95,7 @@ fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fai
         lab.failing_ports.extend(crossing().map(|pair| (pair, share)));
     });
     let (head, tail) = incident.summary.split_once(" since ").unwrap();
-    let (from, to) = ("zone=0 (4 nodes)", "the other 4 nodes");
+    let (from, to) = ("zone=0 (4 nodes)", "zone=1 (4 nodes)");
     assert_eq!(
         head,
         format!("2 of 16 connections from {from} to {to} have failed, always the same ones,")

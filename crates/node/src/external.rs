@@ -249,7 +249,7 @@ struct Known {
 impl Checker {
     pub(crate) fn new(given: Vec<Check>, trust: Live<Set>) -> Self {
         // Names of checks do not influence what this bot reports about its own look-ups.
-        let resolver = Resolver::for_operator();
+        let resolver = Resolver::for_checks();
         Self { given, resolver, trust, known: Mutex::default(), refused: LogThrottle::new() }
     }
 

@@ -111,6 +111,8 @@ struct Lane {
     names: Mutex<BTreeMap<String, Name>>,
     quick: Arc<Semaphore>,
     slow: AtomicUsize,
+    /// Whether the last good addresses of a name outlast a look-up that fails.
+    keeps_addresses: bool,
 }
 
 /// The system's resolver, with a limit for concurrent look-ups.
@@ -137,11 +139,12 @@ struct Shared {
 }
 
 impl Lane {
-    fn new(quick: usize) -> Arc<Self> {
+    fn new(quick: usize, keeps_addresses: bool) -> Arc<Self> {
         Arc::new(Self {
             names: Mutex::default(),
             quick: Arc::new(Semaphore::new(quick)),
             slow: AtomicUsize::new(0),
+            keeps_addresses,
         })
     }
 }
@@ -160,6 +163,12 @@ impl Resolver {
         Self::with(true)
     }
 
+    /// Creates a resolver for checks of services. If the name of a service is not resolved,
+    /// applications do not reach it, so its earlier addresses must not hide that.
+    pub(crate) fn for_checks() -> Self {
+        Self { lane: Lane::new(QUICK_MAX, false), ..Self::for_operator() }
+    }
+
     fn with(is_local: bool) -> Self {
         let shared = Shared {
             found: Mutex::default(),
@@ -169,7 +178,7 @@ impl Resolver {
             stale: AtomicU64::new(0),
             unresolved: Mutex::default(),
         };
-        Self { lane: Lane::new(QUICK_MAX), shared: Arc::new(shared) }
+        Self { lane: Lane::new(QUICK_MAX, true), shared: Arc::new(shared) }
     }
 
     /// Sets the address at which the mesh port of this bot listens, and the names of its host.
@@ -181,7 +190,7 @@ impl Resolver {
     /// Returns a resolver for names that do not belong to a known member. However long its look-ups
     /// take, they do not delay those of other names.
     pub(crate) fn for_untrusted(&self) -> Self {
-        Self { lane: Lane::new(UNTRUSTED_QUICK_MAX), shared: Arc::clone(&self.shared) }
+        Self { lane: Lane::new(UNTRUSTED_QUICK_MAX, true), shared: Arc::clone(&self.shared) }
     }
 
     /// Replaces the list of targets that the operator configured.
@@ -361,7 +370,8 @@ async fn run_lookup(
         match &found {
             Ok(addresses) => name.good = Some(Arc::clone(addresses)),
             Err(LookupError::None(_)) => name.good = None,
-            Err(_) => {}
+            Err(error) if lane.keeps_addresses || error.is_own_fault() => {}
+            Err(_) => name.good = None,
         }
     }
     drop(names);

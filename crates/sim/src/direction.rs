@@ -104,7 +104,7 @@ pub fn play(Case { fault, place, seconds, .. }: Case, nodes: usize, seed: u64) -
         Place::Zone => (0..nodes).partition(|host| *host >= zone),
     };
     let names = match place {
-        Place::Zone => vec!["zone=a".to_owned(), format!("the other {} nodes", first.len())],
+        Place::Zone => vec!["zone=a".to_owned()],
         Place::Path | Place::Node => vec![world.name(HostId(one)).to_string()],
     };
     let is_outbound = seed.is_multiple_of(2);

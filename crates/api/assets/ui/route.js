@@ -91,15 +91,15 @@ export class PairRoute {
   }
 
   #table() {
-    const traces = TRACES.map(([way, when]) => ({ way, trace: this.#answer[way][when] }));
+    const traces = TRACES.map(([way, when]) => ({ way, when, trace: this.#answer[way][when] }));
     const shown = traces.filter(({ trace }) => trace);
     if (!shown.length) return null;
-    const heading = ({ way, trace }) => {
+    const heading = ({ way, when, trace }) => {
       const source = this.#ways[way][0];
       return element(
         "th",
         { scope: "col" },
-        ...[name(source), " → ", name(trace.target), " ", time(trace.at)],
+        ...[name(source), " → ", name(trace.target), `, ${when}, `, time(trace.at)],
       );
     };
     const cells = (read) => shown.map(({ trace }) => element("td", { text: read(trace) }));
