@@ -396,6 +396,8 @@ pub const TRACE_INTERVAL: Duration = Duration::from_secs(1);
 pub const TRACE_AFTER: Duration = Duration::from_secs(1);
 /// A pair that still fails is traced again after this time. The route may have changed.
 pub const TRACE_AGAIN_AFTER: Duration = Duration::from_secs(600);
+/// Traces of one pair in that time, if a router reports its failures but answers no trace.
+pub const TRACE_ATTEMPTS_MAX: u8 = 6;
 /// Failing pairs that are traced in that time. More traces of one fault show nothing new.
 pub const TRACE_FAILING_MAX: usize = 16;
 /// A trace of this age answers the next request for the same route.

@@ -19,7 +19,7 @@ use crate::hash::rendezvous;
 use crate::identity::{NodeName, Record};
 use crate::limits::{
     ROUTES_COMPARED_EVERY, ROUTES_KEPT_MAX, ROUTES_PUBLISHED_MAX, ROUTES_WAITING_MAX, TRACE_AFTER,
-    TRACE_AGAIN_AFTER, TRACE_FAILING_MAX, TRACE_FRESH, TRACE_INTERVAL,
+    TRACE_AGAIN_AFTER, TRACE_ATTEMPTS_MAX, TRACE_FAILING_MAX, TRACE_FRESH, TRACE_INTERVAL,
 };
 use crate::liveness::Status;
 use crate::member::Member;
@@ -73,6 +73,14 @@ struct OfZone {
     reached: Option<Kept>,
 }
 
+/// The traces of a pair that were ordered while it failed, whatever their results.
+#[derive(Clone, Copy, Debug)]
+struct Tried {
+    at: Time,
+    /// How many there were during this failure.
+    attempts: u8,
+}
+
 /// A trace that was ordered.
 #[derive(Debug)]
 enum UnderWay {
@@ -89,8 +97,7 @@ pub(crate) struct Routes {
     failed: BTreeMap<Slot, Flow>,
     /// A connection that fails every time, of each pair whose other connections work.
     always_failing: BTreeMap<Slot, Flow>,
-    /// When each pair was last traced while it failed, whatever the result.
-    tried: BTreeMap<Slot, Time>,
+    tried: BTreeMap<Slot, Tried>,
     /// Nodes to trace, and since when each of them waits.
     waiting: Queue<Slot, Time>,
     /// Requests of people that wait for the trace of a node.
@@ -134,7 +141,15 @@ impl Routes {
             failure,
             Failure::Timeout | Failure::Unreachable | Failure::Refused | Failure::Reset
         );
-        let may = is_of_path && self.failed.contains_key(&slot) && !self.is_traced(slot, cx);
+        // A router reported this failure. Routers limit their reports, so a trace may have got none.
+        let has_missed_report = |tried: Tried| {
+            failure == Failure::Unreachable
+                && tried.attempts < TRACE_ATTEMPTS_MAX
+                && self.pairs.get(&slot).is_some_and(|of| of.latest.trace.end == TraceEnd::Silent)
+        };
+        let may = is_of_path
+            && self.failed.contains_key(&slot)
+            && self.tried_recently(slot, cx).is_none_or(has_missed_report);
         if may && self.waiting.at(slot).is_none() {
             self.waiting.set(slot, cx.now.time + TRACE_AFTER);
             self.schedule(cx);
@@ -179,18 +194,19 @@ impl Routes {
         self.zones.get(zone(member))?.reached.clone()
     }
 
-    /// Whether a failing pair was traced recently.
-    fn is_traced(&self, slot: Slot, cx: &Context) -> bool {
-        let tried = self.tried.get(&slot).zip(cx.members.get(slot));
-        tried.is_some_and(|(at, member)| is_current(*at, member, cx.now.time))
+    /// The recent traces of a failing pair.
+    fn tried_recently(&self, slot: Slot, cx: &Context) -> Option<Tried> {
+        let member = cx.members.get(slot)?;
+        self.tried.get(&slot).copied().filter(|tried| is_current(tried.at, member, cx.now.time))
     }
 
     /// Whether few enough other pairs that fail were traced recently. Dead nodes take no place from
     /// the others, so that the traces of a new fault are not missing.
     fn has_place(&self, member: &Member, cx: &Context) -> bool {
-        let counts = |(slot, at): &(&Slot, &Time)| {
+        let counts = |(slot, tried): &(&Slot, &Tried)| {
             cx.members.get(**slot).is_some_and(|other| {
-                (other.is_present() || !member.is_present()) && is_current(**at, other, cx.now.time)
+                (other.is_present() || !member.is_present())
+                    && is_current(tried.at, other, cx.now.time)
             })
         };
         self.tried.iter().filter(counts).count() < TRACE_FAILING_MAX
@@ -293,8 +309,9 @@ impl Routes {
         let Some(member) = cx.members.get(slot) else { return };
         let is_failing = member.pair.failing_since().is_some();
         let flow = self.failed.get(&slot).copied().filter(|_| is_failing);
+        let tried = self.tried_recently(slot, cx);
         let is_wanted = self.requests.contains_key(&slot)
-            || flow.is_some() && self.has_place(member, cx)
+            || flow.is_some() && (tried.is_some() || self.has_place(member, cx))
             || !is_failing && self.lacks(member, now);
         if !is_wanted {
             return;
@@ -316,7 +333,8 @@ impl Routes {
             return;
         }
         if is_failing {
-            self.tried.insert(slot, now);
+            let attempts = tried.map_or(1, |tried| tried.attempts.saturating_add(1));
+            self.tried.insert(slot, Tried { at: now, attempts });
         }
         if !is_failing && self.has_room(&zone) {
             let held = self.zones.entry(zone);

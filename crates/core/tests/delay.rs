@@ -14,7 +14,7 @@ const WARM_UP: u64 = 20;
 /// Probes in a minute.
 const MINUTE: u64 = 20;
 
-/// What differs from usual in one probe. Times are in milliseconds.
+/// How one probe differs from the usual ones. Times are in milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
 struct Change {
     there: f64,

@@ -224,6 +224,27 @@ fn a_failing_pair_is_traced_once_whatever_the_trace_shows() {
 }
 
 #[test]
+fn a_rejected_pair_is_traced_again_a_few_times_until_the_router_answers() {
+    for (unanswered, expected) in [(0, 1), (3, 4), (usize::MAX, 6)] {
+        let mut core = tracer(&named(3));
+        traces(&mut core, (0, 40_000), |_, _| false);
+        let mut traced = 0;
+        play(&mut core, 40_000, 160_000, |output, _| match output {
+            Output::Trace { .. } => {
+                traced += 1;
+                let rejected = TraceEnd::Rejected("10.4.0.2".parse().unwrap());
+                Mock::Trace(trace(if traced > unanswered { rejected } else { TraceEnd::Silent }))
+            }
+            Output::Probe { peer, .. } if peer.name.as_str() == "node-1" => {
+                Mock::Unreachable(flow())
+            }
+            output => well(output),
+        });
+        assert_eq!(traced, expected, "{unanswered}");
+    }
+}
+
+#[test]
 fn dead_nodes_are_traced_once_and_do_not_displace_the_trace_of_a_new_fault() {
     let nodes = named(24);
     let mut core = tracer(&nodes);

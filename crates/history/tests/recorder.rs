@@ -216,7 +216,7 @@ fn a_large_mesh_that_changes_all_the_time_is_not_listed_in_every_minute() {
     }
 }
 
-/// What a test does to a bot that measures its only peer every 3 s.
+/// The fault that a test causes for a bot that measures its only peer every 3 s.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Pause {
     Restart,

@@ -62,7 +62,7 @@ pub struct AlertPlanner {
     dropped: u64,
 }
 
-/// What is known of the alert about one incident.
+/// The state of the alert about one incident.
 #[derive(Debug, Default)]
 struct Alert {
     /// When the receiver got the latest message, and whether that message opened the alert.

@@ -193,7 +193,7 @@ impl Traces {
         }
     }
 
-    /// What is known of the routers after the last one.
+    /// Describes the routers after the last one, if any are known.
     fn next(&self, router: IpAddr, ending: &[&Failed]) -> String {
         let before =
             next_routers(ending.iter().filter_map(|failed| failed.before.as_ref()), router);

@@ -137,6 +137,8 @@ pub enum Mock {
     Call(Result<Response, CallError>),
     /// The probe times out on a connection with these ports.
     Timeout(Flow),
+    /// A router rejects the connection of the probe, which has these ports.
+    Unreachable(Flow),
     /// The trace ends with this result.
     Trace(Trace),
     /// The burst ends with these results.
@@ -239,6 +241,10 @@ impl<F: FnMut(&Output, u64) -> Mock> World<F> {
             (Order::Probe(id), Mock::Timeout(flow)) => {
                 core.handle_failed_connection(id, flow);
                 core.handle_probe(id, ProbeReport::Failed(Failure::Timeout), at(now));
+            }
+            (Order::Probe(id), Mock::Unreachable(flow)) => {
+                core.handle_failed_connection(id, flow);
+                core.handle_probe(id, ProbeReport::Failed(Failure::Unreachable), at(now));
             }
             (Order::Trace(id), Mock::Trace(trace)) => core.handle_trace(id, Ok(trace), at(now)),
             (Order::Burst(id), Mock::Burst(results)) => core.handle_burst(id, &results, at(now)),

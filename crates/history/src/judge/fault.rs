@@ -60,7 +60,7 @@ impl How {
         failure.map(|_| Self { failure, is_accepted })
     }
 
-    /// What else than the network failed. `None` if nothing shows that.
+    /// The cause outside the network. `None` if nothing shows one.
     fn other_cause(self, Question { source, target, .. }: &Question<'_>) -> Option<String> {
         let answered = match self.failure? {
             _ if self.is_accepted => "accepted connections, but its bot did not answer",

@@ -38,7 +38,7 @@ fn malformed(error: impl std::fmt::Display) -> Malformed {
 /// The name, the incarnation and the instance of the node that answered a probe.
 type Answerer = (NodeName, Incarnation, Instance);
 
-/// What the host that answered a probe knows about the connection.
+/// The facts about the connection of a probe, as the answering host knows them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PeerView {
     /// When the request arrived, by the clock of that host, as [`clock::micros_ago`] returns it.

@@ -7,7 +7,7 @@ use canary_core::{BothEnds, Time};
 
 use super::{HostId, Link, World};
 
-/// What happens to packets from one host to another, in addition to their [`Link`].
+/// The faults of packets from one host to another, in addition to their [`Link`].
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct OneWay {
     /// Additional delay.
@@ -46,7 +46,7 @@ impl Directions {
         Link { delay: link.delay + fault.delay, loss: link.loss + fault.loss, ..link }
     }
 
-    /// What both hosts know about a probe. The last argument has the packets of the handshake that
+    /// The facts of both hosts about a probe. The last argument has the packets of the handshake that
     /// were lost on the way to the target, and on the way back.
     pub(super) fn both_ends(
         &self,
