@@ -138,7 +138,7 @@ impl Membership {
             let Some(member) = cx.members.get_mut(slot) else { continue };
             member.ended_at = None;
             let name = member.record.name.clone();
-            info!(node = %name, %why, "a dead node belongs to the mesh no more");
+            info!(node = %name, %why, "a dead node is removed from the mesh");
             cx.note(EventKind::Removed(name, why));
         }
     }
