@@ -204,43 +204,41 @@ fn the_trace_of_a_failing_pair_is_published() {
     assert!(published.age < Duration::from_secs(45), "{published:?}");
 }
 
+/// Counts the traces of a pair whose probes end with `failure` for two minutes. `result` gets the
+/// number of each trace, from 1.
+fn count_traces(failure: &Mock, result: impl Fn(usize) -> Mock) -> usize {
+    let mut core = tracer(&named(3));
+    traces(&mut core, (0, 40_000), |_, _| false);
+    let mut traced = 0;
+    play(&mut core, 40_000, 160_000, |output, _| match output {
+        Output::Trace { .. } => {
+            traced += 1;
+            result(traced)
+        }
+        Output::Probe { peer, .. } if peer.name.as_str() == "node-1" => failure.clone(),
+        output => well(output),
+    });
+    traced
+}
+
 #[test]
-fn a_failing_pair_is_traced_once_whatever_the_trace_shows() {
-    // A proxy that accepts each connection and then resets it, and a trace without a result.
-    for result in [Mock::Trace(trace(TraceEnd::Reached)), Mock::Nothing] {
-        let mut core = tracer(&named(3));
-        traces(&mut core, (0, 40_000), |_, _| false);
-        let mut traced = 0;
-        play(&mut core, 40_000, 160_000, |output, _| match output {
-            Output::Trace { .. } => {
-                traced += 1;
-                result.clone()
-            }
-            Output::Probe { peer, .. } if peer.name.as_str() == "node-1" => Mock::Timeout(flow()),
-            output => well(output),
-        });
-        assert_eq!(traced, 1, "{result:?}");
+fn a_pair_that_times_out_is_traced_once_whatever_the_trace_shows() {
+    // A proxy that accepts each connection, routers that are silent, and a trace without a result.
+    let ends = [TraceEnd::Reached, TraceEnd::Silent].map(|end| Mock::Trace(trace(end)));
+    for result in ends.into_iter().chain([Mock::Nothing]) {
+        assert_eq!(count_traces(&Mock::Timeout(flow()), |_| result.clone()), 1, "{result:?}");
     }
 }
 
 #[test]
 fn a_rejected_pair_is_traced_again_a_few_times_until_the_router_answers() {
-    for (unanswered, expected) in [(0, 1), (3, 4), (usize::MAX, 6)] {
-        let mut core = tracer(&named(3));
-        traces(&mut core, (0, 40_000), |_, _| false);
-        let mut traced = 0;
-        play(&mut core, 40_000, 160_000, |output, _| match output {
-            Output::Trace { .. } => {
-                traced += 1;
-                let rejected = TraceEnd::Rejected("10.4.0.2".parse().unwrap());
-                Mock::Trace(trace(if traced > unanswered { rejected } else { TraceEnd::Silent }))
-            }
-            Output::Probe { peer, .. } if peer.name.as_str() == "node-1" => {
-                Mock::Unreachable(flow())
-            }
-            output => well(output),
-        });
-        assert_eq!(traced, expected, "{unanswered}");
+    let router = "10.4.0.2".parse().unwrap();
+    for answer in [TraceEnd::Rejected(router), TraceEnd::Unreachable(router)] {
+        for (unanswered, expected) in [(0, 1), (3, 4), (usize::MAX, 6)] {
+            let end = |number| if number > unanswered { answer } else { TraceEnd::Silent };
+            let result = |number| Mock::Trace(trace(end(number)));
+            assert_eq!(count_traces(&Mock::Unreachable(flow()), result), expected, "{answer:?}");
+        }
     }
 }
 
