@@ -119,7 +119,7 @@ fn packets_that_are_lost_in_one_direction_are_named_with_it() {
     }
 }
 
-/// What a source knows about a slow pair: the additional milliseconds to the target, and back.
+/// The additional delay of a slow pair, in milliseconds: to the target, and back.
 type Known = fn(usize, usize) -> Option<(u32, u32)>;
 
 /// Returns the summary of the incident about these slow pairs and their opposite ones.
