@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use canary_core::{
     Attempt, CellView, Delay, Failure, JitterCode, LatencyCode, Lost, MemberView, NodeName, Note,
-    Outcome, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time, Turns, Unmeasured,
-    Wall, is_slow, unmeasured,
+    Outcome, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time, Unmeasured, Wall,
+    is_slow, unmeasured,
 };
 
 /// The evidence from which a pair is shown as slower than usual, in tenths of a nat. Three slow
@@ -22,8 +22,6 @@ pub(crate) struct PairMatrix {
     nodes: Vec<Node>,
     /// For each roster, the indexes of its names in `nodes`.
     places: BTreeMap<RosterId, Vec<Option<u32>>>,
-    /// The maximum age of a success in the rows of nodes that take part in gossip.
-    turns: Turns,
 }
 
 /// How often this bot measures each pair. A pair skips its turn while its previous probe is still
@@ -160,8 +158,8 @@ impl PairMatrix {
         if before == snapshot.members.len() {
             nodes.push(Node { member: None, row: RowState::Current });
         }
-        let turns = snapshot.turns(None);
-        let mut matrix = Self { snapshot, nodes, places: BTreeMap::new(), turns };
+
+        let mut matrix = Self { snapshot, nodes, places: BTreeMap::new() };
         matrix.places = matrix.place_rosters();
         matrix
     }
@@ -223,7 +221,6 @@ impl PairMatrix {
                 }
             }
             Some(member) => {
-                let turns = self.turns_of(member);
                 let places = member.row.as_ref().and_then(|row| {
                     let places = self.places.get(&row.roster()?.id())?;
                     Some((row, places))
@@ -232,7 +229,7 @@ impl PairMatrix {
                     for (view, place) in row.cells().into_iter().zip(places) {
                         let Some(place) = place.map(|place| place as usize) else { continue };
                         if let Some(cell) = cells.get_mut(place) {
-                            *cell = self.other_cell(*node, row, &view, place, turns);
+                            *cell = self.other_cell(*node, row, &view, place, member);
                         }
                     }
                 }
@@ -290,11 +287,11 @@ impl PairMatrix {
         let Some(member) = self.member(source) else {
             return self.member(target).map_or_else(Cell::default, |target| self.own_cell(target));
         };
-        let turns = self.turns_of(member);
+
         let view = member.row.as_ref().and_then(|row| Some((row, row.view_of(self.name(target))?)));
         view.map_or_else(
             || Cell::unmeasured(*node),
-            |(row, view)| self.other_cell(*node, row, &view, target, turns),
+            |(row, view)| self.other_cell(*node, row, &view, target, member),
         )
     }
 
@@ -321,7 +318,7 @@ impl PairMatrix {
             Attempt::Ok(timing) => (Outcome::Ok, Some(timing)),
             Attempt::Failed(kind) => (Outcome::Failed(kind), None),
         };
-        let within = self.turns.of(member);
+        let within = self.snapshot.success_valid_for(None, Some(member));
         Cell {
             latest,
             note: member.pair.note(),
@@ -339,10 +336,6 @@ impl PairMatrix {
         }
     }
 
-    fn turns_of(&self, source: &MemberView) -> Turns {
-        if source.takes_part { self.turns } else { self.snapshot.turns(Some(source)) }
-    }
-
     /// Returns the result that another bot published for one of its pairs.
     fn other_cell(
         &self,
@@ -350,7 +343,7 @@ impl PairMatrix {
         row: &Row,
         view: &CellView<'_>,
         target: usize,
-        turns: Turns,
+        publisher: &MemberView,
     ) -> Cell {
         let latest = Outcome::from(view.cell.state);
         let (total, request, jitter) = match view.cell.state {
@@ -359,7 +352,7 @@ impl PairMatrix {
             State::Ok { total, request, jitter } => (Some(total), request, jitter),
         };
         let target = self.member(target);
-        let within = target.map_or(turns.regular, |target| turns.of(target));
+        let within = self.snapshot.success_valid_for(Some(publisher), target);
         let is_present = target.is_none_or(|target| target.status.is_present());
         let of_cell = || unmeasured(latest, view.cell.age(), within, is_present);
         // Both times are by the clock of the source, so only their difference is used.

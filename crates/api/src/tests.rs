@@ -208,6 +208,7 @@ fn snapshot(second: u64, duck_to_goose: State) -> Snapshot {
         pair: Arc::new(Pair::default()),
         interval: Duration::from_secs(3),
         takes_part: true,
+        results_valid_for: None,
         reports_missing: true,
         row_holds_at: now.time,
         row_holds: true,

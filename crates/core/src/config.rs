@@ -240,8 +240,8 @@ settings! {
     /// Probes per second of this bot, at most. It bounds the cost in a large mesh by stretching the
     /// pair interval, which is shown.
     probe_rate_max: Number, "probe-rate-max" = "50" in "0.1"..="10000", "Maximum number of probes per second. In a large mesh, the bot measures each pair less often to keep this limit";
-    /// Probes per second of one node that takes no part in gossip, from all bots together: each of
-    /// them costs such a node far more than one of ours.
+    /// Probes per second that all bots together send to one old (Go) bot, for which each probe is
+    /// expensive. The core gets this limit through [`OutsideGossip`](crate::OutsideGossip).
     original_rate_max: Number, "original-rate-max" = "5" in "0.1"..="10000", "Maximum number of probes per second that all new bots together send to one old (Go) bot";
     /// Every interval this bot exchanges digests with `gossip_fanout` others.
     gossip_interval: Time, "gossip-interval" = "1s" in "100ms"..="60s", "How often to exchange gossip digests with other nodes";

@@ -288,7 +288,7 @@ impl Context {
         let probers = self.members.present_gossipers() + 1;
         // Intervals are randomized. Even the shortest one must respect the limit.
         regular.max(Duration::from_secs_f64(
-            probers as f64 / self.config.original_rate_max / SHORTEST_TURN,
+            probers as f64 / self.members.outside_gossip.probe_rate_max / SHORTEST_TURN,
         ))
     }
 }

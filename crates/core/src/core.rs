@@ -34,6 +34,7 @@ use crate::members::{ME, Slot};
 use crate::membership::{Listing, Membership, NotRemoved};
 use crate::message::{Answer, Exchange, Request, Response};
 use crate::orders::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
+use crate::outside_gossip::OutsideGossip;
 use crate::own_row::{NotExpected, OwnRow};
 use crate::parallel::ParallelLinks;
 use crate::pending::PendingJoin;
@@ -123,12 +124,10 @@ impl Core {
         }
     }
 
-    /// Limits gossip to the nodes for which `can_gossip` returns true. Only these are asked about
-    /// other nodes. All other nodes are measured, and asked for their own heartbeat. By default all
-    /// nodes take part.
+    /// Declares members that take no part in gossip. By default all members take part.
     #[must_use]
-    pub fn with_gossipers(mut self, can_gossip: fn(&Record) -> bool) -> Self {
-        self.cx.members.limit_gossip(can_gossip);
+    pub fn with_outside_gossip(mut self, outside: OutsideGossip) -> Self {
+        self.cx.members.outside_gossip = outside;
         self
     }
 

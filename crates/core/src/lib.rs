@@ -76,6 +76,7 @@ mod message;
 mod missing;
 mod note;
 mod orders;
+mod outside_gossip;
 mod own_row;
 mod pair;
 mod parallel;
@@ -120,7 +121,7 @@ pub use identity::{
 };
 pub use liveness::Status;
 pub use log_throttle::LogThrottle;
-pub use measured::{Outcome, RowState, Turns, Unmeasured, unmeasured};
+pub use measured::{Outcome, RowState, Unmeasured, unmeasured};
 pub use member_list::{ExpectedNode, MemberList};
 pub use membership::{JoinFailure, Listing, NotRemoved, SilentAddress, Standing};
 pub use message::{
@@ -130,6 +131,7 @@ pub use note::Note;
 pub use orders::{
     BurstId, CallError, CallId, Output, Packets, ProbeId, ProbeReport, RequestId, TraceId,
 };
+pub use outside_gossip::OutsideGossip;
 pub use pair::{Detail, Pair};
 pub use pending::PendingJoin;
 pub use ports::{FailingPorts, PortResult, PortShare};

@@ -4,7 +4,7 @@
 //! A row is current while it arrives and no newer result is known to be missing
 //! ([`Snapshot::row_state`]). In a current row, a failure is valid until the source publishes a
 //! successful attempt. A success is valid if the source measured the pair in one of its latest
-//! turns before it published the row ([`Snapshot::turns`], [`unmeasured`]). So no reader needs a
+//! turns before it published the row ([`Snapshot::success_valid_for`], [`unmeasured`]). So no reader needs a
 //! timer for each pair.
 
 use std::time::Duration;
@@ -22,11 +22,6 @@ const SILENT_AFTER_ROWS: u32 = 3;
 const TURNS: u32 = 3;
 /// The longest duration of an attempt, plus the time for which a turn may wait for a free place.
 const TURN_MARGIN: Duration = Duration::from_secs(5);
-/// Interval at which a node outside gossip measures one random other node.
-const RANDOM_TURN: Duration = Duration::from_secs(3);
-/// After this many measurements for each node of the mesh, a source that chooses at random has
-/// measured every node, except for one in 3,000.
-const RANDOM_ROUNDS: u32 = 8;
 
 /// Why the current state of a pair is not known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -113,22 +108,6 @@ impl From<State> for Outcome {
     }
 }
 
-/// The largest age of a valid success at the time when its row is published.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Turns {
-    /// For a pair to a node that takes part in gossip.
-    pub regular: Duration,
-    /// For a pair to a node outside gossip, which is measured less often.
-    pub outside_gossip: Duration,
-}
-
-impl Turns {
-    /// The limit for the pair to this node.
-    pub fn of(&self, target: &MemberView) -> Duration {
-        if target.takes_part { self.regular } else { self.outside_gossip }
-    }
-}
-
 /// Why the state of a pair is unknown although its row is current. `None` if it is known. `age` is
 /// the time from the attempt to the publication of the row, and `within` its limit.
 pub fn unmeasured(
@@ -166,21 +145,18 @@ impl Snapshot {
         }
     }
 
-    /// The limits for the age of a success in the row of `source`, or in the own row if it is
-    /// `None`.
-    pub fn turns(&self, source: Option<&MemberView>) -> Turns {
-        if source.is_some_and(|source| !source.takes_part) {
-            let nodes = u32::try_from(self.members.len()).unwrap_or(u32::MAX);
-            let all = RANDOM_TURN.saturating_mul(nodes.saturating_mul(RANDOM_ROUNDS));
-            return Turns { regular: all, outside_gossip: all };
-        }
-        let within = |interval: Duration| interval * TURNS + TURN_MARGIN;
-        let outside_gossip = self.members.iter().find(|member| !member.takes_part);
-        let regular = within(self.planned_interval);
-        Turns {
-            regular,
-            outside_gossip: outside_gossip.map_or(regular, |member| within(member.interval)),
-        }
+    /// The largest age of a valid success of a pair at the time when its row is published. `None`
+    /// stands for this bot, or for any node that takes part in gossip.
+    pub fn success_valid_for(
+        &self,
+        source: Option<&MemberView>,
+        target: Option<&MemberView>,
+    ) -> Duration {
+        source.and_then(|source| source.results_valid_for).unwrap_or_else(|| {
+            // A node outside gossip may be measured less often than others.
+            let outside = target.filter(|target| !target.takes_part);
+            outside.map_or(self.planned_interval, |target| target.interval) * TURNS + TURN_MARGIN
+        })
     }
 }
 

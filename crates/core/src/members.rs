@@ -11,6 +11,7 @@ use crate::limits::{HEARD_PER_INTRODUCER_MAX, MEMBERS_MAX, RETIRED_MAX, UNPROVEN
 use crate::liveness::{Liveness, Status};
 use crate::member::Member;
 use crate::message::InstanceRange;
+use crate::outside_gossip::OutsideGossip;
 use crate::sorted::Sorted;
 use crate::tally::Refusal;
 use crate::time::{Moment, Time};
@@ -70,8 +71,8 @@ pub(crate) struct Members {
     present_gossipers: usize,
     /// How many other members have not answered in their present incarnation.
     unproven: usize,
-    /// Whether the node with this record takes part in gossip.
-    can_gossip: fn(&Record) -> bool,
+    /// The facts about members that take no part in gossip.
+    pub(crate) outside_gossip: OutsideGossip,
 }
 
 impl Members {
@@ -88,15 +89,15 @@ impl Members {
             present_known: 0,
             present_gossipers: 0,
             unproven: 0,
-            can_gossip: |_| true,
+            outside_gossip: OutsideGossip::NONE,
         };
         members.put(ME, me, Liveness::new(1, Duration::ZERO, now), None, now.time);
         members
     }
 
-    /// Limits gossip to the nodes for which `can_gossip` returns true.
-    pub(crate) fn limit_gossip(&mut self, can_gossip: fn(&Record) -> bool) {
-        self.can_gossip = can_gossip;
+    /// How long the successes of a member stay valid if it measures at intervals of its own.
+    pub(crate) fn results_valid_for(&self, member: &Member) -> Option<Duration> {
+        (!member.can_gossip).then(|| (self.outside_gossip.results_valid_for)(self.len() - 1))
     }
 
     fn put(
@@ -112,7 +113,7 @@ impl Members {
         }
         self.by_name.insert(record.name.clone(), slot);
         self.by_instance.insert(record.instance, slot);
-        let can_gossip = (self.can_gossip)(&record);
+        let can_gossip = !(self.outside_gossip.contains)(&record);
         let member = Member::new(record, can_gossip, liveness, introducer, now);
         if slot.index() == self.places.len() {
             self.places.push(Place::default());
@@ -210,7 +211,7 @@ impl Members {
         };
         self.unlist_instance(former, slot);
         self.by_instance.insert(record.instance, slot);
-        let can_gossip = (self.can_gossip)(&record);
+        let can_gossip = !(self.outside_gossip.contains)(&record);
         let Some(member) = self.get_mut(slot) else {
             return;
         };

@@ -214,11 +214,10 @@ fn long_intervals_between_messages_are_not_taken_for_isolation() {
 
 #[test]
 fn broadcasts_and_indirect_probes_only_go_to_nodes_that_gossip() {
-    let mut core =
-        core(Config::default()).with_gossipers(|record| !record.name.as_str().starts_with("deaf"));
-    let deaf: Vec<_> = (0..40).map(|number| record(&format!("deaf-{number}"))).collect();
+    let mut core = support::core_with_old(5.0);
+    let old: Vec<_> = (0..40).map(|number| record(&format!("old-{number}"))).collect();
     let hearing = record("peer");
-    for (number, joiner) in (1..).zip(deaf.iter().chain([&hearing])) {
+    for (number, joiner) in (1..).zip(old.iter().chain([&hearing])) {
         // The number of joins per second is limited.
         admit(&mut core, joiner, at(1000 * number));
     }
@@ -227,10 +226,10 @@ fn broadcasts_and_indirect_probes_only_go_to_nodes_that_gossip() {
     let mut doubted = false;
     play(&mut core, 42_000, 52_000, |output, _| match output {
         Output::Call { request: Request::Exchange(exchange), .. } => {
-            let deaf = peer_of(output).is_some_and(|peer| peer.name.as_str().starts_with("deaf"));
-            assert!(!deaf || exchange.range.is_some(), "a push to who does not hear it");
+            let old = peer_of(output).is_some_and(|peer| peer.name.as_str().starts_with("old"));
+            assert!(!old || exchange.range.is_some(), "a push to who does not hear it");
             pushed += u32::from(exchange.range.is_none());
-            gossiped += u32::from(!deaf && exchange.range.is_some());
+            gossiped += u32::from(!old && exchange.range.is_some());
             well(output)
         }
         Output::Call { request: Request::IndirectProbe(_), .. } => {
@@ -238,7 +237,7 @@ fn broadcasts_and_indirect_probes_only_go_to_nodes_that_gossip() {
             asked += 1;
             Mock::Nothing
         }
-        Output::Probe { peer, .. } if peer.name == deaf[0].name => {
+        Output::Probe { peer, .. } if peer.name == old[0].name => {
             doubted = true;
             fails(output, Failure::Timeout)
         }

@@ -10,15 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Config, Core, Exchange, Frame, JoinAnswer, Output, PendingJoin, Request, Response, Roster,
-    RowNews, Wall,
+    Core, Exchange, Frame, JoinAnswer, Output, PendingJoin, Request, Response, Roster, RowNews,
+    Wall,
 };
-use support::{Mock, admit, at, core, play, record, tell, well};
+use support::{Mock, admit, at, core_with_old, play, record, tell, well};
 
-fn mesh(ours: usize, config: Config) -> Core {
-    let mut core = core(config).with_gossipers(|record| !record.name.as_str().starts_with("old"));
+fn mesh(bots: usize, probe_rate_max: f64) -> Core {
+    let mut core = core_with_old(probe_rate_max);
     for (number, name) in
-        (1..).zip((0..ours).map(|number| format!("bot-{number}")).chain(["old".to_owned()]))
+        (1..).zip((0..bots).map(|number| format!("bot-{number}")).chain(["old".to_owned()]))
     {
         // The number of joins per second is limited.
         admit(&mut core, &record(&name), at(100 * number));
@@ -42,24 +42,33 @@ fn probes(core: &mut Core, from: u64, until: u64) -> BTreeMap<String, usize> {
 fn all_bots_together_limit_the_probes_of_a_node_outside_gossip() {
     // Each of 30 bots sends its share of five probes per second to the old bot, which is one probe
     // every 6 s. Current bots are measured every 3 s.
-    let mut core = mesh(29, Config::default());
+    let mut core = mesh(29, 5.0);
     let seen = probes(&mut core, 3000, 603_000);
     assert!((90..=100).contains(&seen["old"]), "{seen:?}");
     assert!((190..=210).contains(&seen["bot-7"]), "{seen:?}");
     let interval = core.snapshot(at(603_000)).member(&record("old").name).unwrap().interval;
     assert!((6.0..6.5).contains(&interval.as_secs_f64()), "{interval:?}");
     // In a mesh with three current bots, the old bot may be measured as often as the others.
-    let seen = probes(&mut mesh(2, Config::default()), 3000, 603_000);
+    let seen = probes(&mut mesh(2, 5.0), 3000, 603_000);
     assert!((190..=210).contains(&seen["old"]), "{seen:?}");
-    let seen =
-        probes(&mut mesh(2, Config { original_rate_max: 0.1, ..Config::default() }), 3000, 603_000);
+    let seen = probes(&mut mesh(2, 0.1), 3000, 603_000);
     assert!((17..=20).contains(&seen["old"]), "{seen:?}");
+}
+
+#[test]
+fn results_from_and_to_a_node_outside_gossip_stay_valid_for_longer() {
+    let snapshot = mesh(29, 1.0).snapshot(at(3000));
+    let [bot, old] = ["bot-0", "old"].map(|name| snapshot.member(&record(name).name));
+    let seconds = |source, target| snapshot.success_valid_for(source, target).as_secs();
+    assert_eq!([seconds(None, bot), seconds(bot, None)], [14; 2]);
+    assert!(seconds(bot, old) > 3 * 30, "it is measured every 30 s");
+    assert_eq!(seconds(old, bot), 60 * 30);
 }
 
 #[test]
 fn a_node_outside_gossip_is_reported_as_stuck_until_it_measures() {
     let (bot, old) = (record("bot-0"), record("old"));
-    let mut core = mesh(1, Config::default());
+    let mut core = mesh(1, 5.0);
     let roster = Roster::new(["me", "bot-0", "old"].map(|name| name.parse().unwrap()));
     let row = |source: &canary_core::Record, pending: Vec<PendingJoin>| {
         let frame =
@@ -99,8 +108,7 @@ fn a_node_outside_gossip_is_reported_as_stuck_until_it_measures() {
 
 #[test]
 fn a_target_that_defers_a_join_is_rarely_asked_and_its_reason_is_reported() {
-    let mut core =
-        core(Config::default()).with_gossipers(|record| !record.name.as_str().starts_with("old"));
+    let mut core = core_with_old(5.0);
     core.handle_seeds(vec![record("old").target.clone()], at(0));
     let mut asked = Vec::new();
     play(&mut core, 0, 60_000, |output, now| match output {

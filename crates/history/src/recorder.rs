@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::{
     Attempt, CellNews, ExpectedNode, Failure, Instance, LatencyCode, MemberView, NodeName, Note,
-    Now, Row as Published, Snapshot, State, Status, Time, Turns, Version, Wall, is_slow,
+    Now, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
 use crate::keepers::{Candidate, candidates, keepers, zone};
@@ -115,15 +115,14 @@ struct Pace {
 }
 
 impl Pace {
-    fn of(snapshot: &Snapshot, turns: Turns, target: &NodeName) -> Self {
-        match snapshot.member(target) {
-            Some(member) => Self::to(member, turns),
-            None => Self { interval: snapshot.pair_interval, valid: turns.regular },
+    /// The pace of a pair. `None` stands for this bot.
+    fn of(snapshot: &Snapshot, source: Option<&MemberView>, target: Option<&MemberView>) -> Self {
+        // The results of other nodes arrive later than those of this bot.
+        let late = source.map_or(Duration::ZERO, |_| snapshot.publish_interval);
+        Self {
+            interval: target.map_or(snapshot.pair_interval, |target| target.interval),
+            valid: snapshot.success_valid_for(source, target).saturating_add(late),
         }
-    }
-
-    fn to(target: &MemberView, turns: Turns) -> Self {
-        Self { interval: target.interval, valid: turns.of(target) }
     }
 
     /// The pace of so many results together.
@@ -302,9 +301,9 @@ impl Recorder {
     /// The records of the current minute, in which valid results hold up to `until`.
     fn records(&self, snapshot: &Snapshot, until: Wall) -> Vec<Record> {
         let row = |source: &NodeName, pairs: &BTreeMap<NodeName, Track>| {
-            let turns = turns(snapshot, source);
+            let publisher = snapshot.member(source);
             let sample = |(target, track): (&NodeName, &Track)| {
-                let pace = Pace::of(snapshot, turns, target);
+                let pace = Pace::of(snapshot, publisher, snapshot.member(target));
                 Some((target.clone(), track.sample(pace, self.clock(snapshot), until)?))
             };
             let samples = pairs.iter().filter_map(sample).collect();
@@ -332,7 +331,7 @@ impl Recorder {
 
     fn read_own(&mut self, snapshot: &Snapshot) {
         let (me, now) = (&snapshot.me.name, snapshot.now);
-        let (clock, turns) = (self.clock(snapshot), snapshot.turns(None));
+        let clock = self.clock(snapshot);
         for member in snapshot.nodes() {
             let series = member.pair.main();
             let counted = Counted {
@@ -360,7 +359,8 @@ impl Recorder {
             sample.losses = sample.losses.saturating_add(losses);
             let Some((attempt, wall)) = member.pair.latest() else { continue };
             let begun = now.time.back(since(now, wall));
-            let pace = Pace::to(member, turns).times(successes.saturating_add(failures));
+            let pace =
+                Pace::of(snapshot, None, Some(member)).times(successes.saturating_add(failures));
             if let (Attempt::Ok(_), Some(failure)) = (attempt, counted.failure_since(&before))
                 && let Some(worked) = track.state.filter(|known| known.failure.is_none())
             {
@@ -487,17 +487,6 @@ impl Recorder {
     }
 }
 
-/// How long the successes of a node are valid. Those of other nodes arrive later than its own.
-fn turns(snapshot: &Snapshot, source: &NodeName) -> Turns {
-    let member = snapshot.member(source);
-    let Turns { regular, outside_gossip } = snapshot.turns(member);
-    let late = member.map_or(Duration::ZERO, |_| snapshot.publish_interval);
-    Turns {
-        regular: regular.saturating_add(late),
-        outside_gossip: outside_gossip.saturating_add(late),
-    }
-}
-
 /// Whether the results of a node arrive. If not, earlier ones say nothing about the present.
 fn is_current(snapshot: &Snapshot, source: &NodeName) -> bool {
     snapshot.member(source).is_some_and(|member| snapshot.row_state(member).unmeasured().is_none())
@@ -524,7 +513,7 @@ fn read_row(
     changes: &mut Vec<Change>,
 ) {
     let Some(roster) = row.roster() else { return };
-    let (now, turns) = (clock.now, turns(snapshot, source));
+    let (now, publisher) = (clock.now, snapshot.member(source));
     for CellNews { place, cell, note, attempted, is_patch, .. } in row.news(copied.version) {
         let (Some(target), false) = (roster.names().get(place), cell.state == State::Unknown)
         else {
@@ -552,7 +541,7 @@ fn read_row(
         track.sample.failures = track.sample.failures.saturating_add(u16::from(failure.is_some()));
         let is_accepted = note == Some(Note::Accepted);
         let failed_before = track.has_failed() && failure.is_some();
-        let pace = Pace::of(snapshot, turns, target);
+        let pace = Pace::of(snapshot, publisher, snapshot.member(target));
         if track.add(Known { failure, is_accepted, latency, at: attempted }, pace, clock) {
             let (at, source, target) = (wall_of(now, attempted), source.clone(), target.clone());
             changes.push(Change { at, source, target, failure, is_accepted, failed_before });

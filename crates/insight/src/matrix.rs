@@ -131,17 +131,15 @@ impl Matrix {
             row_holds_at: now,
         };
         let others = snapshot.nodes().map(|view| Observed::of(view, snapshot));
-        let turns = snapshot.turns(None);
-        let turns_of_old_bots = snapshot
-            .nodes()
-            .find(|view| !view.takes_part)
-            .map_or(turns, |view| snapshot.turns(Some(view)));
-        let pace = Pace {
+        let old_bot = snapshot.members.iter().find(|view| !view.takes_part);
+        let pace_of = |source| Pace {
             pair_interval: snapshot.pair_interval,
-            behind_after: turns.regular,
+            behind_after: snapshot.success_valid_for(None, None),
             attempts_per_frame: self.attempts_per_frame,
-            turns,
+            valid_for: snapshot.success_valid_for(source, None),
+            to_old_bot_valid_for: snapshot.success_valid_for(source, old_bot),
         };
+        let (pace, pace_of_old_bots) = (pace_of(None), pace_of(old_bot));
         let has_quality = self.index.len().pow(2) <= QUALITY_PAIRS_MAX;
         for observed in std::iter::once(own).chain(others) {
             let Observed { record, can_gossip, row, row_state, .. } = observed;
@@ -152,8 +150,7 @@ impl Matrix {
             node.row_data.fit(nodes, has_quality);
             if let (Some(row), Some(places)) = (row, places) {
                 node.expires = row.frame().secured().map(|secured| secured.expires);
-                let turns = if can_gossip { turns } else { turns_of_old_bots };
-                let pace = Pace { turns, ..pace };
+                let pace = if can_gossip { pace } else { pace_of_old_bots };
                 node.row_data.read(row, record.succession(), &places, &present, now, pace);
             }
             node.record = Arc::clone(record);

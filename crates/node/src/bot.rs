@@ -330,7 +330,7 @@ impl Builder {
         let seed = getrandom::u64().map_err(StartError::Random)?;
         let (config, name, labels) = (self.config.clone(), self.name.clone(), self.labels.clone());
         let core = Core::new(config, name, target, labels, seed, clock::now())
-            .with_gossipers(|record| !v1::is_old_bot(record));
+            .with_outside_gossip(v1::outside_gossip(&self.config));
         let core = if self.restores { core.awaiting_stored() } else { core };
         let can_trace = self.routes && cfg!(target_os = "linux");
         let core = if can_trace { core.with_routes() } else { core };

@@ -14,7 +14,7 @@ mod samples;
 mod server;
 
 pub(crate) use bridge::Bridge;
-pub(crate) use canary_old_bots::{is_old_bot, may_reach_old_bot};
+pub(crate) use canary_old_bots::{is_old_bot, may_reach_old_bot, outside_gossip};
 pub(crate) use network::{Host, Network};
 pub(crate) use server::{METHODS, OldBotService, PUSH_PATH, SHORT_BYTES_MAX};
 

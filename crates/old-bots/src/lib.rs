@@ -5,7 +5,8 @@
 //! To the mesh, an old bot is a member like any other. It does not speak our protocol, so two of
 //! our bots, its *hosts*, act for it. They admit it, publish its row, and send it the members and
 //! samples that it is missing. Every bot chooses the same two hosts ([`hosts_of`]) and makes the
-//! same record of an old bot ([`record_for`]), so the bots do not have to coordinate.
+//! same record of an old bot ([`record_for`]), so the bots do not have to coordinate. The core
+//! knows only the facts of [`outside_gossip`].
 //!
 //! A [`Hosting`] decides what one bot does for old bots. It is a plain struct that opens no socket
 //! and reads no clock. Its driver
@@ -24,6 +25,7 @@ mod host;
 mod hosting;
 mod joins;
 mod old_bot;
+mod pace;
 mod samples;
 
 pub use host::{Admission, CALL_TIMEOUT, Host, Network, PAGE_SAMPLES_MAX, Unanswered};
@@ -33,4 +35,5 @@ pub use hosting::{
 };
 pub use joins::{JOIN_TIMEOUT, JoinAttempts};
 pub use old_bot::{hosts_of, is_old_bot, may_reach_old_bot, old_bot_at, rank, record, record_for};
+pub use pace::outside_gossip;
 pub use samples::{Measured, Progress, Sample, news_of, roster};

@@ -120,6 +120,7 @@ mod tests {
             pair: Arc::default(),
             interval: Duration::from_secs(3),
             takes_part: true,
+            results_valid_for: None,
             reports_missing: false,
             row: None,
             version: 0,

@@ -20,7 +20,7 @@ use canary_core::{
     Config, Core, Events, Failure, Labels, MemberView, NodeName, Now, Snapshot, Status, Target,
     Time, Wall,
 };
-use canary_old_bots::is_old_bot;
+use canary_old_bots::outside_gossip;
 use fastrand::Rng;
 
 pub use direction::{Clock, OneWay};
@@ -202,7 +202,7 @@ impl World {
             now,
         );
         if self.hosts_old_bots {
-            core = core.with_gossipers(|record| !is_old_bot(record));
+            core = core.with_outside_gossip(outside_gossip(&self.config));
         }
         if self.routers.is_some() {
             core = core.with_routes();

@@ -100,6 +100,9 @@ pub struct MemberView {
     /// other members publish its row.
     #[doc(alias = "can_gossip")]
     pub takes_part: bool,
+    /// How long its successes stay valid if it measures at intervals of its own. `None` if it
+    /// follows the schedule of the mesh.
+    pub results_valid_for: Option<Duration>,
     /// Whether it reports missing nodes. A bot that does not is of the first release, which has no
     /// marks and no history.
     pub reports_missing: bool,
@@ -243,6 +246,7 @@ impl Core {
             pair: Arc::clone(&member.pair),
             interval: self.cx.probe_interval(member),
             takes_part: member.can_gossip,
+            results_valid_for: self.cx.members.results_valid_for(member),
             reports_missing: member.reports_missing,
             row: row.cloned(),
             version: rows.version(slot),

@@ -13,8 +13,9 @@ use std::time::Duration;
 
 use canary_core::{
     Answer, BurstId, CallError, CallId, Config, Core, Entry, Exchange, Failure, Flow, Heard,
-    Incarnation, Instance, Labels, Line, Now, Output, PortResult, ProbeId, ProbeReport, Record,
-    Request, RequestId, Response, Status, Target, Time, Timing, Trace, TraceId, Wall,
+    Incarnation, Instance, Labels, Line, Now, Output, OutsideGossip, PortResult, ProbeId,
+    ProbeReport, Record, Request, RequestId, Response, Status, Target, Time, Timing, Trace,
+    TraceId, Wall,
 };
 
 pub fn at(millis: u64) -> Now {
@@ -44,6 +45,15 @@ pub fn core(config: Config) -> Core {
         1,
         at(0),
     )
+}
+
+/// A core for which nodes whose names start with `old` take no part in gossip.
+pub fn core_with_old(probe_rate_max: f64) -> Core {
+    core(Config::default()).with_outside_gossip(OutsideGossip {
+        contains: |record| record.name.as_str().starts_with("old"),
+        probe_rate_max,
+        results_valid_for: |nodes| Duration::from_secs(60 * nodes as u64),
+    })
 }
 
 /// Lets `joiner` join the core, which can reach it.

@@ -118,6 +118,7 @@ impl Play {
             pair: Arc::new(Pair::default()),
             interval: Duration::from_secs(1),
             takes_part: true,
+            results_valid_for: None,
             reports_missing: true,
             row: other.row.clone(),
             row_holds_at: now.time,

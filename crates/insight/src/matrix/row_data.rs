@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use canary_core::{
     CellNews, FailingPorts, Failure, Incarnation, Instance, LatencyCode, Lost, Note, Row, Slower,
-    State, Time, Turns, Unmeasured, Version, unmeasured,
+    State, Time, Unmeasured, Version, unmeasured,
 };
 use fixedbitset::FixedBitSet;
 
@@ -54,7 +54,10 @@ pub(super) struct Pace {
     /// Results that are older than this show that the source has no time to measure.
     pub(super) behind_after: Duration,
     pub(super) attempts_per_frame: u8,
-    pub(super) turns: Turns,
+    /// The largest age of a valid success.
+    pub(super) valid_for: Duration,
+    /// The same for a pair to an old bot, which is measured less often.
+    pub(super) to_old_bot_valid_for: Duration,
 }
 
 /// A pair that fails.
@@ -154,7 +157,7 @@ impl RowData {
         now: Time,
         pace: Pace,
     ) {
-        let Pace { pair_interval, behind_after, attempts_per_frame, turns } = pace;
+        let Pace { pair_interval, behind_after, attempts_per_frame, .. } = pace;
         if self.succession != Some(succession) {
             // This is a new process. Failures of the previous process may be over.
             (self.succession, self.version, self.framed_at) = (Some(succession), 0, Time::ZERO);
@@ -224,9 +227,9 @@ impl RowData {
                 }
             }
             let within = if present.contains(target as usize) {
-                turns.regular
+                pace.valid_for
             } else {
-                turns.outside_gossip
+                pace.to_old_bot_valid_for
             };
             let is_overdue = unmeasured(news.cell.state.into(), news.cell.age(), within, true)
                 == Some(Unmeasured::SourceBusy);

@@ -338,6 +338,10 @@ impl Lab {
             pair: self.pair(index),
             interval: Duration::from_secs(3),
             takes_part: !self.originals.contains(&index),
+            results_valid_for: self
+                .originals
+                .contains(&index)
+                .then(|| Duration::from_secs(24 * (self.nodes as u64 - 1))),
             reports_missing: true,
             row_holds_at: self.row_holds_at(index),
             row_holds: !self.late.contains(&index) && !self.hasty.contains(&index),
