@@ -1,78 +1,48 @@
 //! Tests the limits for data, messages and work that a peer can cause. Peers must not use up the
 //! capacity that a bot reserves for itself.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{
+    Mock, admit, answer_of, answer_timed, at, core, deliver, deliver_row, deliver_undrained, drain,
+    fails, idle, news_of, nothing_new, orders, reached, record, refusals, run, status, suspicion,
+    well, with_frame, with_members, with_records, with_roster,
+};
 use canary_core::limits::{HEARD_PER_INTRODUCER_MAX, HOLDINGS_FLOOR, MEMBERS_MAX};
 use canary_core::{
-    CallError, Cell, Config, Core, EventKind, Exchange, Failure, Frame, Heard, Incarnation,
-    Instance, KernelTiming, Labels, Lines, NodeName, Output, ProbeReport, Record, Refusal, Request,
-    RequestId, Response, Roster, RowNews, State, Status, Target, Wall,
+    CallError, Cell, Config, Core, EventKind, Exchange, Failure, Frame, Instance, KernelTiming,
+    Labels, Lines, NodeName, Output, ProbeReport, Record, Refusal, Request, RequestId, Response,
+    Roster, State, Status, Target, Timing, Wall,
 };
-use support::{Mock, admit, answer_of, at, core, drain, fails, play, record, tell, well};
-
-fn refused(core: &Core, refusal: Refusal) -> u64 {
-    core.snapshot(at(0)).refusals.of(refusal)
-}
 
 fn ghost(number: u64) -> Arc<Record> {
-    let name = format!("ghost-{number}");
-    let target =
-        Target::new(&format!("192.0.2.{}", number % 250 + 1), 1000 + (number / 250) as u16)
-            .unwrap();
-    let (mesh, labels) = (canary_core::MeshName::default(), Labels::default());
-    Arc::new(Record {
-        mesh,
-        name: name.parse().unwrap(),
-        target,
-        labels,
-        incarnation: Incarnation(1),
-        instance: Instance(1 << 40 | number),
-    })
+    let (host, port) = (format!("192.0.2.{}", number % 250 + 1), 1000 + (number / 250) as u16);
+    let (target, instance) = (Target::new(&host, port).unwrap(), Instance(1 << 40 | number));
+    Arc::new(Record { target, instance, ..(*record(&format!("ghost-{number}"))).clone() })
 }
 
-fn told(records: impl Iterator<Item = Arc<Record>>) -> Exchange {
-    let heard =
-        |record| Heard { record, changed: 0, heartbeat: 1, age: Duration::ZERO, left: false };
-    Exchange { records: records.map(heard).collect(), ..Exchange::default() }
+fn introductions(nodes: impl Iterator<Item = Arc<Record>>) -> Exchange {
+    with_records(nodes.map(|node| news_of(&node, 1)))
 }
 
-/// A row with its own roster. It is short on the wire and needs much more memory.
-fn row_of(source: &Record, number: u64, names: usize) -> Exchange {
-    let roster = Roster::new(
-        (0..names).map(|index| format!("{number:x}.{index:x}").parse::<NodeName>().unwrap()),
-    );
-    let frame = Arc::new(Frame::new(
-        1,
-        roster.id(),
-        Wall::from_unix_millis(1),
-        &vec![Cell::default(); names],
-    ));
-    let news = RowNews {
-        source: source.instance,
-        frame: Some((frame, Duration::ZERO)),
-        patches: Vec::new(),
-        age: Duration::ZERO,
-    };
-    Exchange { rows: vec![news], rosters: vec![roster.pack()], ..Exchange::default() }
+/// Passes on a row with its own roster. It is short on the wire and needs much more memory.
+fn deliver_large_row(core: &mut Core, source: &Record, number: u64, names: usize, now: u64) {
+    let name = |index| format!("{number:x}.{index:x}").parse::<NodeName>().unwrap();
+    let (roster, cells) = (Roster::new((0..names).map(name)), vec![Cell::default(); names]);
+    let frame = Frame::new(1, roster.id(), Wall::from_unix_millis(1), &cells);
+    deliver(core, &record("liar"), with_frame(source, frame), at(now));
+    deliver(core, &record("liar"), with_roster(&roster), at(now));
 }
 
 #[test]
 fn rows_of_nodes_that_never_answered_take_limited_memory() {
-    let (mut core, liar) = (core(Config::default()), record("liar"));
-    admit(&mut core, &liar, at(0));
-    tell(&mut core, &liar, told((0..400).map(ghost)), at(1));
+    let (mut core, [liar]) = with_members(["liar"]);
+    deliver(&mut core, &liar, introductions((0..400).map(ghost)), at(1));
     let mut largest = 0;
     for number in 0..400 {
-        let Exchange { rows, rosters, .. } = row_of(&ghost(number), number, 4000);
-        tell(&mut core, &liar, Exchange { rows, ..Exchange::default() }, at(2));
-        tell(&mut core, &liar, Exchange { rosters, ..Exchange::default() }, at(2));
+        deliver_large_row(&mut core, &ghost(number), number, 4000, 2);
         let held: usize = core
             .snapshot(at(3))
             .members
@@ -83,28 +53,22 @@ fn rows_of_nodes_that_never_answered_take_limited_memory() {
         largest = largest.max(held);
     }
     assert!(largest <= 2 * HOLDINGS_FLOOR, "{largest} bytes of rosters");
-    assert!(refused(&core, Refusal::RowsFull) > 300);
+    assert!(refusals(&core, Refusal::RowsFull) > 300);
     // There is no more space for rows of ghosts, but still for the row of a known member.
     for number in 400..600 {
-        tell(&mut core, &liar, told(std::iter::once(ghost(number))), at(3));
-        let Exchange { rows, rosters, .. } =
-            row_of(&ghost(number), number, 1 + number as usize % 50);
-        tell(&mut core, &liar, Exchange { rows, ..Exchange::default() }, at(3));
-        tell(&mut core, &liar, Exchange { rosters, ..Exchange::default() }, at(3));
+        deliver(&mut core, &liar, introductions(std::iter::once(ghost(number))), at(3));
+        deliver_large_row(&mut core, &ghost(number), number, 1 + number as usize % 50, 3);
     }
-    let Exchange { rows, rosters, .. } = row_of(&liar, 9999, 3);
-    tell(&mut core, &liar, Exchange { rows, ..Exchange::default() }, at(3));
-    tell(&mut core, &liar, Exchange { rosters, ..Exchange::default() }, at(3));
+    deliver_large_row(&mut core, &liar, 9999, 3, 3);
     assert!(core.snapshot(at(5000)).member(&liar.name).unwrap().row.is_some());
 }
 
 #[test]
 fn refused_joiners_leave_room_for_other_events() {
-    let mut core = core(Config::default());
-    admit(&mut core, &record("owl"), at(0));
+    let (mut core, _) = with_members(["owl"]);
     let mut refused = |joiner: Arc<Record>, now| {
         core.handle_request(RequestId(1), Request::Join(joiner), at(now));
-        let calls: Vec<_> = support::orders(&mut core).collect();
+        let calls: Vec<_> = orders(&mut core).collect();
         for output in calls {
             if let Output::Call { id, request: Request::Identify, .. } = output {
                 let error = CallError { failure: Failure::Timeout, detail: "no answer".to_owned() };
@@ -127,11 +91,15 @@ fn refused_joiners_leave_room_for_other_events() {
 
 #[test]
 fn nodes_that_never_answered_change_no_interval_and_are_not_listed() {
-    let (mut core, liar) = (core(Config::default()), record("liar"));
-    admit(&mut core, &liar, at(0));
+    let (mut core, [liar]) = with_members(["liar"]);
     let before = (core.pair_interval(), core.publish_interval());
     for round in 0..8 {
-        tell(&mut core, &liar, told((round * 500..round * 500 + 500).map(ghost)), at(1 + round));
+        deliver(
+            &mut core,
+            &liar,
+            introductions((round * 500..round * 500 + 500).map(ghost)),
+            at(1 + round),
+        );
     }
     assert_eq!((core.pair_interval(), core.publish_interval()), before);
     let snapshot = core.snapshot(at(10));
@@ -147,38 +115,28 @@ fn nodes_that_never_answered_change_no_interval_and_are_not_listed() {
 
 #[test]
 fn reported_nodes_do_not_displace_a_dead_node_that_once_answered() {
-    let (mut core, heron) = (core(Config::default()), record("heron"));
-    admit(&mut core, &heron, at(0));
+    let (mut core, [heron]) = with_members(["heron"]);
     let liars: Vec<_> = (0..16).map(|number| record(&format!("liar-{number}"))).collect();
     for liar in &liars {
         admit(&mut core, liar, at(0));
     }
     drain(&mut core);
     // The heron dies.
-    let doubt = canary_core::Suspicion {
-        instance: heron.instance,
-        age: Duration::from_secs(3),
-        refused: true,
-    };
-    for millis in (0..=11_000).step_by(20) {
-        core.handle_timeout(at(millis));
-        drain(&mut core);
-        if millis == 10_000 {
-            tell(
-                &mut core,
-                &liars[0],
-                Exchange { suspicions: vec![doubt], ..Exchange::default() },
-                at(millis),
-            );
-        }
-    }
-    assert_eq!(support::status(&core, &heron, at(11_000)), Status::Dead);
+    idle(&mut core, (0..=10_000).step_by(20));
+    deliver(&mut core, &liars[0], suspicion(&heron, 3000, true), at(10_000));
+    idle(&mut core, (10_020..=11_000).step_by(20));
+    assert_eq!(status(&core, &heron, at(11_000)), Status::Dead);
     for (index, liar) in (0_u64..).zip(&liars) {
-        tell(&mut core, liar, told((index * 500..index * 500 + 500).map(ghost)), at(11_001));
+        deliver(
+            &mut core,
+            liar,
+            introductions((index * 500..index * 500 + 500).map(ghost)),
+            at(11_001),
+        );
     }
     let snapshot = core.snapshot(at(11_002));
     assert!(snapshot.member(&heron.name).is_some() && snapshot.members.len() < MEMBERS_MAX);
-    assert!(refused(&core, Refusal::UnprovenFull) > 0);
+    assert!(refusals(&core, Refusal::UnprovenFull) > 0);
 }
 
 #[test]
@@ -191,17 +149,16 @@ fn requests_of_peers_do_not_delay_the_own_row_or_digests() {
     admit(&mut core, &liar, at(0));
     admit(&mut core, &honest, at(0));
     for number in 0..60 {
-        tell(&mut core, &liar, told(std::iter::once(fat(number))), at(1));
+        deliver(&mut core, &liar, introductions(std::iter::once(fat(number))), at(1));
     }
     let (mut digests, mut answered, mut probes) = (0, 0, BTreeMap::new());
     for millis in (100..30_000_u64).step_by(20) {
         if millis % 160 == 0 {
             let wants_records = (0..60).map(|number| fat(number).instance).collect();
-            let question =
-                Exchange { from: Some(liar.instance), wants_records, ..Exchange::default() };
-            core.handle_request(
-                RequestId(millis),
-                Request::Exchange(Box::new(question)),
+            deliver_undrained(
+                &mut core,
+                &liar,
+                Exchange { wants_records, ..Exchange::default() },
                 at(millis),
             );
         }
@@ -213,7 +170,7 @@ fn requests_of_peers_do_not_delay_the_own_row_or_digests() {
                 }
                 Output::Call { id, request: Request::Exchange(exchange), .. } => {
                     digests += usize::from(exchange.range.is_some());
-                    core.handle_response(id, Ok(support::nothing_new(&exchange)), at(millis));
+                    core.handle_response(id, Ok(nothing_new(&exchange)), at(millis));
                 }
                 Output::Probe { id, peer, .. } => {
                     probes.insert(id, peer);
@@ -233,7 +190,7 @@ fn requests_of_peers_do_not_delay_the_own_row_or_digests() {
 
 /// Runs a core with one member, `owl`. Every probe of it ends with `report`.
 fn measure(core: &mut Core, report: impl Fn(&Record) -> ProbeReport, until: u64) {
-    play(core, 0, until, |output, _| match output {
+    run(core, 0, until, |output, _| match output {
         Output::Probe { peer, .. } => Mock::Probe(report(peer)),
         output => well(output),
     });
@@ -241,8 +198,7 @@ fn measure(core: &mut Core, report: impl Fn(&Record) -> ProbeReport, until: u64)
 
 #[test]
 fn a_pair_that_this_host_cannot_probe_is_a_local_failure() {
-    let (mut core, owl) = (core(Config::default()), record("owl"));
-    admit(&mut core, &owl, at(0));
+    let (mut core, [owl]) = with_members(["owl"]);
     measure(&mut core, |_| ProbeReport::Discarded, 60_000);
     let snapshot = core.snapshot(at(60_000));
     let seen = snapshot.member(&owl.name).unwrap();
@@ -254,27 +210,12 @@ fn a_pair_that_this_host_cannot_probe_is_a_local_failure() {
 
 #[test]
 fn a_node_that_only_others_reach_is_listed_as_a_failed_pair() {
-    let (mut core, owl) = (core(Config::default()), record("owl"));
-    admit(&mut core, &owl, at(0));
-    tell(&mut core, &owl, told([ghost(1), ghost(2)].into_iter()), at(0));
+    let (mut core, [owl]) = with_members(["owl"]);
+    deliver(&mut core, &owl, introductions([ghost(1), ghost(2)].into_iter()), at(0));
     // The owl publishes that it reaches the first ghost.
     let names = [ghost(1).name.clone(), ghost(2).name.clone()];
     let roster = Roster::new(names.clone());
-    let reached = State::Ok {
-        total: canary_core::LatencyCode::encode(Duration::from_millis(1)),
-        request: None,
-        jitter: None,
-    };
-    let cells = [Cell { state: reached, ..Cell::default() }, Cell::default()];
-    let frame = Arc::new(Frame::new(1, roster.id(), Wall::from_unix_millis(1), &cells));
-    let news = RowNews {
-        source: owl.instance,
-        frame: Some((frame, Duration::ZERO)),
-        patches: Vec::new(),
-        age: Duration::ZERO,
-    };
-    tell(&mut core, &owl, Exchange { rows: vec![news], ..Exchange::default() }, at(1));
-    tell(&mut core, &owl, Exchange { rosters: vec![roster.pack()], ..Exchange::default() }, at(1));
+    deliver_row(&mut core, &owl, &roster, &[reached(), Cell::default()], at(1));
     let report = |peer: &Record| {
         if peer.name == owl.name {
             answer_of(peer)
@@ -292,29 +233,10 @@ fn a_node_that_only_others_reach_is_listed_as_a_failed_pair() {
 
 #[test]
 fn a_member_can_get_only_a_few_invented_nodes_listed() {
-    let (mut core, liar) = (core(Config::default()), record("liar"));
-    admit(&mut core, &liar, at(0));
-    tell(&mut core, &liar, told((0..100).map(ghost)), at(0));
+    let (mut core, [liar]) = with_members(["liar"]);
+    deliver(&mut core, &liar, introductions((0..100).map(ghost)), at(0));
     let roster = Roster::new((0..100).map(|number| ghost(number).name.clone()));
-    let reached = State::Ok {
-        total: canary_core::LatencyCode::encode(Duration::from_millis(1)),
-        request: None,
-        jitter: None,
-    };
-    let frame = Arc::new(Frame::new(
-        1,
-        roster.id(),
-        Wall::from_unix_millis(1),
-        &vec![Cell { state: reached, ..Cell::default() }; 100],
-    ));
-    let news = RowNews {
-        source: liar.instance,
-        frame: Some((frame, Duration::ZERO)),
-        patches: Vec::new(),
-        age: Duration::ZERO,
-    };
-    tell(&mut core, &liar, Exchange { rows: vec![news], ..Exchange::default() }, at(1));
-    tell(&mut core, &liar, Exchange { rosters: vec![roster.pack()], ..Exchange::default() }, at(1));
+    deliver_row(&mut core, &liar, &roster, &[reached(); 100], at(1));
     let report = |peer: &Record| {
         if peer.name == liar.name { answer_of(peer) } else { ProbeReport::Failed(Failure::Refused) }
     };
@@ -328,25 +250,10 @@ fn a_member_can_get_only_a_few_invented_nodes_listed() {
 
 #[test]
 fn a_latency_that_contains_a_retransmission_is_marked() {
-    let (mut core, owl) = (core(Config::default()), record("owl"));
-    admit(&mut core, &owl, at(0));
-    let report = |peer: &Record| match answer_of(peer) {
-        ProbeReport::Answered { timing, name, incarnation, instance } => {
-            let kernel = Some(KernelTiming {
-                rtt: Duration::from_millis(1),
-                retransmissions: 2,
-                segments: 9,
-            });
-            ProbeReport::Answered {
-                timing: canary_core::Timing { kernel, ..timing },
-                name,
-                incarnation,
-                instance,
-            }
-        }
-        other => other,
-    };
-    measure(&mut core, report, 15_000);
+    let (mut core, [owl]) = with_members(["owl"]);
+    let kernel =
+        Some(KernelTiming { rtt: Duration::from_millis(1), retransmissions: 2, segments: 9 });
+    measure(&mut core, |peer| answer_timed(peer, |timing| Timing { kernel, ..timing }), 15_000);
     let snapshot = core.snapshot(at(15_000));
     let cell = snapshot.own_row.as_ref().unwrap().cell_of(&owl.name).unwrap();
     assert_eq!(cell.retransmissions, 2);
@@ -364,33 +271,28 @@ fn a_latency_that_contains_a_retransmission_is_marked() {
 #[test]
 fn only_a_new_bot_has_nodes_that_never_answered_in_its_row() {
     let lists_ghosts = |core: &mut Core, now: u64| {
-        for step in (now..now + 1000).step_by(20) {
-            core.handle_timeout(at(step));
-            drain(core);
-        }
+        idle(core, (now..now + 1000).step_by(20));
         let row = core.snapshot(at(now + 1000)).own_row.expect("a row is published");
         let roster = row.roster().unwrap();
         (1..=20).any(|number| roster.position(&ghost(number).name).is_some())
     };
     let peer = record("peer");
-    let young = || {
-        let mut core = core(Config::default());
-        admit(&mut core, &peer, at(0));
-        core
-    };
-    let mut told_of_many = young();
+    let young = || with_members(["peer"]).0;
+    let mut flooded = young();
     for few in 0..6 {
-        tell(&mut told_of_many, &peer, told((few * 340..few * 340 + 340).map(ghost)), at(100));
+        deliver(
+            &mut flooded,
+            &peer,
+            introductions((few * 340..few * 340 + 340).map(ghost)),
+            at(100),
+        );
     }
-    assert!(!lists_ghosts(&mut told_of_many, 12_000), "one peer cannot make a roster long");
+    assert!(!lists_ghosts(&mut flooded, 12_000), "one peer cannot make a roster long");
     let mut core = young();
-    tell(&mut core, &peer, told((1..=10).map(ghost)), at(100));
+    deliver(&mut core, &peer, introductions((1..=10).map(ghost)), at(100));
     assert!(lists_ghosts(&mut core, 200), "all that start together have one roster");
-    for now in (1200..90_000).step_by(20) {
-        core.handle_timeout(at(now));
-        drain(&mut core);
-    }
-    tell(&mut core, &peer, told((11..=20).map(ghost)), at(90_000));
+    idle(&mut core, (1200..90_000).step_by(20));
+    deliver(&mut core, &peer, introductions((11..=20).map(ghost)), at(90_000));
     assert!(!lists_ghosts(&mut core, 90_000), "only a bot that started just now lists them");
 }
 
@@ -399,11 +301,10 @@ fn two_digests_of_a_large_mesh_cover_all_members_in_equal_parts() {
     let mut core = core(Config::default());
     let peer = record("peer");
     admit(&mut core, &peer, at(0));
-    drain(&mut core);
-    tell(&mut core, &peer, told((1..=299).map(ghost)), at(0));
+    deliver(&mut core, &peer, introductions((1..=299).map(ghost)), at(0));
     // Each exchange also has the recent changes.
     let mut ranges = Vec::new();
-    play(&mut core, 20, 30_000, |output, now| {
+    run(&mut core, 20, 30_000, |output, now| {
         if let Output::Call { request: Request::Exchange(exchange), .. } = output
             && let Some(range) = exchange.range
             && now > 12_000
@@ -425,18 +326,14 @@ fn two_digests_of_a_large_mesh_cover_all_members_in_equal_parts() {
 
 #[test]
 fn a_host_that_was_suspended_for_days_finds_its_mesh_again() {
-    let mut core = core(Config::default());
-    let (peer, owl) = (record("peer"), record("owl"));
-    for node in [&peer, &owl] {
-        admit(&mut core, node, at(0));
-    }
-    play(&mut core, 20, 10_000, |output, _| well(output));
+    let (mut core, _) = with_members(["peer", "owl"]);
+    run(&mut core, 20, 10_000, |output, _| well(output));
     // After a long pause, the network recovers later than the main loop.
     let woken = 3 * 24 * 3600 * 1000;
-    play(&mut core, woken, woken + 20_000, |output, _| fails(output, Failure::Timeout));
+    run(&mut core, woken, woken + 20_000, |output, _| fails(output, Failure::Timeout));
     let held = core.snapshot(at(woken + 20_000)).members.len();
     assert_eq!(held, 2, "it would be alone for good");
-    play(&mut core, woken + 20_000, woken + 60_000, |output, _| well(output));
+    run(&mut core, woken + 20_000, woken + 60_000, |output, _| well(output));
     let snapshot = core.snapshot(at(woken + 60_000));
     assert!(snapshot.members.iter().all(|member| member.status == Status::Alive));
 }

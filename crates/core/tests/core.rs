@@ -1,10 +1,11 @@
 //! The tests of the core. They are one program, so that they are linked only once.
 
+#![allow(clippy::unwrap_used)]
+
 mod bounds;
 mod delay;
 mod digests;
 mod direction;
-mod doubt;
 mod evolution;
 mod external;
 mod identity;
@@ -13,7 +14,7 @@ mod laws;
 mod liveness;
 mod load;
 mod missing;
-mod outsiders;
+mod outside_gossip;
 mod parallel;
 mod published;
 mod refused;
@@ -22,3 +23,4 @@ mod rows;
 mod schedule;
 mod sent_alerts;
 mod support;
+mod suspicion;

@@ -1,7 +1,5 @@
 //! Tests whether a delay is found on the way that has it, or on none.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use canary_core::{Attempt, BothEnds, Failure, KernelTiming, Pair, Timing};

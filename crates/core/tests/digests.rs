@@ -1,17 +1,13 @@
 //! Tests digests by lines. Two bots with the same members do not need to send names.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::sync::Arc;
-use std::time::Duration;
 
-use canary_core::{
-    Config, Core, Entry, Event, EventKind, Exchange, Frame, Heard, InstanceRange, Lines, Record,
-    Roster, RowNews,
+use crate::support::{
+    answer, at, deliver_undrained, entry, news_of, record, with_frame, with_members, with_records,
 };
-use support::{admit, answer, at, core, entry, record, say};
+use canary_core::{
+    Core, Entry, Event, EventKind, Exchange, Frame, Heard, InstanceRange, Lines, Record, Roster,
+};
 
 /// Returns a digest of all nodes by lines. `by_name` has the nodes that the list does not include.
 fn digest(list: &[Entry], by_name: &[Entry]) -> Exchange {
@@ -31,11 +27,7 @@ fn heartbeat(core: &Core, of: &Record) -> u64 {
 
 /// Returns a core with two other members.
 fn three() -> (Core, Arc<Record>, Arc<Record>, Arc<Record>) {
-    let mut core = core(Config::default());
-    let (owl, duck) = (record("owl"), record("duck"));
-    for node in [&owl, &duck] {
-        admit(&mut core, node, at(0));
-    }
+    let (core, [owl, duck]) = with_members(["owl", "duck"]);
     let me = Arc::clone(core.record());
     (core, me, owl, duck)
 }
@@ -89,12 +81,6 @@ fn a_peer_with_other_members_is_answered_by_entries_and_its_lines_are_ignored() 
 fn a_newer_row_without_a_changed_state_is_not_requested_at_once() {
     let (mut core, _, owl, duck) = three();
     let frame = Frame::new(5, Roster::new([]).id(), at(1).wall, &[]);
-    let news = RowNews {
-        source: duck.instance,
-        frame: Some((Arc::new(frame), Duration::ZERO)),
-        patches: Vec::new(),
-        age: Duration::ZERO,
-    };
     let asks = |core: &mut Core, version, changed, now| {
         let mut offered = entry(&duck, now);
         (offered.line.version, offered.line.changed) = (version, changed);
@@ -103,7 +89,7 @@ fn a_newer_row_without_a_changed_state_is_not_requested_at_once() {
         said.wants_rows.iter().any(|(source, _)| *source == duck.instance)
     };
     assert!(asks(&mut core, 5, 0, 1), "nothing is held of it");
-    say(&mut core, &owl, Exchange { rows: vec![news], ..Exchange::default() }, at(10));
+    deliver_undrained(&mut core, &owl, with_frame(&duck, frame), at(10));
     assert!(!asks(&mut core, 6, 5, 3000), "no pair changed its state since");
     assert!(asks(&mut core, 7, 7, 3001), "a pair did");
     assert!(asks(&mut core, 8, 5, 20_000), "our own digests do not bring it");
@@ -113,15 +99,8 @@ fn a_newer_row_without_a_changed_state_is_not_requested_at_once() {
 fn a_node_that_left_before_this_bot_started_is_no_event() {
     let (mut core, _, owl, duck) = three();
     let goose = record("goose");
-    let left = |record: &Arc<Record>| Heard {
-        record: Arc::clone(record),
-        changed: 0,
-        heartbeat: 9,
-        age: Duration::ZERO,
-        left: true,
-    };
-    let records = [&goose, &duck].map(left).into();
-    say(&mut core, &owl, Exchange { records, ..Exchange::default() }, at(1));
+    let left = [&goose, &duck].map(|node| Heard { left: true, ..news_of(node, 9) });
+    deliver_undrained(&mut core, &owl, with_records(left), at(1));
     let events = core.snapshot(at(2)).events;
     let has_left = |event: &&Arc<Event>| matches!(event.kind, EventKind::Left(_));
     let departures: Vec<_> = events.since(0).filter(has_left).map(|event| &event.kind).collect();
@@ -135,17 +114,17 @@ fn a_peer_that_never_knew_a_long_dead_node_has_the_same_list() {
     let mut gone = entry(&duck, 2);
     gone.line.left = true;
     answer(&mut core, &owl, digest(&list, &[gone]), at(1));
-    let mut heard = 100;
+    let mut latest = 100;
     for second in 1..700 {
         core.handle_timeout(at(1000 * second));
-        heard += 1;
-        let beat = Exchange { entries: vec![entry(&owl, heard)], ..Exchange::default() };
+        latest += 1;
+        let beat = Exchange { entries: vec![entry(&owl, latest)], ..Exchange::default() };
         answer(&mut core, &owl, beat, at(1000 * second));
     }
     assert!(core.heartbeat_of(duck.instance).is_some(), "it is kept for a day");
     list[0].line.heartbeat = heartbeat(&core, &me);
-    list[1].line.heartbeat = heard + 1;
+    list[1].line.heartbeat = latest + 1;
     let said = answer(&mut core, &owl, digest(&list, &[]), at(699_001));
-    assert_eq!(heartbeat(&core, &owl), heard + 1, "{said:?}");
+    assert_eq!(heartbeat(&core, &owl), latest + 1, "{said:?}");
     assert!(said.range.is_none(), "{said:?}");
 }

@@ -1,17 +1,12 @@
 //! Tests whether lost packets are counted for the direction in which they were lost.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{Mock, answer_timed, at, run, well, with_members};
 use canary_core::{
-    BothEnds, Cell, Config, Core, Frame, KernelTiming, Lost, Output, Packets, ProbeReport, Roster,
-    Row, Timing, Wall,
+    BothEnds, Cell, Core, Frame, KernelTiming, Lost, Output, Packets, Roster, Row, Timing, Wall,
 };
-use support::{Mock, admit, at, core, record, well};
 
 /// A probe as both hosts see it. By default nothing was lost, and the request and its answer take
 /// 10 ms each.
@@ -49,20 +44,15 @@ impl Seen {
     }
 }
 
-/// Plays until the core has measured a node with each of these results, and its row is published.
+/// Runs until the core has measured a node with each of these results, and its row is published.
 fn measured(results: &[Timing]) -> Core {
-    let mut core = core(Config::default());
-    admit(&mut core, &record("owl"), at(0));
+    let (mut core, _) = with_members(["owl"]);
     let mut results = results.iter();
-    support::play(&mut core, 0, 60_000, |output, _| match (output, well(output)) {
-        (
-            Output::Probe { packets: Packets::Usual, .. },
-            Mock::Probe(ProbeReport::Answered { name, incarnation, instance, timing }),
-        ) => {
-            let timing = results.next().copied().unwrap_or(timing);
-            Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance })
+    run(&mut core, 0, 60_000, |output, _| match output {
+        Output::Probe { peer, packets: Packets::Usual, .. } => {
+            Mock::Probe(answer_timed(peer, |usual| results.next().copied().unwrap_or(usual)))
         }
-        (_, mock) => mock,
+        output => well(output),
     });
     assert_eq!(results.len(), 0, "too little time");
     core
@@ -137,19 +127,14 @@ fn other_bots_read_the_direction_beside_the_cell() {
 #[test]
 fn each_lost_packet_is_published_once() {
     let seen = Seen { data: 1, answer_late: 200, ..Seen::default() };
-    let mut core = core(Config::default());
-    admit(&mut core, &record("owl"), at(0));
+    let (mut core, _) = with_members(["owl"]);
     let (mut probes, mut published, mut version) = (0, 0, 0);
     for second in 0..120 {
-        support::play(&mut core, second * 1000, (second + 1) * 1000, |output, _| {
-            let Mock::Probe(ProbeReport::Answered { name, incarnation, instance, .. }) =
-                well(output)
-            else {
-                return well(output);
-            };
+        run(&mut core, second * 1000, (second + 1) * 1000, |output, _| {
+            let Output::Probe { peer, .. } = output else { return well(output) };
             probes += 1;
             let timing = if probes % 7 == 6 { seen } else { Seen::default() }.timing();
-            Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance })
+            Mock::Probe(answer_timed(peer, |_| timing))
         });
         let row = core.snapshot(at((second + 1) * 1000)).own_row.unwrap();
         for news in row.news(version).filter(|news| !news.is_patch) {

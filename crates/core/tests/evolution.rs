@@ -1,18 +1,16 @@
 //! Tests messages of later releases. This release must use the parts that it supports, forward the
 //! others, and not suspect any node because of them.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{
+    Mock, answer, at, core, deliver, entry, refusals, run, with_frame, with_members, with_roster,
+};
 use canary_core::{
     CellView, Config, Core, Exchange, Failure, Frame, JoinAnswer, Note, Output, Patch, ProbeKind,
     Record, Refusal, Release, Request, Response, Roster, RowNews, State, Status, Wall,
 };
-use support::{Mock, admit, answer, at, core, drain, entry, play, record, tell};
 
 /// Numbers of sections in frames and patches. The last one is not used by any release yet.
 const SECURED: u32 = 2;
@@ -50,29 +48,16 @@ fn frame(version: u64, sections: &[(u32, &[u8])]) -> Arc<Frame> {
 }
 
 fn gossip(source: &Record, frame: Arc<Frame>, patches: Vec<Arc<Patch>>) -> Exchange {
-    let news = RowNews {
-        source: source.instance,
-        frame: Some((frame, Duration::ZERO)),
-        patches,
-        age: Duration::ZERO,
-    };
-    Exchange { rows: vec![news], ..Exchange::default() }
+    let mut exchange = with_frame(source, frame);
+    exchange.rows[0].patches = patches;
+    exchange
 }
 
 /// Returns a core that admitted `owl` and `wren`, and has this row of `owl`.
 fn with_row(frame: Arc<Frame>, patches: Vec<Arc<Patch>>) -> (Core, Arc<Record>, Arc<Record>) {
-    let (mut core, owl, wren) = (core(Config::default()), record("owl"), record("wren"));
-    admit(&mut core, &owl, at(0));
-    admit(&mut core, &wren, at(0));
-    drain(&mut core);
-    tell(&mut core, &owl, gossip(&owl, frame, patches), at(1));
-    tell(
-        &mut core,
-        &owl,
-        Exchange { rosters: vec![roster().pack()], ..Exchange::default() },
-        at(1),
-    );
-    drain(&mut core);
+    let (mut core, [owl, wren]) = with_members(["owl", "wren"]);
+    deliver(&mut core, &owl, gossip(&owl, frame, patches), at(1));
+    deliver(&mut core, &owl, with_roster(&roster()), at(1));
     (core, owl, wren)
 }
 
@@ -95,7 +80,7 @@ fn a_failure_of_a_later_release_reads_as_other() {
     let (core, owl, _) = with_row(frame(1, &[(COLUMNS, &cells)]), Vec::new());
     let expected = [Failure::Dns, Failure::Refused, Failure::Other].map(State::Failed);
     assert_eq!(states(&core, &owl), expected);
-    assert_eq!(core.snapshot(at(2)).refusals.of(Refusal::Unreadable), 0);
+    assert_eq!(refusals(&core, Refusal::Unreadable), 0);
 }
 
 #[test]
@@ -115,7 +100,7 @@ fn cells_of_other_kinds_of_probes_can_be_read() {
 #[test]
 fn sections_of_a_later_release_are_passed_on_unchanged() {
     let cells = all_failed(&[0, 1, 12]);
-    let sections: [(u32, &[u8]); 2] = [(COLUMNS, &cells), (FUTURE, b"told by owl")];
+    let sections: [(u32, &[u8]); 2] = [(COLUMNS, &cells), (FUTURE, b"data of owl")];
     let change = third_failed(11);
     // In patches, this release reads only cells. It forwards all other sections unchanged,
     // including those that it reads in frames.
@@ -127,7 +112,7 @@ fn sections_of_a_later_release_are_passed_on_unchanged() {
     let (frame, _) = news.frame.unwrap();
     assert_eq!(
         frame.sections().map(|(kind, packed)| (kind, packed.into_owned())).collect::<Vec<_>>(),
-        [(COLUMNS, cells.clone()), (FUTURE, b"told by owl".to_vec())]
+        [(COLUMNS, cells.clone()), (FUTURE, b"data of owl".to_vec())]
     );
     assert_eq!(
         news.patches[0]
@@ -194,7 +179,7 @@ fn only_a_valid_release_is_shown_and_any_is_passed_on() {
         (&long, None),
     ] {
         let cells = all_failed(&[0]);
-        let frame = frame(1, &[(RELEASE, spelled), (COLUMNS, &cells), (FUTURE, b"told by owl")]);
+        let frame = frame(1, &[(RELEASE, spelled), (COLUMNS, &cells), (FUTURE, b"data of owl")]);
         assert_eq!(frame.release().map(Release::as_str), shown);
         let (kinds, packed): (Vec<_>, Vec<_>) =
             frame.sections().map(|(kind, packed)| (kind, packed.into_owned())).unzip();
@@ -227,12 +212,12 @@ fn a_row_in_the_format_of_a_later_release_is_passed_on_and_shows_nothing() {
     let (mut core, owl, wren) =
         with_row(frame(5, &[(FUTURE, b"cells in another form")]), Vec::new());
     assert_eq!(states(&core, &owl), [], "unknown is not shown as anything else");
-    assert_eq!(core.snapshot(at(2)).refusals.of(Refusal::RowMismatch), 0);
+    assert_eq!(refusals(&core, Refusal::RowMismatch), 0);
     assert_eq!(passed_on(&mut core, &wren, &owl).frame.unwrap().0.version(), 5);
     // The core has this row, so it does not request it again.
-    let mut heard = entry(&owl, 3);
-    heard.line.version = 5;
-    let (range, entries) = (Some(canary_core::InstanceRange::ALL), vec![heard]);
+    let mut latest = entry(&owl, 3);
+    latest.line.version = 5;
+    let (range, entries) = (Some(canary_core::InstanceRange::ALL), vec![latest]);
     let digest = Exchange { range, entries, ..Exchange::default() };
     let wanted = answer(&mut core, &wren, digest, at(3)).wants_rows;
     assert!(wanted.iter().all(|(source, _)| *source != owl.instance), "{wanted:?}");
@@ -242,22 +227,17 @@ fn a_row_in_the_format_of_a_later_release_is_passed_on_and_shows_nothing() {
 fn unreadable_parts_of_a_message_are_counted_and_the_rest_is_used() {
     let (mut core, owl, _) = with_row(frame(1, &[(COLUMNS, &all_failed(&[9, 9, 9]))]), Vec::new());
     let cells = all_failed(&[1, 1, 1]);
-    tell(
-        &mut core,
-        &owl,
-        Exchange { unread: 3, ..gossip(&owl, frame(2, &[(COLUMNS, &cells)]), Vec::new()) },
-        at(2),
-    );
+    let row = with_frame(&owl, frame(2, &[(COLUMNS, &cells)]));
+    deliver(&mut core, &owl, Exchange { unread: 3, ..row }, at(2));
     assert_eq!(states(&core, &owl), [State::Failed(Failure::Refused); 3]);
-    assert_eq!(core.snapshot(at(2)).refusals.of(Refusal::Unreadable), 3);
+    assert_eq!(refusals(&core, Refusal::Unreadable), 3);
 }
 
 #[test]
 fn an_unknown_answer_of_a_later_release_causes_no_suspicion() {
-    let (mut core, owl) = (core(Config::default()), record("owl"));
-    admit(&mut core, &owl, at(0));
+    let (mut core, [owl]) = with_members(["owl"]);
     let mut answered = 0;
-    play(&mut core, 1000, 20_000, |output, _| match output {
+    run(&mut core, 1000, 20_000, |output, _| match output {
         Output::Call { request: Request::Exchange(_), .. } => {
             answered += 1;
             Mock::Call(Ok(Response::Unknown)).after(1)
@@ -278,7 +258,7 @@ fn an_unknown_answer_to_a_join_is_reported_and_the_join_repeated() {
     let mut core = core(Config::default());
     core.handle_seeds(vec!["owl:8081".parse().unwrap()], at(0));
     let mut asked = 0;
-    play(&mut core, 0, 10_000, |output, _| match output {
+    run(&mut core, 0, 10_000, |output, _| match output {
         Output::Call { request: Request::Join(_), .. } => {
             asked += 1;
             Mock::Call(Ok(Response::Join(JoinAnswer::Unknown(9))))

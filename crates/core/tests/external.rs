@@ -1,18 +1,12 @@
 //! Tests which bots measure a service outside the mesh, and what they publish about it.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
 
+use crate::support::{Mock, admit, answer_of, at, deliver, record, well, with_frame};
 use canary_core::{
     Cell, CheckReport, CheckResult, CheckState, Config, Core, Exchange, ExternalCheck, Failure,
-    Frame, HostChecks, Labels, Output, PlannedCheck, Roster, RowNews, Target, Wall,
+    Frame, HostChecks, Output, PlannedCheck, Roster, Wall,
 };
-use support::{Mock, admit, answer_of, at, record, tell, well};
 
 const NAMES: [&str; 6] = ["duck", "eagle", "goose", "heron", "owl", "swan"];
 
@@ -46,9 +40,8 @@ fn failing(text: &str, now: u64) -> HostChecks {
 }
 
 /// The core of one of the nodes, which knows all others.
-fn core_of(name: &str) -> Core {
-    let (node, target) = (name.parse().unwrap(), Target::new(name, 8081).unwrap());
-    let mut core = Core::new(Config::default(), node, target, Labels::default(), 1, at(0));
+fn member_of_all(name: &str) -> Core {
+    let mut core = crate::support::core_of(name, Config::default(), 1);
     for other in NAMES.iter().filter(|other| **other != name) {
         admit(&mut core, &record(other), at(0));
     }
@@ -57,7 +50,7 @@ fn core_of(name: &str) -> Core {
 
 /// Advances the time in a healthy mesh. `measure` returns the result of each measurement. Returns how
 /// often each service was measured.
-fn play(
+fn run(
     core: &mut Core,
     (from, to): (u64, u64),
     mut measure: impl FnMut(&ExternalCheck) -> Option<CheckReport>,
@@ -91,14 +84,9 @@ fn publish(core: &mut Core, name: &str, version: u64, checks: &HostChecks, now: 
     let roster = Roster::new(NAMES.map(|name| name.parse().unwrap()));
     let wall = Wall::from_unix_millis(1 << 40);
     let frame = Frame::new(version, roster.id(), wall, &[Cell::default(); NAMES.len()]);
-    let frame = Arc::new(frame.with_checks(checks, at(now).time));
-    let source = record(name);
-    let age = Duration::ZERO;
-    let (instance, patches) = (source.instance, Vec::new());
-    let news = RowNews { source: instance, frame: Some((frame, age)), patches, age };
-    let exchange =
-        Exchange { rows: vec![news], rosters: vec![roster.pack()], ..Exchange::default() };
-    tell(core, &source, exchange, at(now));
+    let (source, frame) = (record(name), frame.with_checks(checks, at(now).time));
+    let exchange = Exchange { rosters: vec![roster.pack()], ..with_frame(&source, frame) };
+    deliver(core, &source, exchange, at(now));
 }
 
 /// The published state of a check. `None` if the bot does not publish a result.
@@ -118,15 +106,15 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
     };
     let mut shares: BTreeMap<ExternalCheck, usize> = BTreeMap::new();
     for name in NAMES {
-        let mut core = core_of(name);
+        let mut core = member_of_all(name);
         core.handle_planned_checks(planned(&texts, false), at(0));
-        let first = play(&mut core, (0, 5_000), |_| WORKS);
+        let first = run(&mut core, (0, 5_000), |_| WORKS);
         assert_eq!(first.len(), texts.len(), "each bot measures each service once");
         for other in NAMES.iter().filter(|other| **other != name) {
             publish(&mut core, other, 1, &others, 5_000);
         }
-        play(&mut core, (5_000, 60_000), |_| WORKS);
-        let mine = play(&mut core, (60_000, 100_000), |_| WORKS);
+        run(&mut core, (5_000, 60_000), |_| WORKS);
+        let mine = run(&mut core, (60_000, 100_000), |_| WORKS);
         assert!(mine.values().all(|times| (3..=5).contains(times)), "{mine:?}");
         for check in mine.keys() {
             *shares.entry(check.clone()).or_default() += 1;
@@ -134,7 +122,7 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
         let other = if name == "owl" { "duck" } else { "owl" };
         let failing = failing(texts[7], 100_000);
         publish(&mut core, other, 2, &failing, 100_000);
-        let measured = play(&mut core, (100_000, 103_000), |_| WORKS);
+        let measured = run(&mut core, (100_000, 103_000), |_| WORKS);
         assert!(mine.contains_key(&check(texts[7])) || measured.contains_key(&check(texts[7])));
         let published = state(&core, texts[7], 103_000);
         assert_eq!(published, Some(CheckState::Ok(None)), "the others need this result soon");
@@ -144,35 +132,35 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
 
 #[test]
 fn only_a_repeated_failure_is_published_and_an_old_result_shows_nothing() {
-    let (db, mut core) = ("tcp:db:5432", core_of("owl"));
+    let (db, mut core) = ("tcp:db:5432", member_of_all("owl"));
     core.handle_planned_checks(planned(&[db], false), at(0));
-    play(&mut core, (0, 20_000), |_| WORKS);
+    run(&mut core, (0, 20_000), |_| WORKS);
     assert_eq!(state(&core, db, 20_000), Some(CheckState::Ok(None)));
     let mut lost = 0;
-    play(&mut core, (20_000, 40_000), |_| {
+    run(&mut core, (20_000, 40_000), |_| {
         lost += 1;
         if lost == 1 { fails(Failure::Timeout) } else { WORKS }
     });
     assert_eq!(state(&core, db, 40_000), Some(CheckState::Ok(None)));
-    play(&mut core, (40_000, 55_000), |_| fails(Failure::Refused));
+    run(&mut core, (40_000, 55_000), |_| fails(Failure::Refused));
     assert_eq!(state(&core, db, 55_000), Some(CheckState::Failed(Failure::Refused)));
     // From now on this host cannot measure.
-    play(&mut core, (55_000, 110_000), |_| None);
+    run(&mut core, (55_000, 110_000), |_| None);
     assert_eq!(state(&core, db, 110_000), Some(CheckState::Unmeasured));
 }
 
 #[test]
 fn a_service_that_no_person_named_is_left_out_until_it_works() {
-    let (gateway, mut core) = ("gateway:10.0.0.1", core_of("owl"));
+    let (gateway, mut core) = ("gateway:10.0.0.1", member_of_all("owl"));
     core.handle_planned_checks(planned(&[gateway], true), at(0));
-    play(&mut core, (0, 70_000), |_| fails(Failure::Timeout));
+    run(&mut core, (0, 70_000), |_| fails(Failure::Timeout));
     assert_eq!(state(&core, gateway, 70_000), None);
-    play(&mut core, (70_000, 150_000), |_| WORKS);
+    run(&mut core, (70_000, 150_000), |_| WORKS);
     assert_eq!(state(&core, gateway, 150_000), Some(CheckState::Ok(None)));
-    play(&mut core, (150_000, 170_000), |_| fails(Failure::Timeout));
+    run(&mut core, (150_000, 170_000), |_| fails(Failure::Timeout));
     assert_eq!(state(&core, gateway, 170_000), Some(CheckState::Failed(Failure::Timeout)));
     core.handle_planned_checks(Vec::new(), at(170_000));
-    play(&mut core, (170_000, 190_000), |_| panic!("it is not planned any more"));
+    run(&mut core, (170_000, 190_000), |_| panic!("it is not planned any more"));
     assert_eq!(state(&core, gateway, 190_000), None);
 }
 
@@ -183,13 +171,13 @@ fn each_host_measures_its_own_name_server_although_others_have_the_same() {
         HostChecks { others: vec![check(server).id(), check(api).id()], ..HostChecks::default() };
     let mut measure_api = 0;
     for name in NAMES {
-        let mut core = core_of(name);
+        let mut core = member_of_all(name);
         core.handle_planned_checks(planned(&[server, api], true), at(0));
         for other in NAMES.iter().filter(|other| **other != name) {
             publish(&mut core, other, 1, &others, 0);
         }
-        play(&mut core, (0, 20_000), |_| WORKS);
-        let measured = play(&mut core, (20_000, 60_000), |_| WORKS);
+        run(&mut core, (0, 20_000), |_| WORKS);
+        let measured = run(&mut core, (20_000, 60_000), |_| WORKS);
         assert!(measured[&check(server)] >= 3, "{measured:?}");
         measure_api += usize::from(measured.contains_key(&check(api)));
     }
@@ -198,27 +186,27 @@ fn each_host_measures_its_own_name_server_although_others_have_the_same() {
 
 #[test]
 fn a_bot_that_starts_during_an_outage_publishes_what_other_hosts_know_to_have_worked() {
-    let (server, mut core) = ("name-server:10.0.0.2", core_of("owl"));
+    let (server, mut core) = ("name-server:10.0.0.2", member_of_all("owl"));
     core.handle_planned_checks(planned(&[server], true), at(0));
-    play(&mut core, (0, 5_000), |_| fails(Failure::Timeout));
+    run(&mut core, (0, 5_000), |_| fails(Failure::Timeout));
     assert_eq!(state(&core, server, 5_000), None);
     publish(&mut core, "duck", 1, &failing(server, 5_000), 5_000);
-    play(&mut core, (5_000, 60_000), |_| fails(Failure::Timeout));
+    run(&mut core, (5_000, 60_000), |_| fails(Failure::Timeout));
     assert_eq!(state(&core, server, 60_000), Some(CheckState::Failed(Failure::Timeout)));
 }
 
 #[test]
 fn a_service_that_fails_gets_twenty_requests_per_second_of_all_bots_together() {
     const BOTS: u64 = 400;
-    let (db, mut core) = ("tcp:db:5432", core_of("owl"));
+    let (db, mut core) = ("tcp:db:5432", member_of_all("owl"));
     core.handle_planned_checks(planned(&[db], false), at(0));
-    play(&mut core, (0, 1_000), |_| WORKS);
+    run(&mut core, (0, 1_000), |_| WORKS);
     for other in 1..BOTS {
         let name = format!("bot-{other}");
         admit(&mut core, &record(&name), at(1_000));
         publish(&mut core, &name, 1, &failing(db, 1_000), 1_000);
     }
-    let measured = play(&mut core, (1_000, 201_000), |_| WORKS);
+    let measured = run(&mut core, (1_000, 201_000), |_| WORKS);
     let expected = 200 * 20 / BOTS as usize;
     assert!((expected - 1..=expected + 2).contains(&measured[&check(db)]), "{measured:?}");
     assert_eq!(state(&core, db, 201_000), Some(CheckState::Ok(None)), "it is still recent");
@@ -226,23 +214,22 @@ fn a_service_that_fails_gets_twenty_requests_per_second_of_all_bots_together() {
 
 #[test]
 fn after_the_last_check_was_removed_no_result_is_published() {
-    let (server, mut core) = ("name-server:10.0.0.2", core_of("owl"));
+    let (server, mut core) = ("name-server:10.0.0.2", member_of_all("owl"));
     core.handle_planned_checks(planned(&[server], true), at(0));
-    play(&mut core, (0, 20_000), |_| WORKS);
+    run(&mut core, (0, 20_000), |_| WORKS);
     assert_eq!(state(&core, server, 20_000), Some(CheckState::Ok(None)));
     core.handle_planned_checks(Vec::new(), at(20_000));
-    play(&mut core, (20_000, 60_000), |_| panic!("it is not planned any more"));
+    run(&mut core, (20_000, 60_000), |_| panic!("it is not planned any more"));
     assert_eq!(state(&core, server, 60_000), None);
 }
 
 #[test]
 fn a_bot_without_peers_shows_the_results_of_its_checks() {
-    let (node, target) = ("owl".parse().unwrap(), Target::new("owl", 8081).unwrap());
-    let mut core = Core::new(Config::default(), node, target, Labels::default(), 1, at(0));
+    let mut core = crate::support::core_of("owl", Config::default(), 1);
     core.handle_planned_checks(planned(&["tcp:db:1"], false), at(0));
-    play(&mut core, (0, 15_000), |_| WORKS);
+    run(&mut core, (0, 15_000), |_| WORKS);
     assert_eq!(state(&core, "tcp:db:1", 15_000), Some(CheckState::Ok(None)));
     assert!(!core.snapshot(at(15_000)).has_failed_check());
-    play(&mut core, (15_000, 35_000), |_| fails(Failure::Refused));
+    run(&mut core, (15_000, 35_000), |_| fails(Failure::Refused));
     assert!(core.snapshot(at(35_000)).has_failed_check());
 }

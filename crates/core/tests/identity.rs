@@ -1,41 +1,32 @@
 //! Tests who owns an instance and a name, and to which mesh a node belongs. Messages from other
 //! nodes must not change this.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::sync::Arc;
-use std::time::Duration;
 
-use canary_core::{
-    CallError, CallId, Config, Core, Exchange, Failure, Heard, Incarnation, Instance, JoinAnswer,
-    Output, Record, Refusal, Request, RequestId, Response, Target,
+use crate::support::{
+    admit, at, core, deliver, deliver_undrained, drain, news_of, orders, record, refusals,
+    with_members, with_records,
 };
-use support::{admit, at, core, drain, orders, record, tell};
+use canary_core::{
+    CallError, CallId, Config, Core, Exchange, Failure, Incarnation, Instance, JoinAnswer, Output,
+    Record, Refusal, Request, RequestId, Response, Target,
+};
 
-fn heard(record: &Record) -> Exchange {
-    let heard = Heard {
-        record: Arc::new(record.clone()),
-        changed: 0,
-        heartbeat: 9,
-        age: Duration::ZERO,
-        left: false,
-    };
-    Exchange { records: vec![heard], ..Exchange::default() }
+fn report_of(record: &Record) -> Exchange {
+    with_records([news_of(record, 9)])
+}
+
+/// Another run of a node, at the address of `host`.
+fn twin_of(node: &Record, host: &Record, incarnation: u64) -> Record {
+    let (target, incarnation) = (host.target.clone(), Incarnation(incarnation));
+    Record { target, incarnation, instance: Instance(99), ..node.clone() }
 }
 
 /// Returns a core that admitted `owl` and `liar`.
 fn with_owl_and_liar() -> (Core, Arc<Record>, Arc<Record>) {
-    let (mut core, owl, liar) = (core(Config::default()), record("owl"), record("liar"));
-    admit(&mut core, &owl, at(0));
-    admit(&mut core, &liar, at(0));
+    let (mut core, [owl, liar]) = with_members(["owl", "liar"]);
     drain(&mut core);
     (core, owl, liar)
-}
-
-fn refused(core: &Core, refusal: Refusal) -> u64 {
-    core.snapshot(at(0)).refusals.of(refusal)
 }
 
 fn knows(core: &Core, name: &str) -> bool {
@@ -59,6 +50,12 @@ fn identify_of(core: &mut Core, target: &Target) -> Option<CallId> {
         .map(|(id, ..)| id)
 }
 
+/// Answers the pending join request of the core.
+fn answer_join(core: &mut Core, answer: JoinAnswer, now: u64) {
+    let join = calls(core).into_iter().find(|(.., request)| matches!(request, Request::Join(_)));
+    core.handle_response(join.unwrap().0, Ok(Response::Join(answer)), at(now));
+}
+
 fn silent() -> Result<Response, CallError> {
     Err(CallError { failure: Failure::Timeout, detail: String::new() })
 }
@@ -67,18 +64,18 @@ fn silent() -> Result<Response, CallError> {
 fn an_instance_belongs_to_one_name() {
     let (mut core, owl, liar) = with_owl_and_liar();
     let ghost = Record { instance: owl.instance, ..(*record("ghost")).clone() };
-    tell(&mut core, &liar, heard(&ghost), at(1));
+    deliver(&mut core, &liar, report_of(&ghost), at(1));
     let nobody = Record { instance: Instance(0), ..(*record("nobody")).clone() };
-    tell(&mut core, &liar, heard(&nobody), at(1));
+    deliver(&mut core, &liar, report_of(&nobody), at(1));
     assert!(!knows(&core, "ghost") && !knows(&core, "nobody"));
-    assert_eq!(refused(&core, Refusal::InstanceTaken), 2);
+    assert_eq!(refusals(&core, Refusal::InstanceTaken), 2);
     assert_eq!(core.record_of(owl.instance).unwrap().name, owl.name);
     // An earlier instance of a node also counts as taken.
     let next = Record { instance: Instance(77), incarnation: Incarnation(2), ..(*owl).clone() };
     core.handle_request(RequestId(5), Request::Join(Arc::new(next.clone())), at(2));
     let asked = identify_of(&mut core, &owl.target).unwrap();
     core.handle_response(asked, Ok(Response::Identify(Arc::new(next))), at(2));
-    tell(&mut core, &liar, heard(&ghost), at(3));
+    deliver(&mut core, &liar, report_of(&ghost), at(3));
     assert!(!knows(&core, "ghost"));
 }
 
@@ -87,7 +84,7 @@ fn a_node_that_answers_gets_its_instance_from_one_that_was_only_reported() {
     let (mut core, _, liar) = with_owl_and_liar();
     let duck = record("duck");
     let ghost = Record { instance: duck.instance, ..(*record("ghost")).clone() };
-    tell(&mut core, &liar, heard(&ghost), at(1));
+    deliver(&mut core, &liar, report_of(&ghost), at(1));
     assert!(knows(&core, "ghost"));
     admit(&mut core, &duck, at(2));
     assert!(knows(&core, "duck") && !knows(&core, "ghost"));
@@ -118,7 +115,7 @@ fn a_bot_whose_instance_is_claimed_takes_a_new_one_at_most_once_a_second() {
     for round in 0..20 {
         let ghost = Record { instance: core.record().instance, ..(*record("ghost")).clone() };
         let before = core.record().instance;
-        tell(&mut core, &liar, heard(&ghost), at(round * 100));
+        deliver(&mut core, &liar, report_of(&ghost), at(round * 100));
         assert!(!knows(&core, "ghost"));
         let is_new = core.record().instance != before;
         assert_eq!(is_new, round == 0 || round == 10, "round {round}");
@@ -128,35 +125,17 @@ fn a_bot_whose_instance_is_claimed_takes_a_new_one_at_most_once_a_second() {
 #[test]
 fn reports_of_others_cannot_take_the_name_of_a_living_node() {
     let (mut core, owl, liar) = with_owl_and_liar();
-    let twin = Record {
-        target: liar.target.clone(),
-        incarnation: Incarnation(2),
-        instance: Instance(99),
-        ..(*owl).clone()
-    };
-    core.handle_request(
-        RequestId(9),
-        Request::Exchange(Box::new(Exchange { from: Some(liar.instance), ..heard(&twin) })),
-        at(1),
-    );
+    let twin = twin_of(&owl, &liar, 2);
+    deliver_undrained(&mut core, &liar, report_of(&twin), at(1));
     let asked = identify_of(&mut core, &owl.target).unwrap();
     core.handle_response(asked, Ok(Response::Identify(Arc::clone(&owl))), at(2));
     assert!(calls(&mut core).is_empty(), "the twin is not even asked");
     assert_eq!(core.record_of(owl.instance).unwrap().target, owl.target);
-    assert_eq!(refused(&core, Refusal::NameTaken), 1);
+    assert_eq!(refusals(&core, Refusal::NameTaken), 1);
     // A seed that claims to be `owl` in its answer must not take the name either.
     core.handle_seeds(vec![liar.target.clone()], at(4000));
     core.handle_timeout(at(4000));
-    let join = calls(&mut core)
-        .into_iter()
-        .find(|(_, _, request)| matches!(request, Request::Join(_)))
-        .unwrap()
-        .0;
-    core.handle_response(
-        join,
-        Ok(Response::Join(JoinAnswer::Admitted(Arc::new(twin.clone())))),
-        at(4001),
-    );
+    answer_join(&mut core, JoinAnswer::Admitted(Arc::new(twin.clone())), 4001);
     assert_eq!(core.record_of(owl.instance).unwrap().target, owl.target);
     // When the old node no longer answers, the new one gets the name.
     let incumbent = identify_of(&mut core, &owl.target).unwrap();
@@ -169,17 +148,8 @@ fn reports_of_others_cannot_take_the_name_of_a_living_node() {
 #[test]
 fn a_node_keeps_its_name_in_its_next_incarnation() {
     let (mut core, owl, liar) = with_owl_and_liar();
-    let twin = Record {
-        target: liar.target.clone(),
-        incarnation: Incarnation(9),
-        instance: Instance(99),
-        ..(*owl).clone()
-    };
-    core.handle_request(
-        RequestId(9),
-        Request::Exchange(Box::new(Exchange { from: Some(liar.instance), ..heard(&twin) })),
-        at(1),
-    );
+    let twin = twin_of(&owl, &liar, 9);
+    deliver_undrained(&mut core, &liar, report_of(&twin), at(1));
     let asked = identify_of(&mut core, &owl.target).unwrap();
     let next =
         Arc::new(Record { incarnation: Incarnation(2), instance: Instance(55), ..(*owl).clone() });
@@ -188,11 +158,7 @@ fn a_node_keeps_its_name_in_its_next_incarnation() {
     assert_eq!(core.record_of(next.instance).map(|record| &record.target), Some(&owl.target));
     // A node that gives up its name answers with the record of the new holder. The core then checks
     // that node.
-    core.handle_request(
-        RequestId(9),
-        Request::Exchange(Box::new(Exchange { from: Some(liar.instance), ..heard(&twin) })),
-        at(4000),
-    );
+    deliver_undrained(&mut core, &liar, report_of(&twin), at(4000));
     let asked = identify_of(&mut core, &owl.target).unwrap();
     core.handle_response(asked, Ok(Response::Identify(Arc::new(twin.clone()))), at(4001));
     assert!(identify_of(&mut core, &twin.target).is_some());
@@ -205,17 +171,8 @@ fn contest(votes: [canary_core::Answer; 2]) -> Core {
     admit(&mut core, &record("duck"), at(0));
     drain(&mut core);
     let me = core.record().clone();
-    let twin = Arc::new(Record {
-        target: liar.target.clone(),
-        incarnation: me.incarnation.next(),
-        instance: Instance(99),
-        ..(*me).clone()
-    });
-    core.handle_request(
-        RequestId(9),
-        Request::Exchange(Box::new(Exchange { from: Some(liar.instance), ..heard(&twin) })),
-        at(1),
-    );
+    let twin = Arc::new(twin_of(&me, &liar, me.incarnation.next().0));
+    deliver_undrained(&mut core, &liar, report_of(&twin), at(1));
     let asked = identify_of(&mut core, &twin.target).unwrap();
     core.handle_response(asked, Ok(Response::Identify(twin)), at(2));
     let asked: Vec<_> = calls(&mut core)
@@ -243,12 +200,7 @@ fn a_bot_yields_its_name_only_if_another_peer_confirms_the_other_holder() {
 #[test]
 fn a_node_that_is_too_busy_to_answer_keeps_its_name() {
     let (mut core, owl, liar) = with_owl_and_liar();
-    let twin = Arc::new(Record {
-        target: liar.target.clone(),
-        incarnation: Incarnation(9),
-        instance: Instance(99),
-        ..(*owl).clone()
-    });
+    let twin = Arc::new(twin_of(&owl, &liar, 9));
     core.handle_request(RequestId(9), Request::Join(Arc::clone(&twin)), at(1));
     let asked = identify_of(&mut core, &owl.target).unwrap();
     core.handle_response(asked, Ok(Response::Busy), at(2));
@@ -267,16 +219,7 @@ fn a_new_bot_gives_up_its_name_only_if_the_other_holder_answers() {
         let mut core = core(Config::default());
         core.handle_seeds(vec![seed.target.clone()], at(0));
         core.handle_timeout(at(0));
-        let join = calls(&mut core)
-            .into_iter()
-            .find(|(_, _, request)| matches!(request, Request::Join(_)))
-            .unwrap()
-            .0;
-        core.handle_response(
-            join,
-            Ok(Response::Join(JoinAnswer::NameTaken(Arc::clone(&holder)))),
-            at(1),
-        );
+        answer_join(&mut core, JoinAnswer::NameTaken(Arc::clone(&holder)), 1);
         let asked = identify_of(&mut core, &holder.target).unwrap();
         (core, asked)
     };
@@ -298,29 +241,18 @@ fn meshes_with_different_names_never_merge() {
     drain(&mut core);
     let theirs = record("stranger");
     core.handle_request(RequestId(5), Request::Join(Arc::clone(&theirs)), at(1));
-    let told = core.poll_output();
+    let reply = core.poll_output();
     assert!(
-        matches!(told, Some(Output::Reply { response: Response::Join(JoinAnswer::OtherMesh(name)), .. }) if name.as_str() == "prod")
+        matches!(reply, Some(Output::Reply { response: Response::Join(JoinAnswer::OtherMesh(name)), .. }) if name.as_str() == "prod")
     );
-    tell(&mut core, &ours, heard(&theirs), at(2));
+    deliver(&mut core, &ours, report_of(&theirs), at(2));
     assert!(!knows(&core, "stranger"));
-    assert_eq!(refused(&core, Refusal::OtherMesh), 2);
+    assert_eq!(refusals(&core, Refusal::OtherMesh), 2);
 }
 
 #[test]
 fn names_and_labels_have_no_invisible_characters() {
-    for c in [
-        '\u{7f}',
-        '\n',
-        '\u{202e}',
-        '\u{2066}',
-        '\u{2028}',
-        '\u{200b}',
-        '\u{200d}',
-        '\u{feff}',
-        '\u{ad}',
-        '\u{e0041}',
-    ] {
+    for c in "\u{7f}\n\u{202e}\u{2066}\u{2028}\u{200b}\u{200d}\u{feff}\u{ad}\u{e0041}".chars() {
         assert!(format!("o{c}wl").parse::<canary_core::NodeName>().is_err(), "{c:?}");
         assert!(canary_core::Labels::new([("zone".to_owned(), format!("a{c}"))]).is_err(), "{c:?}");
     }

@@ -1,18 +1,16 @@
 //! Tests when large packets are sent, and the reports about pairs that lose them.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::support::{
+    Mock, admit, answer_of, at, core, drain, record, run, status, well, with_members,
+};
 use canary_core::limits::LARGE_EVERY;
 use canary_core::{
-    Attempt, CallError, Config, Core, Exchange, Failure, Note, Output, Packets, ProbeReport,
-    Record, Request, Response, State, Status,
+    Attempt, CallError, Config, Core, Failure, Note, Output, Packets, ProbeReport, Record, Request,
+    State, Status,
 };
-use support::{Mock, admit, answer_of, at, core, drain, play, record, status, well};
 
 const INTERVAL: u64 = 3000;
 
@@ -34,9 +32,7 @@ fn limited(output: &Output, owl: &Record, bytes_max: u16) -> Mock {
 }
 
 fn two() -> (Core, Arc<Record>, Arc<Record>) {
-    let (mut core, owl, wren) = (core(Config::default()), record("owl"), record("wren"));
-    admit(&mut core, &owl, at(0));
-    admit(&mut core, &wren, at(0));
+    let (mut core, [owl, wren]) = with_members(["owl", "wren"]);
     drain(&mut core);
     (core, owl, wren)
 }
@@ -55,7 +51,7 @@ fn one_probe_in_twenty_of_a_pair_is_large_and_pairs_are_not_in_step() {
     let nodes: Vec<_> = (0..40).map(|index| record(&format!("node-{index:02}"))).collect();
     nodes.iter().for_each(|node| admit(&mut core, node, at(0)));
     let mut turns = BTreeMap::<_, Vec<Packets>>::new();
-    play(&mut core, 20, 100 * INTERVAL, |output, _| {
+    run(&mut core, 20, 100 * INTERVAL, |output, _| {
         if let Output::Probe { peer, packets, .. } = output {
             turns.entry(peer.name.clone()).or_default().push(*packets);
         }
@@ -77,7 +73,7 @@ fn a_pair_that_loses_large_packets_fails_with_their_size_and_its_node_lives() {
     let (mut core, owl, wren) = two();
     let until = (u64::from(LARGE_EVERY) + 4) * INTERVAL;
     let (mut looked_for, mut largest) = (0, Vec::new());
-    play(&mut core, 20, until, |output, now| {
+    run(&mut core, 20, until, |output, now| {
         if let Output::Probe { packets: Packets::Largest, .. } = output {
             looked_for += 1;
         }
@@ -103,7 +99,7 @@ fn a_pair_that_loses_large_packets_fails_with_their_size_and_its_node_lives() {
     assert!(matches!(pair.latest(), Some((Attempt::Failed(Failure::Timeout), _))));
     assert!(pair.detail(at(until).time).latest.is_some(), "small probes keep their latency");
     // The note ends as soon as a large packet arrives.
-    play(&mut core, until, until + 3 * INTERVAL, |output, _| well(output));
+    run(&mut core, until, until + 3 * INTERVAL, |output, _| well(output));
     assert!(matches!(published(&core, &owl, until + 3 * INTERVAL), (State::Ok { .. }, None)));
 }
 
@@ -115,7 +111,7 @@ fn next_large(
     mut mock: impl FnMut(&Output) -> Mock,
 ) -> u64 {
     let mut tried = None;
-    play(core, from, from + 30 * INTERVAL, |output, now| {
+    run(core, from, from + 30 * INTERVAL, |output, now| {
         if let Output::Probe { peer, packets: Packets::Full, .. } = output
             && peer.name == owl.name
         {
@@ -129,7 +125,7 @@ fn next_large(
 #[test]
 fn a_large_probe_follows_soon_after_an_exchange_that_hangs() {
     let (mut core, owl, _) = two();
-    play(&mut core, 20, 2 * INTERVAL, |output, _| well(output));
+    run(&mut core, 20, 2 * INTERVAL, |output, _| well(output));
     let took = next_large(&mut core, &owl, 2 * INTERVAL, |output| match output {
         Output::Call { request: Request::Exchange(_), peer: Some(peer), .. }
             if peer.name == owl.name =>
@@ -145,16 +141,11 @@ fn a_large_probe_follows_soon_after_an_exchange_that_hangs() {
 #[test]
 fn a_large_probe_follows_soon_after_a_connection_without_an_answer() {
     let (mut core, owl, _) = two();
-    play(&mut core, 20, 2 * INTERVAL, |output, _| well(output));
+    run(&mut core, 20, 2 * INTERVAL, |output, _| well(output));
     let hangs = ProbeReport::Failed(Failure::Timeout).with_note(Some(Note::Accepted));
     let took = next_large(&mut core, &owl, 2 * INTERVAL, |output| match output {
         Output::Probe { peer, .. } if peer.name == owl.name => {
             Mock::Probe(hangs.clone()).after(3000)
-        }
-        // Other nodes can reach the owl.
-        Output::Call { request: Request::Exchange(exchange), .. } => {
-            let answer = Exchange { from: exchange.to, to: exchange.from, ..Exchange::default() };
-            Mock::Call(Ok(Response::Exchange(Box::new(answer))))
         }
         output => well(output),
     });

@@ -1,59 +1,38 @@
 //! Property tests. Merging gives the same result in any order and with any repetition. Unpacking
 //! returns the packed value. Invalid packed data never causes a panic.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{
+    admit, at, core, core_of, deliver, deliver_undrained, drain, news_of, orders, with_records,
+};
 use canary_core::limits::{INCARNATION_MAX, INCARNATION_ROOM_FIRST_HAND};
 use canary_core::liveness::Liveness;
 use canary_core::{
-    CallError, CallId, Cell, Config, Core, Entry, Exchange, Failure, Frame, Heard, Incarnation,
-    Instance, JitterCode, JoinAnswer, Labels, LatencyCode, Line, Lines, Moment, NodeName, Now,
-    Output, PackedRoster, Patch, Record, Request, RequestId, Response, Roster, Row, RowNews, State,
-    Target, Time, Wall, pack_entries, unpack_entries,
+    CallError, CallId, Cell, Config, Core, Entry, Exchange, Failure, Frame, Incarnation, Instance,
+    JitterCode, JoinAnswer, LatencyCode, Line, Lines, Moment, NodeName, Now, Output, PackedRoster,
+    Patch, Record, Request, RequestId, Response, Roster, Row, RowNews, State, Target, Time, Wall,
+    pack_entries, unpack_entries,
 };
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use support::{drain, orders};
 
 fn now() -> Now {
-    Now { time: Time::from_micros(1 << 50), wall: Wall::from_unix_millis(1_700_000_000_000) }
+    at(0)
 }
 
 fn record(name: &str, incarnation: u64) -> Arc<Record> {
-    Arc::new(Record {
-        mesh: canary_core::MeshName::default(),
-        name: name.parse().unwrap(),
-        target: Target::new(name, 8081).unwrap(),
-        labels: Labels::default(),
-        incarnation: Incarnation(incarnation),
-        // Each incarnation has exactly one instance.
-        instance: Instance(incarnation.wrapping_mul(1000) + u64::from(name.as_bytes()[0])),
-    })
+    // Each incarnation has exactly one instance.
+    let instance = Instance(incarnation.wrapping_mul(1000) + u64::from(name.as_bytes()[0]));
+    let node = crate::support::record(name);
+    Arc::new(Record { incarnation: Incarnation(incarnation), instance, ..(*node).clone() })
 }
 
 /// Returns a core that admitted `peer`.
 fn core_with_peer() -> (Core, Arc<Record>) {
-    let peer = record("peer", 1);
-    let mut core = Core::new(
-        Config::default(),
-        "me".parse().unwrap(),
-        Target::new("me", 8081).unwrap(),
-        Labels::default(),
-        1,
-        now(),
-    );
-    core.handle_request(RequestId(1), Request::Join(Arc::clone(&peer)), now());
-    let dialled = orders(&mut core).filter_map(|output| match output {
-        Output::Call { id, request: Request::Identify, .. } => Some(id),
-        _ => None,
-    });
-    let dialled = dialled.last().unwrap();
-    core.handle_response(dialled, Ok(Response::Identify(Arc::clone(&peer))), now());
+    let (mut core, peer) = (core(Config::default()), record("peer", 1));
+    admit(&mut core, &peer, now());
     (core, peer)
 }
 
@@ -96,13 +75,7 @@ fn message() -> impl Strategy<Value = Exchange> {
             let instance = record.instance;
             let mut exchange = Exchange::default();
             match kind {
-                0 => exchange.records.push(Heard {
-                    record,
-                    changed: 0,
-                    heartbeat,
-                    age: Duration::ZERO,
-                    left: false,
-                }),
+                0 => exchange.records.push(news_of(&record, heartbeat)),
                 1 => {
                     let line = Line { heartbeat, left: heartbeat == 0, ..Line::default() };
                     exchange.entries.push(Entry { instance, line });
@@ -123,23 +96,15 @@ fn message() -> impl Strategy<Value = Exchange> {
     )
 }
 
-fn deliver(core: &mut Core, peer: &Record, messages: &[Exchange]) {
-    for (index, message) in messages.iter().enumerate() {
-        let exchange = Exchange { from: Some(peer.instance), ..message.clone() };
-        core.handle_request(
-            RequestId(100 + index as u64),
-            Request::Exchange(Box::new(exchange)),
-            now(),
-        );
-        drain(core);
-    }
+fn deliver_all(core: &mut Core, peer: &Record, messages: &[Exchange]) {
+    messages.iter().for_each(|message| deliver(core, peer, message.clone(), now()));
 }
 
 /// Sends all messages repeatedly until nothing changes, as anti-entropy does.
 fn converge(messages: &[Exchange]) -> (Core, Arc<Record>) {
     let (mut core, peer) = core_with_peer();
     for _ in 0..3 {
-        deliver(&mut core, &peer, messages);
+        deliver_all(&mut core, &peer, messages);
     }
     (core, peer)
 }
@@ -155,15 +120,15 @@ proptest! {
         let (one, _) = converge(&messages);
         let (mut other, peer) = converge(&shuffled);
         prop_assert_eq!(state(&one), state(&other));
-        for heard in messages.iter().flat_map(|message| &message.records) {
-            prop_assert!(state(&other).contains(heard.record.name.as_str()), "gossip of an admitted peer is taken in");
+        for news in messages.iter().flat_map(|message| &message.records) {
+            prop_assert!(state(&other).contains(news.record.name.as_str()), "gossip of an admitted peer is taken in");
         }
         for member in &other.snapshot(now()).members {
             let found = other.record_of(member.record.instance).map(|record| &record.name);
             prop_assert_eq!(found, Some(&member.record.name), "every member is found by its instance");
         }
         let before = state(&other);
-        deliver(&mut other, &peer, &messages);
+        deliver_all(&mut other, &peer, &messages);
         prop_assert_eq!(before, state(&other));
     }
 
@@ -296,13 +261,7 @@ fn the_core_survives_maximum_numbers_and_false_reports_about_itself() {
             Entry { instance: me.instance, line },
             Entry { instance: peer.instance, line: Line { age, ..line } },
         ],
-        records: vec![Heard {
-            record: record("ant", u64::MAX / 2000),
-            changed: 0,
-            heartbeat: u64::MAX,
-            age: Duration::ZERO,
-            left: false,
-        }],
+        records: vec![news_of(&record("ant", u64::MAX / 2000), u64::MAX)],
         rows: vec![RowNews {
             source: peer.instance,
             frame: Some((frame, Duration::ZERO)),
@@ -315,7 +274,7 @@ fn the_core_survives_maximum_numbers_and_false_reports_about_itself() {
         rosters: vec![roster.pack()],
         ..Exchange::default()
     };
-    deliver(&mut core, &peer, &[lie.clone(), lie]);
+    deliver_all(&mut core, &peer, &[lie.clone(), lie]);
     core.handle_timeout(Now { time: now().time + Duration::from_secs(5), ..now() });
     drain(&mut core);
     // After false claims about itself, the core starts a new incarnation.
@@ -326,29 +285,22 @@ fn the_core_survives_maximum_numbers_and_false_reports_about_itself() {
 /// Tests join requests while a discovery service repeatedly removes and adds a target.
 #[test]
 fn a_target_that_is_listed_again_is_contacted_again() {
-    let mut core = Core::new(
-        Config::default(),
-        "me".parse().unwrap(),
-        Target::new("me", 8081).unwrap(),
-        Labels::default(),
-        1,
-        now(),
-    );
+    let mut core = core(Config::default());
     let seed = Target::new("seed", 8081).unwrap();
-    let mut at = now();
+    let mut time = now();
     for round in 0..3 {
-        core.handle_seeds(vec![seed.clone()], at);
-        core.handle_timeout(at);
+        core.handle_seeds(vec![seed.clone()], time);
+        core.handle_timeout(time);
         let asked = orders(&mut core).filter_map(|output| match output {
             Output::Call { id, request: Request::Join(_), .. } => Some(id),
             _ => None,
         });
         let asked = asked.last().unwrap_or_else(|| panic!("not asked in round {round}"));
         let refused = CallError { failure: Failure::Refused, detail: "refused".to_owned() };
-        core.handle_response(asked, Err(refused), at);
-        core.handle_seeds(Vec::new(), at);
-        at.time = at.time + Duration::from_secs(60);
-        core.handle_timeout(at);
+        core.handle_response(asked, Err(refused), time);
+        core.handle_seeds(Vec::new(), time);
+        time.time = time.time + Duration::from_secs(60);
+        core.handle_timeout(time);
         for output in orders(&mut core) {
             assert!(
                 !matches!(output, Output::Call { request: Request::Join(_), .. }),
@@ -417,17 +369,10 @@ fn no_false_incarnation_keeps_a_restarted_bot_outside() {
             ..(*record("me", claimed)).clone()
         })
     };
-    let lie = |from: &Record, claimed| {
-        let (record, age) = (nowhere(claimed), Duration::ZERO);
-        let records = vec![Heard { record, changed: 0, heartbeat: 9, age, left: false }];
-        let from = Some(from.instance);
-        Request::Exchange(Box::new(Exchange { from, records, ..Exchange::default() }))
-    };
-    let goodbye = |from: &Record, left: &Record| {
+    let lie = |claimed| with_records([news_of(&nowhere(claimed), 9)]);
+    let goodbye = |left: &Record| {
         let line = Line { heartbeat: 99, left: true, ..Line::default() };
-        let entries = vec![Entry { instance: left.instance, line }];
-        let from = Some(from.instance);
-        Request::Exchange(Box::new(Exchange { from, entries, ..Exchange::default() }))
+        Exchange { entries: vec![Entry { instance: left.instance, line }], ..Exchange::default() }
     };
     let claims = [
         1,
@@ -443,7 +388,7 @@ fn no_false_incarnation_keeps_a_restarted_bot_outside() {
         let former = me(&core);
         for round in 0..3_u64 {
             let later = Now { time: now().time + Duration::from_secs(3600 * round), ..now() };
-            core.handle_request(RequestId(7), lie(&peer, claimed.saturating_add(round)), later);
+            deliver_undrained(&mut core, &peer, lie(claimed.saturating_add(round)), later);
             for (call, _) in asked(&mut core)
                 .into_iter()
                 .filter(|(_, request)| matches!(request, Request::Identify))
@@ -456,50 +401,33 @@ fn no_false_incarnation_keeps_a_restarted_bot_outside() {
         // The other core has no record of the node, its previous incarnation, or a false one. In
         // all cases it must accept the current incarnation, or answer which incarnation it has.
         for knows in 0..5 {
-            let name = "other".parse().unwrap();
-            let mut other = Core::new(
-                Config::default(),
-                name,
-                Target::new("other", 8081).unwrap(),
-                Labels::default(),
-                2,
-                now(),
-            );
+            let mut other = core_of("other", Config::default(), 2);
             if knows > 0 {
                 assert!(matches!(join(&mut other, &former), JoinAnswer::Admitted(_)));
             }
             if knows > 1 {
-                other.handle_request(RequestId(5), goodbye(&former, &former), now());
+                deliver_undrained(&mut other, &former, goodbye(&former), now());
             }
-            if knows == 4 {
+            let liar = record("liar", 1);
+            if knows > 2 {
                 // No node ever answered with the false incarnation, and no node corrected it.
-                let liar = record("liar", 1);
                 assert!(matches!(join(&mut other, &liar), JoinAnswer::Admitted(_)));
-                other.handle_request(RequestId(6), lie(&liar, claimed), now());
+                deliver_undrained(&mut other, &liar, lie(claimed), now());
             }
             if knows == 3 {
-                let liar = record("liar", 1);
-                assert!(matches!(join(&mut other, &liar), JoinAnswer::Admitted(_)));
-                other.handle_request(RequestId(6), lie(&liar, claimed), now());
                 // Another node answers at its own address with this name, and then leaves.
                 let impostor = nowhere(claimed.min(INCARNATION_MAX + INCARNATION_ROOM_FIRST_HAND));
                 join(&mut other, &impostor);
-                other.handle_request(RequestId(5), goodbye(&liar, &impostor), now());
+                deliver_undrained(&mut other, &liar, goodbye(&impostor), now());
             }
             let mut answers = 0;
             while let JoinAnswer::Outdated(held) = join(&mut other, &me(&core)) {
                 answers += 1;
                 assert!(answers < 3, "claimed {claimed}, knows {knows}: {held:?} again");
-                assert!(says_outdated(
-                    &mut core,
-                    &format!("other-{knows}:{answers}").parse().unwrap(),
-                    held
-                ));
+                let seed = format!("other-{knows}:{answers}").parse().unwrap();
+                assert!(says_outdated(&mut core, &seed, held));
             }
-            let held = other
-                .snapshot(now())
-                .member(&me(&core).name)
-                .map(|member| member.record.succession());
+            let held = other.member(&me(&core).name).map(|member| member.record.succession());
             assert_eq!(held, Some(me(&core).succession()), "claimed {claimed}, knows {knows}");
             // The node comes back immediately with an incarnation from the clock, before other
             // nodes have noticed its absence.
@@ -509,24 +437,11 @@ fn no_false_incarnation_keeps_a_restarted_bot_outside() {
             );
         }
         // Another core learns the node only by gossip.
-        let name = "other".parse().unwrap();
-        let mut other = Core::new(
-            Config::default(),
-            name,
-            Target::new("other", 8081).unwrap(),
-            Labels::default(),
-            2,
-            now(),
-        );
+        let mut other = core_of("other", Config::default(), 2);
         assert!(matches!(join(&mut other, &peer), JoinAnswer::Admitted(_)));
-        let heard =
-            Heard { record: me(&core), changed: 0, heartbeat: 9, age: Duration::ZERO, left: false };
-        let exchange =
-            Exchange { from: Some(peer.instance), records: vec![heard], ..Exchange::default() };
-        other.handle_request(RequestId(8), Request::Exchange(Box::new(exchange)), now());
-        let held =
-            other.snapshot(now()).member(&me(&core).name).map(|member| member.record.succession());
-        assert_eq!(held, Some(me(&core).succession()), "claimed {claimed}, heard");
+        deliver_undrained(&mut other, &peer, with_records([news_of(&me(&core), 9)]), now());
+        let held = other.member(&me(&core).name).map(|member| member.record.succession());
+        assert_eq!(held, Some(me(&core).succession()), "claimed {claimed}, by gossip");
     }
 }
 
@@ -536,19 +451,7 @@ fn a_reported_larger_incarnation_does_not_replace_a_living_member() {
     let liar = record("peer", 1_000);
     let elsewhere =
         Arc::new(Record { target: Target::new("nowhere", 1).unwrap(), ..(*liar).clone() });
-    let heard = |record: &Arc<Record>| Heard {
-        record: Arc::clone(record),
-        changed: 0,
-        heartbeat: 9,
-        age: Duration::ZERO,
-        left: false,
-    };
-    let lie = Exchange {
-        from: Some(peer.instance),
-        records: vec![heard(&elsewhere)],
-        ..Exchange::default()
-    };
-    core.handle_request(RequestId(7), Request::Exchange(Box::new(lie)), now());
+    deliver_undrained(&mut core, &peer, with_records([news_of(&elsewhere, 9)]), now());
     let identified = |core: &mut Core, expected: &Target| {
         let mut asked = None;
         for output in orders(core) {
@@ -578,11 +481,6 @@ fn a_reported_larger_incarnation_does_not_replace_a_living_member() {
         name: "owl".parse().unwrap(),
         ..(*liar).clone()
     };
-    let lie = Exchange {
-        from: Some(elsewhere.instance),
-        records: vec![heard(&Arc::new(last))],
-        ..Exchange::default()
-    };
-    core.handle_request(RequestId(8), Request::Exchange(Box::new(lie)), now());
+    deliver_undrained(&mut core, &elsewhere, with_records([news_of(&last, 9)]), now());
     assert!(core.snapshot(now()).member(&"owl".parse().unwrap()).is_none());
 }

@@ -1,20 +1,16 @@
 //! Tests how a core reduces its work on an overloaded host. Many bots can share a host and must not
 //! overload it together.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{
+    Mock, World, admit, answer_of, at, core, deliver, deliver_undrained, drain, entry, fails,
+    introduction, orders, peer_of, record, run, status, suspicion, well,
+};
 use canary_core::{
     Answer, Config, Core, Exchange, Failure, JoinAnswer, Now, Output, ProbeReport, Record, Request,
     RequestId, Response, Status, Suspicion,
-};
-use support::{
-    Mock, World, admit, answer_of, at, core, entry, fails, introduction, orders, peer_of, play,
-    record, say, status, tell, well,
 };
 
 /// Returns a core that admitted this many nodes, with a probe rate that is high enough for all of
@@ -48,7 +44,7 @@ fn drive(
     report: impl Fn(&Record) -> Option<ProbeReport>,
 ) -> Done {
     let mut done = Done::default();
-    play(core, from, to, |output, _| match output {
+    run(core, from, to, |output, _| match output {
         Output::Probe { peer, .. } => {
             done.probes.push(Arc::clone(peer));
             report(peer).map_or(Mock::Nothing, Mock::Probe)
@@ -131,7 +127,7 @@ fn nodes_that_never_answer_do_not_block_the_probes_of_others() {
     let silent = |node: &Record| {
         nodes.iter().position(|other| other.name == node.name).is_some_and(|index| index % 2 == 0)
     };
-    play(&mut core, 2000, 7500, |output, _| match output {
+    run(&mut core, 2000, 7500, |output, _| match output {
         output if peer_of(output).is_some_and(|peer| silent(peer)) => match output {
             Output::Probe { .. } => fails(output, Failure::Timeout).after(3000),
             _ => Mock::Nothing,
@@ -168,11 +164,9 @@ fn suspicions_do_not_keep_a_waiting_pair_from_its_turn() {
         .unwrap();
     for round in 0..10 {
         let now = 210 + 10 * round;
-        let suspicions =
-            vec![Suspicion { instance: waits.instance, age: Duration::ZERO, refused: false }];
-        tell(&mut core, &nodes[0], Exchange { suspicions, ..Exchange::default() }, at(now));
+        deliver(&mut core, &nodes[0], suspicion(waits, 0, false), at(now));
         let entries = vec![entry(waits, 1000 + round)];
-        tell(&mut core, &nodes[0], Exchange { entries, ..Exchange::default() }, at(now + 5));
+        deliver(&mut core, &nodes[0], Exchange { entries, ..Exchange::default() }, at(now + 5));
         assert_eq!(ordered(&mut core, at(now + 9)).len(), 0);
     }
     for (id, peer) in under_way {
@@ -202,7 +196,7 @@ fn an_overloaded_host_pushes_less_news() {
         for round in 0..50 {
             let now = 10_020 + 100 * round;
             let new = record(&format!("new-{round:02}"));
-            tell(&mut core, &nodes[0], introduction(&new), at(now));
+            deliver(&mut core, &nodes[0], introduction(&new), at(now));
             let done = drive(&mut core, now, now + 100, report);
             pushed += done.exchanges.iter().filter(|exchange| !exchange.records.is_empty()).count();
         }
@@ -217,22 +211,18 @@ fn an_overloaded_host_still_refutes_suspicions_at_once() {
     let (mut core, nodes) = core_with(5);
     drive(&mut core, 20, 10_020, discarded);
     let me = core.record().instance;
-    tell(&mut core, &nodes[0], introduction(&record("new")), at(10_020));
+    deliver(&mut core, &nodes[0], introduction(&record("new")), at(10_020));
     drive(&mut core, 10_020, 12_020, discarded);
     // The core has just pushed a message, so the next one would have to wait.
     let suspicions = [me, nodes[1].instance]
         .map(|instance| Suspicion { instance, age: Duration::ZERO, refused: false })
         .to_vec();
-    tell(
-        &mut core,
-        &nodes[0],
-        Exchange { suspicions: suspicions.clone(), ..Exchange::default() },
-        at(12_020),
-    );
+    let exchange = Exchange { suspicions, ..Exchange::default() };
+    deliver(&mut core, &nodes[0], exchange.clone(), at(12_020));
     drive(&mut core, 12_020, 12_140, discarded);
-    tell(&mut core, &nodes[0], Exchange { suspicions, ..Exchange::default() }, at(12_140));
-    let told = drive(&mut core, 12_140, 12_280, discarded).exchanges;
-    assert!(told.iter().any(|exchange| exchange.range.is_none()
+    deliver(&mut core, &nodes[0], exchange, at(12_140));
+    let sent = drive(&mut core, 12_140, 12_280, discarded).exchanges;
+    assert!(sent.iter().any(|exchange| exchange.range.is_none()
         && exchange.entries.iter().any(|entry| entry.instance == me)));
 }
 
@@ -243,9 +233,7 @@ fn an_overloaded_host_sends_no_inquiry_to_a_suspected_node() {
         drive(&mut core, 20, 1000, answered);
         let report = if keeps_up { answered } else { discarded };
         drive(&mut core, 1000, 6000, report);
-        let suspicions =
-            vec![Suspicion { instance: nodes[1].instance, age: Duration::ZERO, refused: false }];
-        say(&mut core, &nodes[0], Exchange { suspicions, ..Exchange::default() }, at(6000));
+        deliver_undrained(&mut core, &nodes[0], suspicion(&nodes[1], 0, false), at(6000));
         let asked = orders(&mut core).any(|output| match output {
             Output::Call { peer, request: Request::Exchange(exchange), .. } => {
                 peer.is_some_and(|peer| peer.name == nodes[1].name)
@@ -265,25 +253,23 @@ fn a_node_that_is_alive_again_is_probed_at_once_unless_the_host_is_overloaded() 
         let (gossip_interval, probe_interval) = (Duration::from_secs(60), Duration::from_secs(20));
         let (mut core, nodes) =
             core_configured(3, Config { gossip_interval, probe_interval, ..Config::default() });
-        let doubted = &nodes[1];
+        let suspect = &nodes[1];
         let others = if keeps_up { answered } else { discarded };
         let report =
-            |peer: &Record| if peer.name == doubted.name { answered(peer) } else { others(peer) };
+            |peer: &Record| if peer.name == suspect.name { answered(peer) } else { others(peer) };
         drive(&mut core, 20, 4000, report);
-        let suspicions =
-            vec![Suspicion { instance: doubted.instance, age: Duration::ZERO, refused: true }];
-        tell(&mut core, &nodes[0], Exchange { suspicions, ..Exchange::default() }, at(4000));
+        deliver(&mut core, &nodes[0], suspicion(suspect, 0, true), at(4000));
         // The node answers no probes, so only other nodes can report that it is alive.
         let dies = 4000 + 1520;
         drive(&mut core, 4000, dies, |peer| {
-            (peer.name != doubted.name).then(|| others(peer)).flatten()
+            (peer.name != suspect.name).then(|| others(peer)).flatten()
         });
-        assert_eq!(status(&core, doubted, at(dies)), Status::Dead);
-        let entries = vec![entry(doubted, 1000)];
-        tell(&mut core, &nodes[0], Exchange { entries, ..Exchange::default() }, at(dies));
-        assert_eq!(status(&core, doubted, at(dies)), Status::Alive);
+        assert_eq!(status(&core, suspect, at(dies)), Status::Dead);
+        let entries = vec![entry(suspect, 1000)];
+        deliver(&mut core, &nodes[0], Exchange { entries, ..Exchange::default() }, at(dies));
+        assert_eq!(status(&core, suspect, at(dies)), Status::Alive);
         let probed =
-            |done: Done| done.probes.iter().filter(|peer| peer.name == doubted.name).count();
+            |done: Done| done.probes.iter().filter(|peer| peer.name == suspect.name).count();
         // The first probes are spread over 100 ms, which an overloaded host extends by a factor of
         // up to 16.
         let soon = if keeps_up { dies + 200 } else { dies + 1600 };
@@ -297,7 +283,7 @@ fn a_member_is_admitted_again_without_a_dial_unless_it_is_suspected() {
     let (mut core, nodes) = core_with(3);
     let joiner = &nodes[1];
     let joined = |core: &mut Core, now: Now| {
-        support::drain(core);
+        drain(core);
         core.handle_request(RequestId(7), Request::Join(Arc::clone(joiner)), now);
         orders(core).collect::<Vec<_>>()
     };
@@ -309,16 +295,10 @@ fn a_member_is_admitted_again_without_a_dial_unless_it_is_suspected() {
         ),
         "{outputs:?}"
     );
-    let suspicions =
-        vec![Suspicion { instance: joiner.instance, age: Duration::ZERO, refused: true }];
-    tell(&mut core, &nodes[0], Exchange { suspicions, ..Exchange::default() }, at(200));
+    let dials = |output: &Output| matches!(output, Output::Call { request: Request::Identify, .. });
+    deliver(&mut core, &nodes[0], suspicion(joiner, 0, true), at(200));
     let outputs = joined(&mut core, at(220));
-    assert!(
-        outputs
-            .iter()
-            .any(|output| matches!(output, Output::Call { request: Request::Identify, .. })),
-        "{outputs:?}"
-    );
+    assert!(outputs.iter().any(dials), "{outputs:?}");
     // The latest probe of this core failed, but no node is suspected yet.
     let (mut failing, nodes) = core_with(3);
     let probes = ordered(&mut failing, at(200));
@@ -326,12 +306,7 @@ fn a_member_is_admitted_again_without_a_dial_unless_it_is_suspected() {
     failing.handle_probe(*id, ProbeReport::Failed(Failure::Timeout), at(220));
     assert_eq!(status(&failing, peer, at(220)), Status::Alive);
     let outputs = joined(&mut failing, at(220));
-    assert!(
-        outputs
-            .iter()
-            .any(|output| matches!(output, Output::Call { request: Request::Identify, .. })),
-        "{outputs:?}"
-    );
+    assert!(outputs.iter().any(dials), "{outputs:?}");
     // The record in the new join request differs from the one that the node answered with earlier.
     let moved = Arc::new(Record {
         target: canary_core::Target::new("elsewhere", 8081).unwrap(),
@@ -365,7 +340,7 @@ fn asks_about_a_node_that_flaps(report: impl Fn(&Record) -> Option<ProbeReport>)
     for now in (6000..26_000).step_by(20) {
         if now % 1000 == 0 {
             let entries = vec![entry(victim, 10 + now / 1000)];
-            tell(&mut core, peer, Exchange { entries, ..Exchange::default() }, at(now));
+            deliver(&mut core, peer, Exchange { entries, ..Exchange::default() }, at(now));
         }
         world.step(&mut core, now);
     }

@@ -1,44 +1,41 @@
 //! Tests missing nodes, which are dead but still expected: which nodes can report them, and what
 //! removes them.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{
+    Mock, admit, answer_timed, at, core, deliver, drain, fails, idle, news_of, orders, peer_of,
+    record, run, well, with_frame, with_records, with_roster,
+};
 use canary_core::{
     Cell, Config, Core, End, Entry, EventKind, Exchange, ExpectedNode, Failure, Frame, Heard,
     Instance, InstanceRange, JoinAnswer, LatencyCode, Line, Listing, MemberList, NodeName,
-    NotRemoved, Output, ProbeReport, Record, Request, Response, Roster, RowNews, State, Status,
-    Target, Timing,
-};
-use support::{
-    Mock, admit, at, core, drain, fails, orders, peer_of, play, record, say, tell, well,
+    NotRemoved, Output, Record, Request, Response, Roster, State, Status, Target, Timing,
 };
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-fn saying(missing: &Record) -> Exchange {
+fn reporting_missing(missing: &Record) -> Exchange {
     Exchange { missing: vec![missing.instance], ..Exchange::default() }
 }
 
 /// Returns gossip with the record of a node that showed its last sign of life this long ago.
 fn silent_for(node: &Arc<Record>, age: Duration) -> Exchange {
-    let heard = Heard { record: Arc::clone(node), changed: 0, heartbeat: 9, age, left: false };
-    Exchange { records: vec![heard], ..Exchange::default() }
+    with_records([Heard { age, ..news_of(node, 9) }])
 }
 
 /// Returns the answer of the core to an exchange from a peer.
 fn answer(core: &mut Core, peer: &Record, exchange: Exchange, now: u64) -> Exchange {
-    drain(core);
-    say(core, peer, exchange, at(now));
-    let answers = orders(core).find_map(|output| match output {
-        Output::Reply { response: Response::Exchange(answer), .. } => Some(*answer),
-        _ => None,
-    });
-    answers.unwrap()
+    crate::support::answer(core, peer, exchange, at(now))
+}
+
+/// A healthy mesh in which all attempts to reach `node` fail in this way.
+fn without(node: &Record, failure: Failure) -> impl Fn(&Output, u64) -> Mock + Copy {
+    move |output, _| match peer_of(output) {
+        Some(peer) if peer.name == node.name => fails(output, failure),
+        _ => well(output),
+    }
 }
 
 /// Returns the status of a node, or `None` if it is not listed.
@@ -47,7 +44,7 @@ fn listed(core: &Core, node: &Record, now: u64) -> Option<Status> {
     snapshot.nodes().find(|member| member.record.name == node.name).map(|member| member.status)
 }
 
-fn with_members(names: &[&str]) -> (Core, Vec<Arc<Record>>) {
+fn drained_core(names: &[&str]) -> (Core, Vec<Arc<Record>>) {
     let mut core = core(Config::default());
     let members: Vec<_> = names.iter().map(|name| record(name)).collect();
     members.iter().for_each(|member| admit(&mut core, member, at(0)));
@@ -61,16 +58,16 @@ fn events(core: &Core) -> Vec<EventKind> {
 
 #[test]
 fn a_new_bot_accepts_a_missing_node_that_two_members_report() {
-    let (mut core, members) = with_members(&["owl", "duck"]);
+    let (mut core, members) = drained_core(&["owl", "duck"]);
     let goose = record("goose");
-    let asked = answer(&mut core, &members[0], saying(&goose), 1);
+    let asked = answer(&mut core, &members[0], reporting_missing(&goose), 1);
     assert_eq!(asked.wants_records, [goose.instance], "it asks who that is");
-    tell(&mut core, &members[0], silent_for(&goose, HOUR * 30), at(2));
+    deliver(&mut core, &members[0], silent_for(&goose, HOUR * 30), at(2));
     assert_eq!(listed(&core, &goose, 3), None);
     assert_eq!(core.snapshot(at(3)).unconfirmed, 1);
-    tell(&mut core, &members[0], saying(&goose), at(3));
+    deliver(&mut core, &members[0], reporting_missing(&goose), at(3));
     assert_eq!(listed(&core, &goose, 4), None, "one member says it twice");
-    tell(&mut core, &members[1], saying(&goose), at(4));
+    deliver(&mut core, &members[1], reporting_missing(&goose), at(4));
     assert_eq!(listed(&core, &goose, 5), Some(Status::Dead));
     assert_eq!(core.snapshot(at(5)).unconfirmed, 0);
     assert!(events(&core).contains(&EventKind::Missing(goose.name.clone())));
@@ -80,34 +77,31 @@ fn a_new_bot_accepts_a_missing_node_that_two_members_report() {
 
 #[test]
 fn in_a_mesh_of_two_one_report_of_a_missing_node_is_enough() {
-    let (mut core, members) = with_members(&["owl"]);
+    let (mut core, members) = drained_core(&["owl"]);
     let goose = record("goose");
-    tell(&mut core, &members[0], saying(&goose), at(1));
-    tell(&mut core, &members[0], silent_for(&goose, HOUR), at(2));
+    deliver(&mut core, &members[0], reporting_missing(&goose), at(1));
+    deliver(&mut core, &members[0], silent_for(&goose, HOUR), at(2));
     assert_eq!(listed(&core, &goose, 3), Some(Status::Dead));
 }
 
 #[test]
 fn missing_nodes_that_only_one_member_reports_are_limited_and_forgotten() {
-    let (mut core, members) = with_members(&["owl", "duck"]);
+    let (mut core, members) = drained_core(&["owl", "duck"]);
     for number in 0..20 {
         let ghost = record(&format!("ghost-{number}"));
-        tell(&mut core, &members[0], saying(&ghost), at(1));
-        tell(&mut core, &members[0], silent_for(&ghost, HOUR), at(1));
+        deliver(&mut core, &members[0], reporting_missing(&ghost), at(1));
+        deliver(&mut core, &members[0], silent_for(&ghost, HOUR), at(1));
     }
     let snapshot = core.snapshot(at(2));
     assert_eq!((snapshot.nodes().count(), snapshot.unconfirmed), (2, 8));
-    for later in [660_000, 662_000] {
-        core.handle_timeout(at(later));
-        drain(&mut core);
-    }
+    idle(&mut core, [660_000, 662_000]);
     assert_eq!(core.snapshot(at(662_000)).unconfirmed, 0);
 }
 
 /// Returns a core whose member `goose` has answered and then died.
 fn with_dead_goose() -> (Core, Vec<Arc<Record>>) {
-    let (mut core, members) = with_members(&["owl", "duck", "goose"]);
-    play(&mut core, 0, 20_000, |output, now| {
+    let (mut core, members) = drained_core(&["owl", "duck", "goose"]);
+    run(&mut core, 0, 20_000, |output, now| {
         if now > 8000 && peer_of(output) == Some(&members[2]) {
             fails(output, Failure::Refused)
         } else {
@@ -148,7 +142,7 @@ fn a_node_that_an_operator_removed_is_not_brought_back_by_peers() {
     assert_eq!(remove(&mut core, "nobody", 20_000), Err(NotRemoved::Unknown));
     assert_eq!(remove(&mut core, "goose", 20_000), Ok(()));
     assert_eq!(listed(&core, goose, 20_001), Some(Status::Left));
-    play(&mut core, 20_020, 24_000, |output, _| well(output));
+    run(&mut core, 20_020, 24_000, |output, _| well(output));
     let why = "removed by ops at owl".into();
     assert!(events(&core).contains(&EventKind::Removed(goose.name.clone(), why)));
     let ends = core.snapshot(at(24_000)).own_row.unwrap().frame().ends();
@@ -161,14 +155,13 @@ fn a_node_that_an_operator_removed_is_not_brought_back_by_peers() {
     let corrected = |answer: Exchange| {
         answer.entries.iter().any(|entry| entry.instance == goose.instance && entry.line.left)
     };
-    assert!(corrected(answer(&mut core, &members[0], saying(goose), 24_010)));
+    assert!(corrected(answer(&mut core, &members[0], reporting_missing(goose), 24_010)));
     let later = 26 * 3_600_000;
-    core.handle_timeout(at(later));
-    drain(&mut core);
+    idle(&mut core, [later]);
     core.handle_timeout(at(later + 1100));
     assert_eq!(listed(&core, goose, later + 1200), None);
-    assert!(corrected(answer(&mut core, &members[0], saying(goose), later + 1300)));
-    tell(&mut core, &members[0], silent_for(goose, HOUR), at(later + 1400));
+    assert!(corrected(answer(&mut core, &members[0], reporting_missing(goose), later + 1300)));
+    deliver(&mut core, &members[0], silent_for(goose, HOUR), at(later + 1400));
     assert_eq!(listed(&core, goose, later + 1500), None);
 }
 
@@ -192,13 +185,7 @@ fn a_new_node_at_the_address_of_a_dead_one_replaces_it_and_one_that_moved_there_
                 core.handle_response(id, Ok(Response::Identify(Arc::clone(&heir))), at(20_010));
             }
         }
-        play(&mut core, 20_020, 24_000, |output, _| {
-            if peer_of(output) == Some(goose) {
-                fails(output, Failure::Identity)
-            } else {
-                well(output)
-            }
-        });
+        run(&mut core, 20_020, 24_000, without(goose, Failure::Identity));
         let status = if is_new { Status::Left } else { Status::Dead };
         assert_eq!(listed(&core, goose, 24_000), Some(status), "{}", heir.name);
     }
@@ -224,13 +211,10 @@ fn a_dead_node_ends_once_the_deciding_name_no_longer_lists_it() {
             is_joined: true,
         };
         core.handle_listings(vec![listing(&all)], at(20_000));
-        let mock = |output: &Output, _| match peer_of(output) == Some(goose) {
-            true => fails(output, Failure::Refused),
-            false => well(output),
-        };
+        let mock = without(goose, Failure::Refused);
         for second in 21..90 {
             core.handle_listings(vec![listing(listed)], at(second * 1000));
-            play(&mut core, second * 1000, second * 1000 + 1000, mock);
+            run(&mut core, second * 1000, second * 1000 + 1000, mock);
             let member =
                 core.snapshot(at(second * 1000 + 999)).member(&goose.name).unwrap().clone();
             assert_eq!(member.expected, expected, "{what}, after {second} s");
@@ -242,14 +226,14 @@ fn a_dead_node_ends_once_the_deciding_name_no_longer_lists_it() {
 
 #[test]
 fn a_listed_address_at_which_no_bot_answers_is_reported_unless_a_known_node_may_have_it() {
-    let (mut core, members) = with_members(&["owl"]);
+    let (mut core, members) = drained_core(&["owl"]);
     let at_port = |host: &str| Target::new(host, 8081).unwrap();
     let source = at_port("bots.internal");
     let addresses = ["10.0.1.7", "10.0.1.8"].map(at_port).to_vec();
     let listing = Listing { source: source.clone(), addresses, decides: false, is_joined: false };
     core.handle_seeds(vec![source.clone()], at(1));
     core.handle_listings(vec![listing], at(1));
-    play(&mut core, 20, 5000, |output, _| match output {
+    run(&mut core, 20, 5000, |output, _| match output {
         Output::Call { target, request: Request::Join(_), .. } if target.host() == "10.0.1.7" => {
             fails(output, Failure::Refused)
         }
@@ -266,7 +250,7 @@ fn a_listed_address_at_which_no_bot_answers_is_reported_unless_a_known_node_may_
 }
 
 /// Passes a row of `source` to the core, which lists these names and fails to reach one of them.
-fn tell_row(
+fn deliver_failing_row(
     core: &mut Core,
     source: &Record,
     names: &[&str],
@@ -279,31 +263,33 @@ fn tell_row(
     let cell = |name: &NodeName| if name.as_str() == failing { failed } else { Cell::default() };
     let cells: Vec<_> = roster.names().iter().map(cell).collect();
     let frame = Frame::new(now, roster.id(), at(now).wall, &cells).with_ends(ends);
-    let frame = Some((Arc::new(frame), Duration::ZERO));
-    let row = RowNews { source: source.instance, frame, patches: Vec::new(), age: Duration::ZERO };
-    tell(core, source, Exchange { rows: vec![row], ..Exchange::default() }, at(now));
-    tell(core, source, Exchange { rosters: vec![roster.pack()], ..Exchange::default() }, at(now));
+    deliver(core, source, with_frame(source, frame), at(now));
+    deliver(core, source, with_roster(&roster), at(now));
 }
 
 #[test]
 fn a_node_that_only_appears_in_two_rows_is_also_missing() {
     let goose = record("goose");
     for is_reported in [false, true] {
-        let (mut core, members) = with_members(&["owl", "duck"]);
-        let mock = |output: &Output, _| match peer_of(output) == Some(&goose) {
-            true => fails(output, Failure::Timeout),
-            false => well(output),
-        };
+        let (mut core, members) = drained_core(&["owl", "duck"]);
+        let mock = without(&goose, Failure::Timeout);
         if is_reported {
             // Bots of the first release report nodes that died less than ten minutes ago.
-            tell(&mut core, &members[0], silent_for(&goose, HOUR / 12), at(1));
+            deliver(&mut core, &members[0], silent_for(&goose, HOUR / 12), at(1));
         }
-        for (tellers, status) in [(1, None), (2, Some(Status::Dead))] {
-            let until = 12_000 * tellers as u64;
+        for (reporters, status) in [(1, None), (2, Some(Status::Dead))] {
+            let until = 12_000 * reporters as u64;
             let names = ["duck", "goose", "me", "owl"];
-            tell_row(&mut core, &members[tellers - 1], &names, "goose", &[], until - 11_000);
-            play(&mut core, until - 11_000, until, mock);
-            let what = format!("{tellers} tell of it, reported: {is_reported}");
+            deliver_failing_row(
+                &mut core,
+                &members[reporters - 1],
+                &names,
+                "goose",
+                &[],
+                until - 11_000,
+            );
+            run(&mut core, until - 11_000, until, mock);
+            let what = format!("{reporters} list it, reported: {is_reported}");
             assert_eq!(listed(&core, &goose, until), status, "{what}");
         }
     }
@@ -314,41 +300,44 @@ fn a_removed_node_that_a_new_bot_found_in_old_rows_is_not_missing_for_long() {
     let goose = record("goose");
     for is_back in [false, true] {
         // This bot removed the goose, which had been dead for hours.
-        let (mut old, members) = with_members(&["owl", "duck"]);
-        members.iter().for_each(|member| tell(&mut old, member, saying(&goose), at(1)));
-        tell(&mut old, &members[0], silent_for(&goose, HOUR * 2), at(2));
+        let (mut old, members) = drained_core(&["owl", "duck"]);
+        members
+            .iter()
+            .for_each(|member| deliver(&mut old, member, reporting_missing(&goose), at(1)));
+        deliver(&mut old, &members[0], silent_for(&goose, HOUR * 2), at(2));
         old.remove_node(&goose.name, "ops at owl", at(3)).unwrap();
         let mut now = 26 * 3_600_000;
-        for _ in 0..2 {
-            old.handle_timeout(at(now));
-            drain(&mut old);
-            now += 1100;
-        }
+        idle(&mut old, [now, now + 1100]);
+        now += 2200;
         assert_eq!(listed(&old, &goose, now), None);
         if is_back {
             admit(&mut old, &next_run(&goose), at(now));
-            play(&mut old, now, now + 20_000, |output, _| match peer_of(output) {
-                Some(peer) if peer.name == goose.name => fails(output, Failure::Refused),
-                _ => well(output),
-            });
+            run(&mut old, now, now + 20_000, without(&goose, Failure::Refused));
             now += 20_000;
             assert_eq!(listed(&old, &goose, now), Some(Status::Dead));
         }
-        let (mut new, _) = with_members(&["owl", "duck"]);
+        let (mut new, _) = drained_core(&["owl", "duck"]);
         for member in &members {
-            tell_row(&mut new, member, &["duck", "goose", "me", "owl"], "goose", &[], 1000);
+            deliver_failing_row(
+                &mut new,
+                member,
+                &["duck", "goose", "me", "owl"],
+                "goose",
+                &[],
+                1000,
+            );
         }
-        play(&mut new, 1000, 12_000, |output, _| well(output));
+        run(&mut new, 1000, 12_000, |output, _| well(output));
         let found = new.snapshot(at(12_000)).member(&goose.name).unwrap().record.clone();
-        let asked = answer(&mut old, &members[0], saying(&found), now);
+        let asked = answer(&mut old, &members[0], reporting_missing(&found), now);
         assert_eq!(asked.wants_records, [found.instance]);
         let wanted = Exchange { wants_records: asked.wants_records, ..Exchange::default() };
         let records = answer(&mut new, &members[0], wanted, 12_000).records;
-        let told =
+        let reply =
             answer(&mut old, &members[0], Exchange { records, ..Exchange::default() }, now + 10);
-        let entries = told.entries.into_iter().filter(|entry| entry.instance == found.instance);
+        let entries = reply.entries.into_iter().filter(|entry| entry.instance == found.instance);
         let entries = Exchange { entries: entries.collect(), ..Exchange::default() };
-        tell(&mut new, &members[0], entries, at(12_010));
+        deliver(&mut new, &members[0], entries, at(12_010));
         let status = if is_back { Status::Dead } else { Status::Left };
         assert_eq!(listed(&new, &goose, 12_020), Some(status), "is back: {is_back}");
     }
@@ -362,21 +351,23 @@ fn hosts_that_are_forgotten_together_do_not_return_through_the_rows_of_others() 
     let members = [owl, duck];
     members.iter().for_each(|member| admit(&mut core, member, at(0)));
     for lost in [&goose, &swan] {
-        members.iter().for_each(|member| tell(&mut core, member, saying(lost), at(1)));
-        tell(&mut core, &members[0], silent_for(lost, retain_nodes / 2), at(2));
+        members
+            .iter()
+            .for_each(|member| deliver(&mut core, member, reporting_missing(lost), at(1)));
+        deliver(&mut core, &members[0], silent_for(lost, retain_nodes / 2), at(2));
     }
     let mock = |output: &Output, _| match peer_of(output) {
         Some(peer) if [&goose, &swan].contains(&peer) => fails(output, Failure::Timeout),
         _ => well(output),
     };
-    play(&mut core, 20, 50_000, mock);
+    run(&mut core, 20, 50_000, mock);
     assert_eq!([&goose, &swan].map(|lost| listed(&core, lost, 50_000)), [Some(Status::Dead); 2]);
-    play(&mut core, 50_000, 70_000, mock);
+    run(&mut core, 50_000, 70_000, mock);
     // The others have forgotten one of them a moment earlier than the other.
     for member in &members {
-        tell_row(&mut core, member, &["duck", "me", "owl", "swan"], "swan", &[], 70_000);
+        deliver_failing_row(&mut core, member, &["duck", "me", "owl", "swan"], "swan", &[], 70_000);
     }
-    play(&mut core, 70_000, 75_000, mock);
+    run(&mut core, 70_000, 75_000, mock);
     assert_eq!([&goose, &swan].map(|lost| listed(&core, lost, 75_000)), [None; 2]);
 }
 
@@ -391,15 +382,15 @@ fn the_reason_for_the_end_of_a_node_may_arrive_late_even_if_the_node_died_long_a
         true => fails(output, Failure::Timeout),
         false => well(output),
     };
-    play(&mut core, 20, 16_000, mock);
+    run(&mut core, 20, 16_000, mock);
     assert_eq!(listed(&core, &goose, 16_000), Some(Status::Dead));
     let line = Line { left: true, age: HOUR * 30, ..Line::default() };
     let entries = vec![Entry { instance: goose.instance, line }];
-    tell(&mut core, &owl, Exchange { entries, ..Exchange::default() }, at(16_000));
-    play(&mut core, 16_000, 20_000, mock);
+    deliver(&mut core, &owl, Exchange { entries, ..Exchange::default() }, at(16_000));
+    run(&mut core, 16_000, 20_000, mock);
     let end = End { instance: goose.instance, why: "removed by ops".into() };
-    tell_row(&mut core, &owl, &["me", "owl"], "", &[end], 20_000);
-    play(&mut core, 20_000, 22_000, mock);
+    deliver_failing_row(&mut core, &owl, &["me", "owl"], "", &[end], 20_000);
+    run(&mut core, 20_000, 22_000, mock);
     let removed = EventKind::Removed(goose.name.clone(), "removed by ops (owl)".into());
     assert!(events(&core).contains(&removed), "{:?}", events(&core));
 }
@@ -409,16 +400,17 @@ fn a_node_that_restarted_and_died_while_this_bot_was_cut_off_is_dialled() {
     let (mut core, members) = with_dead_goose();
     let goose = next_run(&members[2]);
     let mut now = 3_600_000;
-    core.handle_timeout(at(now));
-    drain(&mut core);
+    idle(&mut core, [now]);
     let silent = silent_for(&goose, HOUR / 2);
-    members[..2].iter().for_each(|member| tell(&mut core, member, saying(&goose), at(now)));
-    tell(&mut core, &members[0], silent, at(now));
+    members[..2]
+        .iter()
+        .for_each(|member| deliver(&mut core, member, reporting_missing(&goose), at(now)));
+    deliver(&mut core, &members[0], silent, at(now));
     assert_eq!(core.snapshot(at(now)).member(&goose.name).unwrap().record, goose);
     assert_eq!(listed(&core, &goose, now), Some(Status::Dead));
     assert!(!events(&core).contains(&EventKind::Restarted(goose.name.clone())));
     now += 20;
-    play(&mut core, now, now + 5000, |output, _| well(output));
+    run(&mut core, now, now + 5000, |output, _| well(output));
     assert_eq!(listed(&core, &goose, now + 5000), Some(Status::Alive));
 }
 
@@ -452,11 +444,11 @@ fn a_host_that_stays_down_after_all_bots_were_restarted_is_missing() {
         true => fails(output, Failure::Timeout),
         false => well(output),
     };
-    play(&mut core, 20, 9_000, mock);
+    run(&mut core, 20, 9_000, mock);
     let snapshot = core.snapshot(at(9_000));
     assert_eq!(listed(&core, &goose, 9_000), None, "it may still start");
     assert!(!snapshot.settled, "this bot claims nothing before it knows");
-    play(&mut core, 9_000, 16_000, mock);
+    run(&mut core, 9_000, 16_000, mock);
     let snapshot = core.snapshot(at(16_000));
     assert!(snapshot.settled);
     assert_eq!(listed(&core, &goose, 16_000), Some(Status::Dead));
@@ -485,7 +477,7 @@ fn stored_nodes_that_do_not_belong_to_the_mesh_any_more_are_not_missing() {
     ] {
         let mut core = restarted(&[&node], silence);
         assert!(core.snapshot(at(1)).settled, "{what}");
-        play(&mut core, 20, 16_000, |output, _| fails(output, Failure::Timeout));
+        run(&mut core, 20, 16_000, |output, _| fails(output, Failure::Timeout));
         assert_eq!(core.snapshot(at(16_000)).nodes().count(), 0, "{what}");
     }
     // It left before this bot was restarted.
@@ -493,7 +485,7 @@ fn stored_nodes_that_do_not_belong_to_the_mesh_any_more_are_not_missing() {
     let ended = vec![(goose.instance, HOUR)];
     let expected = vec![stored(&goose, HOUR)];
     core.handle_stored(MemberList { expected, ended }, at(0));
-    play(&mut core, 20, 16_000, |output, _| fails(output, Failure::Timeout));
+    run(&mut core, 20, 16_000, |output, _| fails(output, Failure::Timeout));
     assert_eq!(core.snapshot(at(16_000)).nodes().count(), 0);
     assert_eq!(core.snapshot(at(16_000)).member_list().ended.len(), 1);
 }
@@ -513,9 +505,9 @@ fn a_member_that_ran_all_the_time_knows_better_than_the_stored_list() {
         }
         output => well(output),
     };
-    play(&mut core, 20, 3_000, agrees);
+    run(&mut core, 20, 3_000, agrees);
     assert!(core.snapshot(at(3_000)).settled);
-    play(&mut core, 3_000, 16_000, agrees);
+    run(&mut core, 3_000, 16_000, agrees);
     assert_eq!(listed(&core, &goose, 16_000), None);
 }
 
@@ -525,7 +517,7 @@ fn bots_whose_join_targets_stay_down_find_each_other_again() {
     let mut core = restarted(&[&owl, &goose], Duration::from_secs(60));
     core.handle_seeds(vec![goose.target.clone()], at(1));
     let returned = next_run(&owl);
-    play(&mut core, 20, 16_000, |output, _| match output {
+    run(&mut core, 20, 16_000, |output, _| match output {
         Output::Call { target, request: Request::Join(_), .. } if *target == owl.target => {
             Mock::Call(Ok(Response::Join(JoinAnswer::Admitted(Arc::clone(&returned)))))
         }
@@ -545,7 +537,7 @@ fn a_renamed_host_replaces_the_stored_one_and_a_host_that_moved_there_does_not()
         let heir = Record { target: goose.target.clone(), ..(*next_run(&record(name))).clone() };
         let heir = Arc::new(heir);
         admit(&mut core, &heir, at(10));
-        play(&mut core, 20, 16_000, |output, _| match peer_of(output) {
+        run(&mut core, 20, 16_000, |output, _| match peer_of(output) {
             Some(peer) if peer.name == heir.name => well(output),
             Some(_) => fails(output, Failure::Identity),
             None => fails(output, Failure::Timeout),
@@ -562,12 +554,12 @@ fn a_path_that_is_slow_after_a_restart_is_slower_than_usual() {
     let expected = vec![ExpectedNode { usual, ..stored(&owl, Duration::ZERO) }];
     core.handle_stored(MemberList { expected, ended: Vec::new() }, at(0));
     admit(&mut core, &next_run(&owl), at(10));
-    play(&mut core, 20, 40_000, |output, _| match well(output) {
-        Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance }) => {
-            let timing = Timing { first_request: Duration::from_millis(80), ..timing };
-            Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance }).after(80)
+    let first_request = Duration::from_millis(80);
+    run(&mut core, 20, 40_000, |output, _| match output {
+        Output::Probe { peer, .. } => {
+            Mock::Probe(answer_timed(peer, |timing| Timing { first_request, ..timing })).after(80)
         }
-        mock => mock,
+        output => well(output),
     });
     let row = core.snapshot(at(40_000)).own_row.unwrap();
     let slower = row.frame().slower().unwrap();
@@ -580,7 +572,7 @@ fn a_bot_that_moved_to_another_mesh_leaves_the_stored_nodes_alone() {
     for answers_from in [0, 14_000] {
         let mut core = restarted(&[&heron, &crane], Duration::from_secs(60));
         core.handle_seeds(vec![owl.target.clone()], at(1));
-        play(&mut core, 20, 40_000, |output, now| match output {
+        run(&mut core, 20, 40_000, |output, now| match output {
             Output::Call { target, .. } if *target != owl.target => panic!("{output:?}"),
             output if now < answers_from => fails(output, Failure::Timeout),
             Output::Call { request: Request::Join(_), .. } => {
@@ -601,7 +593,7 @@ fn a_stored_node_that_left_is_not_missing_if_bots_of_the_first_release_ran_all_t
     let mut core = restarted(&[&owl, &goose], HOUR * 8);
     admit(&mut core, &owl, at(10));
     // The owl sends no hash of missing nodes.
-    play(&mut core, 20, 16_000, |output, _| match peer_of(output) {
+    run(&mut core, 20, 16_000, |output, _| match peer_of(output) {
         Some(peer) if peer.name == owl.name => well(output),
         _ => fails(output, Failure::Timeout),
     });
@@ -619,29 +611,29 @@ fn a_node_that_left_is_not_missing_for_a_bot_that_was_away_during_its_last_run()
         ("it was forgotten", 26 * 3_600_000, false),
         ("this bot was restarted", 20_000, true),
     ] {
-        let (mut core, members) = with_members(&["owl", "duck"]);
+        let (mut core, members) = drained_core(&["owl", "duck"]);
         let last_run = next_run(&goose);
         admit(&mut core, &last_run, at(10));
         let line = Line { left: true, ..Line::default() };
         let entries = vec![Entry { instance: last_run.instance, line }];
-        tell(&mut core, &members[0], Exchange { entries, ..Exchange::default() }, at(20));
+        deliver(&mut core, &members[0], Exchange { entries, ..Exchange::default() }, at(20));
         assert_eq!(listed(&core, &goose, 30), Some(Status::Left), "{what}");
-        for now in [later, later + 1100] {
-            core.handle_timeout(at(now));
-            drain(&mut core);
-        }
+        idle(&mut core, [later, later + 1100]);
         if is_restarted {
             let ended = core.snapshot(at(later)).member_list().ended;
-            core = with_members(&["owl", "duck"]).0;
+            core = drained_core(&["owl", "duck"]).0;
             core.handle_stored(MemberList { expected: Vec::new(), ended }, at(later));
         }
         // The owl was away since an earlier run, and still expects that one.
         let now = later + 1200;
-        let asked = answer(&mut core, &members[0], saying(&goose), now);
+        let asked = answer(&mut core, &members[0], reporting_missing(&goose), now);
         assert_eq!(asked.wants_records, [goose.instance], "{what}");
         let reported = silent_for(&goose, HOUR * 72);
         assert!(is_corrected(answer(&mut core, &members[0], reported, now + 10)), "{what}");
-        assert!(is_corrected(answer(&mut core, &members[1], saying(&goose), now + 20)), "{what}");
+        assert!(
+            is_corrected(answer(&mut core, &members[1], reporting_missing(&goose), now + 20)),
+            "{what}"
+        );
         assert_ne!(listed(&core, &goose, now + 30), Some(Status::Dead), "{what}");
     }
 }

@@ -1,7 +1,5 @@
 //! How a bot finds out that one of several parallel links is broken.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use canary_core::{Config, Core, FailingPorts, Flow, Hop, Output, PortResult, Trace, TraceEnd};

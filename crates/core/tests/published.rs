@@ -1,17 +1,16 @@
 //! Tests when rows are published, and which versions of other bots' rows can be read.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{
+    Mock, admit, answer, answer_timed, at, core, deliver_undrained, drain, fails, news_of, record,
+    run, well, with_frame, with_members, with_records, with_roster,
+};
 use canary_core::{
     Cell, Config, Core, Entry, Exchange, Failure, Frame, Heard, Instance, KernelTiming, Line,
-    Output, Patch, ProbeReport, Record, Request, Roster, RowNews, Timing, Version, Wall,
+    Output, Patch, Record, Request, Roster, RowNews, Timing, Version, Wall,
 };
-use support::{Mock, admit, answer, at, core, drain, fails, record, say, well};
 
 /// Returns the readable version of a node's row, or `None` if there is none yet.
 fn readable(core: &Core, node: &Record) -> Option<Version> {
@@ -32,14 +31,12 @@ fn gossip(source: &Record, frame: Option<Frame>, patches: &[Version]) -> Exchang
 
 #[test]
 fn a_row_is_readable_once_its_roster_and_all_earlier_patches_arrived() {
-    let mut core = core(Config::default());
-    let owl = record("owl");
-    admit(&mut core, &owl, at(0));
+    let (mut core, [owl]) = with_members(["owl"]);
     let roster = Roster::new(["me", "owl"].map(|name| name.parse().unwrap()));
     let cells = [Cell::default(), Cell::default()];
     let frame =
         |version| Some(Frame::new(version, roster.id(), Wall::from_unix_millis(1 << 40), &cells));
-    let rosters = || Exchange { rosters: vec![roster.pack()], ..Exchange::default() };
+    let rosters = || with_roster(&roster);
     let news: [(_, Exchange, _); 6] = [
         ("its roster is not here yet", gossip(&owl, frame(3), &[4]), None),
         ("the roster came", rosters(), Some(4)),
@@ -49,17 +46,14 @@ fn a_row_is_readable_once_its_roster_and_all_earlier_patches_arrived() {
         ("a frame", gossip(&owl, frame(9), &[]), Some(9)),
     ];
     for (millis, (what, exchange, expected)) in (1..).zip(news) {
-        say(&mut core, &owl, exchange, at(millis));
+        deliver_undrained(&mut core, &owl, exchange, at(millis));
         assert_eq!(readable(&core, &owl), expected, "{what}");
     }
 }
 
 #[test]
 fn a_missing_roster_is_requested_from_one_peer_at_a_time() {
-    let mut core = core(Config::default());
-    let [owl, duck] = ["owl", "duck"].map(record);
-    admit(&mut core, &owl, at(0));
-    admit(&mut core, &duck, at(0));
+    let (mut core, [owl, duck]) = with_members(["owl", "duck"]);
     let roster = Roster::new(["me", "owl"].map(|name| name.parse().unwrap()));
     let cells = [Cell::default(), Cell::default()];
     let frame = Frame::new(1, roster.id(), Wall::from_unix_millis(1 << 40), &cells);
@@ -85,7 +79,7 @@ fn a_bot_of_a_large_mesh_limits_how_often_it_publishes() {
     }
     let mut probes = 0;
     let mut version_after = |from, to| {
-        support::play(&mut core, from, to, |output, _| {
+        run(&mut core, from, to, |output, _| {
             let is_probe = matches!(output, Output::Probe { .. });
             probes += u64::from(is_probe);
             let is_lost = is_probe && probes.is_multiple_of(10);
@@ -108,7 +102,7 @@ fn patches_do_not_delay_the_next_whole_row() {
         }
         let mut probes = 0;
         let intervals = (0..90).map(|second| {
-            support::play(&mut core, second * 1000, (second + 1) * 1000, |output, _| {
+            run(&mut core, second * 1000, (second + 1) * 1000, |output, _| {
                 let is_probe = matches!(output, Output::Probe { .. });
                 probes += u64::from(is_probe);
                 let fails_now = is_probe && probes % 10 < share_failing;
@@ -130,17 +124,18 @@ fn versions_with(config: Config, is_slow: impl Fn(u32) -> Option<u32>) -> Versio
     let mut core = core(config);
     admit(&mut core, &record("owl"), at(0));
     let mut probes = 0_u32;
-    support::play(&mut core, 0, 60_000, |output, _| match well(output) {
-        Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance }) => {
-            probes += 1;
-            let slow = is_slow(probes).map(|again| (Duration::from_millis(200), again));
-            let (wait, retransmissions) = slow.unwrap_or_default();
-            let first_request = timing.first_request + wait;
-            let kernel = Some(KernelTiming { retransmissions, ..KernelTiming::default() });
-            let timing = Timing { first_request, kernel, ..timing };
-            Mock::Probe(ProbeReport::Answered { timing, name, incarnation, instance })
-        }
-        other => other,
+    run(&mut core, 0, 60_000, |output, _| {
+        let Output::Probe { peer, .. } = output else { return well(output) };
+        probes += 1;
+        let slow = is_slow(probes).map(|again| (Duration::from_millis(200), again));
+        let (wait, retransmissions) = slow.unwrap_or_default();
+        let kernel = Some(KernelTiming { retransmissions, ..KernelTiming::default() });
+        let delay = |timing: Timing| Timing {
+            first_request: timing.first_request + wait,
+            kernel,
+            ..timing
+        };
+        Mock::Probe(answer_timed(peer, delay))
     });
     core.snapshot(at(60_000)).own_row.unwrap().version()
 }
@@ -168,15 +163,12 @@ fn a_path_that_stays_slow_is_published_even_if_a_packet_was_lost_at_first() {
 
 #[test]
 fn a_row_is_valid_until_its_source_reports_a_change_that_did_not_arrive() {
-    let mut core = core(Config::default());
-    let owl = record("owl");
-    admit(&mut core, &owl, at(0));
+    let (mut core, [owl]) = with_members(["owl"]);
     let roster = Roster::new(["me", "owl"].map(|name| name.parse().unwrap()));
     let wall = Wall::from_unix_millis(1 << 40);
     let frame = Frame::new(3, roster.id(), wall, &[Cell::default(), Cell::default()]);
-    let with_roster = Exchange { rosters: vec![roster.pack()], ..Exchange::default() };
-    say(&mut core, &owl, gossip(&owl, Some(frame), &[]), at(1_000));
-    say(&mut core, &owl, with_roster, at(1_000));
+    deliver_undrained(&mut core, &owl, with_frame(&owl, frame), at(1_000));
+    deliver_undrained(&mut core, &owl, with_roster(&roster), at(1_000));
     let beat = |heartbeat, changed| {
         let line = Line { heartbeat, changed, ..Line::default() };
         let entries = vec![Entry { instance: owl.instance, line }];
@@ -189,7 +181,7 @@ fn a_row_is_valid_until_its_source_reports_a_change_that_did_not_arrive() {
             core.handle_timeout(at(now));
             drain(&mut core);
         }
-        say(&mut core, &owl, exchange, at(now));
+        deliver_undrained(&mut core, &owl, exchange, at(now));
         core.member(&owl.name).unwrap().row_holds_at
     };
     // No pair has changed yet, or the row includes the latest change. The row is valid until the
@@ -208,18 +200,18 @@ fn a_row_is_valid_until_its_source_reports_a_change_that_did_not_arrive() {
 
 #[test]
 fn the_first_row_of_a_member_is_not_valid_after_a_reported_change() {
-    let mut core = core(Config::default());
-    let (owl, duck) = (record("owl"), record("duck"));
-    admit(&mut core, &owl, at(0));
-    let (age, left) = (Duration::ZERO, false);
-    let heard = Heard { record: Arc::clone(&duck), changed: 4, heartbeat: 9, age, left };
-    say(&mut core, &owl, Exchange { records: vec![heard], ..Exchange::default() }, at(10));
+    let ((mut core, [owl]), duck) = (with_members(["owl"]), record("duck"));
+    deliver_undrained(
+        &mut core,
+        &owl,
+        with_records([Heard { changed: 4, ..news_of(&duck, 9) }]),
+        at(10),
+    );
     let roster = Roster::new(["duck", "owl"].map(|name| name.parse().unwrap()));
     let wall = Wall::from_unix_millis(1 << 40);
     let frame = Frame::new(3, roster.id(), wall, &[Cell::default(), Cell::default()]);
-    say(&mut core, &owl, gossip(&duck, Some(frame), &[]), at(20));
-    let with_roster = Exchange { rosters: vec![roster.pack()], ..Exchange::default() };
-    say(&mut core, &owl, with_roster, at(30));
+    deliver_undrained(&mut core, &owl, with_frame(&duck, frame), at(20));
+    deliver_undrained(&mut core, &owl, with_roster(&roster), at(30));
     let view = core.member(&duck.name).unwrap();
     assert!(view.row.is_some() && !view.row_holds, "it changed in version 4: {view:?}");
 }
@@ -228,7 +220,7 @@ fn the_first_row_of_a_member_is_not_valid_after_a_reported_change() {
 /// patches are urgent.
 fn pushes(core: &mut Core, source: Instance, millis: u64, answers: bool) -> bool {
     let mut patches = Vec::new();
-    support::play(core, millis, millis + 1_000, |output, _| {
+    run(core, millis, millis + 1_000, |output, _| {
         if let Output::Call { request: Request::Exchange(exchange), .. } = output {
             let rows = exchange.rows.iter().filter(|news| news.source == source);
             patches.extend(rows.flat_map(|news| news.patches.clone()));
@@ -242,30 +234,27 @@ fn pushes(core: &mut Core, source: Instance, millis: u64, answers: bool) -> bool
 
 #[test]
 fn urgent_patches_are_pushed_and_others_wait_for_a_request() {
-    let mut core = core(Config::default());
-    let (owl, duck, me) = (record("owl"), record("duck"), core.record().instance);
-    admit(&mut core, &owl, at(0));
-    admit(&mut core, &duck, at(0));
-    support::play(&mut core, 0, 30_000, |output, _| well(output));
+    let (mut core, [owl, _]) = with_members(["owl", "duck"]);
+    let me = core.record().instance;
+    run(&mut core, 0, 30_000, |output, _| well(output));
 
     // Rows of other nodes.
     let roster = Roster::new(["me", "owl"].map(|name| name.parse().unwrap()));
     let wall = Wall::from_unix_millis(1 << 40);
     let frame = Frame::new(3, roster.id(), wall, &[Cell::default(), Cell::default()]);
-    let with_roster = Exchange { rosters: vec![roster.pack()], ..Exchange::default() };
-    say(&mut core, &owl, gossip(&owl, Some(frame), &[]), at(30_000));
-    say(&mut core, &owl, with_roster, at(30_000));
+    deliver_undrained(&mut core, &owl, with_frame(&owl, frame), at(30_000));
+    deliver_undrained(&mut core, &owl, with_roster(&roster), at(30_000));
     let patched = |version, is_urgent| {
         let mut exchange = gossip(&owl, None, &[]);
         let patch = Patch::new(version, wall, &[(0, Cell::default())]).with_urgency(is_urgent);
         exchange.rows[0].patches.push(Arc::new(patch));
         exchange
     };
-    say(&mut core, &owl, patched(4, false), at(30_000));
+    deliver_undrained(&mut core, &owl, patched(4, false), at(30_000));
     assert!(!pushes(&mut core, owl.instance, 30_000, true));
-    say(&mut core, &owl, patched(5, true), at(31_000));
+    deliver_undrained(&mut core, &owl, patched(5, true), at(31_000));
     assert!(pushes(&mut core, owl.instance, 31_000, true));
-    say(&mut core, &owl, patched(5, true), at(32_000));
+    deliver_undrained(&mut core, &owl, patched(5, true), at(32_000));
     assert!(!pushes(&mut core, owl.instance, 32_000, true), "it was known");
 
     // The row of this core.

@@ -1,15 +1,11 @@
 //! Tests that a bot lists refused hosts in its row, and that its snapshot has the reason why a
 //! target does not admit it.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
+use crate::support::{Mock, at, core, drain, run, well, with_members};
 use canary_core::{
     CallError, Client, Config, Failure, JoinAnswer, MeshName, Output, RefusedFor, RefusedHost,
     Request, Response,
 };
-use support::{Mock, admit, at, core, drain, play, record, well};
 
 fn refused(address: &str, since: u64) -> RefusedHost {
     RefusedHost {
@@ -23,15 +19,14 @@ fn refused(address: &str, since: u64) -> RefusedHost {
 
 #[test]
 fn refused_hosts_are_published_at_once_and_again_only_after_a_change() {
-    let mut core = core(Config::default());
-    admit(&mut core, &record("owl"), at(0));
-    play(&mut core, 20, 20_000, |output, _| well(output));
+    let (mut core, _) = with_members(["owl"]);
+    run(&mut core, 20, 20_000, |output, _| well(output));
     let row = |core: &canary_core::Core, now| core.snapshot(at(now)).own_row.unwrap();
     let before = row(&core, 20_000).frame().version();
     assert_eq!(row(&core, 20_000).refused(), []);
     let hosts = vec![refused("10.66.1.12", 10_000)];
     core.handle_refused(hosts.clone(), at(20_000));
-    play(&mut core, 20_020, 22_000, |output, _| well(output));
+    run(&mut core, 20_020, 22_000, |output, _| well(output));
     let published = row(&core, 22_000);
     assert!(published.frame().version() > before);
     let [host] = &published.refused()[..] else { panic!("{:?}", published.refused()) };
@@ -39,10 +34,10 @@ fn refused_hosts_are_published_at_once_and_again_only_after_a_change() {
     assert!(late.as_secs() < 1 && (&host.node, host.why) == (&hosts[0].node, hosts[0].why));
     core.handle_refused(hosts, at(22_000));
     drain(&mut core);
-    play(&mut core, 22_020, 23_000, |output, _| well(output));
+    run(&mut core, 22_020, 23_000, |output, _| well(output));
     assert_eq!(row(&core, 23_000).frame().version(), published.frame().version());
     core.handle_refused(Vec::new(), at(23_000));
-    play(&mut core, 23_020, 25_000, |output, _| well(output));
+    run(&mut core, 23_020, 25_000, |output, _| well(output));
     assert_eq!(row(&core, 25_000).refused(), []);
 }
 
@@ -56,7 +51,7 @@ fn a_target_that_does_not_admit_this_bot_has_a_failure_and_a_start_time() {
     for (answer, expected) in answers {
         let mut core = core(Config::default());
         core.handle_seeds(vec!["owl:8081".parse().unwrap()], at(1000));
-        play(&mut core, 1000, 30_000, |output, _| match (output, &answer) {
+        run(&mut core, 1000, 30_000, |output, _| match (output, &answer) {
             (Output::Call { request: Request::Join(_), .. }, Ok(answer)) => {
                 Mock::Call(Ok(Response::Join(answer.clone())))
             }

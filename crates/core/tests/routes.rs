@@ -1,20 +1,18 @@
 //! Which routes a bot traces, and who gets the traces.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Answer, CallId, Cell, Config, Core, Exchange, Failure, Flow, Frame, Hop, Instance, Labels,
-    LatencyCode, NoTrace, NodeName, Output, ProbeReport, Record, Request, RequestId, Response,
-    Roster, Route, RowNews, State, Status, Timing, Trace, TraceEnd, Wall,
+    Answer, CallId, Config, Core, Exchange, Failure, Flow, Hop, Instance, Labels, NoTrace,
+    NodeName, Output, Record, Request, RequestId, Response, Roster, Route, Status, Timing, Trace,
+    TraceEnd,
 };
 
 use crate::support::{
-    Mock, World, admit, answer_of, at, core, drain, entry, introduction, orders, play, record,
-    status, tell, well,
+    Mock, World, admit, answer_timed, at, core, deliver, deliver_row, drain, entry, introduction,
+    orders, reached, record, run, status, well,
 };
 
 const PORT: u16 = 41234;
@@ -39,7 +37,7 @@ fn named(count: usize) -> Vec<Arc<Record>> {
     (0..count).map(|number| record(&format!("node-{number}"))).collect()
 }
 
-/// Plays a mesh in which the nodes that `fails` accepts do not answer probes. Returns when each node
+/// Runs a mesh in which the nodes that `fails` accepts do not answer probes. Returns when each node
 /// was traced, and with which ports.
 fn traces(
     core: &mut Core,
@@ -47,7 +45,7 @@ fn traces(
     fails: impl Fn(&Record, u64) -> bool,
 ) -> Vec<(u64, String, Option<Flow>)> {
     let mut traced = Vec::new();
-    play(core, from, to, |output, now| match output {
+    run(core, from, to, |output, now| match output {
         Output::Trace { peer, flow, .. } => {
             traced.push((now, peer.name.to_string(), *flow));
             let end = if fails(peer, now) { TraceEnd::Silent } else { TraceEnd::Reached };
@@ -73,7 +71,7 @@ fn a_pair_that_fails_for_a_moment_is_traced_with_the_ports_that_failed() {
     let mut core = tracer(&nodes);
     traces(&mut core, (0, 40_000), |_, _| false);
     let mut lost = BTreeSet::new();
-    play(&mut core, 40_000, 60_000, |output, _| match output {
+    run(&mut core, 40_000, 60_000, |output, _| match output {
         Output::Probe { peer, .. } if lost.insert(peer.name.clone()) => Mock::Timeout(flow()),
         Output::Trace { .. } => panic!("{output:?}"),
         output => well(output),
@@ -87,7 +85,7 @@ fn a_bot_starts_at_most_one_trace_a_second_and_few_for_one_fault() {
     traces(&mut core, (0, 40_000), |_, _| false);
     let mut traced = Vec::new();
     // Probes fail, while gossip shows that all nodes are alive.
-    play(&mut core, 40_000, 160_000, |output, now| match output {
+    run(&mut core, 40_000, 160_000, |output, now| match output {
         Output::Trace { .. } => {
             traced.push(now);
             Mock::Trace(trace(TraceEnd::Silent)).after(100)
@@ -148,7 +146,7 @@ fn a_person_gets_a_new_trace_or_the_reason_why_there_is_none() {
     assert_eq!(answers(&mut off), [Err(NoTrace::Off)]);
 
     let mut core = tracer(&nodes);
-    play(&mut core, 0, 1000, |output, _| well(output));
+    run(&mut core, 0, 1000, |output, _| well(output));
     ask(&mut core, "node-7");
     assert_eq!(answers(&mut core), [Err(NoTrace::UnknownTarget)]);
     ask(&mut core, "node-0");
@@ -175,12 +173,8 @@ fn a_request_for_the_route_of_another_node_is_passed_on_to_it() {
     let (source, target) = (nodes[0].instance, nodes[1].name.clone());
     let request = Request::Route { source, target: target.clone() };
     core.handle_request(RequestId(9), request, at(1000));
-    let call = orders(&mut core).find_map(|output| match output {
-        Output::Call { id, peer, request: Request::Route { .. }, .. } => Some((id, peer)),
-        _ => None,
-    });
-    let (id, peer) = call.unwrap();
-    assert_eq!(peer.unwrap().name, nodes[0].name);
+    let (id, peer) = asked(&mut core).unwrap();
+    assert_eq!(peer, nodes[0].name);
     core.handle_response(id, Ok(Response::Route(Err(NoTrace::Busy))), at(1100));
     assert_eq!(answers(&mut core), [Err(NoTrace::Busy)]);
 }
@@ -210,7 +204,7 @@ fn count_traces(failure: &Mock, result: impl Fn(usize) -> Mock) -> usize {
     let mut core = tracer(&named(3));
     traces(&mut core, (0, 40_000), |_, _| false);
     let mut traced = 0;
-    play(&mut core, 40_000, 160_000, |output, _| match output {
+    run(&mut core, 40_000, 160_000, |output, _| match output {
         Output::Trace { .. } => {
             traced += 1;
             result(traced)
@@ -278,17 +272,8 @@ fn dead_nodes_are_traced_once_and_do_not_displace_the_trace_of_a_new_fault() {
 
 /// Reports to the core that `peer` reaches `node`.
 fn vouch(core: &mut Core, peer: &Record, node: &Arc<Record>) {
-    tell(core, peer, introduction(node), at(0));
-    let roster = Roster::new([node.name.clone()]);
-    let total = LatencyCode::encode(Duration::from_millis(1));
-    let state = State::Ok { total, request: None, jitter: None };
-    let cells = [Cell { state, ..Cell::default() }];
-    let frame = Arc::new(Frame::new(1, roster.id(), Wall::from_unix_millis(1), &cells));
-    let frame = Some((frame, Duration::ZERO));
-    let (source, patches, age) = (peer.instance, Vec::new(), Duration::ZERO);
-    let rows = vec![RowNews { source, frame, patches, age }];
-    tell(core, peer, Exchange { rows, ..Exchange::default() }, at(1));
-    tell(core, peer, Exchange { rosters: vec![roster.pack()], ..Exchange::default() }, at(1));
+    deliver(core, peer, introduction(node), at(0));
+    deliver_row(core, peer, &Roster::new([node.name.clone()]), &[reached()], at(1));
 }
 
 #[test]
@@ -315,7 +300,7 @@ fn asked(core: &mut Core) -> Option<(CallId, NodeName)> {
 fn no_request_for_a_route_goes_to_an_address_where_no_node_answered() {
     let (nodes, invented) = (named(2), record("invented"));
     let mut core = tracer(&nodes);
-    tell(&mut core, &nodes[0], introduction(&invented), at(0));
+    deliver(&mut core, &nodes[0], introduction(&invented), at(0));
     let (source, target) = (invented.instance, nodes[1].name.clone());
     for source in [source, Instance(77)] {
         core.handle_request(RequestId(9), Request::Route { source, target: target.clone() }, at(1));
@@ -338,10 +323,10 @@ fn no_request_for_a_route_goes_to_an_address_where_no_node_answered() {
 fn a_node_that_left_is_not_traced() {
     let nodes = named(2);
     let mut core = tracer(&nodes);
-    play(&mut core, 0, 1000, |output, _| well(output));
+    run(&mut core, 0, 1000, |output, _| well(output));
     let mut exchange = introduction(&nodes[1]);
     (exchange.records[0].left, exchange.records[0].heartbeat) = (true, 1000);
-    tell(&mut core, &nodes[1], exchange, at(1000));
+    deliver(&mut core, &nodes[1], exchange, at(1000));
     assert_eq!(status(&core, &nodes[1], at(1000)), Status::Left);
     core.find_route(RequestId(9), &"me".parse().unwrap(), nodes[1].name.clone(), at(1000));
     assert!(matches!(&answers(&mut core)[..], [Err(NoTrace::Failed(_))]));
@@ -367,20 +352,14 @@ fn a_slow_pair_leaves_time_for_routers_that_do_not_answer() {
     let mut core = tracer(&named(2));
     let mut last = Duration::ZERO;
     let slow = Duration::from_millis(700);
-    play(&mut core, 0, 100_000, |output, now| match output {
+    run(&mut core, 0, 100_000, |output, now| match output {
         Output::Trace { patience, .. } => {
             last = *patience;
             Mock::Nothing
         }
         Output::Probe { .. } if now > 90_000 => Mock::Timeout(flow()),
         Output::Probe { peer, .. } => {
-            let ProbeReport::Answered { timing, name, incarnation, instance } = answer_of(peer)
-            else {
-                unreachable!()
-            };
-            let timing = Timing { connect: slow, ..timing };
-            let report = ProbeReport::Answered { timing, name, incarnation, instance };
-            Mock::Probe(report).after(701)
+            Mock::Probe(answer_timed(peer, |timing| Timing { connect: slow, ..timing })).after(701)
         }
         output => well(output),
     });

@@ -1,7 +1,5 @@
 //! Property tests of rows: unpacking returns the packed values.
 
-#![allow(clippy::unwrap_used)]
-
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;

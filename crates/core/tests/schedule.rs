@@ -1,13 +1,9 @@
 //! Tests when each node is measured.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::support::{Mock, admit, answer_of, at, core, deliver, introduction, record, run, well};
 use canary_core::{Config, Failure, Output, ProbeReport};
-use support::{Mock, admit, answer_of, at, core, drain, introduction, play, record, tell, well};
 
 #[test]
 fn nodes_that_joined_together_are_not_probed_in_step() {
@@ -17,7 +13,7 @@ fn nodes_that_joined_together_are_not_probed_in_step() {
     let nodes: Vec<_> = (0..60).map(|index| record(&format!("node-{index:02}"))).collect();
     nodes.iter().for_each(|node| admit(&mut core, node, at(0)));
     let mut turns = BTreeMap::<_, Vec<u64>>::new();
-    play(&mut core, 20, 3 * interval, |output, now| match output {
+    run(&mut core, 20, 3 * interval, |output, now| match output {
         Output::Probe { peer, .. } => {
             turns.entry(peer.name.clone()).or_default().push(now);
             Mock::Probe(answer_of(peer))
@@ -49,10 +45,9 @@ fn second_dial(report: ProbeReport) -> u64 {
     let mut core = core(Config::default());
     let (peer, owl) = (record("peer"), record("owl"));
     admit(&mut core, &peer, at(0));
-    drain(&mut core);
-    tell(&mut core, &peer, introduction(&owl), at(0));
+    deliver(&mut core, &peer, introduction(&owl), at(0));
     let mut dialled = Vec::new();
-    play(&mut core, 20, 20_000, |output, now| match output {
+    run(&mut core, 20, 20_000, |output, now| match output {
         Output::Probe { peer, .. } if peer.name == owl.name => {
             dialled.push(now);
             Mock::Probe(report.clone())
@@ -80,7 +75,7 @@ fn turns_close_to_each_other_are_taken_together() {
     let nodes: Vec<_> = (0..40).map(|index| record(&format!("node-{index:02}"))).collect();
     nodes.iter().for_each(|node| admit(&mut core, node, at(0)));
     let mut turns = BTreeMap::<_, Vec<u64>>::new();
-    play(&mut core, 20, 50 * interval, |output, now| match output {
+    run(&mut core, 20, 50 * interval, |output, now| match output {
         Output::Probe { peer, .. } => {
             turns.entry(peer.name.clone()).or_default().push(now);
             Mock::Probe(answer_of(peer))

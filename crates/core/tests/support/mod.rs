@@ -1,21 +1,16 @@
 //! Runs one core with simulated inputs.
 
-#![allow(
-    dead_code,
-    unreachable_pub,
-    clippy::unwrap_used,
-    reason = "each test file uses a part of it"
-)]
+#![allow(unreachable_pub)]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Answer, BurstId, CallError, CallId, Config, Core, Entry, Exchange, Failure, Flow, Heard,
-    Incarnation, Instance, Labels, Line, Now, Output, OutsideGossip, PortResult, ProbeId,
-    ProbeReport, Record, Request, RequestId, Response, Status, Target, Time, Timing, Trace,
-    TraceId, Wall,
+    Answer, BurstId, CallError, CallId, Cell, Config, Core, Entry, Exchange, Failure, Flow, Frame,
+    Heard, Incarnation, Instance, Labels, LatencyCode, Line, Now, Output, OutsideGossip,
+    PortResult, ProbeId, ProbeReport, Record, Refusal, Request, RequestId, Response, Roster,
+    RowNews, State, Status, Suspicion, Target, Time, Timing, Trace, TraceId, Wall,
 };
 
 pub fn at(millis: u64) -> Now {
@@ -36,15 +31,14 @@ pub fn record(name: &str) -> Arc<Record> {
     })
 }
 
+/// The core of the bot with this name.
+pub fn core_of(name: &str, config: Config, seed: u64) -> Core {
+    let target = Target::new(name, 8081).unwrap();
+    Core::new(config, name.parse().unwrap(), target, Labels::default(), seed, at(0))
+}
+
 pub fn core(config: Config) -> Core {
-    Core::new(
-        config,
-        "me".parse().unwrap(),
-        Target::new("me", 8081).unwrap(),
-        Labels::default(),
-        1,
-        at(0),
-    )
+    core_of("me", config, 1)
 }
 
 /// A core for which nodes whose names start with `old` take no part in gossip.
@@ -54,6 +48,13 @@ pub fn core_with_old(probe_rate_max: f64) -> Core {
         probe_rate_max,
         results_valid_for: |nodes| Duration::from_secs(60 * nodes as u64),
     })
+}
+
+/// A core that admitted nodes with these names, and their records.
+pub fn with_members<const N: usize>(names: [&str; N]) -> (Core, [Arc<Record>; N]) {
+    let (mut core, members) = (core(Config::default()), names.map(record));
+    members.iter().for_each(|member| admit(&mut core, member, at(0)));
+    (core, members)
 }
 
 /// Lets `joiner` join the core, which can reach it.
@@ -69,17 +70,21 @@ pub fn admit(core: &mut Core, joiner: &Arc<Record>, now: Now) {
 
 /// The result of a probe that is answered immediately.
 pub fn answer_of(peer: &Record) -> ProbeReport {
+    answer_timed(peer, |timing| timing)
+}
+
+/// The result of a probe that is answered. `change` gets the timing of an immediate answer.
+pub fn answer_timed(peer: &Record, change: impl FnOnce(Timing) -> Timing) -> ProbeReport {
     let (name, incarnation, instance) = (peer.name.clone(), peer.incarnation, peer.instance);
     let millisecond = Duration::from_millis(1);
-    let (resolve, connect, first_request) = (Duration::ZERO, millisecond, millisecond);
-    let timing = Timing { resolve, connect, first_request, ..Timing::default() };
-    ProbeReport::Answered { timing, name, incarnation, instance }
+    let timing = Timing { connect: millisecond, first_request: millisecond, ..Timing::default() };
+    ProbeReport::Answered { timing: change(timing), name, incarnation, instance }
 }
 
 /// Passes an exchange from `peer` to the core, and returns the answer of the core.
 pub fn answer(core: &mut Core, peer: &Record, exchange: Exchange, now: Now) -> Exchange {
     drain(core);
-    say(core, peer, exchange, now);
+    deliver_undrained(core, peer, exchange, now);
     let answers = orders(core).filter_map(|output| match output {
         Output::Reply { response: Response::Exchange(answer), .. } => Some(*answer),
         _ => None,
@@ -87,11 +92,50 @@ pub fn answer(core: &mut Core, peer: &Record, exchange: Exchange, now: Now) -> E
     answers.last().unwrap()
 }
 
+/// The report that a node has just made this heartbeat.
+pub fn news_of(node: &Record, heartbeat: u64) -> Heard {
+    Heard {
+        record: Arc::new(node.clone()),
+        changed: 0,
+        heartbeat,
+        age: Duration::ZERO,
+        left: false,
+    }
+}
+
+/// Gossip with these reports about nodes.
+pub fn with_records(records: impl IntoIterator<Item = Heard>) -> Exchange {
+    Exchange { records: records.into_iter().collect(), ..Exchange::default() }
+}
+
 /// Gossip with the record of a node that is alive.
-pub fn introduction(node: &Arc<Record>) -> Exchange {
-    let (record, age) = (Arc::clone(node), Duration::ZERO);
-    let heard = Heard { record, changed: 0, heartbeat: 1, age, left: false };
-    Exchange { records: vec![heard], ..Exchange::default() }
+pub fn introduction(node: &Record) -> Exchange {
+    with_records([news_of(node, 1)])
+}
+
+/// Gossip that an attempt to reach a node failed this many milliseconds ago.
+pub fn suspicion(node: &Record, age_millis: u64, refused: bool) -> Exchange {
+    let age = Duration::from_millis(age_millis);
+    let suspicions = vec![Suspicion { instance: node.instance, age, refused }];
+    Exchange { suspicions, ..Exchange::default() }
+}
+
+/// Gossip with a new frame of `source`.
+pub fn with_frame(source: &Record, frame: impl Into<Arc<Frame>>) -> Exchange {
+    let (source, age) = (source.instance, Duration::ZERO);
+    let row = RowNews { source, frame: Some((frame.into(), age)), patches: Vec::new(), age };
+    Exchange { rows: vec![row], ..Exchange::default() }
+}
+
+/// Gossip with a roster.
+pub fn with_roster(roster: &Roster) -> Exchange {
+    Exchange { rosters: vec![roster.pack()], ..Exchange::default() }
+}
+
+/// The cell of a pair that was just reached in one millisecond.
+pub fn reached() -> Cell {
+    let total = LatencyCode::encode(Duration::from_millis(1));
+    Cell { state: State::Ok { total, request: None, jitter: None }, ..Cell::default() }
 }
 
 /// The digest entry of a node with this heartbeat, and no row.
@@ -100,22 +144,39 @@ pub fn entry(of: &Record, heartbeat: u64) -> Entry {
 }
 
 /// Passes an exchange from `peer` to the core. The outputs of the core stay in its queue.
-pub fn say(core: &mut Core, peer: &Record, exchange: Exchange, now: Now) {
-    core.handle_request(
-        RequestId(2),
-        Request::Exchange(Box::new(Exchange { from: Some(peer.instance), ..exchange })),
-        now,
-    );
+pub fn deliver_undrained(core: &mut Core, peer: &Record, exchange: Exchange, now: Now) {
+    let exchange = Box::new(Exchange { from: Some(peer.instance), ..exchange });
+    core.handle_request(RequestId(2), Request::Exchange(exchange), now);
 }
 
 /// Passes an exchange from `peer` to the core, and discards the outputs of the core.
-pub fn tell(core: &mut Core, peer: &Record, exchange: Exchange, now: Now) {
-    say(core, peer, exchange, now);
+pub fn deliver(core: &mut Core, peer: &Record, exchange: Exchange, now: Now) {
+    deliver_undrained(core, peer, exchange, now);
     drain(core);
 }
 
+/// Passes a row of `peer` with these cells to the core, and then its roster.
+pub fn deliver_row(core: &mut Core, peer: &Record, roster: &Roster, cells: &[Cell], now: Now) {
+    let frame = Frame::new(1, roster.id(), Wall::from_unix_millis(1), cells);
+    deliver(core, peer, with_frame(peer, frame), now);
+    deliver(core, peer, with_roster(roster), now);
+}
+
+/// How often the core refused something for this reason.
+pub fn refusals(core: &Core, refusal: Refusal) -> u64 {
+    core.snapshot(at(0)).refusals.of(refusal)
+}
+
+/// Wakes the core at these times in milliseconds. It gets no answers.
+pub fn idle(core: &mut Core, times: impl IntoIterator<Item = u64>) {
+    for now in times {
+        core.handle_timeout(at(now));
+        drain(core);
+    }
+}
+
 pub fn status(core: &Core, node: &Record, now: Now) -> Status {
-    core.snapshot(now).members.iter().find(|member| member.record.name == node.name).unwrap().status
+    core.snapshot(now).member(&node.name).unwrap().status
 }
 
 /// Takes the pending outputs of the core.
@@ -270,7 +331,7 @@ impl<F: FnMut(&Output, u64) -> Mock> World<F> {
 }
 
 /// Advances the time from `from` to `to` in milliseconds, in steps of 20 ms.
-pub fn play(core: &mut Core, from: u64, to: u64, mock: impl FnMut(&Output, u64) -> Mock) {
+pub fn run(core: &mut Core, from: u64, to: u64, mock: impl FnMut(&Output, u64) -> Mock) {
     let mut world = World::new(mock);
     (from..to).step_by(20).for_each(|now| world.step(core, now));
 }

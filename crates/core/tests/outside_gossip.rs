@@ -1,19 +1,13 @@
 //! Tests nodes that do not take part in gossip: how often they are measured, and what current bots
 //! report about them.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{
-    Core, Exchange, Frame, JoinAnswer, Output, PendingJoin, Request, Response, Roster, RowNews,
-    Wall,
+use crate::support::{
+    Mock, admit, at, core_with_old, deliver, record, run, well, with_frame, with_roster,
 };
-use support::{Mock, admit, at, core_with_old, play, record, tell, well};
+use canary_core::{Core, Frame, JoinAnswer, Output, PendingJoin, Request, Response, Roster, Wall};
 
 fn mesh(bots: usize, probe_rate_max: f64) -> Core {
     let mut core = core_with_old(probe_rate_max);
@@ -29,7 +23,7 @@ fn mesh(bots: usize, probe_rate_max: f64) -> Core {
 /// Returns the number of probes by name, while all nodes answer.
 fn probes(core: &mut Core, from: u64, until: u64) -> BTreeMap<String, usize> {
     let mut probes = BTreeMap::new();
-    play(core, from, until, |output, _| {
+    run(core, from, until, |output, _| {
         if let Output::Probe { peer, .. } = output {
             *probes.entry(peer.name.as_str().to_owned()).or_default() += 1;
         }
@@ -74,34 +68,16 @@ fn a_node_outside_gossip_is_reported_as_stuck_until_it_measures() {
         let frame =
             Frame::new(1, roster.id(), Wall::from_unix_millis(1 << 40), &[Default::default(); 3])
                 .with_pending(pending);
-        let frame = Some((Arc::new(frame), Default::default()));
-        Exchange {
-            rows: vec![RowNews {
-                source: source.instance,
-                frame,
-                patches: Vec::new(),
-                age: Default::default(),
-            }],
-            ..Exchange::default()
-        }
+        with_frame(source, frame)
     };
     let waits =
         |target: &canary_core::Target| PendingJoin { target: target.clone(), unanswered: 1 };
-    // A current bot is never an outsider, even if another bot claims it.
-    tell(
-        &mut core,
-        &bot,
-        row(&bot, vec![waits(&old.target), waits(&record("me").target), waits(&bot.target)]),
-        at(3000),
-    );
-    tell(
-        &mut core,
-        &bot,
-        Exchange { rosters: vec![roster.pack()], ..Exchange::default() },
-        at(3000),
-    );
+    // A bot that takes part in gossip is never stuck, even if another bot claims it.
+    let pending = [&old.target, &record("me").target, &bot.target].map(waits).into();
+    deliver(&mut core, &bot, row(&bot, pending), at(3000));
+    deliver(&mut core, &bot, with_roster(&roster), at(3000));
     assert_eq!(core.snapshot(at(3000)).stuck().into_iter().collect::<Vec<_>>(), [&old.target]);
-    tell(&mut core, &bot, row(&old, Vec::new()), at(4000));
+    deliver(&mut core, &bot, row(&old, Vec::new()), at(4000));
     assert!(core.snapshot(at(4000)).stuck().is_empty(), "it measures");
     assert_eq!(core.snapshot(at(35_000)).stuck().len(), 1, "no more");
 }
@@ -111,7 +87,7 @@ fn a_target_that_defers_a_join_is_rarely_asked_and_its_reason_is_reported() {
     let mut core = core_with_old(5.0);
     core.handle_seeds(vec![record("old").target.clone()], at(0));
     let mut asked = Vec::new();
-    play(&mut core, 0, 60_000, |output, now| match output {
+    run(&mut core, 0, 60_000, |output, now| match output {
         Output::Call { request: Request::Join(_), .. } => {
             asked.push(now);
             let (why, pause) = ("restart it", Some(Duration::from_secs(15)));

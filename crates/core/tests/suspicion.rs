@@ -1,20 +1,17 @@
 //! Tests how suspicions from other bots affect a core.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{
+    Mock, World, admit, answer, answer_of, at, core, core_with_old, deliver, deliver_undrained,
+    drain, entry, fails, idle, introduction, news_of, orders, peer_of, record, run, status,
+    suspicion, well, with_members, with_records,
+};
 use canary_core::{
     Answer, Config, Core, Entry, Exchange, Failure, Heard, Now, Output, Record, Request, RequestId,
     Response, Status, Suspicion,
-};
-use support::{
-    Mock, World, admit, answer, answer_of, at, core, drain, entry, fails, introduction, orders,
-    peer_of, play, record, say, status, tell, well,
 };
 
 /// Returns a core that admitted `peer` and learned `other` from it.
@@ -22,24 +19,13 @@ fn core_with_two() -> (Core, Arc<Record>, Arc<Record>) {
     let (peer, other) = (record("peer"), record("other"));
     let mut core = core(Config::default());
     admit(&mut core, &peer, at(0));
-    tell(&mut core, &peer, introduction(&other), at(0));
+    deliver(&mut core, &peer, introduction(&other), at(0));
     (core, peer, other)
 }
 
 /// Advances the time to `millis`, as a driver does.
 fn pass(core: &mut Core, from: u64, millis: u64) {
-    for now in (from..=millis).step_by(20) {
-        core.handle_timeout(at(now));
-        drain(core);
-    }
-}
-
-fn doubt(other: &Record, age_millis: u64) -> Vec<Suspicion> {
-    vec![Suspicion {
-        instance: other.instance,
-        age: Duration::from_millis(age_millis),
-        refused: true,
-    }]
+    idle(core, (from..=millis).step_by(20));
 }
 
 #[test]
@@ -47,12 +33,7 @@ fn an_old_suspicion_leaves_time_to_refute_it() {
     for range in [None, Some(canary_core::InstanceRange::ALL)] {
         let (mut core, peer, other) = core_with_two();
         pass(&mut core, 20, 1600);
-        tell(
-            &mut core,
-            &peer,
-            Exchange { range, suspicions: doubt(&other, 1590), ..Exchange::default() },
-            at(1600),
-        );
+        deliver(&mut core, &peer, Exchange { range, ..suspicion(&other, 1590, true) }, at(1600));
         pass(&mut core, 1620, 2060);
         assert_eq!(status(&core, &other, at(2060)), Status::Suspect, "{range:?}");
         pass(&mut core, 2080, 2140);
@@ -66,12 +47,7 @@ fn a_suspicion_that_waited_while_the_host_was_paused_is_ignored() {
     pass(&mut core, 20, 100);
     // Six seconds later, the core receives a suspicion that arrived at an unknown time during the
     // pause.
-    tell(
-        &mut core,
-        &peer,
-        Exchange { suspicions: doubt(&other, 1400), ..Exchange::default() },
-        at(6100),
-    );
+    deliver(&mut core, &peer, suspicion(&other, 1400, true), at(6100));
     pass(&mut core, 6120, 6700);
     assert_eq!(status(&core, &other, at(6700)), Status::Alive);
 }
@@ -97,12 +73,7 @@ fn an_answer_to_an_old_request_does_not_refute_a_newer_suspicion() {
     // Half a second later, another bot could not reach the peer. The earlier answer was lost and is
     // sent again.
     pass(&mut core, now + 20, now + 700);
-    tell(
-        &mut core,
-        &other,
-        Exchange { suspicions: doubt(&peer, 200), ..Exchange::default() },
-        at(now + 700),
-    );
+    deliver(&mut core, &other, suspicion(&peer, 200, true), at(now + 700));
     assert_eq!(status(&core, &peer, at(now + 700)), Status::Suspect);
     let entries = vec![entry(&peer, 2)];
     let late = Exchange { from: Some(peer.instance), entries, ..Exchange::default() };
@@ -118,11 +89,11 @@ fn relayed(node: &Record, heartbeat: u64) -> Entry {
 }
 
 /// Advances the time while no probe succeeds, and returns the number of pushed suspicions. If
-/// `peers_heard` is set, peers answer indirect probes and report that these failed, too.
-fn pass_in_vain(core: &mut Core, from: u64, to: u64, peers_heard: bool) -> usize {
+/// `peers_answer` is set, peers answer indirect probes and report that these failed, too.
+fn pass_failing(core: &mut Core, from: u64, to: u64, peers_answer: bool) -> usize {
     let mut pushed = 0;
-    play(core, from, to, |output, _| match output {
-        Output::Call { request: Request::IndirectProbe(_), .. } if peers_heard => {
+    run(core, from, to, |output, _| match output {
+        Output::Call { request: Request::IndirectProbe(_), .. } if peers_answer => {
             Mock::Call(Ok(Response::IndirectProbe(Answer::Failed(Failure::Timeout))))
         }
         output => {
@@ -138,39 +109,31 @@ fn pass_in_vain(core: &mut Core, from: u64, to: u64, peers_heard: bool) -> usize
 }
 
 /// Returns the number of suspicions that the core sends in its answer to `peer`.
-fn doubts_told(core: &mut Core, peer: &Record, now: Now) -> usize {
+fn suspicions_sent(core: &mut Core, peer: &Record, now: Now) -> usize {
     let range = Some(canary_core::InstanceRange::ALL);
     answer(core, peer, Exchange { range, ..Exchange::default() }, now).suspicions.len()
 }
 
 #[test]
 fn a_bot_that_is_cut_off_does_not_pass_on_its_suspicions() {
-    for peers_heard in [true, false] {
-        let mut core = core(Config::default());
-        let peers = ["one", "two", "three"].map(record);
-        peers.iter().for_each(|peer| admit(&mut core, peer, at(0)));
+    for peers_answer in [true, false] {
+        let (mut core, peers) = with_members(["one", "two", "three"]);
         drain(&mut core);
-        let pushed = pass_in_vain(&mut core, 20, 3000, peers_heard);
+        let pushed = pass_failing(&mut core, 20, 3000, peers_answer);
         assert!(peers.iter().any(|peer| status(&core, peer, at(3000)) != Status::Alive));
-        let told = doubts_told(&mut core, &peers[0], at(3000));
-        assert_eq!(
-            (pushed > 0, told > 0),
-            (peers_heard, peers_heard),
-            "{pushed} pushed, {told} told"
-        );
+        let sent = suspicions_sent(&mut core, &peers[0], at(3000));
+        assert_eq!([pushed > 0, sent > 0], [peers_answer; 2], "{pushed} pushed, {sent} sent");
     }
 }
 
 #[test]
 fn a_late_probe_result_is_no_sign_of_recent_contact() {
-    let mut core = core(Config::default());
-    let peers = ["one", "two", "three"].map(record);
-    peers.iter().for_each(|peer| admit(&mut core, peer, at(0)));
+    let (mut core, peers) = with_members(["one", "two", "three"]);
     drain(&mut core);
     // The first request of the first probe is answered immediately, and its second request never.
     // Everything else gets no answer.
     let mut first = None;
-    play(&mut core, 20, 2520, |output, now| match output {
+    run(&mut core, 20, 2520, |output, now| match output {
         Output::Probe { peer, .. } if first.is_none() => {
             first = Some(now);
             Mock::Probe(answer_of(peer)).after(1500)
@@ -179,7 +142,7 @@ fn a_late_probe_result_is_no_sign_of_recent_contact() {
     });
     assert!(first.is_some_and(|begun| begun < 900));
     assert!(peers.iter().any(|peer| status(&core, peer, at(2500)) == Status::Suspect));
-    assert_eq!(doubts_told(&mut core, &peers[0], at(2500)), 0);
+    assert_eq!(suspicions_sent(&mut core, &peers[0], at(2500)), 0);
 }
 
 #[test]
@@ -205,48 +168,48 @@ fn long_intervals_between_messages_are_not_taken_for_isolation() {
     for now in (20..100_000).step_by(20) {
         world.step(&mut core, now);
         if asked.get().is_some_and(|at| at + 1400 == now) {
-            assert!(doubts_told(&mut core, &peers[0], at(now)) > 0);
+            assert!(suspicions_sent(&mut core, &peers[0], at(now)) > 0);
             return;
         }
     }
-    panic!("nobody is asked about");
+    panic!("no indirect probe was requested");
 }
 
 #[test]
 fn broadcasts_and_indirect_probes_only_go_to_nodes_that_gossip() {
-    let mut core = support::core_with_old(5.0);
+    let mut core = core_with_old(5.0);
     let old: Vec<_> = (0..40).map(|number| record(&format!("old-{number}"))).collect();
-    let hearing = record("peer");
-    for (number, joiner) in (1..).zip(old.iter().chain([&hearing])) {
+    let gossiper = record("peer");
+    for (number, joiner) in (1..).zip(old.iter().chain([&gossiper])) {
         // The number of joins per second is limited.
         admit(&mut core, joiner, at(1000 * number));
     }
     drain(&mut core);
     let (mut pushed, mut gossiped, mut asked) = (0, 0, 0);
-    let mut doubted = false;
-    play(&mut core, 42_000, 52_000, |output, _| match output {
+    let mut is_suspected = false;
+    run(&mut core, 42_000, 52_000, |output, _| match output {
         Output::Call { request: Request::Exchange(exchange), .. } => {
             let old = peer_of(output).is_some_and(|peer| peer.name.as_str().starts_with("old"));
-            assert!(!old || exchange.range.is_some(), "a push to who does not hear it");
+            assert!(!old || exchange.range.is_some(), "a broadcast to a node outside gossip");
             pushed += u32::from(exchange.range.is_none());
             gossiped += u32::from(!old && exchange.range.is_some());
             well(output)
         }
         Output::Call { request: Request::IndirectProbe(_), .. } => {
-            assert_eq!(peer_of(output).unwrap().name, hearing.name);
+            assert_eq!(peer_of(output).unwrap().name, gossiper.name);
             asked += 1;
             Mock::Nothing
         }
         Output::Probe { peer, .. } if peer.name == old[0].name => {
-            doubted = true;
+            is_suspected = true;
             fails(output, Failure::Timeout)
         }
         output => well(output),
     });
-    assert!(doubted && asked > 0 && pushed > 0, "{doubted} {asked} {pushed}");
+    assert!(is_suspected && asked > 0 && pushed > 0, "{is_suspected} {asked} {pushed}");
     assert!(gossiped >= 10, "{gossiped} exchanges in ten seconds");
     core.leave(at(52_000));
-    let told = orders(&mut core).filter_map(|output| match output {
+    let notified = orders(&mut core).filter_map(|output| match output {
         Output::Call { peer, request: Request::Exchange(exchange), .. }
             if exchange.entries.iter().any(|entry| entry.line.left) =>
         {
@@ -255,18 +218,15 @@ fn broadcasts_and_indirect_probes_only_go_to_nodes_that_gossip() {
         _ => None,
     });
     assert_eq!(
-        told.map(|peer| peer.name.clone()).collect::<Vec<_>>(),
-        std::slice::from_ref(&hearing.name)
+        notified.map(|peer| peer.name.clone()).collect::<Vec<_>>(),
+        std::slice::from_ref(&gossiper.name)
     );
 }
 
 #[test]
 fn a_node_that_refuses_only_this_bot_stays_alive_in_its_latest_incarnation() {
     for restarts in [true, false] {
-        let (peer, other) = (record("peer"), record("other"));
-        let mut core = core(Config::default());
-        admit(&mut core, &peer, at(0));
-        admit(&mut core, &other, at(0));
+        let (mut core, [peer, other]) = with_members(["peer", "other"]);
         let heir = Arc::new(Record {
             incarnation: canary_core::Incarnation(2),
             instance: canary_core::Instance(99),
@@ -281,25 +241,11 @@ fn a_node_that_refuses_only_this_bot_stays_alive_in_its_latest_incarnation() {
             // A firewall rejects the connections from this core to the other node, but the peer has
             // new data from it.
             if millis % 500 == 0 {
-                let told = if restarts && millis > 5000 { &heir } else { &other };
-                let tale = Heard {
-                    record: Arc::clone(&heir),
-                    changed: 0,
-                    heartbeat: millis,
-                    age: Duration::from_millis(300),
-                    left: false,
-                };
-                let records = if millis > 5000 { vec![tale] } else { Vec::new() };
-                say(
-                    &mut core,
-                    &peer,
-                    Exchange {
-                        entries: vec![relayed(told, millis)],
-                        records,
-                        ..Exchange::default()
-                    },
-                    now,
-                );
+                let latest = if restarts && millis > 5000 { &heir } else { &other };
+                let news = Heard { age: Duration::from_millis(300), ..news_of(&heir, millis) };
+                let records = with_records((millis > 5000).then_some(news));
+                let entries = vec![relayed(latest, millis)];
+                deliver_undrained(&mut core, &peer, Exchange { entries, ..records }, now);
             }
             world.step(&mut core, millis);
             assert_ne!(
@@ -308,14 +254,7 @@ fn a_node_that_refuses_only_this_bot_stays_alive_in_its_latest_incarnation() {
                 "after {millis} ms, restarts: {restarts}"
             );
         }
-        let held = core
-            .snapshot(at(60_000))
-            .members
-            .iter()
-            .find(|member| member.record.name == other.name)
-            .unwrap()
-            .record
-            .instance;
+        let held = core.member(&other.name).unwrap().record.instance;
         assert_eq!(held == heir.instance, restarts);
     }
 }
@@ -344,24 +283,29 @@ fn suspicions_about_half_of_a_mesh_do_not_delay_measurements() {
     for millis in (20..CUT + 40_000).step_by(20) {
         let now = at(millis);
         if millis % 200 == 0 {
-            let news = |node: &Arc<Record>| relayed(node, millis);
-            say(
+            let entries = nodes.iter().map(|node| relayed(node, millis)).collect();
+            deliver_undrained(
                 &mut core,
                 &nodes[0],
-                Exchange { entries: nodes.iter().map(news).collect(), ..Exchange::default() },
+                Exchange { entries, ..Exchange::default() },
                 now,
             );
         }
         // Nodes on the same side suspect the others, too, and send indirect probe requests to this
         // core.
         if millis >= CUT {
-            let suspicion = |index: u64| Suspicion {
+            let of_node = |index: u64| Suspicion {
                 instance: nodes[150 + index as usize % 150].instance,
                 age: Duration::from_millis(1300),
                 refused: false,
             };
-            let suspicions = (0..8).map(|index| suspicion(millis / 20 * 8 + index)).collect();
-            say(&mut core, &nodes[1], Exchange { suspicions, ..Exchange::default() }, now);
+            let suspicions = (0..8).map(|index| of_node(millis / 20 * 8 + index)).collect();
+            deliver_undrained(
+                &mut core,
+                &nodes[1],
+                Exchange { suspicions, ..Exchange::default() },
+                now,
+            );
             core.handle_request(
                 RequestId(millis),
                 Request::IndirectProbe(nodes[150 + (millis / 20) as usize % 150].instance),
