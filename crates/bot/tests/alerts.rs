@@ -1,9 +1,5 @@
 //! Tests alerts with a real Alertmanager and with a webhook.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
-
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener};
@@ -12,17 +8,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use serde_json::Value;
-use support::lab::{Lab, inside};
-use support::pki::{Authority, Directory, GOOD};
-use support::tools::{Running, program, said, skip};
-use support::web::secured;
-use support::{
-    Bot, Plan, beside_others, bot_command, counted, free_ports, get_with, own_address, patience,
-    plans, settle, wait, wait_at_rest,
+use crate::support::lab::{Lab, inside};
+use crate::support::pki::{Authority, Directory, GOOD};
+use crate::support::tools::{Running, program, said, skip};
+use crate::support::web::secured;
+use crate::support::{
+    Bot, beside_others, bot_command, counted, eventually, free_port_at, get_with, mesh_of,
+    own_address, patience, plans_with, secs, wait, wait_at_rest,
 };
+use serde_json::Value;
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = secs(60);
 
 /// A webhook that stores what it gets.
 struct Webhook {
@@ -92,13 +88,7 @@ fn receive(stream: &mut (impl Read + Write), store: &Mutex<Vec<Value>>) -> Optio
 
 /// Starts a mesh that sends alerts to this URL.
 fn alerting(count: usize, url: &str) -> Vec<Bot> {
-    let mut plans = plans(count);
-    for plan in &mut plans {
-        plan.add(&["--alert-url", url]);
-    }
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    bots
+    mesh_of(&plans_with(count, &["--alert-url", url]))
 }
 
 /// Lets an Alertmanager listen at an address and notify a webhook. Returns its address and port.
@@ -108,7 +98,7 @@ fn configure(
     directory: &Directory,
     notified: &Webhook,
 ) -> SocketAddr {
-    let server = SocketAddr::new(address, free_ports(address, 1)[0]);
+    let server = free_port_at(address);
     let config = format!(
         "route: {{ receiver: all, group_by: [incident], group_wait: 1s, group_interval: 1s }}\n\
          receivers: [{{ name: all, webhook_configs: [{{ url: 'http://{}/' }}] }}]\n",
@@ -192,7 +182,7 @@ fn a_webhook_gets_one_message_when_an_incident_opens_and_one_when_it_ends() {
     let opened = wait(patience(MINUTE), || is_shown("Critical: bot-02 has been unreachable", 0));
     assert!(opened.is_some(), "{:?}\n{}", webhook.texts(), bots[0].logged());
     // The turn of the second bot passes.
-    let repeated = wait(Duration::from_secs(20), || texts().len() > 1);
+    let repeated = wait(secs(20), || texts().len() > 1);
     assert!(repeated.is_none(), "{:?}", webhook.texts());
     let _back = dead.plan.start();
     let ended = wait(patience(MINUTE), || is_shown("Over after ", 1));
@@ -221,8 +211,7 @@ fn a_test_alert_tells_what_the_receiver_answers() {
             "Over: The test alert of canary-bot on owl has ended."
         ]
     );
-    let nothing = own_address();
-    let nothing = SocketAddr::new(nothing, free_ports(nothing, 1)[0]);
+    let nothing = free_port_at(own_address());
     let (works, text) = test(&format!("http://{nothing}/hooks/a-secret"));
     assert!(!works && text.contains("Connection refused") && !text.contains("a-secret"), "{text}");
 }
@@ -321,7 +310,7 @@ fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is
         };
         let is_shown =
             || bot.incidents().iter().any(has_advice) && bot.ask(&["status"]).1.contains(end);
-        assert!(wait(patience(MINUTE), is_shown).is_some(), "{:#?}", bot.incidents());
+        eventually!(patience(MINUTE), is_shown, "{:#?}", bot.incidents());
     }
 }
 
@@ -371,7 +360,7 @@ fn broken_promise(seed: u64) -> Option<String> {
     let (directory, notified) = (Directory::new(), Webhook::start());
     let server = configure(&mut alertmanager, lab.address(254), &directory, &notified);
     let _alertmanager = Running::start(&mut alertmanager);
-    assert!(wait(patience(MINUTE), || shown(server).is_some()).is_some());
+    eventually!(patience(MINUTE), || shown(server).is_some());
     let mut bots = in_zones(&lab, 3, |_| vec![format!("--alert-url=http://{server}")]);
     let mut expected = BTreeSet::new();
     let is_cut = seed.is_multiple_of(2);
@@ -396,7 +385,7 @@ fn broken_promise(seed: u64) -> Option<String> {
     let expected = Some(Vec::from_iter(expected));
     wait_at_rest(patience(MINUTE * 3), 3, || shown(server) == expected);
     // The next bot has its turn, and the other side of the cut reports it.
-    wait_at_rest(Duration::from_secs(20), 3, || shown(server) != expected);
+    wait_at_rest(secs(20), 3, || shown(server) != expected);
     let got = notified.got.lock().unwrap();
     let alerts = got.iter().flat_map(|message| message["alerts"].as_array()).flatten();
     let alerts: BTreeSet<_> = alerts

@@ -1,37 +1,23 @@
 //! Tests the API port with clients that the bot does not trust.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use support::pki::Directory;
-use support::{
-    Bot, Plan, TOKEN, beside_others, bot_command, get, get_json, get_with, mesh, plans, settle,
-    stderr, stdout, wait,
+use crate::support::pki::Directory;
+use crate::support::{
+    Bot, Plan, Sample, TOKEN, assert_contains, beside_others, bot_command, eventually, get,
+    get_json, get_with, mesh, mesh_of, plans, plans_with, secs, stderr, stdout, wait,
 };
-
-fn secs(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
 
 #[test]
 fn the_metrics_level_sets_the_detail_of_each_pair() {
     let _turn = beside_others();
     let mut plans = plans(3);
-    plans[0].more = vec![
-        "--metrics-level".to_owned(),
-        "off".to_owned(),
-        "--metrics-legacy".to_owned(),
-        "off".to_owned(),
-    ];
-    plans[1].more = vec!["--metrics-level".to_owned(), "pairs".to_owned()];
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    plans[0].add(&["--metrics-level", "off", "--metrics-legacy", "off"]);
+    plans[1].add(&["--metrics-level", "pairs"]);
+    let bots = mesh_of(&plans);
     let has = |bot: &Bot, name: &str| !bot.series(name).is_empty();
     for (name, off, pairs, histograms) in [
         ("canary_mesh_members", true, true, true),
@@ -41,16 +27,13 @@ fn the_metrics_level_sets_the_detail_of_each_pair() {
         ("rtt_bucket", false, false, true),
         ("node_count", false, true, true),
     ] {
-        assert_eq!(
-            [has(&bots[0], name), has(&bots[1], name), has(&bots[2], name)],
-            [off, pairs, histograms],
-            "{name}"
-        );
+        let found = [0, 1, 2].map(|bot| has(&bots[bot], name));
+        assert_eq!(found, [off, pairs, histograms], "{name}");
     }
 }
 
 #[test]
-fn the_originals_answers_are_spelled_as_the_original_spells_them() {
+fn api_v1_answers_in_the_format_of_old_bots() {
     let _turn = beside_others();
     let bots = mesh(3);
     let nodes = get_json(bots[1].api(), "/api/v1/nodes").unwrap();
@@ -62,16 +45,9 @@ fn the_originals_answers_are_spelled_as_the_original_spells_them() {
     let samples = bots[1].samples();
     assert_eq!(samples.len(), 3 * 2 * 2);
     for sample in &samples {
-        let ts = sample.ts.as_bytes();
-        assert!(
-            sample.ts.ends_with(" +0000 UTC")
-                && ts[4] == b'-'
-                && ts[10] == b' '
-                && ts[13] == b':'
-                && ts.len() == 29,
-            "{}",
-            sample.ts
-        );
+        let shape = sample.ts.replace(|c: char| c.is_ascii_digit(), "0");
+        assert_eq!(shape, "0000-00-00 00:00:00 +0000 UTC");
+        assert!(sample.ts.ends_with(" +0000 UTC"), "{}", sample.ts);
         assert!(sample.nanos.is_some_and(|nanos| nanos > 1_000), "{sample:?}");
     }
     let kinds: BTreeSet<_> = samples.iter().map(|sample| sample.kind.as_str()).collect();
@@ -80,7 +56,7 @@ fn the_originals_answers_are_spelled_as_the_original_spells_them() {
     let mut lonely = plans(1).remove(0);
     lonely.seeds.clear();
     let lonely = lonely.start();
-    assert!(wait(secs(5), || lonely.nodes().is_some()).is_some());
+    eventually!(secs(5), || lonely.nodes().is_some());
     assert_eq!(get(lonely.api(), "/api/v1/samples").unwrap().body, "{}");
 }
 
@@ -88,55 +64,33 @@ fn the_originals_answers_are_spelled_as_the_original_spells_them() {
 fn a_failed_pair_is_nan_and_counted() {
     let _turn = beside_others();
     // Short timeouts make probes fail before the node is considered dead.
-    let mut plans = plans(3);
-    for plan in &mut plans {
-        plan.more =
-            ["--probe-timeout", "200ms", "--probe-interval", "300ms"].map(str::to_owned).to_vec();
-    }
-    let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let mut bots =
+        mesh_of(&plans_with(3, &["--probe-timeout", "200ms", "--probe-interval", "300ms"]));
     let victim = bots.pop().unwrap();
     victim.signal("STOP");
+    let timeouts = || probes(&bots[0], victim.name(), "timeout");
     let mut counted = None;
     let failed = wait(secs(3), || {
-        counted = metric(
-            &bots[0],
-            "canary_probes_total",
-            &[("target", victim.name()), ("result", "timeout")],
-        )
-        .or(counted);
-        let failed = |sample: &support::Sample| {
-            sample.from == bots[1].name() && sample.to == victim.name() && sample.nanos.is_none()
-        };
-        bots[0].samples().iter().any(failed) && counted.is_some_and(|count| count >= 1.0)
+        counted = timeouts().or(counted);
+        bots[0].has_sample(bots[1].name(), victim.name(), false) && counted >= Some(1.0)
     });
     assert!(failed.is_some(), "every bot serves that the pair failed; counted {counted:?}");
     // The samples of a dead node disappear. Its series stay and continue to count, because alerts
     // use them.
-    let dead = wait(secs(30), || {
+    eventually!(secs(30), || {
         metric(&bots[0], "canary_mesh_members", &[("state", "dead")]) == Some(1.0)
     });
-    assert!(dead.is_some());
     assert_eq!(metric(&bots[0], "canary_mesh_node_up", &[("node", victim.name())]), Some(0.0));
-    let timeouts = || {
-        metric(&bots[0], "canary_probes_total", &[("target", victim.name()), ("result", "timeout")])
-    };
     let at_death = timeouts().expect("its series are there");
-    assert!(
-        wait(secs(60), || timeouts().is_some_and(|count| count > at_death)).is_some(),
+    eventually!(
+        secs(60),
+        || timeouts().is_some_and(|count| count > at_death),
         "the outage goes on"
     );
-    assert_eq!(
-        metric(&bots[0], "rtt_count", &[("to", victim.name())]),
-        None,
-        "the original's series vanish with the node"
-    );
-    assert!(
-        bots[0]
-            .samples()
-            .iter()
-            .all(|sample| sample.to != victim.name() && sample.from != victim.name())
-    );
+    let legacy = metric(&bots[0], "rtt_count", &[("to", victim.name())]);
+    assert_eq!(legacy, None, "the series of old bots vanish with the node");
+    let is_of_victim = |sample: &Sample| sample.to == victim.name() || sample.from == victim.name();
+    assert!(!bots[0].samples().iter().any(is_of_victim));
 }
 
 #[test]
@@ -144,11 +98,8 @@ fn a_healthy_mesh_has_a_verdict_and_no_incidents_at_every_bot_and_status_says_so
     let _turn = beside_others();
     let bots = mesh(3);
     for bot in &bots {
-        assert!(
-            wait(secs(5), || bot.verdict()["verdict"] == "All 3 nodes reach each other.").is_some(),
-            "{}",
-            bot.verdict()
-        );
+        let is_well = || bot.sentence() == "All 3 nodes reach each other.";
+        eventually!(secs(5), is_well, "{}", bot.verdict());
         let verdict = bot.verdict();
         assert_eq!(
             (&verdict["healthy"], &verdict["severity"], &verdict["node"]),
@@ -160,18 +111,13 @@ fn a_healthy_mesh_has_a_verdict_and_no_incidents_at_every_bot_and_status_says_so
             get_json(bot.api(), "/api/v2/incidents").unwrap(),
             serde_json::json!({ "incidents": [] })
         );
-        assert!(
-            metric(bot, "canary_incidents", &[("kind", "bot_down"), ("severity", "critical")])
-                .is_some_and(|open| open == 0.0)
-        );
+        let labels = [("kind", "bot_down"), ("severity", "critical")];
+        assert_eq!(metric(bot, "canary_incidents", &labels), Some(0.0));
     }
     for query in ["?state=broken", "?since=yesterday"] {
         let answer = get(bots[0].api(), &format!("/api/v2/incidents{query}")).unwrap();
-        assert!(
-            answer.status == 400 && answer.headers.contains("application/problem+json"),
-            "{query}: {}",
-            answer.body
-        );
+        assert_eq!(answer.status, 400, "{query}: {}", answer.body);
+        assert_contains(&answer.headers, &["application/problem+json"]);
     }
     let status = |token: &str| {
         let (directory, server) = (Directory::new(), format!("http://{}", bots[0].api()));
@@ -181,19 +127,12 @@ fn a_healthy_mesh_has_a_verdict_and_no_incidents_at_every_bot_and_status_says_so
         (output.status.code(), stdout(&output) + &stderr(&output))
     };
     let (code, said) = status(TOKEN);
-    assert!(
-        code == Some(0)
-            && said.starts_with("All 3 nodes reach each other.\n")
-            && said.ends_with("incidents  none\n"),
-        "{said}"
-    );
+    assert_eq!(code, Some(0), "{said}");
+    assert!(said.starts_with("All 3 nodes reach each other.\n"), "{said}");
+    assert!(said.ends_with("incidents  none\n"), "{said}");
     let (code, said) = status("another-token");
-    assert!(
-        code == Some(1)
-            && said.contains("give another by --token-file")
-            && !said.contains("another-token"),
-        "{said}"
-    );
+    assert!(code == Some(1) && !said.contains("another-token"), "{said}");
+    assert_contains(&said, &["give another by --token-file"]);
 }
 
 #[test]
@@ -202,11 +141,8 @@ fn everything_but_the_health_paths_wants_a_token() {
     let bot = lone_bot();
     for path in ["/api/v2/verdict", "/api/v2/stream", "/api/v2/no/such/path"] {
         let answer = get_with(bot.api(), path, "Authorization: Bearer nonsense\r\n").unwrap();
-        assert!(
-            answer.status == 401 && answer.headers.contains("application/problem+json"),
-            "{path}: {answer:?}"
-        );
-        assert!(answer.headers.contains("www-authenticate: bearer"), "{}", answer.headers);
+        assert_eq!(answer.status, 401, "{path}: {answer:?}");
+        assert_contains(&answer.headers, &["application/problem+json", "www-authenticate: bearer"]);
     }
     for path in ["/api/v1/samples", "/api/v1/nodes", "/version", "/no/such/path"] {
         let answer = get_with(bot.api(), path, "").unwrap();
@@ -215,7 +151,7 @@ fn everything_but_the_health_paths_wants_a_token() {
             (401, r#"{"code":16,"message":"no token provided"}"#),
             "{path}"
         );
-        assert!(answer.headers.contains("www-authenticate: bearer"), "{}", answer.headers);
+        assert_contains(&answer.headers, &["www-authenticate: bearer"]);
         let answer = get_with(bot.api(), path, "Authorization: Bearer nonsense\r\n").unwrap();
         assert_eq!(
             (answer.status, answer.body.as_str()),
@@ -234,12 +170,14 @@ fn everything_but_the_health_paths_wants_a_token() {
 
 fn lone_bot() -> Bot {
     let bot = plans(1).remove(0).start();
-    assert!(
-        wait(secs(5), || get_with(bot.api(), "/readyz", "")
-            .is_ok_and(|answer| answer.status == 200))
-        .is_some()
-    );
+    let is_ready = || get_with(bot.api(), "/readyz", "").is_ok_and(|answer| answer.status == 200);
+    eventually!(secs(5), is_ready);
     bot
+}
+
+/// Returns how many probes of a target had this result.
+fn probes(bot: &Bot, target: &str, result: &str) -> Option<f64> {
+    metric(bot, "canary_probes_total", &[("target", target), ("result", result)])
 }
 
 /// Returns the value of one series in `/metrics`.
@@ -256,14 +194,13 @@ fn metric(bot: &Bot, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
 }
 
 #[test]
-fn metrics_hold_the_whole_table_and_the_originals_two_families() {
+fn metrics_hold_the_whole_table_and_the_two_families_of_old_bots() {
     let _turn = beside_others();
     let bots = mesh(3);
     let answer = get(bots[0].api(), "/metrics").unwrap();
-    assert!(
-        answer.headers.contains("content-type: application/openmetrics-text; version=1.0.0"),
-        "{}",
-        answer.headers
+    assert_contains(
+        &answer.headers,
+        &["content-type: application/openmetrics-text; version=1.0.0"],
     );
     assert!(answer.body.ends_with("# EOF\n"));
     let explained = include_str!("../../../docs/security.md");
@@ -304,25 +241,12 @@ fn metrics_hold_the_whole_table_and_the_originals_two_families() {
     for bound in [
         "0.005", "0.01", "0.025", "0.05", "0.1", "0.25", "0.5", "1.0", "2.5", "5.0", "10.0", "+Inf",
     ] {
-        assert!(
-            metric(
-                &bots[0],
-                "rtt_bucket",
-                &[("type", "rtt_total"), ("to", "bot-01"), ("le", bound)]
-            )
-            .is_some(),
-            "{bound}"
-        );
+        let labels = [("type", "rtt_total"), ("to", "bot-01"), ("le", bound)];
+        assert!(metric(&bots[0], "rtt_bucket", &labels).is_some(), "{bound}");
     }
     // Counters exist before the first event.
-    assert_eq!(
-        metric(&bots[0], "canary_probes_total", &[("target", "bot-02"), ("result", "identity")]),
-        Some(0.0)
-    );
-    assert!(
-        metric(&bots[0], "canary_probes_total", &[("target", "bot-02"), ("result", "success")])
-            .is_some_and(|count| count >= 1.0)
-    );
+    assert_eq!(probes(&bots[0], "bot-02", "identity"), Some(0.0));
+    assert!(probes(&bots[0], "bot-02", "success") >= Some(1.0));
 }
 
 /// Whether the other side has closed the connection. A timeout does not count.
@@ -338,6 +262,8 @@ fn slow_and_greedy_clients_do_not_affect_others() {
     let _turn = beside_others();
     let bots = mesh(3);
     // The connections send nothing, never finish their headers, or never read the response.
+    let request =
+        format!("GET /metrics HTTP/1.1\r\nHost: bot\r\nAuthorization: Bearer {TOKEN}\r\n\r\n");
     let mut greedy = Vec::new();
     for kind in 0..300 {
         let Ok(mut stream) = TcpStream::connect(bots[0].api()) else { continue };
@@ -345,13 +271,7 @@ fn slow_and_greedy_clients_do_not_affect_others() {
         let _ = match kind % 3 {
             0 => Ok(()),
             1 => stream.write_all(b"GET /api/v1/samples HTTP/1.1\r\nHost: bot\r\nX-Slow: "),
-            _ => stream.write_all(
-                format!(
-                    "GET /metrics HTTP/1.1\r\nHost: bot\r\nAuthorization: Bearer {TOKEN}\r\n\r\n"
-                )
-                .repeat(200)
-                .as_bytes(),
-            ),
+            _ => stream.write_all(request.repeat(200).as_bytes()),
         };
         greedy.push(stream);
     }
@@ -360,14 +280,10 @@ fn slow_and_greedy_clients_do_not_affect_others() {
     let closed = greedy.iter_mut().filter_map(|stream| closed(stream).then_some(())).count();
     assert!(closed >= 300 - 128, "{closed} were closed");
     drop(greedy.split_off(100));
-    assert!(wait(secs(5), || bots[0].nodes().is_some_and(|known| known.len() == 2)).is_some());
-    let probes =
-        || metric(&bots[0], "canary_probes_total", &[("target", "bot-01"), ("result", "success")]);
-    let before = probes().unwrap();
-    assert!(
-        wait(secs(10), || probes().is_some_and(|count| count >= before + 2.0)).is_some(),
-        "it goes on measuring"
-    );
+    eventually!(secs(5), || bots[0].lists_count(2));
+    let successes = || probes(&bots[0], "bot-01", "success");
+    let before = successes().unwrap();
+    eventually!(secs(10), || successes() >= Some(before + 2.0), "it goes on measuring");
     let long = format!("X-Long: {}\r\n", "a".repeat(100_000));
     assert!(get_with(bots[0].api(), "/livez", &long).map_or(true, |answer| answer.status == 431));
     assert_eq!(bots[0].nodes().map(|known| known.len()), Some(2));
@@ -379,26 +295,15 @@ fn a_name_without_addresses_is_a_target_that_does_not_admit() {
     let plan = Plan { seeds: vec!["dns:no.invalid:80".to_owned()], ..plans(1).remove(0) };
     let bot = plan.start();
     let failing = || metric(&bot, "canary_mesh_targets_failing", &[]) == Some(1.0);
-    assert!(wait(Duration::from_secs(20), failing).is_some());
-    assert!(
-        wait(Duration::from_secs(20), || bot.logged().contains("no.invalid")).is_some(),
-        "{}",
-        bot.logged()
-    );
+    eventually!(secs(20), failing);
+    bot.wait_for_log(secs(20), "no.invalid");
 }
 
 #[test]
 fn no_token_is_in_a_log_whatever_is_logged() {
     let _turn = beside_others();
-    let mut plans = plans(2);
-    for plan in &mut plans {
-        plan.more =
-            ["--mesh-token", "of-the-mesh-and-nobodys", "--debug-grpc", "--log-level", "trace"]
-                .map(str::to_owned)
-                .to_vec();
-    }
-    let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let flags = ["--mesh-token", "of-the-mesh-and-nobodys", "--debug-grpc", "--log-level", "trace"];
+    let mut bots = mesh_of(&plans_with(2, &flags));
     assert_eq!(get(bots[0].api(), "/api/v1/samples").unwrap().status, 200);
     for bot in &mut bots {
         let log = bot.log();

@@ -2,9 +2,6 @@
 //! values are rejected, and runs the result.
 
 #![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
 
 mod values;
 
@@ -12,12 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
+use crate::support::lab::{Lab, NameServer, ResolverFile};
+use crate::support::pki::Directory;
+use crate::support::tools::{
+    helm, kubernetes_validate, node_with, program, python, run_with_input, said,
+};
+use crate::support::{
+    Bot, Plan, TOKEN, alone, assert_contains, bot_command, get_json, secs, stderr, wait,
+};
 use serde_json::Value;
-use support::lab::{Lab, NameServer, ResolverFile};
-use support::tools::{helm, kubernetes_validate, node_with, program, python, said};
-use support::{Plan, TOKEN, alone, bot_command, get_json, wait};
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/canary-bot");
 
@@ -49,16 +50,8 @@ fn parsed(manifests: &str) -> Vec<Value> {
     let script = "import json,sys,yaml\nclass Strict(yaml.SafeLoader): pass\n\
                   def once(loader, node):\n keys=[loader.construct_object(k) for k,_ in node.value]\n assert len(keys)==len(set(keys)), keys\n return yaml.SafeLoader.construct_mapping(loader, node, deep=True)\n\
                   Strict.add_constructor('tag:yaml.org,2002:map', once)\njson.dump([d for d in yaml.load_all(sys.stdin, Strict) if d], sys.stdout)";
-    let mut child = python()
-        .unwrap()
-        .args(["-c", script])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    child.stdin.take().unwrap().write_all(manifests.as_bytes()).unwrap();
-    let output = child.wait_with_output().unwrap();
-    assert!(output.status.success(), "this is no YAML:\n{manifests}");
+    let output = run_with_input(python().unwrap().args(["-c", script]), manifests.as_bytes());
+    assert!(output.status.success(), "this is no YAML: {}\n{manifests}", stderr(&output));
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
@@ -123,8 +116,7 @@ fn every_value_file_renders_the_same_twice_by_both_helms_and_is_valid_from_the_o
     }
     let files = value_files();
     assert!(files.len() >= 10, "{files:?}");
-    let directory = std::env::temp_dir().join(format!("canary-chart-{}", std::process::id()));
-    std::fs::create_dir_all(&directory).unwrap();
+    let directory = Directory::new();
     for file in &files {
         let path = file.to_str().unwrap();
         let (done, lint) = said(helm().unwrap().args(["lint", "--strict", CHART, "-f", path]));
@@ -132,8 +124,7 @@ fn every_value_file_renders_the_same_twice_by_both_helms_and_is_valid_from_the_o
         let (done, manifests) = render(&["-f", path]);
         assert!(done, "{path}: {manifests}");
         assert_eq!(render(&["-f", path]).1, manifests, "{path}: not the same twice");
-        let written = directory.join("manifests.yaml");
-        std::fs::write(&written, &manifests).unwrap();
+        let written = directory.write("manifests.yaml", &manifests);
         for version in KUBERNETES {
             let (done, why) = said(
                 kubernetes_validate().unwrap().args(["--strict", "-k", version]).arg(&written),
@@ -144,13 +135,8 @@ fn every_value_file_renders_the_same_twice_by_both_helms_and_is_valid_from_the_o
         let pod = &workload(&all)["spec"]["template"];
         let container = &pod["spec"]["containers"][0];
         assert_eq!(pod["spec"]["enableServiceLinks"], false, "{path}");
-        assert_eq!(
-            (
-                &container["securityContext"]["allowPrivilegeEscalation"],
-                &pod["spec"]["securityContext"]["runAsNonRoot"]
-            ),
-            (&false.into(), &true.into())
-        );
+        assert_eq!(container["securityContext"]["allowPrivilegeEscalation"], false, "{path}");
+        assert_eq!(pod["spec"]["securityContext"]["runAsNonRoot"], true, "{path}");
         for mount in container["volumeMounts"].as_array().into_iter().flatten() {
             assert!(mount["mountPath"].as_str().unwrap().starts_with('/'), "{path}: {mount}");
         }
@@ -222,7 +208,6 @@ fn every_value_file_renders_the_same_twice_by_both_helms_and_is_valid_from_the_o
         let ours = parsed(&render(&["-f", path]).1).len();
         assert_eq!(counts[path], ours, "{path}: Helm 4 makes another number of manifests");
     }
-    let _ = std::fs::remove_dir_all(directory);
 }
 
 /// API groups of custom resources, and the packages with their type definitions.
@@ -244,13 +229,8 @@ fn custom_resources_are_valid(manifests: &[Value]) -> (bool, String) {
         };
         imports.insert(format!("import {{ {kind} }} from \"{package}/{version}/{kind}\";\n"));
         // The class sets these two fields itself.
-        let rest: serde_json::Map<_, _> = manifest
-            .as_object()
-            .unwrap()
-            .clone()
-            .into_iter()
-            .filter(|(key, _)| key != "apiVersion" && key != "kind")
-            .collect();
+        let mut rest = manifest.as_object().unwrap().clone();
+        rest.retain(|key, _| key != "apiVersion" && key != "kind");
         checks.push_str(&format!("new {kind}({}).validate();\n", Value::from(rest)));
     }
     // The file is next to the packages, so that its imports are found.
@@ -304,7 +284,7 @@ fn custom_resources_are_what_their_authors_define() {
 }
 
 #[test]
-fn the_checker_of_policies_fails_on_what_the_originals_chart_made() {
+fn the_checker_of_policies_fails_on_the_chart_of_old_bots() {
     let bot = serde_json::json!({ "labels": { "app.kubernetes.io/name": "canary-bot" } });
     let port =
         |name: &str, number: u16| serde_json::json!({ "name": name, "containerPort": number });
@@ -348,24 +328,20 @@ fn values_that_cannot_work_are_refused_with_what_to_do() {
 }
 
 #[test]
-fn the_commands_of_the_originals_manual_make_two_bots_that_find_each_other() {
+fn the_helm_commands_of_old_bots_make_two_bots_that_find_each_other() {
     if !tools_are_there() {
         return;
     }
     let mut services = Vec::new();
     let mut wanted = Vec::new();
     for (release, other) in [("canary-00", "canary-01"), ("canary-01", "canary-00")] {
-        let set = |key: &str, value: &str| ["--set".to_owned(), format!("mesh.{key}={value}")];
         let join = format!("{release}-canary-bot-mesh:8081");
         let target = format!("{other}-canary-bot-mesh:8081");
-        let settings = [
-            set("MESH_NAME", release),
-            set("MESH_JOIN_ADDRESS", &join),
-            set("MESH_TARGET", &target),
-        ]
-        .concat();
+        let settings = format!(
+            "mesh.MESH_NAME={release},mesh.MESH_JOIN_ADDRESS={join},mesh.MESH_TARGET={target}"
+        );
         let (done, manifests) =
-            said(helm().unwrap().args(["template", release, CHART]).args(&settings));
+            said(helm().unwrap().args(["template", release, CHART, "--set", &settings]));
         assert!(done, "{manifests}");
         let all = parsed(&manifests);
         assert_eq!(workload(&all)["kind"], "Deployment");
@@ -377,11 +353,8 @@ fn the_commands_of_the_originals_manual_make_two_bots_that_find_each_other() {
         wanted.push(target);
         for service in of_kind(&all, "Service") {
             for port in service["spec"]["ports"].as_array().unwrap() {
-                services.push(format!(
-                    "{}:{}",
-                    service["metadata"]["name"].as_str().unwrap(),
-                    port["port"]
-                ));
+                let name = service["metadata"]["name"].as_str().unwrap();
+                services.push(format!("{name}:{}", port["port"]));
             }
         }
     }
@@ -397,18 +370,10 @@ fn manifests_for_those_without_helm_are_what_the_chart_makes() {
         return;
     }
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/kubernetes/canary-bot.yaml");
-    let values = [
-        "--set",
-        "auth.existingSecret.name=canary-api",
-        "--set",
-        "meshToken.existingSecret.name=canary-mesh",
-    ];
+    let secrets = "auth.existingSecret.name=canary-api,meshToken.existingSecret.name=canary-mesh";
     let mut command = helm().unwrap();
-    let (done, manifests) = said(
-        command
-            .args(["template", "canary", CHART, "--namespace", "canary", "--skip-tests"])
-            .args(values),
-    );
+    command.args(["template", "canary", CHART, "--namespace", "canary", "--skip-tests"]);
+    let (done, manifests) = said(command.args(["--set", secrets]));
     assert!(done, "{manifests}");
     let text = format!(
         "# Made from charts/canary-bot by the test chart.rs with UPDATE_GOLDEN=1; deploy/kubernetes/README.md says how to use it.\n{manifests}"
@@ -424,29 +389,18 @@ fn manifests_for_those_without_helm_are_what_the_chart_makes() {
 
 /// Starts the container of a pod on a host of the lab, with the same arguments, variables, user and
 /// mounts.
-fn start_pod(
-    lab: &Lab,
-    number: u8,
-    manifests: &[Value],
-    secrets: &BTreeMap<&str, &str>,
-) -> support::Bot {
+fn start_pod(lab: &Lab, number: u8, manifests: &[Value], secrets: &BTreeMap<&str, &str>) -> Bot {
     let pod = &workload(manifests)["spec"]["template"]["spec"];
     let container = &pod["containers"][0];
     let node = format!("node-{number}");
     let mut variables: BTreeMap<String, String> = BTreeMap::new();
     for source in container["envFrom"].as_array().unwrap() {
         let name = &source["configMapRef"]["name"];
-        let data = of_kind(manifests, "ConfigMap")
-            .into_iter()
-            .find(|map| map["metadata"]["name"] == *name)
-            .unwrap()["data"]
-            .clone();
-        variables.extend(
-            data.as_object()
-                .unwrap()
-                .iter()
-                .map(|(key, value)| (key.clone(), value.as_str().unwrap().to_owned())),
-        );
+        let maps = of_kind(manifests, "ConfigMap");
+        let map = maps.iter().find(|map| map["metadata"]["name"] == *name).unwrap();
+        for (key, value) in map["data"].as_object().unwrap() {
+            variables.insert(key.clone(), value.as_str().unwrap().to_owned());
+        }
     }
     for variable in container["env"].as_array().unwrap() {
         let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
@@ -460,12 +414,8 @@ fn start_pod(
     // written to the real root.
     let mut mounts = String::from("mount -t tmpfs -o mode=755 none /etc/canary-bot");
     for mount in container["volumeMounts"].as_array().unwrap() {
-        let volume = pod["volumes"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .find(|volume| volume["name"] == mount["name"])
-            .unwrap();
+        let mut volumes = pod["volumes"].as_array().unwrap().iter();
+        let volume = volumes.find(|volume| volume["name"] == mount["name"]).unwrap();
         // The history is optional, so this bot runs without its volume.
         if volume["emptyDir"].is_object() {
             continue;
@@ -482,12 +432,7 @@ fn start_pod(
     }
     let user = pod["securityContext"]["runAsUser"].as_u64().unwrap();
     let program = env!("CARGO_BIN_EXE_canary-bot");
-    let arguments: Vec<_> = container["args"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|argument| argument.as_str().unwrap())
-        .collect();
+    let arguments: Vec<String> = serde_json::from_value(container["args"].clone()).unwrap();
     let run = format!(
         "{mounts} && exec setpriv --reuid {user} --regid {user} --clear-groups --bounding-set=-all --no-new-privs {program} {}",
         arguments.join(" ")
@@ -499,15 +444,7 @@ fn start_pod(
         .envs(&variables);
     command.env("PATH", std::env::var_os("PATH").unwrap_or_default());
     command.stderr(Stdio::piped());
-    let plan = Plan {
-        name: node,
-        address: lab.address(number),
-        mesh_port: 8081,
-        api_port: 8080,
-        seeds: Vec::new(),
-        more: Vec::new(),
-    };
-    plan.start_bare(command)
+    Plan::at(&node, lab.address(number)).start_bare(command)
 }
 
 #[test]
@@ -543,49 +480,33 @@ fn the_pods_of_a_daemon_set_find_each_other_by_the_headless_service_and_measure(
     let secrets = BTreeMap::from([("api", TOKEN), ("mesh", "between-the-bots")]);
     let mut bots: Vec<_> =
         (1..=3).map(|number| start_pod(&lab, number, &manifests, &secrets)).collect();
-    let whole = wait(Duration::from_secs(30), || {
+    let whole = wait(secs(30), || {
         bots.iter().all(|bot| {
             let verdict = get_json(bot.api(), "/api/v2/verdict").unwrap_or_default();
             verdict["pairs"]["ok"] == 6 && verdict["nodes"]["known"] == 3
         })
     });
     eprintln!("three pods measure each other after {whole:.1?}");
-    let logs: Vec<_> = bots.iter().map(support::Bot::logged).collect();
+    let logs: Vec<_> = bots.iter().map(Bot::logged).collect();
     if made {
         let _ = std::fs::remove_dir("/etc/canary-bot");
     }
     assert!(whole.is_some(), "{logs:#?}");
-    assert!(
-        logs[0].contains("name=node-1")
-            && logs[0].contains("mesh_token=\"yes\"")
-            && logs[0].contains("this is no pod"),
-        "{}",
-        logs[0]
-    );
+    assert_contains(&logs[0], &["name=node-1", "mesh_token=\"yes\"", "this is no pod"]);
     assert!(!logs[0].contains("others on this host may"), "{}", logs[0]);
     // Kubernetes stops a container with SIGTERM and waits.
     for bot in &mut bots {
         bot.signal("TERM");
-        assert!(
-            bot.ended(Duration::from_secs(3)).is_some_and(|status| status.success()),
-            "{}",
-            bot.logged()
-        );
+        assert!(bot.ended(secs(3)).is_some_and(|status| status.success()), "{}", bot.logged());
     }
 }
 
 #[test]
 fn the_schema_knows_every_variable_of_the_bot_and_no_other() {
-    let schema: Value = serde_json::from_str(
-        &std::fs::read_to_string(format!("{CHART}/values.schema.json")).unwrap(),
-    )
-    .unwrap();
-    let known: BTreeSet<_> = schema["properties"]["mesh"]["propertyNames"]["enum"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|name| name.as_str().unwrap().to_owned())
-        .collect();
+    let schema = std::fs::read_to_string(format!("{CHART}/values.schema.json")).unwrap();
+    let schema: Value = serde_json::from_str(&schema).unwrap();
+    let known = schema["properties"]["mesh"]["propertyNames"]["enum"].clone();
+    let known: BTreeSet<String> = serde_json::from_value(known).unwrap();
     let (done, help) = said(bot_command().arg("--help"));
     let words = help.split(|c: char| !c.is_ascii_uppercase() && c != '_');
     // The chart of the old (Go) bot writes some names with a dash.

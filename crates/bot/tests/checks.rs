@@ -2,27 +2,23 @@
 //! route of each host ends in another namespace, so no packet leaves this machine.
 
 #![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
-use support::lab::{Lab, NameServer, ResolverFile, inside, ip};
-use support::pki::{Authority, Directory, GOOD, Kind};
-use support::tools::skip;
-use support::web::{secured, serve};
-use support::{
-    Bot, Plan, beside_others, counted, free_ports, get, get_json, own_address, patience, plans,
-    settle, wait,
+use crate::support::lab::{Lab, NameServer, ResolverFile, inside, ip};
+use crate::support::pki::{Authority, Directory, GOOD, Kind};
+use crate::support::tools::skip;
+use crate::support::web::{secured, serve};
+use crate::support::{
+    Bot, Plan, beside_others, counted, eventually, free_port_at, get, get_json, own_address,
+    patience, plans_with, secs, settle, wait,
 };
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = secs(60);
 
 /// The state of each check, and for how many hosts the service works, as a bot reports it.
 fn states(bot: &Bot) -> BTreeMap<String, String> {
@@ -35,9 +31,7 @@ fn states(bot: &Bot) -> BTreeMap<String, String> {
 
 /// The summaries of all open incidents.
 fn incidents(bot: &Bot) -> Vec<String> {
-    let answer = get_json(bot.api(), "/api/v2/incidents?state=open").unwrap_or_default();
-    let open = answer["incidents"].as_array().cloned().unwrap_or_default();
-    open.iter().map(|incident| incident["summary"].as_str().unwrap().to_owned()).collect()
+    bot.incidents().iter().map(|open| open["summary"].as_str().unwrap().to_owned()).collect()
 }
 
 /// Waits until each bot has exactly these open incidents.
@@ -85,20 +79,12 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
         "https://web.lab.example:8444/".to_owned(),
         format!("closed:{}", at(2323)),
     ];
-    let more = ["--check", &given.join(","), "--push-ca-cert-path"].map(str::to_owned);
     let ca = directory.write("ca.pem", &authority.pem());
     let start = |number: u8| {
-        let plan = Plan {
-            name: format!("host-{number}"),
-            address: lab.address(number),
-            mesh_port: 8081,
-            api_port: 8080,
-            seeds: vec![format!("{}:8081", lab.address(1))],
-            more: [&more[..], std::slice::from_ref(&ca)].concat(),
-        };
-        let mut command = Command::new("ip");
-        let host = &lab.hosts[usize::from(number) - 1];
-        command.args(["netns", "exec", host, env!("CARGO_BIN_EXE_canary-bot")]);
+        let mut plan = Plan::at(&format!("host-{number}"), lab.address(number));
+        plan.seeds = vec![format!("{}:8081", lab.address(1))];
+        plan.add(&["--check", &given.join(","), "--push-ca-cert-path", &ca]);
+        let mut command = lab.command(number);
         // As in a container of Kubernetes.
         command.env("KUBERNETES_SERVICE_HOST", outside.ip().to_string());
         command.env("KUBERNETES_SERVICE_PORT", "8000");
@@ -116,7 +102,7 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     let expected: BTreeMap<_, _> =
         given[1..].iter().chain(&implied).map(|check| (check.clone(), "ok 3".to_owned())).collect();
     let all_work = || bots.iter().all(|bot| states(bot) == expected);
-    assert!(wait(patience(MINUTE), all_work).is_some(), "{:#?}", states(&bots[0]));
+    eventually!(patience(MINUTE), all_work, "{:#?}", states(&bots[0]));
     let (works, text) = bots[0].ask(&["status"]);
     assert!(works && text.contains("checks     9 ok, 0 failed, 0 not measured"), "{text}");
     let (works, text) = bots[0].ask(&["checks"]);
@@ -162,7 +148,7 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     only(&bots, &[format!("{server} has failed for all 3 hosts")]);
     // Applications do not find a service without its name, so it does not count as working.
     let fails = || states(&bots[0]).get(&given[4]).is_some_and(|state| state.starts_with("failed"));
-    assert!(wait(patience(MINUTE * 2), fails).is_some(), "{:#?}", states(&bots[0]));
+    eventually!(patience(MINUTE * 2), fails, "{:#?}", states(&bots[0]));
     only(&bots, &[format!("{server} has failed for all 3 hosts")]);
     lab.cut(4, true);
     only(&bots, &[format!("the gateway {gateway} has failed for all 3 hosts")]);
@@ -210,8 +196,7 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
             && hosts[3..] == ["host-5", "host-6"]
             && counts("not_measuring").is_some_and(|count| count == "1.0")
     };
-    let shared = wait(patience(MINUTE * 3), is_shared);
-    assert!(shared.is_some(), "{:?}", measuring(&bots[6], &check));
+    eventually!(patience(MINUTE * 3), is_shared, "{:?}", measuring(&bots[6], &check));
     // The services of `host` never worked, so they are left out.
     assert_eq!(states(&bots[0]).into_keys().collect::<Vec<_>>(), [check.as_str()]);
 
@@ -233,17 +218,15 @@ fn a_certificate_that_expires_soon_and_one_that_has_expired_are_reported() {
     let (directory, authority) = (Directory::new(), Authority::new("checks"));
     let address = own_address();
     let page = |days| {
-        let at = SocketAddr::new(address, free_ports(address, 1)[0]);
+        let at = free_port_at(address);
         let certificate = authority.issue("web", &[&address.to_string()], Kind { days, ..GOOD });
         serve(at, Some(secured(&certificate)), &Arc::new(AtomicU16::new(200)));
         format!("https://{at}/")
     };
     let (expiring, expired) = (page((-1, 5)), page((-9, -1)));
     let ca = directory.write("ca.pem", &authority.pem());
-    let mut plans = plans(2);
-    for plan in &mut plans {
-        plan.add(&["--check", &expiring, "--check", &expired, "--push-ca-cert-path", &ca]);
-    }
+    let plans =
+        plans_with(2, &["--check", &expiring, "--check", &expired, "--push-ca-cert-path", &ca]);
     let bots: Vec<_> = plans.iter().map(Plan::start).collect();
     only(
         &bots,

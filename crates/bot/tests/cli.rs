@@ -1,12 +1,10 @@
 //! Tests the command line: output, errors, and the priority of settings.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 use std::process::{Command, Output, Stdio};
 
 use crate::support::pki::Directory;
-use crate::support::{bot_command, stderr, stdout};
+use crate::support::{assert_contains, assert_exit, assert_golden, bot_command, stderr, stdout};
 
 fn canary_bot(arguments: &[&str], environment: &[(&str, &str)]) -> Output {
     command(arguments, environment).output().unwrap()
@@ -18,17 +16,9 @@ fn command(arguments: &[&str], environment: &[(&str, &str)]) -> Command {
     command
 }
 
-/// Compares a text for users with the reviewed version. `UPDATE_GOLDEN=1` updates the file.
-fn assert_golden(name: &str, text: &str) {
-    let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(&file, text).unwrap();
-    }
-    let reviewed = std::fs::read_to_string(&file).unwrap_or_default();
-    assert!(
-        text == reviewed,
-        "{name} differs from the reviewed text; if that is meant, run again with UPDATE_GOLDEN=1. It is now:\n{text}"
-    );
+/// Runs the program with arguments that are separated by spaces.
+fn run_line(line: &str) -> Output {
+    bot_command().args(line.split(' ')).output().unwrap()
 }
 
 #[test]
@@ -36,22 +26,10 @@ fn every_mistake_is_reported_at_once_with_its_origin_and_exit_code_two() {
     let directory = Directory::new();
     let text = "probe-timeout = \"never\"\nprobe-interval = \"5s\"\nprobe_interval = 1\n";
     let path = directory.write("bot.toml", text);
-    let arguments = [
-        "--target",
-        "no-port,unix:/x",
-        "--listen-port",
-        "70000",
-        "--name",
-        "a\u{7f}b",
-        "--config",
-        &path,
-        "--label",
-        "zone",
-    ];
+    let line = "--target no-port,unix:/x --listen-port 70000 --name a\u{7f}b --label zone --config";
+    let arguments: Vec<_> = line.split(' ').chain([&*path]).collect();
     let output = canary_bot(&arguments, &[("MESH_API_PORT", "http"), ("MESH_GOSSIP_FANOUT", "99")]);
-    assert_eq!(output.status.code(), Some(2));
-    let errors = stderr(&output);
-    for expected in [
+    let expected = [
         "--target: \"no-port\"",
         "--target: \"unix:/x\"",
         "--listen-port",
@@ -61,9 +39,8 @@ fn every_mistake_is_reported_at_once_with_its_origin_and_exit_code_two() {
         "unknown key probe_interval",
         "MESH_GOSSIP_FANOUT: 99 is out of range; choose from 1 to 16",
         "--label: \"zone\"",
-    ] {
-        assert!(errors.contains(expected), "{expected} is missing in:\n{errors}");
-    }
+    ];
+    assert_exit(&output, 2, &expected);
 }
 
 #[test]
@@ -83,7 +60,7 @@ fn tls_settings_stop_the_start_and_nothing_falls_back_to_plaintext() {
         assert_eq!(output.status.code(), Some(2), "{setting}: {}", stderr(&output));
     }
     let output = canary_bot(&["--name", "owl", "--tls", "none", "--dry-run"], &[]);
-    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+    assert_exit(&output, 0, &[]);
 }
 
 #[test]
@@ -109,12 +86,11 @@ fn an_unknown_key_of_the_file_is_named() {
     let directory = Directory::new();
     let file = directory.write("bot.toml", "nmae = \"owl\"\n");
     let output = canary_bot(&["--config", &file], &[]);
-    assert_eq!(output.status.code(), Some(2));
-    assert!(stderr(&output).contains("unknown key nmae"), "{}", stderr(&output));
+    assert_exit(&output, 2, &["unknown key nmae"]);
 }
 
 #[test]
-fn the_environment_of_the_original_and_of_kubernetes_starts_the_bot() {
+fn the_environment_of_old_bots_and_of_kubernetes_starts_the_bot() {
     let environment = [
         ("MESH_NAME", "owl"),
         ("MESH_TARGET", "duck:8081, goose:8081"),
@@ -129,32 +105,14 @@ fn the_environment_of_the_original_and_of_kubernetes_starts_the_bot() {
         ("MESH_SERVICE_HOST", "10.0.0.1"),
     ];
     let output = canary_bot(&["--dry-run"], &environment);
-    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+    assert_exit(&output, 0, &[]);
 }
 
 #[test]
-fn bare_flags_and_the_run_command_take_the_same_settings_with_the_originals_short_forms() {
-    for first in [&[][..], &["run"][..]] {
-        let arguments = [
-            first,
-            &[
-                "-n",
-                "owl",
-                "-t",
-                "duck:8081",
-                "-t",
-                "[::1]:8081",
-                "-p",
-                "0",
-                "--cleanup-nodes",
-                "--debug=1",
-                "--dry-run",
-            ],
-        ]
-        .concat();
-        let output = canary_bot(&arguments, &[]);
-        assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", stderr(&output));
-    }
+fn bare_flags_and_the_run_command_take_the_same_settings_with_the_short_forms_of_old_bots() {
+    let settings = "-n owl -t duck:8081 -t [::1]:8081 -p 0 --cleanup-nodes --debug=1 --dry-run";
+    assert_exit(&run_line(settings), 0, &[]);
+    assert_exit(&run_line(&format!("run {settings}")), 0, &[]);
 }
 
 #[test]
@@ -177,8 +135,7 @@ fn a_bot_does_not_start_if_its_generated_token_cannot_be_read() {
     let mut command = bot_command();
     command.args(["--name", "owl", "--listen-address", "127.0.0.1", "--listen-port", "0"]);
     let output = command.stdout(Stdio::null()).stderr(Stdio::piped()).output().unwrap();
-    assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
-    assert!(stderr(&output).contains("give one by --token-file"), "{}", stderr(&output));
+    assert_exit(&output, 1, &["give one by --token-file"]);
 }
 
 #[test]
@@ -216,48 +173,22 @@ fn a_token_is_not_repeated_when_it_is_wrong() {
 
 #[test]
 fn help_reads_as_it_was_reviewed() {
-    for (name, arguments) in [
-        ("help.txt", &["--help"][..]),
-        ("help-short.txt", &["-h"]),
-        ("help-demo.txt", &["demo", "--help"]),
-        ("help-tls.txt", &["tls", "--help"]),
-        ("help-token.txt", &["token", "--help"]),
-        ("help-completion.txt", &["completion", "--help"]),
-        ("help-man.txt", &["man", "--help"]),
-        ("help-tls-dev.txt", &["tls", "dev", "--help"]),
-        ("help-status.txt", &["status", "--help"]),
-        ("help-history.txt", &["history", "--help"]),
-        ("help-route.txt", &["route", "--help"]),
-        ("help-mark.txt", &["mark", "--help"]),
-        ("help-nodes.txt", &["nodes", "--help"]),
-        ("help-pairs.txt", &["pairs", "--help"]),
-        ("help-matrix.txt", &["matrix", "--help"]),
-        ("help-events.txt", &["events", "--help"]),
-        ("help-top.txt", &["top", "--help"]),
-        ("help-check.txt", &["check", "--help"]),
-        ("help-probe.txt", &["probe", "--help"]),
-        ("help-doctor.txt", &["doctor", "--help"]),
-        ("help-alert.txt", &["alert", "--help"]),
-        ("help-assets.txt", &["assets", "--help"]),
-        ("help-config.txt", &["config", "--help"]),
-        ("config-init.txt", &["config", "init"]),
-        (
-            "config-show.txt",
-            &[
-                "config",
-                "show",
-                "--name",
-                "owl",
-                "--target",
-                "duck:8081,goose:8081",
-                "--token",
-                "secret",
-            ],
-        ),
-    ] {
-        let help = canary_bot(arguments, &[]);
-        assert!(help.status.success());
-        assert_golden(name, &stdout(&help));
+    let commands = "demo,tls,token,completion,man,tls dev,status,history,route,mark,nodes,pairs,matrix,\
+        events,top,check,probe,doctor,alert,assets,config";
+    let help = |command: &str| {
+        (format!("help-{}", command.replace(' ', "-")), format!("{command} --help"))
+    };
+    let others = [
+        ("help", "--help"),
+        ("help-short", "-h"),
+        ("config-init", "config init"),
+        ("config-show", "config show --name owl --target duck:8081,goose:8081 --token secret"),
+    ];
+    let others = others.map(|(name, line)| (name.to_owned(), line.to_owned()));
+    for (name, line) in commands.split(',').map(help).chain(others) {
+        let output = run_line(&line);
+        assert_exit(&output, 0, &[]);
+        assert_golden(&format!("{name}.txt"), &stdout(&output));
     }
 }
 
@@ -266,22 +197,13 @@ fn a_configuration_is_checked_and_shown_with_the_source_of_each_value() {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let example = format!("{root}/examples/canary-bot.toml");
     let checked = canary_bot(&["config", "check", "--config", &example], &[]);
-    assert_eq!(
-        (checked.status.code(), stderr(&checked).contains("the configuration works")),
-        (Some(0), true),
-        "{}",
-        stderr(&checked)
-    );
+    assert_exit(&checked, 0, &["the configuration works"]);
     let wrong = canary_bot(
         &["config", "check", "--config", &example, "--probe-interval", "1y", "--listen-port", "x"],
         &[],
     );
-    assert_eq!(
-        (wrong.status.code(), stderr(&wrong).lines().count()),
-        (Some(2), 2),
-        "{}",
-        stderr(&wrong)
-    );
+    assert_exit(&wrong, 2, &[]);
+    assert_eq!(stderr(&wrong).lines().count(), 2, "{}", stderr(&wrong));
     let shown = canary_bot(
         &["config", "show", "--plain", "--config", &example, "--name", "owl"],
         &[("MESH_API_PORT", "8181")],
@@ -439,7 +361,7 @@ fn mistakes_are_json_where_the_log_is() {
 fn valid_but_unlikely_settings_cause_a_warning() {
     let arguments = ["config", "check", "--name", "owl", "--name", "swan", "--token", "short"];
     let output = canary_bot(&arguments, &[]);
-    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+    assert_exit(&output, 0, &[]);
     assert_eq!(
         stderr(&output),
         "canary-bot: warning: --token, --token-file: a token of fewer than 16 characters can be guessed; make one by canary-bot token new\n\
@@ -454,14 +376,9 @@ fn valid_but_unlikely_settings_cause_a_warning() {
 fn completions_know_the_values_of_settings_and_the_manual_has_its_sections() {
     let script = stdout(&canary_bot(&["completion", "bash"], &[]));
     assert!(script.contains("none edge mutual"), "{script}");
-    assert_golden(
-        "man.txt",
-        &stdout(&canary_bot(&["man"], &[])).replace(env!("CARGO_PKG_VERSION"), "VERSION"),
-    );
-    assert_golden(
-        "man-tls.txt",
-        &stdout(&canary_bot(&["man", "tls"], &[])).replace(env!("CARGO_PKG_VERSION"), "VERSION"),
-    );
+    for (name, line) in [("man.txt", "man"), ("man-tls.txt", "man tls")] {
+        assert_golden(name, &stdout(&run_line(line)).replace(env!("CARGO_PKG_VERSION"), "VERSION"));
+    }
 }
 
 /// Replaces digits and repeated spaces, which differ between runs.
@@ -484,14 +401,8 @@ fn a_demonstration_ends_with_a_whole_matrix_and_says_so() {
     let output = canary_bot(&["demo", "--bots", "3", "--for", "5s"], &[]);
     let shown = stdout(&output);
     assert_eq!(output.status.code(), Some(0), "{shown}{}", stderr(&output));
-    for expected in [
-        "open this in a browser:",
-        "/#token=",
-        "curl -H",
-        "each of the 3 running bots knows 6 of 6 pairs",
-    ] {
-        assert!(shown.contains(expected), "{shown}");
-    }
+    assert_contains(&shown, &["open this in a browser:", "/#token=", "curl -H"]);
+    assert_contains(&shown, &["each of the 3 running bots knows 6 of 6 pairs"]);
     // Without a terminal, the output has no cursor movements.
     assert!(!shown.contains('\x1b'), "{shown}");
     // The lines in between differ between runs.
@@ -528,32 +439,14 @@ fn a_file_that_is_no_toml_is_named_with_its_line_and_not_repeated() {
 #[test]
 fn the_doctor_names_each_problem_with_its_remedy() {
     let bad = canary_bot(&["doctor", "--target", "no-port", "--listen-port", "70000"], &[]);
-    assert_eq!(bad.status.code(), Some(3), "{}", stderr(&bad));
-    assert!(
-        stdout(&bad).contains("problem  settings")
-            && stdout(&bad).contains("2 problems, 0 warnings"),
-        "{}",
-        stdout(&bad)
-    );
+    assert_exit(&bad, 3, &[]);
+    assert_contains(&stdout(&bad), &["problem  settings", "2 problems, 0 warnings"]);
 
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
     let closed = "127.0.0.1:2";
-    let arguments = [
-        "doctor",
-        "-n",
-        "owl",
-        "-t",
-        closed,
-        "--listen-address",
-        "127.0.0.1",
-        "--listen-port",
-        "0",
-        "-p",
-        &port,
-        "--no-join",
-    ];
-    let looked = canary_bot(&arguments, &[]);
+    let ports = format!("--listen-address 127.0.0.1 --listen-port 0 -p {port}");
+    let looked = run_line(&format!("doctor -n owl -t {closed} {ports} --no-join"));
     let found = stdout(&looked);
     assert_eq!(looked.status.code(), Some(3), "{found}{}", stderr(&looked));
     for expected in [
@@ -582,11 +475,7 @@ fn embedded_files_are_written_once_and_replaced_only_by_force() {
         }
     }
     let again = canary_bot(&["assets", "rules", path], &[]);
-    assert!(
-        again.status.code() == Some(1) && stderr(&again).contains("--force replaces it"),
-        "{}",
-        stderr(&again)
-    );
+    assert_exit(&again, 1, &["--force replaces it"]);
     assert!(canary_bot(&["assets", "rules", path, "--force"], &[]).status.success());
     assert_eq!(canary_bot(&["assets", "everything", path], &[]).status.code(), Some(2));
 }
@@ -611,9 +500,10 @@ fn settings_that_do_not_matter_keep_no_command_from_looking_for_the_bot() {
     ];
     let output = canary_bot(&["status"], &settings);
     let said = stderr(&output);
-    for expected in ["http://127.0.0.1:2: Connection refused", "nothing.toml", "MESH_NO_SUCH"] {
-        assert!(said.contains(expected), "{expected} is missing in:\n{said}");
-    }
+    assert_contains(
+        &said,
+        &["http://127.0.0.1:2: Connection refused", "nothing.toml", "MESH_NO_SUCH"],
+    );
     assert!(!said.contains("PROBE_INTERVAL") && output.status.code() == Some(1), "{said}");
 }
 

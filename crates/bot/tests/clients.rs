@@ -1,22 +1,20 @@
 //! Tests a bot with third-party clients of the old (Go) bot's API: REST, gRPC, gRPC-Web, Connect
 //! and Prometheus.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
+use std::process::Command;
 
-use crate::support;
-
-use std::process::{Command, Stdio};
-use std::time::Duration;
-
-use support::pki::{Authority, Directory, mutual};
-use support::tools::{
-    Running, buf, node, openapi_spec_validator, program, python, said, schemathesis,
+use crate::support::pki::{Authority, Directory, mutual};
+use crate::support::tools::{
+    Running, buf, node, openapi_spec_validator, program, python, run_with_input, said, schemathesis,
 };
-use support::{
-    Bot, Plan, TOKEN, beside_others, free_ports, get, get_with, mesh, own_address, settle, wait,
+use crate::support::{
+    Bot, TOKEN, assert_contains, beside_others, eventually, free_port_at, get, get_with, mesh,
+    mesh_of, own_address, secs, stderr, stdout, wait,
 };
 
 const PROTO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../proto");
+/// The arguments of buf for a call of gRPC without TLS.
+const GRPC_CALL: [&str; 4] = ["curl", "--http2-prior-knowledge", "--protocol", "grpc"];
 
 fn all_names(text: &str, bots: &[Bot]) -> bool {
     bots.iter().all(|bot| text.contains(bot.name()))
@@ -49,12 +47,8 @@ fn buf_calls_the_api_by_reflection_over_all_protocols_and_only_with_the_token() 
             let (done, text) = call(protocol, Some(TOKEN), "api.v1.ApiService/ListNodes", more);
             assert!(done && all_names(&text, &bots), "{protocol}: {text}");
             let (done, text) = call(protocol, Some(TOKEN), "api.v1.ApiService/ListSamples", more);
-            assert!(
-                done && text.contains("rtt_total")
-                    && text.contains("rtt_request")
-                    && all_names(&text, &bots),
-                "{protocol}: {text}"
-            );
+            assert!(done && all_names(&text, &bots), "{protocol}: {text}");
+            assert_contains(&text, &["rtt_total", "rtt_request"]);
         }
         for (token, words) in [(None, "no token provided"), (Some("wrong"), "auth failed")] {
             let (done, text) =
@@ -65,16 +59,9 @@ fn buf_calls_the_api_by_reflection_over_all_protocols_and_only_with_the_token() 
             );
         }
     }
-    let (done, text) = said(
-        buf()
-            .unwrap()
-            .args(["curl", "--http2-prior-knowledge", "--protocol", "grpc", "--list-services"])
-            .args([
-                "--reflect-header",
-                &format!("Authorization: Bearer {TOKEN}"),
-                &format!("http://{api}"),
-            ]),
-    );
+    let header = format!("Authorization: Bearer {TOKEN}");
+    let list = ["--list-services", "--reflect-header", &header, &format!("http://{api}")];
+    let (done, text) = said(buf().unwrap().args(GRPC_CALL).args(list));
     assert!(done && text.contains("api.v1.ApiService"), "{text}");
 }
 
@@ -86,8 +73,7 @@ fn grpcio_calls_the_api_and_asks_for_its_health_over_tls() {
     }
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let ca = directory.write("ca.pem", &authority.pem());
-    let bots: Vec<_> = mutual(&directory, &authority, 2).iter().map(Plan::start).collect();
-    settle(&bots);
+    let bots = mesh_of(&mutual(&directory, &authority, 2));
     let script = directory.write(
         "call.py",
         r#"
@@ -172,7 +158,7 @@ process.exit(0);
         assert!(text.contains(&format!("{name} bot-00,bot-01 4 true\n")), "{name}: {text}");
     }
     let (_, text) =
-        said(support::tools::node().unwrap().args([&script, &descriptors, &url, "wrong"]));
+        said(crate::support::tools::node().unwrap().args([&script, &descriptors, &url, "wrong"]));
     assert_eq!(text.matches("16 auth failed").count(), 5, "{text}");
 }
 
@@ -185,14 +171,9 @@ fn curl_reads_the_documentation_and_calls_connect_only_by_post() {
     let bots = mesh(2);
     let api = bots[0].api();
     let ask = |path: &str, more: &[&str]| {
-        said(
-            program("curl")
-                .unwrap()
-                .args(["-sS", "--max-time", "5", "-w", " %{http_code} %{content_type}"])
-                .args(more)
-                .arg(format!("http://{api}{path}")),
-        )
-        .1
+        let mut curl = Command::new("curl");
+        curl.args(["-sS", "--max-time", "5", "-w", " %{http_code} %{content_type}"]);
+        said(curl.args(more).arg(format!("http://{api}{path}"))).1
     };
     assert!(ask("/", &["-H", "Accept: text/html"]).ends_with("200 text/html; charset=utf-8"));
     assert!(ask("/v1/", &[]).contains(" 200 "));
@@ -227,28 +208,14 @@ fn metrics_are_what_promtool_and_the_strict_parser_take() {
     let _turn = beside_others();
     let bots = mesh(2);
     let as_form = |accept: &str| {
-        get_with(
-            bots[0].api(),
-            "/metrics",
-            &format!("Authorization: Bearer {TOKEN}\r\nAccept: {accept}\r\n"),
-        )
-        .unwrap()
-        .body
+        let headers = format!("Authorization: Bearer {TOKEN}\r\nAccept: {accept}\r\n");
+        get_with(bots[0].api(), "/metrics", &headers).unwrap().body
     };
     let directory = Directory::new();
     if let Some(mut promtool) = program("promtool") {
-        let file = directory.write("text", &as_form("text/plain;version=0.0.4"));
-        let mut child = promtool
-            .args(["check", "metrics"])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        std::io::Write::write_all(&mut child.stdin.take().unwrap(), &std::fs::read(&file).unwrap())
-            .unwrap();
-        let output = child.wait_with_output().unwrap();
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let metrics = as_form("text/plain;version=0.0.4");
+        let output = run_with_input(promtool.args(["check", "metrics"]), metrics.as_bytes());
+        let text = stdout(&output) + &stderr(&output);
         // The only complaints are about metric names of old (Go) bots, which must not change.
         let wishes: Vec<_> = text
             .lines()
@@ -282,32 +249,23 @@ impl Prometheus {
             targets.join(", ")
         );
         let config = directory.write("prometheus.yml", &config);
-        let address = own_address();
-        let listen = format!("{address}:{}", free_ports(address, 1)[0]);
-        let storage = directory.path("data");
-        prometheus
-            .args([
-                &format!("--config.file={config}"),
-                &format!("--storage.tsdb.path={storage}"),
-                &format!("--web.listen-address={listen}"),
-            ])
-            .args(more);
+        let listen = free_port_at(own_address()).to_string();
+        prometheus.arg(format!("--config.file={config}"));
+        prometheus.arg(format!("--storage.tsdb.path={}", directory.path("data")));
+        prometheus.arg(format!("--web.listen-address={listen}")).args(more);
         Some(Self { _process: Running::start(&mut prometheus), _directory: directory, listen })
     }
 
     fn query(&self, expression: &str) -> Option<String> {
-        let (done, text) = said(Command::new("promtool").args([
-            "query",
-            "instant",
-            &format!("http://{}", self.listen),
-            expression,
-        ]));
+        let url = format!("http://{}", self.listen);
+        let (done, text) =
+            said(Command::new("promtool").args(["query", "instant", &url, expression]));
         done.then_some(text.trim().to_owned())
             .filter(|text| !text.is_empty() && !text.contains("NaN"))
     }
 
     fn answered(&self, expression: &str) -> String {
-        let answer = wait(Duration::from_secs(60), || self.query(expression).is_some())
+        let answer = wait(secs(60), || self.query(expression).is_some())
             .and_then(|_| self.query(expression));
         answer.unwrap_or_else(|| panic!("no answer to {expression}"))
     }
@@ -321,7 +279,7 @@ impl Prometheus {
 }
 
 #[test]
-fn prometheus_stores_native_histograms_and_the_originals_buckets_beside_them() {
+fn prometheus_stores_native_histograms_and_the_buckets_of_old_bots_beside_them() {
     let _turn = beside_others();
     let bots = mesh(2);
     let Some(prometheus) = Prometheus::start(&bots, &["--enable-feature=native-histograms"]) else {
@@ -341,14 +299,11 @@ fn prometheus_stores_native_histograms_and_the_originals_buckets_beside_them() {
 }
 
 #[test]
-fn prometheus_scrapes_with_the_token_and_answers_the_originals_dashboard() {
+fn prometheus_scrapes_with_the_token_and_answers_the_dashboard_of_old_bots() {
     let _turn = beside_others();
     let bots = mesh(3);
     let Some(prometheus) = Prometheus::start(&bots, &[]) else { return };
-    let (query, answered) = (
-        |expression: &str| prometheus.query(expression),
-        |expression: &str| prometheus.answered(expression),
-    );
+    let answered = |expression: &str| prometheus.answered(expression);
     let seconds = prometheus.value("histogram_quantile(0.95, sum(rate(rtt_bucket[1m])) by (le))");
     assert!((1e-5..1.0).contains(&seconds), "{seconds}");
     assert!(answered("sum by (type) (rtt_count)").contains("rtt_total"));
@@ -358,37 +313,23 @@ fn prometheus_scrapes_with_the_token_and_answers_the_originals_dashboard() {
     // The series of a node that left disappear. The series of a dead node stay for alerts, except
     // for those with the names of old (Go) bots.
     let text = get(bots[0].api(), "/metrics").unwrap().body;
-    assert!(
-        text.contains("rtt_bucket{type=\"rtt_total\",to=\"bot-02\"")
-            || text.contains("to=\"bot-02\""),
-        "{text}"
-    );
+    assert_contains(&text, &["to=\"bot-02\""]);
     bots[2].signal("TERM");
     let gone = || !get(bots[0].api(), "/metrics").unwrap().body.contains("to=\"bot-02\"");
-    assert!(wait(Duration::from_secs(10), gone).is_some());
-    assert!(
-        wait(Duration::from_secs(30), || query("sum(node_count) by (instance)")
-            .is_some_and(|text| text.contains("=> 1 ")))
-        .is_some()
-    );
+    eventually!(secs(10), gone);
+    let counts = || prometheus.query("sum(node_count) by (instance)").unwrap_or_default();
+    eventually!(secs(30), || counts().contains("=> 1 "));
 }
 
 #[test]
-fn the_originals_packages_are_what_they_were() {
-    let frozen = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/original");
+fn the_protocols_of_old_bots_are_unchanged() {
+    let frozen = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/old_protocols");
     let Some(_) = buf() else { return };
     let breaking = |input: &str| {
         let rules = r#"{"version":"v2","breaking":{"use":["FILE","WIRE_JSON"]}}"#;
-        said(buf().unwrap().args([
-            "breaking",
-            input,
-            "--against",
-            frozen,
-            "--config",
-            rules,
-            "--against-config",
-            r#"{"version":"v2"}"#,
-        ]))
+        let mut command = buf().unwrap();
+        command.args(["breaking", input, "--against", frozen, "--config", rules]);
+        said(command.args(["--against-config", r#"{"version":"v2"}"#]))
     };
     let (kept, text) = breaking(PROTO);
     assert!(kept, "{text}");
@@ -413,39 +354,22 @@ fn the_mesh_port_has_reflection_and_a_health_service() {
     let (Some(mut list), Some(mut check), Some(mut rtt)) = (buf(), buf(), buf()) else { return };
     let bots = mesh(2);
     let mesh = format!("http://{}", bots[0].plan.target());
-    let (done, text) = said(list.args([
-        "curl",
-        "--http2-prior-knowledge",
-        "--protocol",
-        "grpc",
-        "--list-services",
-        &mesh,
-    ]));
-    for service in ["mesh.v1.MeshService", "mesh.v2.MeshService", "grpc.health.v1.Health"] {
-        assert!(
-            done && text.contains(service) || service.starts_with("grpc."),
-            "{service}: {text}"
-        );
-    }
+    let (done, text) = said(list.args(GRPC_CALL).args(["--list-services", &mesh]));
+    assert!(done, "{text}");
+    assert_contains(&text, &["mesh.v1.MeshService", "mesh.v2.MeshService"]);
     let health = r#"syntax="proto3"; package grpc.health.v1; service Health { rpc Check(Request) returns (Response); } message Request { string service = 1; } message Response { int32 status = 1; }"#;
     let directory = Directory::new();
     let file = directory.write("health.proto", health);
-    let call = [
-        "curl",
-        "--http2-prior-knowledge",
-        "--protocol",
-        "grpc",
+    check.args(GRPC_CALL).args([
         "--schema",
         &file,
         "--data",
         r#"{"service":"mesh.v1.MeshService"}"#,
-    ];
-    let (done, text) = said(check.args(call).arg(format!("{mesh}/grpc.health.v1.Health/Check")));
+    ]);
+    let (done, text) = said(check.arg(format!("{mesh}/grpc.health.v1.Health/Check")));
     assert!(done && text.contains("\"status\": 1") || text.contains("\"status\":1"), "{text}");
-    let (done, text) = said(
-        rtt.args(["curl", "--http2-prior-knowledge", "--protocol", "grpc", "--data", "{}"])
-            .arg(format!("{mesh}/mesh.v1.MeshService/Rtt")),
-    );
+    let method = format!("{mesh}/mesh.v1.MeshService/Rtt");
+    let (done, text) = said(rtt.args(GRPC_CALL).args(["--data", "{}", &method]));
     assert!(done, "{text}");
 }
 
@@ -471,26 +395,12 @@ fn schemathesis_finds_no_fault_in_api_v2() {
     let directory = Directory::new();
     let refusals = "checks.negative_data_rejection.expected-statuses = [\"400\", \"401\", \"404\", \"405\", \"406\", \"413\", \"415\", \"422\"]\n";
     schemathesis.args(["--config-file", &directory.write("schemathesis.toml", refusals)]);
-    schemathesis.args([
-        "run",
-        &format!("{url}/openapi.json"),
-        "--url",
-        &url,
-        "-H",
-        &format!("Authorization: Bearer {TOKEN}"),
-    ]);
+    schemathesis.args(["run", &format!("{url}/openapi.json"), "--url", &url]);
+    schemathesis.args(["-H", &format!("Authorization: Bearer {TOKEN}")]);
     // The stream never ends, and has its own tests.
-    schemathesis.args([
-        "--exclude-path-regex",
-        "stream",
-        "--exclude-checks",
-        "positive_data_acceptance",
-        "--max-examples",
-        "25",
-        "--seed",
-        "1",
-        "--no-color",
-    ]);
+    schemathesis.args(["--exclude-path-regex", "stream"]);
+    schemathesis.args(["--exclude-checks", "positive_data_acceptance"]);
+    schemathesis.args(["--max-examples", "25", "--seed", "1", "--no-color"]);
     let (done, text) = said(schemathesis.current_dir(std::env::temp_dir()));
     assert!(done, "{text}");
 }

@@ -1,8 +1,6 @@
 //! Replays the corpora of the fuzzers: all inputs that once broke a parser, and inputs that cover
 //! its branches.
 
-#![allow(clippy::unwrap_used)]
-
 use std::path::Path;
 
 #[test]

@@ -1,22 +1,18 @@
 //! Tests with real processes which nodes the mesh expects. Restarts must not remove a host that is
 //! down from this list, and the tests cover what does remove it.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use support::lab::{Lab, NameServer, ResolverFile};
-use support::pki::Directory;
-use support::{
-    Bot, Plan, TOKEN, all_know_all, beside_others, bot_command, get_json, mesh, patience, plans,
-    settle, wait,
+use crate::support::lab::{Lab, NameServer, ResolverFile};
+use crate::support::pki::Directory;
+use crate::support::{
+    Bot, Plan, TOKEN, all_know_all, beside_others, bot_command, eventually, get_json, mesh,
+    mesh_of, patience, plans, plans_with, secs, settle, stdout, wait,
 };
 
 /// The maximum time from a start or a change until every bot reports it.
-const SAID: Duration = Duration::from_secs(40);
+const REPORTED_WITHIN: Duration = secs(40);
 
 /// The ids of the open incidents whose culprit is this node.
 fn blamed(bot: &Bot, node: &str) -> Vec<String> {
@@ -49,26 +45,26 @@ fn a_host_that_is_down_stays_an_incident_while_all_other_bots_are_restarted() {
     let mut down = bots.pop().unwrap();
     down.kill();
     let name = down.name().to_owned();
-    let is_said = |bots: &[Bot]| bots.iter().all(|bot| !blamed(bot, &name).is_empty());
-    assert!(wait(patience(SAID), || is_said(&bots)).is_some(), "{}", bots[0].verdict());
+    let is_reported = |bots: &[Bot]| bots.iter().all(|bot| !blamed(bot, &name).is_empty());
+    eventually!(patience(REPORTED_WITHIN), || is_reported(&bots), "{}", bots[0].verdict());
     let id = blamed(&bots[0], &name);
     for index in 0..bots.len() {
         let plan = bots[index].plan.clone();
         bots[index].signal("TERM");
-        assert!(bots[index].ended(patience(SAID)).is_some());
+        assert!(bots[index].ended(patience(REPORTED_WITHIN)).is_some());
         bots[index] = plan.start();
         // After its first response, the bot must never report that everything is fine.
-        let said = wait(patience(SAID), || {
-            let said = bots[index].verdict()["verdict"].as_str().unwrap_or_default().to_owned();
+        let said = wait(patience(REPORTED_WITHIN), || {
+            let said = bots[index].sentence();
             assert!(!said.starts_with("All "), "after its restart {} says: {said}", plan.name);
-            is_said(&bots)
+            is_reported(&bots)
         });
         assert!(said.is_some(), "{}: {}", plan.name, bots[index].verdict());
         assert_eq!(blamed(&bots[index], &name), id, "it is the same incident");
     }
     bots.push(down.plan.start());
     settle(&bots);
-    assert!(wait(patience(SAID), || all_is_well(&bots, 5)).is_some(), "{}", bots[0].verdict());
+    eventually!(patience(REPORTED_WITHIN), || all_is_well(&bots, 5), "{}", bots[0].verdict());
 }
 
 #[test]
@@ -76,18 +72,18 @@ fn two_hosts_that_are_down_are_no_partition_for_a_newcomer() {
     let _turn = beside_others();
     let mut plans = plans(7);
     let newcomer = plans.pop().unwrap();
-    let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let mut bots = mesh_of(&plans);
     let mut killed = bots.split_off(4);
     killed.iter_mut().for_each(Bot::kill);
     let down: Vec<_> = killed.iter().map(|bot| bot.name().to_owned()).collect();
     bots.push(newcomer.start());
-    let is_said = |bot: &Bot| {
-        let said = bot.verdict()["verdict"].as_str().unwrap_or_default().to_owned();
+    let is_reported = |bot: &Bot| {
+        let said = bot.sentence();
         assert!(!said.contains("cut"), "{} says: {said}", bot.name());
         said.starts_with("2 nodes are down") && down.iter().all(|name| said.contains(name))
     };
-    let said = wait(patience(SAID), || bots.iter().filter(|bot| is_said(bot)).count() == 5);
+    let said =
+        wait(patience(REPORTED_WITHIN), || bots.iter().filter(|bot| is_reported(bot)).count() == 5);
     assert!(said.is_some(), "{}", bots[4].verdict());
 }
 
@@ -97,11 +93,11 @@ fn restarted_bots_learn_of_a_dead_host_from_a_single_bot() {
     let mut bots = mesh(4);
     let mut down = bots.pop().unwrap();
     down.kill();
-    let is_said = |bots: &[Bot]| bots.iter().all(|bot| !blamed(bot, down.name()).is_empty());
-    assert!(wait(patience(SAID), || is_said(&bots)).is_some(), "{}", bots[0].verdict());
+    let is_reported = |bots: &[Bot]| bots.iter().all(|bot| !blamed(bot, down.name()).is_empty());
+    eventually!(patience(REPORTED_WITHIN), || is_reported(&bots), "{}", bots[0].verdict());
     let plans: Vec<_> = bots.drain(1..).map(|bot| bot.plan.clone()).collect();
     bots.extend(plans.iter().map(Plan::start));
-    assert!(wait(patience(SAID), || is_said(&bots)).is_some(), "{}", bots[1].verdict());
+    eventually!(patience(REPORTED_WITHIN), || is_reported(&bots), "{}", bots[1].verdict());
 }
 
 #[test]
@@ -115,19 +111,18 @@ fn a_host_that_stays_down_after_a_power_failure_is_reported() {
         // This host stays down, so the others find each other only by what they stored.
         plan.seeds = vec![target.clone()];
     }
-    let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let mut bots = mesh_of(&plans);
     let stored = |plan: &Plan| -> u64 {
         let files = std::fs::read_dir(directory.path(&plan.name)).into_iter().flatten().flatten();
         files.map(|file| file.metadata().map_or(0, |data| data.len())).sum()
     };
     let before: Vec<_> = plans.iter().map(stored).collect();
     let is_stored = || plans.iter().zip(&before).all(|(plan, before)| stored(plan) > *before);
-    assert!(wait(Duration::from_secs(100), is_stored).is_some(), "it writes once a minute");
+    eventually!(secs(100), is_stored, "it writes once a minute");
     bots.iter_mut().for_each(Bot::kill);
     let down = plans.pop().unwrap();
     let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    let is_said = |bots: &[Bot]| {
+    let is_reported = |bots: &[Bot]| {
         bots.iter().all(|bot| {
             let verdict = bot.verdict();
             let said = verdict["verdict"].as_str().unwrap_or_default();
@@ -135,11 +130,11 @@ fn a_host_that_stays_down_after_a_power_failure_is_reported() {
             !blamed(bot, &down.name).is_empty() && verdict["nodes"]["known"] == 3
         })
     };
-    assert!(wait(patience(SAID), || is_said(&bots)).is_some(), "{}", bots[0].verdict());
+    eventually!(patience(REPORTED_WITHIN), || is_reported(&bots), "{}", bots[0].verdict());
     assert!(plans.iter().all(|plan| bots.iter().all(|bot| blamed(bot, &plan.name).is_empty())));
     bots.push(down.start());
     settle(&bots);
-    assert!(wait(patience(SAID), || all_is_well(&bots, 3)).is_some(), "{}", bots[0].verdict());
+    eventually!(patience(REPORTED_WITHIN), || all_is_well(&bots, 3), "{}", bots[0].verdict());
 }
 
 #[test]
@@ -150,7 +145,7 @@ fn the_survivors_are_not_blamed_when_most_hosts_die() {
     killed.iter_mut().for_each(Bot::kill);
     let blames_survivor =
         |bot: &Bot| bots.iter().any(|survivor| !blamed(bot, survivor.name()).is_empty());
-    let blame = wait(Duration::from_secs(45), || bots.iter().any(blames_survivor));
+    let blame = wait(secs(45), || bots.iter().any(blames_survivor));
     assert!(blame.is_none(), "{}", bots[0].verdict());
     assert!(killed.iter().all(|dead| !blamed(&bots[0], dead.name()).is_empty()));
 }
@@ -163,23 +158,18 @@ fn a_container_that_is_created_again_under_another_name_replaces_the_former_one(
     former.kill();
     let plan = Plan { name: "beef2222".to_owned(), ..former.plan.clone() };
     bots.push(plan.start());
-    let well = wait(patience(SAID), || all_is_well(&bots, 4));
-    assert!(well.is_some(), "{}", bots[0].verdict());
+    eventually!(patience(REPORTED_WITHIN), || all_is_well(&bots, 4), "{}", bots[0].verdict());
     let is_logged = |bot: &Bot| {
         event(bot, "node_removed", former.name())
             .is_some_and(|why| why.contains("replaced by beef2222"))
     };
-    assert!(wait(patience(SAID), || bots[..3].iter().all(is_logged)).is_some());
+    eventually!(patience(REPORTED_WITHIN), || bots[..3].iter().all(is_logged));
 }
 
 /// Runs `canary-bot doctor` on the host of a bot that does not run.
 fn doctor(plan: &Plan, target: &str) -> String {
-    let mut doctor = bot_command();
-    doctor.args(["doctor", "--name", &plan.name, "--token", TOKEN, "--target", target]);
-    doctor.args(["--listen-address", &plan.address.to_string()]);
-    doctor.args(["--listen-port", &plan.mesh_port.to_string()]);
-    doctor.args(["--api-port", &plan.api_port.to_string()]);
-    String::from_utf8(doctor.output().unwrap().stdout).unwrap()
+    let plan = Plan { seeds: vec![target.to_owned()], ..plan.clone() };
+    stdout(&bot_command().args(["doctor", "--token", TOKEN]).args(plan.flags()).output().unwrap())
 }
 
 /// The state of a node, as this bot reports it. `None` if the bot does not know the node.
@@ -195,10 +185,10 @@ fn the_doctor_changes_nothing_that_the_mesh_knows_of_its_host() {
     let mut bots = mesh(4);
     let (mut down, mut stopped) = (bots.pop().unwrap(), bots.pop().unwrap());
     stopped.signal("TERM");
-    assert!(stopped.ended(patience(SAID)).is_some());
+    assert!(stopped.ended(patience(REPORTED_WITHIN)).is_some());
     down.kill();
-    let is_said = || bots.iter().all(|bot| !blamed(bot, down.name()).is_empty());
-    assert!(wait(patience(SAID), is_said).is_some(), "{}", bots[0].verdict());
+    let is_reported = || bots.iter().all(|bot| !blamed(bot, down.name()).is_empty());
+    eventually!(patience(REPORTED_WITHIN), is_reported, "{}", bots[0].verdict());
     let incidents = || bots.iter().map(|bot| blamed(bot, down.name())).collect::<Vec<_>>();
     let before = incidents();
     let newcomer = Plan { name: "newcomer".to_owned(), ..stopped.plan.clone() };
@@ -222,10 +212,10 @@ fn a_crash_is_reported_although_the_doctor_runs_at_once() {
     let said = doctor(&down.plan, &bots[0].plan.target());
     assert!(said.contains("ways back      1 of 1 work"), "{said}");
     let is_gone = || state(&bots[0], down.name()).is_some_and(|is| is == "dead" || is == "left");
-    assert!(wait(patience(SAID), is_gone).is_some(), "{said}");
+    eventually!(patience(REPORTED_WITHIN), is_gone, "{said}");
     assert_eq!(state(&bots[0], down.name()).as_deref(), Some("dead"), "{said}");
-    let is_said = || !blamed(&bots[0], down.name()).is_empty();
-    assert!(wait(patience(SAID), is_said).is_some(), "{}", bots[0].verdict());
+    let is_reported = || !blamed(&bots[0], down.name()).is_empty();
+    eventually!(patience(REPORTED_WITHIN), is_reported, "{}", bots[0].verdict());
 }
 
 #[test]
@@ -234,12 +224,7 @@ fn an_operator_removes_a_dead_host_and_every_bot_reports_who_did_it() {
     let directory = Directory::new();
     let file = directory.write("operators", "a-token-of-an-operator\n");
     let api = directory.write("api", TOKEN);
-    let mut plans = plans(4);
-    for plan in &mut plans {
-        plan.add(&["--operator-token-file", &file]);
-    }
-    let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let mut bots = mesh_of(&plans_with(4, &["--operator-token-file", &file]));
     let forget = |bot: &Bot, node: &str, token: &str| {
         let mut command = bot_command();
         let server = format!("http://{}", bot.api());
@@ -253,19 +238,19 @@ fn an_operator_removes_a_dead_host_and_every_bot_reports_who_did_it() {
     let mut down = bots.pop().unwrap();
     down.kill();
     let name = down.name().to_owned();
-    let is_said = || bots.iter().all(|bot| !blamed(bot, &name).is_empty());
-    assert!(wait(patience(SAID), is_said).is_some(), "{}", bots[0].verdict());
+    let is_reported = || bots.iter().all(|bot| !blamed(bot, &name).is_empty());
+    eventually!(patience(REPORTED_WITHIN), is_reported, "{}", bots[0].verdict());
     let (code, said) = forget(&bots[0], &name, &api);
     assert!(code == Some(1) && said.contains("reading alone"), "{code:?} {said}");
     let (code, said) = forget(&bots[0], &name, &file);
     assert_eq!(code, Some(0), "{said}");
-    assert!(wait(patience(SAID), || all_is_well(&bots, 3)).is_some(), "{}", bots[1].verdict());
+    eventually!(patience(REPORTED_WITHIN), || all_is_well(&bots, 3), "{}", bots[1].verdict());
     let is_logged = |bot: &Bot| {
         event(bot, "node_removed", &name).is_some_and(|why| why.starts_with("removed by ops"))
     };
-    assert!(wait(patience(SAID), || bots.iter().all(is_logged)).is_some());
+    eventually!(patience(REPORTED_WITHIN), || bots.iter().all(is_logged));
     bots.push(down.plan.start());
-    assert!(wait(patience(SAID), || all_know_all(&bots)).is_some(), "it runs again, and is back");
+    eventually!(patience(REPORTED_WITHIN), || all_know_all(&bots), "it runs again, and is back");
 }
 
 #[test]
@@ -282,15 +267,15 @@ fn a_name_that_decides_who_belongs_to_the_mesh_is_followed() {
     let words = format!("{}:8081 is listed by peers.example, and no bot", lab.address(4));
     let says =
         |bot: &Bot| bot.verdict()["verdict"].as_str().is_some_and(|said| said.contains(&words));
-    let followed = patience(Duration::from_secs(150));
-    assert!(wait(followed, || bots.iter().all(says)).is_some(), "{}", bots[0].verdict());
+    let followed = patience(secs(150));
+    eventually!(followed, || bots.iter().all(says), "{}", bots[0].verdict());
     bots.push(lab.start_with(4, &flags));
-    assert!(wait(followed, || all_is_well(&bots, 4)).is_some(), "{}", bots[0].verdict());
+    eventually!(followed, || all_is_well(&bots, 4), "{}", bots[0].verdict());
     // A cloud removes the machine without a shutdown.
     let mut gone = bots.pop().unwrap();
     gone.kill();
     listed.lock().unwrap().pop();
-    assert!(wait(followed, || all_is_well(&bots, 3)).is_some(), "{}", bots[0].verdict());
+    eventually!(followed, || all_is_well(&bots, 3), "{}", bots[0].verdict());
     let is_logged = |bot: &Bot| event(bot, "node_removed", gone.name()).is_some();
-    assert!(wait(followed, || bots.iter().all(is_logged)).is_some());
+    eventually!(followed, || bots.iter().all(is_logged));
 }

@@ -1,31 +1,29 @@
 //! Floods bots in mutual TLS mode from loopback. Other clients must still be served, the bots must
 //! continue to measure, and they must free the used resources.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
-
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use support::original::Original;
-use support::pki::{Authority, Directory, mutual};
-use support::puppet::{Message, node};
-use support::{Bot, Plan, alone, counted, failures, get, plans, settle, tls_client, wait};
+use crate::support::old_bot::OldBot;
+use crate::support::pki::{Authority, Directory, mutual};
+use crate::support::puppet::{Message, join_request, node, post};
+use crate::support::{
+    Bot, alone, counted, eventually, failures, get, mesh_of, plans_with, runtime, secs, tls_client,
+    tls_stream, unix_now, wait,
+};
 
-const SOON: Duration = Duration::from_secs(10);
+const SOON: Duration = secs(10);
 /// The maximum memory of a bot during a flood. It normally uses about 15 MB.
 const RESIDENT_KB_MAX: u64 = 128 * 1024;
 
 /// Starts two bots with mutual TLS that measure each other every 500 ms.
-fn mesh(directory: &Directory, authority: &Authority) -> Vec<Bot> {
+fn secured_mesh(directory: &Directory, authority: &Authority) -> Vec<Bot> {
     let mut plans = mutual(directory, authority, 2);
     for plan in &mut plans {
         plan.add(&["--probe-interval", "500ms", "--log-level", "warn"]);
     }
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let bots = mesh_of(&plans);
     bots
 }
 
@@ -40,8 +38,9 @@ fn endure<T>(bots: &[Bot], what: &str, flood: impl FnOnce() -> T) {
     let begun = Instant::now();
     let held = flood();
     // Both bots continue to measure in their interval, and the API serves other clients.
-    assert!(
-        wait(SOON, || counted(&bots[1], "canary_probes_total") >= probes + 6.0).is_some(),
+    eventually!(
+        SOON,
+        || counted(&bots[1], "canary_probes_total") >= probes + 6.0,
         "{what}: nothing is measured"
     );
     let asked = Instant::now();
@@ -50,7 +49,7 @@ fn endure<T>(bots: &[Bot], what: &str, flood: impl FnOnce() -> T) {
     assert!((failures(&bots[1]) - failed).abs() < 0.5, "{what}: a probe of the flooded bot failed");
     drop(held);
     assert!(during.0 < RESIDENT_KB_MAX, "{what}: {} kB resident", during.0);
-    let given_back = wait(Duration::from_secs(30), || descriptors(&bots[0]) <= before.1 + 16);
+    let given_back = wait(secs(30), || descriptors(&bots[0]) <= before.1 + 16);
     assert!(
         given_back.is_some(),
         "{what}: {} descriptors, {} before",
@@ -74,7 +73,7 @@ fn connect_from(number: usize, to: SocketAddr) -> Option<TcpStream> {
     let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).ok()?;
     let from = Ipv4Addr::new(127, 200, (number / 250) as u8, (number % 250) as u8 + 1);
     socket.bind(&SocketAddr::from((from, 0)).into()).ok()?;
-    socket.connect_timeout(&to.into(), Duration::from_secs(2)).ok()?;
+    socket.connect_timeout(&to.into(), secs(2)).ok()?;
     Some(socket.into())
 }
 
@@ -83,7 +82,7 @@ fn floods_do_not_affect_other_clients() {
     let _turn = alone();
     raise_file_limit();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
-    let bots = mesh(&directory, &authority);
+    let bots = secured_mesh(&directory, &authority);
     let mesh_port = bots[0].plan.mesh();
     // The connections come from one address, and then from a hundred. They send nothing, and the
     // bot closes them after the handshake timeout of five seconds.
@@ -95,14 +94,7 @@ fn floods_do_not_affect_other_clients() {
     });
     let ca = authority.pem();
     let api = bots[0].api();
-    let session = || {
-        let stream = TcpStream::connect(api).unwrap();
-        stream.set_read_timeout(Some(SOON)).unwrap();
-        rustls::StreamOwned::new(
-            rustls::ClientConnection::new(tls_client(&ca, None), api.ip().into()).unwrap(),
-            stream,
-        )
-    };
+    let session = || tls_stream(api, tls_client(&ca, None)).unwrap();
     endure(&bots, "50 slow headers and 50 slow bodies", || {
         let begin = |text: &str| {
             let mut stream = session();
@@ -121,19 +113,13 @@ fn floods_do_not_affect_other_clients() {
         let request =
             "GET /api/v1/nodes HTTP/1.1\r\nHost: bot\r\nAuthorization: Bearer wrong\r\n\r\n"
                 .repeat(50);
-        let mut buffer = vec![0; 1 << 16];
         for _ in 0..2000 {
             stream.write_all(request.as_bytes()).unwrap();
-            let mut answers = 0;
-            while answers < 50 {
-                let read = stream.read(&mut buffer).unwrap();
-                assert!(read > 0, "the connection was closed");
-                answers += buffer[..read].windows(8).filter(|window| window == b"HTTP/1.1").count();
-            }
+            read_answers(&mut stream, 50);
         }
     });
-    assert!(counted(&bots[0], "canary_mesh_refused_total{reason=\"mesh_handshakes_full\"}") > 0.0);
-    assert!(counted(&bots[0], "canary_mesh_refused_total{reason=\"auth_limited\"}") > 90_000.0);
+    assert!(bots[0].refusals("mesh_handshakes_full") > 0.0);
+    assert!(bots[0].refusals("auth_limited") > 90_000.0);
     endure(&bots, "100,000 stream resets on the API port", || {
         reset_streams(api, tls_client(&ca, None), 100_000);
     });
@@ -157,39 +143,34 @@ fn floods_do_not_affect_other_clients() {
             ":0",
             "[::1",
         ];
-        let mut stream = rustls::StreamOwned::new(
-            rustls::ClientConnection::new(client(), mesh_port.ip().into()).unwrap(),
-            TcpStream::connect(mesh_port).unwrap(),
-        );
-        stream.sock.set_read_timeout(Some(SOON)).unwrap();
-        let mut buffer = vec![0; 1 << 16];
+        let mut stream = tls_stream(mesh_port, client()).unwrap();
         for round in 0..200_u64 {
-            let joins = (0..50).map(|index| {
-                let number = round * 50 + index;
-                let joiner = node(&format!("victim-{number}"), hostile[number as usize % hostile.len()], 1, number + 1);
-                let body = Message::default().message(1, &joiner).0;
-                let head = format!(
-                    "POST /mesh.v2.MeshService/Join HTTP/1.1\r\nHost: bot\r\nContent-Type: application/proto\r\nConnect-Protocol-Version: 1\r\nContent-Length: {}\r\n\r\n",
-                    body.len()
-                );
-                [head.into_bytes(), body].concat()
+            let joins = (round * 50..(round + 1) * 50).flat_map(|number| {
+                let target = hostile[number as usize % hostile.len()];
+                let joiner = node(&format!("victim-{number}"), target, 1, number + 1);
+                post("mesh.v2.MeshService/Join", "keep-alive", &join_request(&joiner))
             });
-            stream.write_all(&joins.flatten().collect::<Vec<_>>()).unwrap();
-            let mut answers = 0;
-            while answers < 50 {
-                let read = stream.read(&mut buffer).unwrap();
-                assert!(read > 0, "the connection was closed");
-                answers += buffer[..read].windows(8).filter(|window| window == b"HTTP/1.1").count();
-            }
+            stream.write_all(&joins.collect::<Vec<_>>()).unwrap();
+            read_answers(&mut stream, 50);
         }
     });
     assert_eq!(bots[0].nodes().unwrap().len(), 1, "a hostile joiner was admitted");
 }
 
+/// Reads until this many responses have begun.
+fn read_answers(stream: &mut impl Read, count: usize) {
+    let (mut buffer, mut answers) = (vec![0; 1 << 16], 0);
+    while answers < count {
+        let read = stream.read(&mut buffer).unwrap();
+        assert!(read > 0, "the connection was closed");
+        answers += buffer[..read].windows(8).filter(|window| window == b"HTTP/1.1").count();
+    }
+}
+
 /// A push of nearly 4 MB in the protocol of old (Go) bots. It has as many samples as fit, either
 /// all of one pair or of unknown nodes.
 fn longest_push(round: usize) -> Vec<u8> {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs();
+    let now = unix_now().as_secs();
     let mut samples = Message::default();
     for number in 0.. {
         let to = if round == 0 {
@@ -203,27 +184,18 @@ fn longest_push(round: usize) -> Vec<u8> {
             break;
         }
     }
-    let head = format!(
-        "POST /mesh.v1.MeshService/PushSamples HTTP/1.1\r\nHost: bot\r\nContent-Type: application/proto\r\nConnect-Protocol-Version: 1\r\n\
-         Connection: close\r\nContent-Length: {}\r\n\r\n",
-        samples.0.len()
-    );
-    [head.into_bytes(), samples.0].concat()
+    post("mesh.v1.MeshService/PushSamples", "close", &samples.0)
 }
 
 #[test]
-fn pushes_of_strangers_take_bounded_memory() {
+fn pushes_of_unknown_clients_take_bounded_memory() {
     let _turn = alone();
-    let plans: Vec<_> = plans(2)
-        .into_iter()
-        .map(|plan| Plan { more: vec!["--probe-interval".to_owned(), "500ms".to_owned()], ..plan })
-        .collect();
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let plans = plans_with(2, &["--probe-interval", "500ms"]);
+    let bots = mesh_of(&plans);
     let mesh_port = plans[0].mesh();
-    let swan = Original::start_on("swan", plans[0].address, &[plans[0].target()]);
-    let listed = || bots.iter().all(|bot| bot.nodes().is_some_and(|nodes| nodes.contains("swan")));
-    assert!(wait(Duration::from_secs(30), listed).is_some());
+    let swan = OldBot::start_on("swan", plans[0].address, &[plans[0].target()]);
+    let listed = || bots.iter().all(|bot| bot.lists("swan"));
+    eventually!(secs(30), listed);
     let pushes: Vec<_> = (0..4).map(longest_push).collect();
     endure(&bots, "400 pushes of 4 MB of forty addresses", || {
         std::thread::scope(|scope| {
@@ -258,8 +230,8 @@ fn pushes_of_strangers_take_bounded_memory() {
     swan.assert_well();
     // The bot accepts the samples of the real old bot again.
     let bot = &bots[0];
-    let told = || bot.measured_pairs().iter().filter(|(from, _)| from == "swan").count() == 2;
-    assert!(wait(Duration::from_secs(60), told).is_some(), "the old bot's own samples are lost");
+    let arrived = || bot.measured_pairs().iter().filter(|(from, _)| from == "swan").count() == 2;
+    eventually!(secs(60), arrived, "the old bot's own samples are lost");
 }
 
 /// Opens streams and resets each of them immediately, on as many connections as necessary.
@@ -267,7 +239,7 @@ fn reset_streams(to: SocketAddr, client: std::sync::Arc<rustls::ClientConfig>, c
     let mut client = (*client).clone();
     client.alpn_protocols = vec![b"h2".to_vec()];
     let connector = tokio_rustls::TlsConnector::from(std::sync::Arc::new(client));
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = runtime();
     let mut done = 0;
     let mut connections = 0;
     while done < count {

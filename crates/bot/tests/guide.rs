@@ -1,12 +1,11 @@
 //! Runs the commands of the manual for hosts as printed: the installation with mutual TLS and a
 //! mesh token, and the replacement of all tokens and certificates.
 
-#![allow(clippy::unwrap_used)]
-
 use std::process::Command;
 
 use crate::support::lab::Lab;
 use crate::support::tools::{program, said};
+use crate::support::without_settings;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -77,11 +76,7 @@ fn hosts_are_installed_and_change_their_secrets_as_the_manual_says() {
     command.env("HOSTS", lab.hosts.join(" ")).env("NETWORK", format!("{a}.{b}.{c}"));
     command.env("UNIT", format!("{ROOT}/deploy/systemd/canary-bot.service"));
     command.env("CONFIG", format!("{ROOT}/deploy/systemd/config.toml"));
-    for (name, _) in std::env::vars_os() {
-        if ["MESH_", "CANARY_"].iter().any(|ours| name.to_string_lossy().starts_with(ours)) {
-            command.env_remove(name);
-        }
-    }
+    without_settings(&mut command);
     let (_, text) = said(&mut command);
     std::fs::remove_dir_all(&folder).unwrap();
     assert!(text.contains("\nall secrets are new\n"), "{text}");

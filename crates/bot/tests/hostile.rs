@@ -1,20 +1,18 @@
 //! Sends invalid and false messages to a bot in a running mesh. The bot must refuse and count them,
 //! continue to measure, and stay small.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
-
 use std::io::Write;
 use std::net::TcpStream;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use support::puppet::{
-    Message, Puppet, call, entry, fingerprint, frame, heard, node, packed_roster, refused, unknown,
+use crate::support::puppet::{
+    Message, Puppet, call, entry, fingerprint, frame, heard, join_request, node, packed_roster,
+    refused, unknown,
 };
-use support::{
-    Bot, all_know_all, beside_others, counted, full_matrix, get, get_json, mesh, own_address, wait,
+use crate::support::{
+    Bot, Plan, all_know_all, beside_others, counted, eventually, full_matrix, get, get_json,
+    keep_measuring, mesh, own_address, secs, wait,
 };
 
 /// The maximum memory in kB of a bot in a small mesh during these tests.
@@ -27,7 +25,7 @@ fn unharmed(bots: &mut [Bot]) {
         assert!(bot.running(), "{} died", bot.name());
     }
     // The bots may also have accepted the test clients. Only the real bots must all be present.
-    let whole = wait(Duration::from_secs(30), || {
+    let whole = wait(secs(30), || {
         bots.iter().all(|bot| {
             let pairs = bot.measured_pairs();
             let own = |name: &str| bots.iter().any(|other| other.name() == name);
@@ -36,13 +34,7 @@ fn unharmed(bots: &mut [Bot]) {
         })
     });
     assert!(whole.is_some(), "not every pair is held any more");
-    let before: Vec<_> = bots.iter().map(|bot| counted(bot, "canary_probes_total")).collect();
-    let measuring = wait(Duration::from_secs(15), || {
-        bots.iter()
-            .zip(&before)
-            .all(|(bot, before)| counted(bot, "canary_probes_total") > before + 2.0)
-    });
-    assert!(measuring.is_some(), "somebody stopped measuring");
+    keep_measuring(bots, 3.0, secs(15));
     for bot in bots.iter() {
         let resident = bot.memory_kb("VmRSS:");
         eprintln!(
@@ -60,7 +52,7 @@ fn malformed_messages_are_refused_and_counted() {
     let mut bots = mesh(3);
     let bot = bots[0].plan.mesh();
     let before = counted(&bots[0], "canary_mesh_refused_total");
-    let malformed = || counted(&bots[0], "canary_mesh_refused_total{reason=\"malformed\"}");
+    let malformed = || bots[0].refusals("malformed");
     // The last message can be decoded but has no valid node. The others cannot be decoded.
     for message in [vec![0xff; 20], vec![0x0a, 0x7f], vec![0; 2 << 20], vec![0x0a, 0x00]] {
         let counted = malformed();
@@ -78,7 +70,7 @@ fn malformed_messages_are_refused_and_counted() {
         assert!(refused.map_or(true, |(status, _)| status >= 400) && malformed() > counted);
     }
     let mut rng = fastrand::Rng::with_seed(1);
-    let valid = Message::default().message(1, &node("stranger", "127.0.0.1:1", 1, 7)).0;
+    let valid = join_request(&node("stranger", "127.0.0.1:1", 1, 7));
     for method in ["Join", "Exchange", "IndirectProbe", "Identify", "Probe", "Nonsense"] {
         for _ in 0..50 {
             let bytes: Vec<u8> = (0..rng.usize(..300)).map(|_| rng.u8(..)).collect();
@@ -101,8 +93,7 @@ fn malformed_messages_are_refused_and_counted() {
         "n".repeat(254),
     ];
     for name in &names {
-        let refused =
-            call(bot, "Join", &Message::default().message(1, &node(name, "127.0.0.1:1", 1, 7)).0);
+        let refused = call(bot, "Join", &join_request(&node(name, "127.0.0.1:1", 1, 7)));
         assert!(
             refused.map_or(true, |(status, _)| status >= 400),
             "the name {:?} was taken",
@@ -125,8 +116,7 @@ fn malformed_messages_are_refused_and_counted() {
         "a:1?x",
     ] {
         let (status, answer) =
-            call(bot, "Join", &Message::default().message(1, &node("stranger", target, 1, 7)).0)
-                .unwrap();
+            call(bot, "Join", &join_request(&node("stranger", target, 1, 7))).unwrap();
         assert!(status >= 400, "the target {target:?} was taken");
         assert!(
             String::from_utf8_lossy(&answer).contains("malformed"),
@@ -165,8 +155,8 @@ fn gossip_of_a_node_that_was_not_admitted_is_ignored() {
     let bot = bots[0].plan.mesh();
     // This client never joined, so the bot must ignore everything that it sends.
     let stranger = Puppet::start("stranger", own_address(), 1);
-    let told = Message::default().message(5, &heard(&node("ghost", "127.0.0.1:9", 1, 99), 5, 0));
-    let (status, answer) = stranger.gossip(bot, &told).unwrap();
+    let gossip = Message::default().message(5, &heard(&node("ghost", "127.0.0.1:9", 1, 99), 5, 0));
+    let (status, answer) = stranger.gossip(bot, &gossip).unwrap();
     assert_eq!((status, answer.first()), (200, Some(&0x12)), "the answer says: join first");
     // The bot also refuses a client that claims the address of another node, or the name of a
     // running node.
@@ -239,7 +229,7 @@ fn a_lying_member_harms_only_itself() {
     unharmed(&mut bots);
     let after = victim.dials.load(Ordering::Relaxed);
     eprintln!("the victim was dialled {dials} times during the lies, {after} by the end");
-    assert!(after < 100, "the mesh is a cannon: {after} dials");
+    assert!(after < 100, "the mesh amplifies traffic: {after} dials");
 }
 
 #[test]
@@ -248,7 +238,7 @@ fn a_malformed_row_does_not_affect_other_rows() {
     let mut bots = mesh(3);
     let bot = bots[0].plan.mesh();
     let puppet = Puppet::start("puppet", own_address(), 1);
-    assert!(wait(Duration::from_secs(10), || puppet.join(bot) == Some(1)).is_some());
+    eventually!(secs(10), || puppet.join(bot) == Some(1));
     let names = ["puppet".to_owned()];
     let row = |instance, cells: &[u8]| {
         Message::default()
@@ -265,8 +255,8 @@ fn a_malformed_row_does_not_affect_other_rows() {
     assert_eq!(status, 200);
     puppet.gossip(bot, &Message::default().bytes(7, &packed_roster(&names))).unwrap();
     let taken = || counted(&bots[0], "canary_mesh_row_age_seconds{source=\"puppet\"") > 0.0;
-    assert!(wait(Duration::from_secs(5), taken).is_some(), "the row beside it was not taken");
-    assert_eq!(counted(&bots[0], "canary_mesh_refused_total{reason=\"unreadable\"}"), 1.0);
+    eventually!(secs(5), taken, "the row beside it was not taken");
+    assert_eq!(bots[0].refusals("unreadable"), 1.0);
     unharmed(&mut bots);
 }
 
@@ -286,14 +276,14 @@ fn a_flood_of_names_is_held_back() {
                         1,
                         1 + flood * 1000 + number,
                     );
-                    let _ = call(bot, "Join", &Message::default().message(1, &joiner).0);
+                    let _ = call(bot, "Join", &join_request(&joiner));
                 }
             })
         })
         .collect();
     floods.into_iter().for_each(|flood| flood.join().unwrap());
     unharmed(&mut bots);
-    assert!(all_know_all(&bots), "somebody of the flood was admitted");
+    assert!(all_know_all(&bots), "a node of the flood was admitted");
 }
 
 /// Returns the instance that a bot reports to its peers.
@@ -328,20 +318,11 @@ fn an_instance_and_a_name_are_not_taken_by_gossip() {
         }
         wait(Duration::from_millis(300), || false);
     }
-    let refused = |reason: &str| {
-        bots.iter()
-            .map(|bot| counted(bot, &format!("canary_mesh_refused_total{{reason=\"{reason}\"}}")))
-            .sum::<f64>()
-    };
+    let refused = |reason: &str| bots.iter().map(|bot| bot.refusals(reason)).sum::<f64>();
     assert!(refused("instance_taken") >= 10.0 && refused("name_taken") > 0.0);
     // The row of the real bot stays current, no bot accepts the twin or the ghost, and a new bot
     // gets the record of the real bot.
-    assert!(
-        wait(Duration::from_secs(30), || [0, 2]
-            .iter()
-            .all(|at| row_age(&bots[*at], &bots[1]) < 11.0))
-        .is_some()
-    );
+    eventually!(secs(30), || [0, 2].iter().all(|at| row_age(&bots[*at], &bots[1]) < 11.0));
     assert!(counted(&bots[1], "canary_mesh_name_conflict") < 0.5, "{}", bots[1].logged());
     assert!(!bots.iter().any(|bot| bot.nodes().unwrap().contains("ghost")));
     let infos = get(bots[0].api(), "/metrics").unwrap().body;
@@ -351,19 +332,8 @@ fn an_instance_and_a_name_are_not_taken_by_gossip() {
         .unwrap();
     assert!(info.contains(&bots[1].plan.target()), "{info}");
     unharmed(&mut bots);
-    let mut plan = bots[0].plan.clone();
-    plan.name = "newcomer".to_owned();
-    (plan.mesh_port, plan.api_port) = {
-        let ports = support::free_ports(plan.address, 2);
-        (ports[0], ports[1])
-    };
-    let newcomer = plan.start();
-    assert!(
-        wait(Duration::from_secs(20), || newcomer
-            .nodes()
-            .is_some_and(|nodes| nodes.contains(bots[1].name())))
-        .is_some()
-    );
+    let newcomer = Plan { name: "newcomer".to_owned(), ..bots[0].plan.on_free_ports() }.start();
+    eventually!(secs(20), || newcomer.lists(bots[1].name()));
 }
 
 #[test]
@@ -372,10 +342,10 @@ fn details_of_a_pair_come_from_its_source_and_only_members_get_them() {
     let mut bots = mesh(3);
     let pair =
         |bots: &[Bot]| get_json(bots[0].api(), "/api/v2/pairs/bot-01/bot-02").unwrap_or_default();
-    let told = wait(Duration::from_secs(10), || {
+    let arrived = wait(secs(10), || {
         pair(&bots)["detail"]["phases"]["connect_seconds"].as_f64().is_some_and(|time| time > 0.0)
     });
-    assert!(told.is_some(), "{}", pair(&bots));
+    assert!(arrived.is_some(), "{}", pair(&bots));
     assert!(
         pair(&bots)["detail"]["successes"].as_u64() > Some(0)
             && pair(&bots)["detail_age_seconds"].as_f64() < Some(3.0),
@@ -389,8 +359,8 @@ fn details_of_a_pair_come_from_its_source_and_only_members_get_them() {
     // A client that has not joined gets no details. A member gets none for a request that was meant
     // for another node.
     let asked = |from: u64, to: u64, target: &str| {
-        let question = Message::default().fixed(1, from).bytes(2, target.as_bytes()).fixed(3, to);
-        call(bots[1].plan.mesh(), "Describe", &question.0).unwrap().0
+        let request = Message::default().fixed(1, from).bytes(2, target.as_bytes()).fixed(3, to);
+        call(bots[1].plan.mesh(), "Describe", &request.0).unwrap().0
     };
     let (me, meant) = (instance_of(&bots[0]), instance_of(&bots[1]));
     assert_eq!(asked(me, meant, "bot-02"), 200);
@@ -401,7 +371,7 @@ fn details_of_a_pair_come_from_its_source_and_only_members_get_them() {
     );
 
     bots[1].kill();
-    let silent = wait(Duration::from_secs(10), || {
+    let silent = wait(secs(10), || {
         pair(&bots)["detail_problem"]
             .as_str()
             .is_some_and(|why| why.starts_with("bot-01 could not be asked: "))

@@ -1,68 +1,42 @@
 //! Tests that logging never affects the measurements. If stderr is closed, full or not read, only
 //! log lines are lost. Also tests the log messages for operators.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
-
 use std::fs::File;
 use std::io::Write;
 use std::process::Stdio;
-use std::time::Duration;
 
-use support::pki::Directory;
-use support::{
-    Bot, Plan, TOKEN, beside_others, bot_command, counted, get_with, mesh, patience, plans, settle,
-    suspects, wait,
+use crate::support::pki::Directory;
+use crate::support::{
+    Plan, TOKEN, assert_contains, beside_others, bot_command, counted, eventually, keep_measuring,
+    mesh, patience, plans, plans_with, secs, settle, suspects, wait,
 };
-
-fn secs(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
 
 /// Starts two bots with the given stderr. A third bot joins and dies. The two bots must continue to
 /// measure, reload a changed token, and stop cleanly.
 fn endure(what: &str, stderr: impl Fn() -> Stdio, after_start: impl FnOnce()) {
     let directory = Directory::new();
     let file = directory.write("token", &format!("{TOKEN}\n"));
-    let mut plans = plans(3);
-    for plan in &mut plans {
-        plan.add(&["--token-file", &file, "--log-level", "debug"]);
-    }
+    let plans = plans_with(3, &["--token-file", &file, "--log-level", "debug"]);
     let mut bots: Vec<_> = plans[..2].iter().map(|plan| plan.start_with(stderr())).collect();
     settle(&bots);
     after_start();
     let mut third = plans[2].start();
     let all = [&bots[0], &bots[1], &third];
-    assert!(
-        wait(secs(20), || all.iter().all(|bot| bot.measured_pairs().len() == 6)).is_some(),
+    eventually!(
+        secs(20),
+        || all.iter().all(|bot| bot.measured_pairs().len() == 6),
         "{what}: the third is not measured"
     );
     third.kill();
-    assert!(
-        wait(secs(20), || bots.iter().all(|bot| bot.nodes().is_some_and(|nodes| nodes.len() == 1)))
-            .is_some(),
-        "{what}"
-    );
-    let before: Vec<_> = bots.iter().map(|bot| counted(bot, "canary_probes_total")).collect();
-    let measuring = || {
-        bots.iter()
-            .zip(&before)
-            .all(|(bot, before)| counted(bot, "canary_probes_total") >= before + 3.0)
-    };
-    assert!(wait(secs(20), measuring).is_some(), "{what}: nothing is measured any more");
+    eventually!(secs(20), || bots.iter().all(|bot| bot.lists_count(1)), "{what}");
+    keep_measuring(&bots, 3.0, secs(20));
     // If the reader has stalled, lines wait in the queue. If it is gone, lines are lost.
     let lost = counted(&bots[0], "canary_log_lines_lost_total{reason=\"unread\"}");
     assert!(lost > 0.0 || what == "a stalled pipe", "{what}: no lost line is counted");
     for token in ["another", "and-one-more"] {
         directory.write("token", token);
-        let taken = || {
-            bots.iter().all(|bot| {
-                get_with(bot.api(), "/version", &format!("Authorization: Bearer {token}\r\n"))
-                    .is_ok_and(|answer| answer.status == 200)
-            })
-        };
-        assert!(wait(secs(15), taken).is_some(), "{what}: the token {token} is not in force");
+        let taken = || bots.iter().all(|bot| bot.status_for(token) == 200);
+        eventually!(secs(15), taken, "{what}: the token {token} is not in force");
     }
     for bot in &mut bots {
         bot.signal("TERM");
@@ -100,34 +74,15 @@ fn a_death_is_one_warning_with_the_address_and_a_return_one_line() {
     let mut bots = mesh(3);
     let mut gone = bots.pop().unwrap();
     gone.kill();
-    let lines = |bot: &Bot, words: &str| {
-        bot.logged()
-            .lines()
-            .filter(|line| line.contains(words))
-            .map(str::to_owned)
-            .collect::<Vec<_>>()
-    };
     for bot in &bots {
-        assert!(
-            wait(secs(20), || !lines(bot, "a node is dead").is_empty()).is_some(),
-            "{}",
-            bot.logged()
-        );
-        let told = lines(bot, "a node is dead");
-        assert!(
-            told.len() == 1 && told[0].contains("WARN") && told[0].contains(&gone.plan.target()),
-            "{told:?}"
-        );
-        assert!(told[0].contains("refused") && told[0].contains("silent_for"), "{told:?}");
+        bot.wait_for_log(secs(20), "a node is dead");
+        let log = bot.logged();
+        let lines: Vec<_> = log.lines().filter(|line| line.contains("a node is dead")).collect();
+        assert_eq!(lines.len(), 1, "{lines:?}");
+        assert_contains(lines[0], &["WARN", &gone.plan.target(), "refused", "silent_for"]);
     }
     let back = gone.plan.start();
-    for bot in &bots {
-        assert!(
-            wait(secs(20), || !lines(bot, "a node restarted").is_empty()).is_some(),
-            "{}",
-            bot.logged()
-        );
-    }
+    bots.iter().for_each(|bot| bot.wait_for_log(secs(20), "a node restarted"));
     drop(back);
 }
 
@@ -136,8 +91,7 @@ fn the_log_says_how_open_a_bot_is_and_that_it_is_alone() {
     let _turn = beside_others();
     let plan = Plan { seeds: Vec::new(), ..plans(1).remove(0) };
     let bot = plan.start();
-    let has = |words: &str| bot.logged().contains(words);
-    assert!(wait(secs(10), || has("started")).is_some());
+    bot.wait_for_log(secs(10), "started");
     for words in [
         "tls=none",
         "mesh_token=\"no\"",
@@ -145,9 +99,9 @@ fn the_log_says_how_open_a_bot_is_and_that_it_is_alone() {
         "the mesh port is open",
         "no target is given",
     ] {
-        assert!(wait(secs(5), || has(words)).is_some(), "{words} is missing in {}", bot.logged());
+        bot.wait_for_log(secs(5), words);
     }
-    assert!(wait(secs(30), || has("this bot is alone")).is_some(), "{}", bot.logged());
+    bot.wait_for_log(secs(30), "this bot is alone");
 }
 
 #[test]
@@ -157,32 +111,14 @@ fn the_log_of_the_refusing_side_has_the_reason() {
     let token = directory.write("mesh", "of-the-mesh\n");
     let other = directory.write("other", "of-another\n");
     let mut plans = plans(3);
-    plans[0].more =
-        vec!["--mesh-token-file".to_owned(), token, "--mesh-name".to_owned(), "prod".to_owned()];
-    plans[1].more = vec!["--mesh-token-file".to_owned(), other];
-    plans[2].more = vec![
-        "--mesh-token".to_owned(),
-        "of-the-mesh".to_owned(),
-        "--mesh-name".to_owned(),
-        "test".to_owned(),
-    ];
+    plans[0].add(&["--mesh-token-file", &token, "--mesh-name", "prod"]);
+    plans[1].add(&["--mesh-token-file", &other]);
+    plans[2].add(&["--mesh-token", "of-the-mesh", "--mesh-name", "test"]);
     let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    for words in [
-        "refused a peer: its mesh token is missing or wrong",
-        "a node of another mesh asks to join",
-    ] {
-        assert!(
-            wait(secs(20), || bots[0].logged().contains(words)).is_some(),
-            "{words}: {}",
-            bots[0].logged()
-        );
-    }
-    assert!(
-        wait(secs(30), || bots[2].logged().contains("it belongs to the mesh")).is_some(),
-        "{}",
-        bots[2].logged()
-    );
-    assert!(bots.iter().all(|bot| bot.nodes().is_some_and(|nodes| nodes.is_empty())));
+    bots[0].wait_for_log(secs(20), "refused a peer: its mesh token is missing or wrong");
+    bots[0].wait_for_log(secs(20), "a node of another mesh asks to join");
+    bots[2].wait_for_log(secs(30), "it belongs to the mesh");
+    assert!(bots.iter().all(|bot| bot.lists_count(0)));
     let repeated = bots[0].logged().matches("its mesh token is missing").count();
     assert!(repeated <= 2, "{repeated} lines of one kind");
 }
@@ -194,16 +130,7 @@ fn a_generated_token_that_cannot_be_printed_ends_the_start_with_an_error() {
     stalled.write_all(&[b'.'; 65_536]).unwrap();
     for (what, stdout) in [("full", full()), ("stalled", stalled.into())] {
         let mut bot = bot_command();
-        bot.args([
-            "--name",
-            "owl",
-            "--listen-address",
-            "127.0.0.1",
-            "--listen-port",
-            "0",
-            "--api-port",
-            "0",
-        ]);
+        bot.args("--name owl --listen-address 127.0.0.1 --listen-port 0 --api-port 0".split(' '));
         let mut child =
             bot.stdin(Stdio::null()).stdout(stdout).stderr(Stdio::piped()).spawn().unwrap();
         let mut ended = None;
@@ -227,19 +154,19 @@ fn a_generated_token_that_cannot_be_printed_ends_the_start_with_an_error() {
 fn the_level_is_raised_and_restored_while_the_bot_runs() {
     let _turn = beside_others();
     let mut bots = mesh(3);
-    let soon = patience(Duration::from_secs(10));
+    let soon = patience(secs(10));
     let (mut first, mut second) = (bots.pop().unwrap(), bots.pop().unwrap());
     let bot = bots.pop().unwrap();
     // At level debug, each step of the failure detection of a crashed node has its own line.
     bot.signal("USR1");
-    assert!(wait(soon, || bot.logged().contains("raised=true")).is_some(), "{}", bot.logged());
+    bot.wait_for_log(soon, "raised=true");
     first.kill();
-    assert!(wait(soon, || suspects(&bot.logged())).is_some(), "{}", bot.logged());
+    eventually!(soon, || suspects(&bot.logged()), "{}", bot.logged());
     bot.signal("USR1");
-    assert!(wait(soon, || bot.logged().contains("raised=false")).is_some(), "{}", bot.logged());
+    bot.wait_for_log(soon, "raised=false");
     second.kill();
     let dead = format!("a node is dead node={}", second.name());
-    assert!(wait(soon, || bot.logged().contains(&dead)).is_some(), "{}", bot.logged());
+    bot.wait_for_log(soon, &dead);
     let log = bot.logged();
     let after = log.split_once("raised=false").unwrap().1;
     assert!(!after.contains("DEBUG") && !suspects(after), "{after}");

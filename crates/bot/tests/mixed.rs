@@ -1,24 +1,23 @@
-//! Tests meshes of current bots and old (Go) bots. Doubles simulate the old bots by their wire
+//! Tests meshes of new bots and old (Go) bots. Doubles simulate the old bots by their wire
 //! protocol.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
+use std::io::{BufRead as _, BufReader};
+use std::time::Instant;
 
-use crate::support;
-
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
-
-use support::mixed::{PATIENCE, becomes_whole, whole};
-use support::original::Original;
-use support::{
-    Bot, Plan, alone, beside_others, bot_command, counted, own_address, plans_at, settle, wait,
+use crate::support::mixed::{PATIENCE, becomes_whole, whole};
+use crate::support::old_bot::OldBot;
+use crate::support::{
+    Bot, Plan, alone, assert_contains, base64, beside_others, bot_command, eventually,
+    free_port_at, free_ports, get, get_with, mesh_of, own_address, plans, plans_at, plans_with,
+    secs, settle, tls_client, tls_server, tls_stream, trust, unix_now, wait,
 };
 
 #[test]
 fn new_bots_join_old_ones() {
     let _turn = beside_others();
     let address = own_address();
-    let first = Original::start_on("old-0", address, &[]);
-    let second = Original::start_on("old-1", address, &[first.target.to_string()]);
+    let first = OldBot::start_on("old-0", address, &[]);
+    let second = OldBot::start_on("old-1", address, &[first.target.to_string()]);
     let seeds = vec![first.target.to_string()];
     let plans: Vec<_> = plans_at(address, 2)
         .into_iter()
@@ -31,177 +30,154 @@ fn new_bots_join_old_ones() {
 #[test]
 fn old_bots_join_new_ones() {
     let _turn = beside_others();
-    let plans = plans_at(own_address(), 2);
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let plans = plans(2);
+    let bots = mesh_of(&plans);
     let targets = [plans[0].target()];
-    let originals =
-        ["old-0", "old-1"].map(|name| Original::start_on(name, plans[0].address, &targets));
-    becomes_whole(&bots, &originals);
+    let old_bots =
+        ["old-0", "old-1"].map(|name| OldBot::start_on(name, plans[0].address, &targets));
+    becomes_whole(&bots, &old_bots);
 }
 
 #[test]
 fn both_start_at_once() {
     let _turn = beside_others();
-    let plans = plans_at(own_address(), 3);
-    let ports = support::free_ports(plans[0].address, 3);
+    let plans = plans(3);
+    let ports = free_ports(plans[0].address, 3);
     let old: Vec<_> = ports.iter().map(|port| format!("{}:{port}", plans[0].address)).collect();
     // The targets of every bot include one bot of the other kind.
     let bots: Vec<_> = plans
         .iter()
         .map(|plan| Plan { seeds: vec![old[0].clone(), plans[0].target()], ..plan.clone() }.start())
         .collect();
-    let originals: Vec<_> = old
+    let old_bots: Vec<_> = old
         .iter()
         .enumerate()
         .map(|(number, target)| {
-            Original::start(&format!("old-{number}"), target.parse().unwrap(), &[plans[1].target()])
+            OldBot::start(&format!("old-{number}"), target.parse().unwrap(), &[plans[1].target()])
         })
         .collect();
-    becomes_whole(&bots, &originals);
+    becomes_whole(&bots, &old_bots);
 }
 
 #[test]
 fn a_new_bot_takes_the_place_of_a_dead_old_one() {
     let _turn = beside_others();
-    let plans = plans_at(own_address(), 2);
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    let mut original = Original::start_on("swan", plans[0].address, &[plans[0].target()]);
-    let lists = |bot: &Bot, name: &str| bot.nodes().is_some_and(|nodes| nodes.contains(name));
-    assert!(wait(Duration::from_secs(30), || bots.iter().all(|bot| lists(bot, "swan"))).is_some());
-    original.assert_well();
-    original.stop();
-    let lost = wait(Duration::from_secs(15), || bots.iter().all(|bot| !lists(bot, "swan")));
+    let plans = plans(2);
+    let bots = mesh_of(&plans);
+    let mut old_bot = OldBot::start_on("swan", plans[0].address, &[plans[0].target()]);
+    eventually!(secs(30), || bots.iter().all(|bot| bot.lists("swan")));
+    old_bot.assert_well();
+    old_bot.stop();
+    let lost = wait(secs(15), || bots.iter().all(|bot| !bot.lists("swan")));
     eprintln!("lost after {lost:.1?}");
     assert!(lost.is_some(), "an old bot that is gone is listed on");
-    // A current bot with the same name at the same target.
-    let heir = Plan {
-        name: "swan".to_owned(),
-        mesh_port: original.target.port(),
-        ..plans_at(plans[0].address, 1).remove(0)
-    };
-    let heir = Plan { seeds: vec![plans[0].target()], ..heir }.start();
+    let heir = successor(&old_bot, &plans[0]);
     let bots: Vec<_> = bots.into_iter().chain([heir]).collect();
     settle(&bots);
 }
 
+/// Starts a new bot with the name and the address of an old one.
+fn successor(old: &OldBot, seed: &Plan) -> Bot {
+    let (name, mesh_port) = (old.name.clone(), old.target.port());
+    Plan { name, mesh_port, seeds: vec![seed.target()], ..seed.on_free_ports() }.start()
+}
+
 /// Returns the longest time in seconds since the last success of any pair of this bot.
 fn longest_gap(bot: &Bot) -> f64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs_f64();
+    let now = unix_now().as_secs_f64();
     let successes = bot.series("canary_probe_last_success_timestamp_seconds{");
     successes.iter().map(|(_, at)| now - at).fold(0.0, f64::max)
 }
 
 /// A mesh has three current and three old bots. The old ones are replaced one after the other, and
-/// the first current bot must have current results for every pair during this time.
+/// the first new bot must have current results for every pair during this time.
 #[test]
 fn the_old_are_replaced_one_by_one_and_every_pair_stays_measured() {
     let _turn = beside_others();
-    let plans = plans_at(own_address(), 3);
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let plans = plans(3);
+    let bots = mesh_of(&plans);
     let targets = [plans[0].target(), plans[1].target()];
-    let mut originals: Vec<_> = (0..3)
-        .map(|number| Original::start_on(&format!("old-{number}"), plans[0].address, &targets))
+    let mut old_bots: Vec<_> = (0..3)
+        .map(|number| OldBot::start_on(&format!("old-{number}"), plans[0].address, &targets))
         .collect();
-    becomes_whole(&bots, &originals);
+    becomes_whole(&bots, &old_bots);
     let mut bots = bots;
-    while let Some(mut leaving) = originals.pop() {
+    while let Some(mut leaving) = old_bots.pop() {
         leaving.assert_well();
         leaving.stop();
-        let heir = Plan {
-            name: leaving.name.clone(),
-            mesh_port: leaving.target.port(),
-            ..plans_at(plans[0].address, 1).remove(0)
-        };
-        bots.push(Plan { seeds: vec![plans[0].target()], ..heir }.start());
-        // Current bots measure every pair every three seconds, independent of the kind of the
+        bots.push(successor(&leaving, &plans[0]));
+        // New bots measure every pair every three seconds, independent of the kind of the
         // target.
         let (begun, mut worst) = (Instant::now(), 0.0_f64);
-        let watched = wait(Duration::from_secs(60), || {
+        let watched = wait(secs(60), || {
             worst = bots.iter().map(longest_gap).fold(worst, f64::max);
-            let settled = bots.iter().all(|bot| bot.nodes().is_some_and(|nodes| nodes.len() == 5))
-                && bots[0].measured_pairs().len() == 30;
-            settled && begun.elapsed() > Duration::from_secs(12)
+            let settled =
+                bots.iter().all(|bot| bot.lists_count(5)) && bots[0].measured_pairs().len() == 30;
+            settled && begun.elapsed() > secs(12)
         });
         assert!(watched.is_some(), "{:?}: {:?}", bots[0].nodes(), bots[0].measured_pairs());
         eprintln!(
-            "replaced {}: no pair of ours went unmeasured for more than {worst:.1} s",
+            "replaced {}: no pair of a new bot went unmeasured for more than {worst:.1} s",
             leaving.name
         );
         assert!(worst < 6.0, "a pair was not measured for {worst:.1} s");
-        originals.iter().for_each(Original::assert_well);
+        old_bots.iter().for_each(OldBot::assert_well);
     }
-    assert!(wait(PATIENCE, || whole(&bots, &[])).is_some());
+    eventually!(PATIENCE, || whole(&bots, &[]));
 }
 
 #[test]
 fn samples_of_250_hosts_reach_an_old_bot_in_pages_that_it_takes() {
-    use support::puppet::{Message, Puppet, heard};
+    use crate::support::puppet::{Message, Puppet, heard};
     let _turn = alone();
-    let plan = Plan { seeds: Vec::new(), ..plans_at(own_address(), 1).remove(0) };
+    let plan = Plan { seeds: Vec::new(), ..plans(1).remove(0) };
     let bot = plan.start();
     let mesh = plan.mesh();
-    assert!(wait(Duration::from_secs(10), || bot.nodes().is_some()).is_some());
+    eventually!(secs(10), || bot.nodes().is_some());
     let puppets: Vec<_> = (1..250)
         .map(|number| Puppet::start(&format!("host-{number:04}"), plan.address, 1))
         .collect();
     let hub = &puppets[0];
-    assert!(wait(Duration::from_secs(30), || hub.join(mesh) == Some(1)).is_some());
+    eventually!(secs(30), || hub.join(mesh) == Some(1));
     let records = puppets[1..]
         .iter()
         .fold(Message::default(), |gossip, puppet| gossip.message(5, &heard(&puppet.node(), 1, 0)));
     hub.gossip(mesh, &records).unwrap();
-    assert!(
-        wait(Duration::from_secs(60), || bot.nodes().is_some_and(|nodes| nodes.len() == 249))
-            .is_some()
-    );
+    eventually!(secs(60), || bot.lists_count(249));
     let mut names: Vec<_> =
         puppets.iter().map(|puppet| puppet.name.clone()).chain([plan.name.clone()]).collect();
     names.sort();
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
+    let now = unix_now().as_millis() as u64;
     for some in puppets.chunks(20) {
-        hub.gossip(mesh, &support::puppet::rows_of(some, &names, 1, now)).unwrap();
+        hub.gossip(mesh, &crate::support::puppet::rows_of(some, &names, 1, now)).unwrap();
     }
-    hub.gossip(mesh, &Message::default().bytes(7, &support::puppet::packed_roster(&names)))
+    hub.gossip(mesh, &Message::default().bytes(7, &crate::support::puppet::packed_roster(&names)))
         .unwrap();
-    assert!(
-        wait(Duration::from_secs(30), || bot.measured() > 249 * 248).is_some(),
-        "{} pairs",
-        bot.measured()
-    );
+    eventually!(secs(30), || bot.measured() > 249 * 248, "{} pairs", bot.measured());
     // Two of the 250 hosts serve each old bot. The name of this one is chosen so that one of them
     // is the only real bot.
-    let original = Original::start_on("old-0", plan.address, &[plan.target()]);
-    let told = wait(Duration::from_secs(90), || original.state().samples.len() >= 2 * 249 * 248);
-    original.assert_well();
-    let count = original.state().samples.len();
-    let longest = original.state().longest;
-    eprintln!("{count} samples after {told:.1?}, in messages of at most {longest} bytes");
-    assert!(told.is_some(), "{count} samples");
+    let old_bot = OldBot::start_on("old-0", plan.address, &[plan.target()]);
+    let arrived = wait(secs(90), || old_bot.state().samples.len() >= 2 * 249 * 248);
+    old_bot.assert_well();
+    let count = old_bot.state().samples.len();
+    let longest = old_bot.state().longest;
+    eprintln!("{count} samples after {arrived:.1?}, in messages of at most {longest} bytes");
+    assert!(arrived.is_some(), "{count} samples");
     assert!(longest <= 512 * 1024 + 64, "{longest} bytes");
-    assert!(original.nodes().len() >= 200, "{} nodes", original.nodes().len());
+    assert!(old_bot.nodes().len() >= 200, "{} nodes", old_bot.nodes().len());
 }
 
 #[test]
 fn hostile_messages_in_the_old_protocol_do_no_harm() {
-    use support::original::{call_now, sample};
-    use support::puppet::Message;
+    use crate::support::old_bot::{call_now, node, sample};
+    use crate::support::puppet::Message;
     let _turn = beside_others();
-    let plans = plans_at(own_address(), 2);
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    let original = Original::start_on("old", plans[0].address, &[plans[0].target()]);
-    assert!(
-        wait(Duration::from_secs(30), || bots
-            .iter()
-            .all(|bot| bot.nodes().is_some_and(|nodes| nodes.len() == 2)))
-        .is_some()
-    );
+    let plans = plans(2);
+    let bots = mesh_of(&plans);
+    let old_bot = OldBot::start_on("old", plans[0].address, &[plans[0].target()]);
+    eventually!(secs(30), || bots.iter().all(|bot| bot.lists_count(2)));
     let target = plans[0].mesh();
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() as i64;
-    let node = |name: &[u8], target: &[u8]| Message::default().bytes(1, name).bytes(2, target);
+    let now = unix_now().as_secs() as i64;
     let long = "x".repeat(1 << 20);
     for (name, at) in [
         ("", ""),
@@ -214,19 +190,16 @@ fn hostile_messages_in_the_old_protocol_do_no_harm() {
         ("a", long.as_str()),
         ("bot-00", "elsewhere:1"),
     ] {
-        let node = node(name.as_bytes(), at.as_bytes());
+        let node = node(name, at);
         for method in ["JoinMesh", "Ping"] {
             let _ = call_now(target, method, &node.0);
         }
-        let _ = call_now(
-            target,
-            "NodeDiscovery",
-            &Message::default().message(1, &node).message(2, &node).0,
-        );
+        let discovery = Message::default().message(1, &node).message(2, &node);
+        let _ = call_now(target, "NodeDiscovery", &discovery.0);
     }
-    // An old bot that claims the address of a current bot must not take over its probes.
+    // An old bot that claims the address of a new bot must not take over its probes.
     for _ in 0..20 {
-        let _ = call_now(target, "JoinMesh", &node(b"pretender", plans[1].target().as_bytes()).0);
+        let _ = call_now(target, "JoinMesh", &node("pretender", &plans[1].target()).0);
     }
     let push = |samples: &[Message]| {
         let all = samples.iter().fold(Message::default(), |all, sample| all.message(1, sample));
@@ -243,7 +216,7 @@ fn hostile_messages_in_the_old_protocol_do_no_harm() {
         sample("old", "bot-00", 2, "7777777", now + 3600),
         sample("old", "bot-00", 2, "7777777", i64::MAX),
         sample("old", "bot-00", 2, "7777777", -1),
-        // Only the current bot itself can publish its row.
+        // Only the new bot itself can publish its row.
         sample("bot-01", "bot-00", 2, "7777777", now + 30),
         // Samples of an unknown node are dropped.
         sample("nobody", "bot-00", 2, "7777777", now),
@@ -256,14 +229,8 @@ fn hostile_messages_in_the_old_protocol_do_no_harm() {
     // Sends 5 MB, and bytes that are not a valid message.
     let _ = call_now(target, "PushSamples", &vec![10; 5 << 20]);
     let _ = call_now(target, "PushSamples", &[0xff; 100]);
-    let nan = || {
-        bots.iter().all(|bot| {
-            bot.samples().iter().any(|sample| {
-                sample.from == "old" && sample.to == "bot-01" && sample.nanos.is_none()
-            })
-        })
-    };
-    assert!(wait(Duration::from_secs(20), nan).is_some(), "{:?}", bots[0].samples());
+    let nan = || bots.iter().all(|bot| bot.has_sample("old", "bot-01", false));
+    eventually!(secs(20), nan, "{:?}", bots[0].samples());
     for bot in &bots {
         let samples = bot.samples();
         assert!(
@@ -277,42 +244,33 @@ fn hostile_messages_in_the_old_protocol_do_no_harm() {
         );
         assert_eq!(bot.nodes().unwrap().len(), 2, "{:?}", bot.nodes());
     }
-    original.assert_well();
-    let metrics = support::get(bots[0].api(), "/metrics").unwrap().body;
+    old_bot.assert_well();
+    let metrics = get(bots[0].api(), "/metrics").unwrap().body;
     assert!(
         metrics.contains("canary_probes_total{target=\"bot-01\",result=\"identity\"} 0\n"),
         "{metrics}"
     );
     assert!(!metrics.contains("pretender"), "{metrics}");
     // Later samples of the old bot are accepted again.
-    let counts = || {
-        bots.iter().all(|bot| {
-            bot.samples().iter().any(|sample| {
-                sample.from == "old" && sample.to == "bot-00" && sample.nanos.is_some()
-            })
-        })
-    };
-    assert!(wait(Duration::from_secs(40), counts).is_some(), "{:?}", bots[0].samples());
+    let counts = || bots.iter().all(|bot| bot.has_sample("old", "bot-00", true));
+    eventually!(secs(40), counts, "{:?}", bots[0].samples());
 }
 
 #[test]
 fn a_mesh_token_keeps_old_bots_outside_and_the_log_reports_them() {
     let _turn = beside_others();
-    let mut plans = plans_at(own_address(), 2);
-    plans.iter_mut().for_each(|plan| plan.add(&["--mesh-token", "of-the-mesh"]));
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    assert!(!bots[0].logged().contains("original"), "nobody has met one yet: {}", bots[0].logged());
-    let original = Original::start_on("old", plans[0].address, &[plans[0].target()]);
-    let refused = || counted(&bots[0], "canary_mesh_refused_total{reason=\"mesh_token\"}") > 0.0;
-    assert!(wait(Duration::from_secs(20), refused).is_some());
-    assert!(
-        bots[0].logged().contains("an old (Go) bot stays outside: it cannot present a mesh token"),
-        "{}",
-        bots[0].logged()
+    let plans = plans_with(2, &["--mesh-token", "of-the-mesh"]);
+    let bots = mesh_of(&plans);
+    assert!(!bots[0].logged().contains("old (Go) bot stays"), "{}", bots[0].logged());
+    let old_bot = OldBot::start_on("old", plans[0].address, &[plans[0].target()]);
+    let refused = || bots[0].refusals("mesh_token") > 0.0;
+    eventually!(secs(20), refused);
+    assert_contains(
+        &bots[0].logged(),
+        &["an old (Go) bot stays outside: it cannot present a mesh token"],
     );
-    assert!(original.nodes().is_empty() && bots.iter().all(|bot| bot.nodes().unwrap().len() == 1));
-    original.assert_well();
+    assert!(old_bot.nodes().is_empty() && bots.iter().all(|bot| bot.nodes().unwrap().len() == 1));
+    old_bot.assert_well();
 }
 
 /// Runs the commands of the guide with free ports.
@@ -322,7 +280,7 @@ fn the_commands_of_the_guide_run() {
     let guide = include_str!("../../../docs/migrate.md").replace("\\\n", " ");
     let commands: Vec<_> = guide.lines().filter(|line| line.starts_with("canary-bot ")).collect();
     assert_eq!(commands.len(), 2);
-    let ports = support::free_ports("127.0.0.1".parse().unwrap(), 4);
+    let ports = free_ports("127.0.0.1".parse().unwrap(), 4);
     let mut bots: Vec<_> = commands
         .iter()
         .map(|command| {
@@ -343,26 +301,20 @@ fn the_commands_of_the_guide_run() {
         .iter_mut()
         .map(|bot| {
             let mut line = String::new();
-            std::io::BufRead::read_line(
-                &mut std::io::BufReader::new(bot.stdout.take().unwrap()),
-                &mut line,
-            )
-            .unwrap();
+            BufReader::new(bot.stdout.take().unwrap()).read_line(&mut line).unwrap();
             line.trim().strip_prefix("token: ").unwrap().to_owned()
         })
         .collect();
     let serves = |port: u16, token: &str| {
         let header = format!("Authorization: Bearer {token}\r\n");
-        let answer = support::get_with(([127, 0, 0, 1], port).into(), "/api/v1/samples", &header);
+        let answer = get_with(([127, 0, 0, 1], port).into(), "/api/v1/samples", &header);
         answer.is_ok_and(|answer| {
             ["eagle", "duck"]
                 .iter()
                 .all(|from| answer.body.contains(&format!(r#""from":"{from}""#)))
         })
     };
-    let whole = wait(Duration::from_secs(20), || {
-        serves(ports[1], &tokens[0]) && serves(ports[3], &tokens[1])
-    });
+    let whole = wait(secs(20), || serves(ports[1], &tokens[0]) && serves(ports[3], &tokens[1]));
     for bot in &mut bots {
         let _ = bot.kill();
         let _ = bot.wait();
@@ -371,132 +323,96 @@ fn the_commands_of_the_guide_run() {
 }
 
 /// An old (Go) bot does not recover from a partition or a restart: it never contacts a node again
-/// that it has dropped, and it has no nodes after a restart. The current bots repair both.
+/// that it has dropped, and it has no nodes after a restart. The new bots repair both.
 #[test]
 fn old_bots_that_lost_other_nodes_get_them_back() {
     let _turn = beside_others();
     let address = own_address();
-    let mut originals =
-        vec![Original::start_on("old-0", address, &[]), Original::start_on("old-1", address, &[])];
-    // The current bots have the old ones as targets, but not the other way round.
-    let seeds: Vec<_> = originals.iter().map(|original| original.target.to_string()).collect();
+    let mut old_bots =
+        vec![OldBot::start_on("old-0", address, &[]), OldBot::start_on("old-1", address, &[])];
+    // The new bots have the old ones as targets, but not the other way round.
+    let seeds: Vec<_> = old_bots.iter().map(|old_bot| old_bot.target.to_string()).collect();
     let plans: Vec<_> = plans_at(address, 2)
         .into_iter()
         .map(|plan| Plan { seeds: [seeds.clone(), plan.seeds.clone()].concat(), ..plan })
         .collect();
     let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    becomes_whole(&bots, &originals);
-    originals[0].state().nodes.remove("old-1");
-    let again = wait(Duration::from_secs(45), || originals[0].nodes().contains("old-1"));
-    assert!(again.is_some(), "who was given up by one was not brought back to it");
-    assert!(
-        bots.iter().all(|bot| bot.nodes().is_some_and(|nodes| nodes.contains("old-1"))),
-        "one of the original gave it up, and so did ours"
-    );
-    let target = originals[1].target;
-    originals[1].stop();
-    assert!(
-        wait(Duration::from_secs(15), || bots
-            .iter()
-            .all(|bot| bot.nodes().is_some_and(|nodes| !nodes.contains("old-1"))))
-        .is_some()
-    );
-    originals[1] = Original::start("old-1", target, &[]);
-    becomes_whole(&bots, &originals);
+    becomes_whole(&bots, &old_bots);
+    old_bots[0].state().nodes.remove("old-1");
+    let again = wait(secs(45), || old_bots[0].nodes().contains("old-1"));
+    assert!(again.is_some(), "an old bot did not get a dropped node back");
+    assert!(bots.iter().all(|bot| bot.lists("old-1")), "new bots dropped it, too");
+    let target = old_bots[1].target;
+    old_bots[1].stop();
+    eventually!(secs(15), || bots.iter().all(|bot| bot.omits("old-1")));
+    old_bots[1] = OldBot::start("old-1", target, &[]);
+    becomes_whole(&bots, &old_bots);
 }
 
 /// The first two command lines from the documentation of the old (Go) bot, with names that resolve
 /// here and separate API ports.
 #[test]
-fn the_originals_command_lines_with_certificates_run() {
-    use support::pki::{Authority, Directory, GOOD};
+fn the_old_command_lines_with_certificates_run() {
+    use crate::support::pki::{Authority, Directory, GOOD};
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let ca = directory.write("ca.pem", &authority.pem());
     let mut plans = plans_at("127.0.0.1".parse().unwrap(), 2);
-    let targets = ["localhost"; 2]
-        .iter()
-        .zip(&plans)
-        .map(|(host, plan)| format!("{host}:{}", plan.mesh_port))
-        .collect::<Vec<_>>();
+    let targets: Vec<_> =
+        plans.iter().map(|plan| format!("localhost:{}", plan.mesh_port)).collect();
     for (index, plan) in plans.iter_mut().enumerate() {
         let own = authority.issue(&plan.name, &["localhost", "127.0.0.1"], GOOD);
         let certificate = directory.write(&format!("{}.pem", plan.name), &own.0);
         // The certificate is a path, and the key is base64.
-        let key = support::base64(&own.1);
+        let key = base64(&own.1);
         plan.seeds = vec![targets[1 - index].clone()];
-        let flags = [
-            "--ca-cert-path",
-            &ca,
-            "--server-cert-path",
-            &certificate,
-            "--server-key",
-            &key,
-            "--join-address",
-            &targets[index],
-        ];
-        plan.add(&flags);
-        support::trust(plan.api(), &authority.pem());
+        plan.add(&["--ca-cert-path", &ca, "--server-cert-path", &certificate]);
+        plan.add(&["--server-key", &key, "--join-address", &targets[index]]);
+        trust(plan.api(), &authority.pem());
     }
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let bots = mesh_of(&plans);
     // Old (Go) bots present no client certificate, so the bot refuses them. Its log names the
     // setting that admits them.
-    let stream = std::net::TcpStream::connect((plans[0].address, plans[0].mesh_port)).unwrap();
-    let session = rustls::ClientConnection::new(
-        support::tls_client(&authority.pem(), None),
-        plans[0].address.into(),
-    )
-    .unwrap();
-    let _ = std::io::Read::read(&mut rustls::StreamOwned::new(session, stream), &mut [0]);
-    let told = || bots[0].logged().contains("--client-auth optional");
-    assert!(
-        wait(Duration::from_secs(10), told).is_some(),
-        "the one exception is not told: {}",
-        bots[0].logged()
-    );
+    let mut stream = tls_stream(plans[0].mesh(), tls_client(&authority.pem(), None)).unwrap();
+    let _ = std::io::Read::read(&mut stream, &mut [0]);
+    bots[0].wait_for_log(secs(10), "--client-auth optional");
 }
 
 #[test]
 fn the_mesh_protocol_can_be_chosen() {
     let _turn = beside_others();
     let pinned = |protocol: &str| {
-        let plan = plans_at(own_address(), 1).remove(0);
-        let plan = Plan {
-            seeds: Vec::new(),
-            more: ["--mesh-protocol", protocol].map(str::to_owned).to_vec(),
-            ..plan
-        };
+        let plan =
+            Plan { seeds: Vec::new(), ..plans_with(1, &["--mesh-protocol", protocol]).remove(0) };
         let bot = plan.start();
-        assert!(wait(Duration::from_secs(10), || bot.nodes().is_some()).is_some());
-        (Original::start_on("old", plan.address, &[plan.target()]), bot)
+        eventually!(secs(10), || bot.nodes().is_some());
+        (OldBot::start_on("old", plan.address, &[plan.target()]), bot)
     };
     let ((outside, ours), (inside, theirs)) = (pinned("v2"), pinned("v1"));
     becomes_whole(std::slice::from_ref(&theirs), std::slice::from_ref(&inside));
-    assert!(outside.nodes().is_empty() && ours.nodes().is_some_and(|nodes| nodes.is_empty()));
+    assert!(outside.nodes().is_empty() && ours.lists_count(0));
     outside.assert_well();
 }
 
 /// The only exception that users of old (Go) bots need: these bots present no certificate as
 /// clients.
 #[test]
-fn in_mutual_mode_the_originals_are_admitted_while_client_certificates_are_optional() {
-    use support::original::Tls;
-    use support::pki::{Authority, Directory, GOOD, Kind, mutual};
+fn in_mutual_mode_old_bots_are_admitted_while_client_certificates_are_optional() {
+    use crate::support::old_bot::Tls;
+    use crate::support::pki::{Authority, Directory, GOOD, Kind, mutual};
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let mut plans = mutual(&directory, &authority, 2);
     plans.iter_mut().for_each(|plan| plan.add(&["--client-auth", "optional"]));
     let address = plans[0].address;
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let bots = mesh_of(&plans);
     let own = authority.issue("old-0", &[&address.to_string()], Kind { client: false, ..GOOD });
-    let mut client = (*support::tls_client(&authority.pem(), None)).clone();
+    let mut client = (*tls_client(&authority.pem(), None)).clone();
     client.alpn_protocols = vec![b"h2".to_vec()];
-    let tls = Tls { server: support::tls_server(&own), client: client.into() };
-    let target = std::net::SocketAddr::new(address, support::free_ports(address, 1)[0]);
-    let original = Original::start_with("old-0", target, &[plans[0].target()], Some(tls));
-    becomes_whole(&bots, std::slice::from_ref(&original));
+    let tls = Tls { server: tls_server(&own), client: client.into() };
+    let target = free_port_at(address);
+    let old_bot = OldBot::start_with("old-0", target, &[plans[0].target()], Some(tls));
+    becomes_whole(&bots, std::slice::from_ref(&old_bot));
 }
 
 /// Two bots may have different targets for the same old bot. It must still be one node.
@@ -504,21 +420,20 @@ fn in_mutual_mode_the_originals_are_admitted_while_client_certificates_are_optio
 fn an_old_bot_that_is_known_by_two_targets_is_one_node() {
     let _turn = beside_others();
     let mut plans = plans_at("127.0.0.1".parse().unwrap(), 2);
-    let original = Original::start_on("old-0", plans[0].address, &[]);
-    let port = original.target.port();
+    let old_bot = OldBot::start_on("old-0", plans[0].address, &[]);
+    let port = old_bot.target.port();
     plans[0].seeds = vec![format!("127.0.0.1:{port}"), plans[1].target()];
     plans[1].seeds = vec![format!("localhost:{port}"), plans[0].target()];
     let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    becomes_whole(&bots, std::slice::from_ref(&original));
+    becomes_whole(&bots, std::slice::from_ref(&old_bot));
     let begun = Instant::now();
-    let flapped = wait(Duration::from_secs(20), || {
-        bots.iter().any(|bot| bot.nodes().is_none_or(|nodes| nodes.len() != 2))
-    });
+    let flapped =
+        wait(secs(20), || bots.iter().any(|bot| bot.nodes().is_none_or(|nodes| nodes.len() != 2)));
     assert!(
         flapped.is_none(),
         "after {:?}: {:?}",
         begun.elapsed(),
         bots.iter().map(Bot::nodes).collect::<Vec<_>>()
     );
-    assert!(whole(&bots, std::slice::from_ref(&original)));
+    assert!(whole(&bots, std::slice::from_ref(&old_bot)));
 }

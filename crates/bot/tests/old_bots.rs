@@ -1,16 +1,13 @@
-//! Tests false information about old (Go) bots, which the current bots call old bots.
+//! Tests false reports about old (Go) bots.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
+use crate::support::mixed::becomes_whole;
+use crate::support::old_bot::OldBot;
+use crate::support::{
+    Bot, Plan, beside_others, counted, eventually, get, mesh_of, plans, plans_at, plans_with, secs,
+    suspects, unix_now, wait,
+};
 
-use crate::support;
-
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-
-use support::mixed::becomes_whole;
-use support::original::Original;
-use support::{Plan, beside_others, counted, own_address, plans_at, settle, suspects, wait};
-
-/// Returns the instance that all current bots assign to an old bot: the 64-bit FNV-1a hash of its
+/// Returns the instance that all new bots assign to an old bot: the 64-bit FNV-1a hash of its
 /// name, target and incarnation, with a final mix, and a fixed suffix.
 fn old_bot_instance(name: &str, target: &str, incarnation: u64) -> u64 {
     let incarnation = incarnation.to_le_bytes();
@@ -24,26 +21,20 @@ fn old_bot_instance(name: &str, target: &str, incarnation: u64) -> u64 {
 
 #[test]
 fn a_record_at_the_address_of_another_makes_no_probe_fail() {
-    use support::puppet::{Message, Puppet, heard, node};
+    use crate::support::puppet::{Message, Puppet, heard, node};
     let _turn = beside_others();
-    let plans = plans_at(own_address(), 2);
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    let original = Original::start_on("old", plans[0].address, &[plans[0].target()]);
-    assert!(
-        wait(Duration::from_secs(30), || bots
-            .iter()
-            .all(|bot| bot.nodes().is_some_and(|nodes| nodes.contains("old"))))
-        .is_some()
-    );
+    let plans = plans(2);
+    let bots = mesh_of(&plans);
+    let old_bot = OldBot::start_on("old", plans[0].address, &[plans[0].target()]);
+    eventually!(secs(30), || bots.iter().all(|bot| bot.lists("old")));
     let liar = Puppet::start("liar", plans[0].address, 1);
     let mesh = plans[0].mesh();
-    assert!(wait(Duration::from_secs(10), || liar.join(mesh) == Some(1)).is_some());
-    // One record claims that an old bot runs at the address of a current bot. The other one claims
-    // that a current bot runs at the address of an old bot.
+    eventually!(secs(10), || liar.join(mesh) == Some(1));
+    // One record claims that an old bot runs at the address of a new bot. The other one claims
+    // that a new bot runs at the address of an old bot.
     let ghost =
         node("ghost", &plans[1].target(), 1, old_bot_instance("ghost", &plans[1].target(), 1));
-    let shade = node("shade", &original.target.to_string(), 1, 7);
+    let shade = node("shade", &old_bot.target.to_string(), 1, 7);
     let lies = [ghost, shade]
         .iter()
         .fold(Message::default(), |gossip, record| gossip.message(5, &heard(record, 1, 0)));
@@ -59,16 +50,13 @@ fn a_record_at_the_address_of_another_makes_no_probe_fail() {
     let successes =
         || counted(&bots[0], "canary_probes_total{target=\"bot-01\",result=\"success\"}");
     let before = successes();
-    assert!(
-        wait(Duration::from_secs(30), || {
-            liar.gossip(mesh, &lies).unwrap();
-            failed() > 0.5 || successes() >= before + 4.0
-        })
-        .is_some()
-    );
-    assert!(failed() < 0.5, "{}", support::get(bots[0].api(), "/metrics").unwrap().body);
-    assert!(bots.iter().all(|bot| bot.nodes().is_some_and(|nodes| nodes.contains("old"))));
-    original.assert_well();
+    eventually!(secs(30), || {
+        liar.gossip(mesh, &lies).unwrap();
+        failed() > 0.5 || successes() >= before + 4.0
+    });
+    assert!(failed() < 0.5, "{}", get(bots[0].api(), "/metrics").unwrap().body);
+    assert!(bots.iter().all(|bot| bot.lists("old")));
+    old_bot.assert_well();
 }
 
 /// Behind a Service, an old bot can announce another address than the one that the bots have for
@@ -77,46 +65,42 @@ fn a_record_at_the_address_of_another_makes_no_probe_fail() {
 fn an_old_bot_that_is_known_by_another_address_may_restart() {
     let _turn = beside_others();
     let plan = Plan { seeds: Vec::new(), ..plans_at("127.0.0.1".parse().unwrap(), 1).remove(0) };
-    let mut original = Original::start_on("old-0", plan.address, &[]);
+    let mut old_bot = OldBot::start_on("old-0", plan.address, &[]);
     let bots =
-        [Plan { seeds: vec![format!("localhost:{}", original.target.port())], ..plan }.start()];
-    becomes_whole(&bots, std::slice::from_ref(&original));
-    let target = original.target;
-    original.stop();
+        [Plan { seeds: vec![format!("localhost:{}", old_bot.target.port())], ..plan }.start()];
+    becomes_whole(&bots, std::slice::from_ref(&old_bot));
+    let target = old_bot.target;
+    old_bot.stop();
     // The first restart happens immediately, while the bots still consider the old bot alive. The
     // second one happens after they have dropped it.
     for _ in 0..2 {
-        let again = Original::start("old-0", target, &[bots[0].plan.target()]);
+        let again = OldBot::start("old-0", target, &[bots[0].plan.target()]);
         becomes_whole(&bots, std::slice::from_ref(&again));
         drop(again);
-        assert!(
-            wait(Duration::from_secs(15), || bots[0].nodes().is_some_and(|nodes| nodes.is_empty()))
-                .is_some()
-        );
+        eventually!(secs(15), || bots[0].lists_count(0));
     }
 }
 
-/// A current bot refutes a false incarnation by starting a new one. An old bot cannot do this, so
-/// the current bots do it for the old bot.
+/// A new bot refutes a false incarnation by starting a new one. An old bot cannot do this, so
+/// the new bots do it for the old bot.
 #[test]
 fn lies_about_an_old_bots_incarnation_are_overcome() {
-    use support::puppet::{Message, Puppet, frame, packed_roster, unknown};
+    use crate::support::puppet::{Message, Puppet, frame, packed_roster, unknown};
     let _turn = beside_others();
-    let plans = plans_at(own_address(), 2);
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    let original = Original::start_on("old", plans[0].address, &[plans[0].target()]);
-    let originals = std::slice::from_ref(&original);
-    becomes_whole(&bots, originals);
+    let plans = plans(2);
+    let bots = mesh_of(&plans);
+    let old_bot = OldBot::start_on("old", plans[0].address, &[plans[0].target()]);
+    let old_bots = std::slice::from_ref(&old_bot);
+    becomes_whole(&bots, old_bots);
     let liar = Puppet::start("liar", plans[0].address, 1);
     let mesh = plans[0].mesh();
-    assert!(wait(Duration::from_secs(10), || liar.join(mesh) == Some(1)).is_some());
-    let instance = |incarnation| old_bot_instance("old", &original.target.to_string(), incarnation);
+    eventually!(secs(10), || liar.join(mesh) == Some(1));
+    let instance = |incarnation| old_bot_instance("old", &old_bot.target.to_string(), incarnation);
     let entry = |of: u64, version, heartbeat, left: u64| {
         let rest = Message::default().raw_varint(version).raw_varint(heartbeat).raw_varint(left);
         Message::default().bytes(4, &[&of.to_le_bytes()[..], &rest.0].concat())
     };
-    let there = || bots.iter().all(|bot| bot.nodes().is_some_and(|nodes| nodes.contains("old")));
+    let there = || bots.iter().all(|bot| bot.lists("old"));
     let measured = || {
         bots.iter().all(|bot| {
             let pairs = bot.measured_pairs();
@@ -127,60 +111,32 @@ fn lies_about_an_old_bots_incarnation_are_overcome() {
     };
     // First a false goodbye, and later a heartbeat and a version that are too large to be exceeded.
     liar.gossip(mesh, &entry(instance(1), 0, 1 << 30, 1)).unwrap();
-    assert!(wait(Duration::from_secs(10), || !there()).is_some(), "the lie was not heard");
-    assert!(
-        wait(Duration::from_secs(60), || there() && measured()).is_some(),
-        "it did not come back from the goodbye"
-    );
+    eventually!(secs(10), || !there(), "the false report had no effect");
+    eventually!(secs(60), || there() && measured(), "it did not come back from the goodbye");
     liar.gossip(mesh, &entry(instance(2), 0, u64::MAX, 0)).unwrap();
     let names = ["bot-00", "bot-01", "old"].map(str::to_owned);
     let unanswerable =
-        frame(u64::MAX, &support::puppet::fingerprint(&names).to_le_bytes(), 1, &unknown(3));
-    for incarnation in 2..5 {
-        liar.gossip(
-            mesh,
-            &Message::default().message(
-                6,
-                &Message::default().fixed(1, instance(incarnation)).message(2, &unanswerable),
-            ),
-        )
-        .unwrap();
-    }
+        frame(u64::MAX, &crate::support::puppet::fingerprint(&names).to_le_bytes(), 1, &unknown(3));
+    let claim = |incarnation, frame: &Message| {
+        let row = Message::default().fixed(1, instance(incarnation)).message(2, frame);
+        liar.gossip(mesh, &Message::default().message(6, &row)).unwrap();
+    };
+    (2..5).for_each(|incarnation| claim(incarnation, &unanswerable));
     liar.gossip(mesh, &Message::default().bytes(7, &packed_roster(&names))).unwrap();
-    assert!(wait(Duration::from_secs(10), || !measured()).is_some(), "the lie was not heard");
-    assert!(
-        wait(Duration::from_secs(60), || there() && measured()).is_some(),
-        "its row did not come back"
-    );
+    eventually!(secs(10), || !measured(), "the false report had no effect");
+    eventually!(secs(60), || there() && measured(), "its row did not come back");
     // The version is too large to be exceeded, and the row cannot be parsed.
     let unreadable = frame(u64::MAX - 1, &[7; 16], 1, &unknown(3));
-    for incarnation in 2..8 {
-        liar.gossip(
-            mesh,
-            &Message::default().message(
-                6,
-                &Message::default().fixed(1, instance(incarnation)).message(2, &unreadable),
-            ),
-        )
-        .unwrap();
-    }
-    let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-    let told = now();
+    (2..8).for_each(|incarnation| claim(incarnation, &unreadable));
+    let claimed_at = unix_now().as_secs();
     // The old bot measures one of three nodes every three seconds.
-    let told_again = || {
-        bots.iter().all(|bot| {
-            let times = bot
-                .samples()
-                .into_iter()
-                .filter(|sample| sample.from == "old")
-                .map(|sample| seconds_of_day(&sample.ts));
-            times
-                .max()
-                .is_some_and(|latest| (latest + 86_400 - (told + 5) % 86_400) % 86_400 < 43_200)
-        })
+    let is_newer = |latest: u64| (latest + 86_400 - (claimed_at + 5) % 86_400) % 86_400 < 43_200;
+    let is_current = |bot: &Bot| {
+        let samples = bot.samples().into_iter().filter(|sample| sample.from == "old");
+        samples.map(|sample| seconds_of_day(&sample.ts)).max().is_some_and(is_newer)
     };
-    assert!(wait(Duration::from_secs(60), told_again).is_some(), "its row is frozen");
-    original.assert_well();
+    eventually!(secs(60), || bots.iter().all(is_current), "its row is frozen");
+    old_bot.assert_well();
 }
 
 /// Parses the time of day in `2006-01-02 15:04:05 +0000 UTC`.
@@ -192,19 +148,14 @@ fn seconds_of_day(ts: &str) -> u64 {
 #[test]
 fn an_old_bot_that_no_longer_admits_nodes_is_not_suspected() {
     let _turn = beside_others();
-    let mut plans = plans_at(own_address(), 2);
-    plans.iter_mut().for_each(|plan| plan.more.push("--debug".to_owned()));
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    let original = Original::start_on("old", plans[0].address, &[plans[0].target()]);
-    becomes_whole(&bots, std::slice::from_ref(&original));
-    original.state().stuck = true;
+    let plans = plans_with(2, &["--debug"]);
+    let bots = mesh_of(&plans);
+    let old_bot = OldBot::start_on("old", plans[0].address, &[plans[0].target()]);
+    becomes_whole(&bots, std::slice::from_ref(&old_bot));
+    old_bot.state().stuck = true;
     // Waits longer than the bots cache which node runs at an address.
-    let doubted = wait(Duration::from_secs(70), || bots.iter().any(|bot| suspects(&bot.logged())));
-    assert!(doubted.is_none(), "doubted after {doubted:?}");
-    assert!(
-        bots.iter().all(|bot| bot.nodes().is_some_and(|nodes| nodes.contains("old"))),
-        "it is lost"
-    );
-    original.assert_well();
+    let suspected = wait(secs(70), || bots.iter().any(|bot| suspects(&bot.logged())));
+    assert!(suspected.is_none(), "suspected after {suspected:?}");
+    assert!(bots.iter().all(|bot| bot.lists("old")), "it is lost");
+    old_bot.assert_well();
 }

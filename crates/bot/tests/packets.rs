@@ -3,32 +3,17 @@
 //! This needs root and iproute2. Otherwise the tests are skipped.
 
 #![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
 
-use crate::support;
+use std::process::Command;
 
-use std::process::{Command, Stdio};
-use std::time::Duration;
-
-use support::lab::{Lab, NameServer, ResolverFile, inside, ip};
-use support::original::Original;
-use support::pki::{Authority, Directory, GOOD, flags};
-use support::tools::skip;
-use support::{
-    Bot, Plan, alone, beside_others, calls_dead, counted, names, patience, settle, stderr, stdout,
-    wait,
+use crate::support::lab::{Lab, NameServer, ResolverFile, inside, ip};
+use crate::support::old_bot::OldBot;
+use crate::support::pki::{Authority, Directory, GOOD, flags};
+use crate::support::tools::{Running, skip};
+use crate::support::{
+    Bot, Plan, TOKEN, alone, assert_contains, beside_others, calls_dead, counted, eventually,
+    only_missing, patience, secs, settle, stderr, stdout, trust, wait,
 };
-
-fn only_missing(bots: &[Bot], missing: &str) -> bool {
-    let present = names(bots);
-    bots.iter().all(|bot| {
-        let known = bot.nodes().unwrap_or_default();
-        let lost: Vec<_> =
-            present.iter().filter(|name| *name != bot.name() && !known.contains(*name)).collect();
-        assert!(lost.is_empty(), "{} dropped living ones: {lost:?}", bot.name());
-        !known.contains(missing)
-    })
-}
 
 /// Whether the neighbour table of the kernel is large enough. All hosts share it, and each of them
 /// needs an entry for every other host.
@@ -51,11 +36,10 @@ fn a_host_whose_packets_are_dropped_is_known_to_all_and_comes_back() {
             continue;
         }
         let Some(lab) = Lab::build(count) else { return };
-        let mut bots: Vec<_> = (1..=count).map(|number| lab.start(number)).collect();
-        settle(&bots);
+        let mut bots = lab.mesh();
         let victim = bots.pop().unwrap();
         lab.cut(count, true);
-        let limit = patience(Duration::from_secs(6));
+        let limit = patience(secs(6));
         let dropped = wait(limit, || only_missing(&bots, victim.name()));
         eprintln!("{count} hosts: the cut one is dropped by all after {dropped:?}");
         assert!(dropped.is_some(), "{count} hosts: not dropped by all within {limit:?}");
@@ -67,54 +51,42 @@ fn a_host_whose_packets_are_dropped_is_known_to_all_and_comes_back() {
 
 /// Simulates an old (Go) bot until the process is killed. The test program calls this in another
 /// namespace.
-fn play_the_original(given: &str) {
+fn run_old_bot(given: &str) {
     let (target, seed) = given.split_once(' ').unwrap();
-    let original = Original::start("old", target.parse().unwrap(), &[seed.to_owned()]);
+    let old_bot = OldBot::start("old", target.parse().unwrap(), &[seed.to_owned()]);
     loop {
-        original.assert_well();
-        wait(Duration::from_secs(3600), || original.state().died.is_some());
-    }
-}
-
-/// A child process that is killed on drop.
-struct Played(std::process::Child);
-
-impl Drop for Played {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        old_bot.assert_well();
+        wait(secs(3600), || old_bot.state().died.is_some());
     }
 }
 
 #[test]
 fn a_mixed_mesh_heals_after_a_partition() {
-    if let Ok(given) = std::env::var("CANARY_PLAY_ORIGINAL") {
-        return play_the_original(&given);
+    if let Ok(given) = std::env::var("CANARY_TEST_OLD_BOT") {
+        return run_old_bot(&given);
     }
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
     let bots: Vec<_> = (1..=2).map(|number| lab.start(number)).collect();
     settle(&bots);
-    let mut play = Command::new("ip");
-    play.args(["netns", "exec", &lab.hosts[2]]).arg(std::env::current_exe().unwrap());
-    play.args(["packets::a_mixed_mesh_heals_after_a_partition", "--exact"]);
-    play.env("CANARY_PLAY_ORIGINAL", format!("{}:8081 {}:8081", lab.address(3), lab.address(1)));
-    let _original = Played(
-        play.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap(),
-    );
-    let listed = |bot: &Bot| bot.nodes().is_some_and(|nodes| nodes.contains("old"));
+    let mut command = Command::new("ip");
+    command.args(["netns", "exec", &lab.hosts[2]]).arg(std::env::current_exe().unwrap());
+    command.args(["packets::a_mixed_mesh_heals_after_a_partition", "--exact"]);
+    command.env("CANARY_TEST_OLD_BOT", format!("{}:8081 {}:8081", lab.address(3), lab.address(1)));
+    let _old_bot = Running::start(&mut command);
+    let listed = |bot: &Bot| bot.lists("old");
     // Every bot has a result for both directions between all nodes.
     let whole = || bots.iter().all(|bot| listed(bot) && bot.measured_pairs().len() == 6);
-    assert!(wait(Duration::from_secs(60), whole).is_some(), "{:?}", bots[0].measured_pairs());
+    eventually!(secs(60), whole, "{:?}", bots[0].measured_pairs());
     lab.cut(3, true);
-    let dropped = wait(Duration::from_secs(8), || bots.iter().all(|bot| !listed(bot)));
-    eprintln!("the cut original is dropped by all after {dropped:.1?}");
+    let dropped = wait(secs(8), || bots.iter().all(|bot| !listed(bot)));
+    eprintln!("the old bot that was cut off is dropped by all after {dropped:.1?}");
     assert!(dropped.is_some(), "not dropped by all within 8 s");
     // Waits until the old bot has also dropped the current ones: ten seconds until it pings, and
     // three attempts five seconds apart.
-    wait(Duration::from_secs(45), || false);
+    wait(secs(45), || false);
     lab.cut(3, false);
-    let healed = wait(Duration::from_secs(45), whole);
+    let healed = wait(secs(45), whole);
     eprintln!("healed after {healed:.1?}");
     assert!(healed.is_some(), "{:?}: {:?}", bots[0].nodes(), bots[0].measured_pairs());
 }
@@ -123,35 +95,21 @@ fn a_mixed_mesh_heals_after_a_partition() {
 fn one_broken_path_is_logged_by_kind_with_how_many_others_reach_the_node() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(4) else { return };
-    let bots: Vec<_> = (1..=4).map(|number| lab.start(number)).collect();
-    settle(&bots);
+    let bots = lab.mesh();
     // Calico creates such routes. The kernel answers with EINVAL.
     assert!(ip(&format!("-n {} route add blackhole {}", lab.hosts[0], lab.address(4))));
-    let told = |words: &str| {
+    let is_logged = |words: &str| {
         bots[0].logged().lines().any(|line| line.contains(words) && line.contains("host-4"))
     };
-    assert!(
-        wait(Duration::from_secs(20), || told("this bot cannot reach a node")).is_some(),
-        "{}",
-        bots[0].logged()
-    );
+    eventually!(secs(20), || is_logged("this bot cannot reach a node"), "{}", bots[0].logged());
     let log = bots[0].logged();
     let line = log.lines().find(|line| line.contains("this bot cannot reach a node")).unwrap();
-    assert!(
-        line.contains("WARN")
-            && line.contains("unreachable")
-            && line.contains("reached_by=2 others=2"),
-        "{line}"
-    );
+    assert_contains(line, &["WARN", "unreachable", "reached_by=2 others=2"]);
     assert!(
         counted(&bots[0], "canary_probes_total{target=\"host-4\",result=\"unreachable\"}") > 0.0
     );
     assert!(ip(&format!("-n {} route del blackhole {}", lab.hosts[0], lab.address(4))));
-    assert!(
-        wait(Duration::from_secs(20), || told("this bot reaches a node again")).is_some(),
-        "{}",
-        bots[0].logged()
-    );
+    eventually!(secs(20), || is_logged("this bot reaches a node again"), "{}", bots[0].logged());
     assert!(
         bots.iter().all(|bot| !calls_dead(&bot.logged())),
         "the node was reached by others all the time"
@@ -168,12 +126,8 @@ fn a_bot_follows_its_hosts_address_and_waits_for_the_first_one() {
     let (host, device) = (&lab.hosts[2], format!("{}i3", lab.bridge));
     assert!(ip(&format!("-n {host} addr flush dev {device}")));
     let mut command = lab.command(3);
-    command.args(["--name", "host-3", "--token", support::TOKEN]);
-    command
-        .args(["--target", &format!("{}:8081", lab.address(1))])
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
-    let _third = Played(command.spawn().unwrap());
+    command.args(["--name", "host-3", "--token", TOKEN]);
+    let _third = Running::start(command.args(["--target", &format!("{}:8081", lab.address(1))]));
     let [a, b, c] = lab.network;
     let reached_at = |last: u8| {
         let info = format!("address=\"{a}.{b}.{c}.{last}:8081\"");
@@ -190,11 +144,7 @@ fn a_bot_follows_its_hosts_address_and_waits_for_the_first_one() {
             assert!(ip(&format!("-n {host} addr del {a}.{b}.{c}.{former}/24 dev {device}")));
         }
         assert!(ip(&format!("-n {host} addr add {a}.{b}.{c}.{last}/24 dev {device}")));
-        assert!(
-            wait(Duration::from_secs(40), || reached_at(last)).is_some(),
-            "not reached at {last}: {:?}",
-            bots[0].nodes()
-        );
+        eventually!(secs(40), || reached_at(last), "not reached at {last}: {:?}", bots[0].nodes());
     }
 }
 
@@ -211,10 +161,7 @@ fn lost_packets_are_counted_where_no_probe_fails() {
     }
     let bots: Vec<_> = (1..=2).map(|number| lab.start(number)).collect();
     let again = || counted(&bots[0], "canary_probe_retransmissions_total{target=\"host-2\"}");
-    assert!(
-        wait(Duration::from_secs(120), || again() > 0.0).is_some(),
-        "one packet of ten is lost, and none is counted"
-    );
+    eventually!(secs(120), || again() > 0.0, "one packet of ten is lost, and none is counted");
     assert!(counted(&bots[0], "canary_probe_segments_total{target=\"host-2\"}") > again());
 }
 
@@ -245,7 +192,7 @@ fn a_lost_packet_counts_for_the_direction_in_which_it_was_lost() {
     };
     // Packets that host 1 sends are lost, no matter which host measures.
     let found = || [lost(1, "to_target"), lost(2, "to_source")];
-    let enough = wait(Duration::from_secs(120), || found().iter().all(|count| *count >= 10.0));
+    let enough = wait(secs(120), || found().iter().all(|count| *count >= 10.0));
     let (found, others) = (found(), [lost(1, "to_source"), lost(2, "to_target")]);
     let dropped = lab.dropped(2);
     eprintln!("{dropped} packets dropped, {found:?} found after {enough:.0?}, {others:?} others");
@@ -271,34 +218,16 @@ fn where_ipv6_is_off_a_pair_to_an_ipv6_address_fails_and_is_seen() {
     let mut bots = vec![lab.start(1), lab.start(3)];
     settle(&bots);
     // The bot listens on IPv4 and IPv6, and other bots use its IPv6 address.
-    let plan = Plan {
-        name: "host-2".to_owned(),
-        address: lab.address(2),
-        mesh_port: 8081,
-        api_port: 8080,
-        seeds: vec![format!("{}:8081", lab.address(3))],
-        more: ["--listen-address", "::", "--join-address", "[fd77::2]:8081"]
-            .map(str::to_owned)
-            .to_vec(),
-    };
+    let mut plan = Plan::at("host-2", lab.address(2));
+    plan.seeds = vec![format!("{}:8081", lab.address(3))];
+    plan.add(&["--listen-address", "::", "--join-address", "[fd77::2]:8081"]);
     bots.push(plan.start_by(lab.command(2)));
     let failed =
         || counted(&bots[0], "canary_probes_total{target=\"host-2\",result=\"unreachable\"}") > 0.0;
-    assert!(wait(Duration::from_secs(90), failed).is_some(), "{}", bots[0].logged());
-    let lost = || {
-        bots[1].samples().iter().any(|sample| {
-            sample.from == "host-1" && sample.to == "host-2" && sample.nanos.is_none()
-        })
-    };
-    assert!(
-        wait(Duration::from_secs(30), lost).is_some(),
-        "the failed pair is in no sample of another bot"
-    );
-    assert!(
-        bots[0].logged().contains("which others reach and this bot does not"),
-        "{}",
-        bots[0].logged()
-    );
+    eventually!(secs(90), failed, "{}", bots[0].logged());
+    let lost = || bots[1].has_sample("host-1", "host-2", false);
+    eventually!(secs(30), lost, "the failed pair is in no sample of another bot");
+    assert_contains(&bots[0].logged(), &["which others reach and this bot does not"]);
 }
 
 #[test]
@@ -312,15 +241,8 @@ fn a_name_server_that_falls_silent_stops_no_measuring() {
     let _files: Vec<_> = lab.hosts.iter().map(|host| ResolverFile::write(&lab, host, "")).collect();
     let start = |number: u8| {
         let seeds = (1..=2).map(|seed| format!("host-{seed}.mesh.test:8081")).collect();
-        let more = vec!["--join-address".to_owned(), format!("host-{number}.mesh.test:8081")];
-        let plan = Plan {
-            name: format!("host-{number}"),
-            address: lab.address(number),
-            mesh_port: 8081,
-            api_port: 8080,
-            seeds,
-            more,
-        };
+        let mut plan = Plan { seeds, ..Plan::at(&format!("host-{number}"), lab.address(number)) };
+        plan.add(&["--join-address", &format!("host-{number}.mesh.test:8081")]);
         plan.start_by(lab.command(number))
     };
     let bots: Vec<_> = (1..=3).map(start).collect();
@@ -331,18 +253,14 @@ fn a_name_server_that_falls_silent_stops_no_measuring() {
             + counted(bot, "canary_probes_total{target=\"host-2\",result=\"success\"}")
     };
     let before: Vec<_> = bots.iter().map(measured).collect();
-    let on_time = wait(Duration::from_secs(45), || {
+    let on_time = wait(secs(45), || {
         bots.iter().zip(&before).all(|(bot, before)| measured(bot) >= before + 10.0)
     });
     eprintln!("ten more measurements of each after {on_time:.1?}");
     assert!(on_time.is_some(), "{:?}", bots.iter().map(measured).collect::<Vec<_>>());
     for bot in &bots {
         let failed = counted(bot, "canary_probes_total{target=\"host-1\",result=\"dns\"}");
-        assert!(
-            failed < 0.5 && bot.nodes().is_some_and(|nodes| nodes.len() == 2),
-            "{failed} probes failed, {:?}",
-            bot.nodes()
-        );
+        assert!(failed < 0.5 && bot.lists_count(2), "{failed} probes failed, {:?}", bot.nodes());
         assert!(counted(bot, "canary_mesh_refused_total{reason=\"lookup_stale\"}") > 0.0);
     }
 }
@@ -408,8 +326,7 @@ const BREAKAGES: &[Breakage] = &[
 fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(5) else { return };
-    let mut bots: Vec<_> = (1..=5).map(|number| lab.start(number)).collect();
-    settle(&bots);
+    let mut bots = lab.mesh();
     let open = Bot::incidents;
     for Breakage { kind, says, host, act, repair } in BREAKAGES {
         let mut victim = bots.remove(usize::from(*host) - 1);
@@ -419,9 +336,8 @@ fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
                 && incident["kind"] == *kind
                 && incident["severity"] == "critical"
         };
-        let named = wait(Duration::from_secs(25), || {
-            bots.iter().all(|bot| open(bot).first().is_some_and(is_right))
-        });
+        let named =
+            wait(secs(25), || bots.iter().all(|bot| open(bot).first().is_some_and(is_right)));
         assert!(named.is_some(), "{kind}: {:?}", open(&bots[0]));
         let incident = open(&bots[0]).remove(0);
         assert!(incident["summary"].as_str().unwrap().ends_with(says), "{incident}");
@@ -442,16 +358,11 @@ fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
             "{}",
             bots[0].logged()
         );
-        assert_eq!(
-            counted(
-                &bots[0],
-                &format!("canary_incidents{{kind=\"{kind}\",severity=\"critical\"}}")
-            ),
-            1.0
-        );
+        let series = format!("canary_incidents{{kind=\"{kind}\",severity=\"critical\"}}");
+        assert_eq!(counted(&bots[0], &series), 1.0);
         repair(&lab, &mut victim, *host);
         bots.insert(usize::from(*host) - 1, victim);
-        let closed = wait(Duration::from_secs(60), || bots.iter().all(|bot| open(bot).is_empty()));
+        let closed = wait(secs(60), || bots.iter().all(|bot| open(bot).is_empty()));
         assert!(closed.is_some(), "{kind}: {:?}", open(&bots[0]));
     }
     assert_eq!(status(&lab, &bots[0]).0, Some(0));
@@ -460,8 +371,7 @@ fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
 /// Runs `canary-bot status` on the host of a bot.
 fn status(lab: &Lab, bot: &Bot) -> (Option<i32>, String) {
     let directory = Directory::new();
-    let (token, server) =
-        (directory.write("token", support::TOKEN), format!("http://{}", bot.api()));
+    let (token, server) = (directory.write("token", TOKEN), format!("http://{}", bot.api()));
     let mut command = lab.command(1);
     let output = command.args(["status", "--server", &server, "--token-file", &token]).output();
     let output = output.unwrap();
@@ -498,7 +408,7 @@ impl Narrow {
         let long: Vec<_> = (0..40).map(|at| format!("host-{at}.rack-{at}.example.com")).collect();
         let flags_of = |number: u8| {
             let (name, address) = (format!("host-{number}"), lab.address(number));
-            support::trust((address, 8080).into(), &authority.pem());
+            trust((address, 8080).into(), &authority.pem());
             let address = address.to_string();
             let hosts: Vec<_> =
                 [&name, &address].into_iter().chain(&long).map(|host| &**host).collect();
@@ -508,7 +418,7 @@ impl Narrow {
         (1..=3).map(|number| if self.is_secured { flags_of(number) } else { Vec::new() }).collect()
     }
 
-    fn play(&self) {
+    fn run(&self) {
         let Some(lab) = Lab::build(3) else { return };
         let (directory, authority) = (Directory::new(), Authority::new("the authority"));
         let flags = self.secured(&lab, &directory, &authority);
@@ -523,10 +433,7 @@ impl Narrow {
                 return skip("this needs iptables with the length match");
             }
         }
-        let verdict = |bot: &Bot| {
-            let verdict = support::get_json(bot.api(), "/api/v2/verdict").unwrap_or_default();
-            verdict["verdict"].as_str().unwrap_or_default().to_owned()
-        };
+        let verdict = Bot::sentence;
         let size = if self.bytes_max == 600 { "600" } else { "1,400" };
         let way =
             if self.both_ways { "between host-1 and host-2" } else { "from host-1 to host-2" };
@@ -538,13 +445,13 @@ impl Narrow {
                 verdict.starts_with(&sentence)
             })
         };
-        let named = wait(patience(Duration::from_secs(90)), is_named);
+        let named = wait(patience(secs(90)), is_named);
         eprintln!("{self:?}: named after {named:.0?}");
         assert!(named.is_some(), "{self:?}: {}\n{}", verdict(&bots[0]), bots[0].logged());
         assert!(bots.iter().all(|bot| !calls_dead(&bot.logged())), "{self:?}");
         assert!(self.put(&lab, false));
         let is_over = || bots.iter().all(|bot| verdict(bot) == "All 3 nodes reach each other.");
-        let over = wait(patience(Duration::from_secs(30)), is_over);
+        let over = wait(patience(secs(30)), is_over);
         eprintln!("{self:?}: over after {over:.0?}");
         assert!(over.is_some(), "{self:?}: {}", verdict(&bots[0]));
     }
@@ -555,7 +462,7 @@ fn large_packets_that_are_lost_are_named_with_their_size_and_way() {
     let _turn = beside_others();
     std::thread::scope(|scope| {
         for narrow in NARROW {
-            scope.spawn(|| narrow.play());
+            scope.spawn(|| narrow.run());
         }
     });
 }

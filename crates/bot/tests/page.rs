@@ -1,15 +1,11 @@
 //! Tests the page in a real browser with real bots.
 
-#![allow(clippy::unwrap_used, clippy::print_stdout)]
-
-use crate::support;
-
 use std::net::SocketAddr;
 use std::process::Command;
 
-use support::pki::Directory;
-use support::tools::{Running, node_with, program, said};
-use support::{Plan, TOKEN, alone, free_ports, plans, settle};
+use crate::support::pki::Directory;
+use crate::support::tools::{Running, node_with, program, said};
+use crate::support::{Bot, TOKEN, alone, free_ports, mesh_of, plans};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/page/page.mjs");
 
@@ -62,23 +58,16 @@ fn the_page_works_in_a_browser() {
     plans[1].name = "victim".to_owned();
     plans[3].name = "<img src=x onerror=alert(1)>".to_owned();
     for (index, plan) in plans.iter_mut().enumerate() {
-        plan.more.extend([
-            "--label".to_owned(),
-            format!("zone={}", if index < 3 { "east" } else { "west" }),
-        ]);
+        plan.add(&["--label", if index < 3 { "zone=east" } else { "zone=west" }]);
         // These names are also keys of JavaScript objects.
-        plan.more.extend([
-            "--label".to_owned(),
-            if index == 0 { "constructor=x" } else { "__proto__=y" }.to_owned(),
-        ]);
+        plan.add(&["--label", if index == 0 { "constructor=x" } else { "__proto__=y" }]);
     }
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let bots = mesh_of(&plans);
     let directory = Directory::new();
     let (_nginx, proxies) = proxies(&mut nginx, bots[0].api(), &directory);
     let pictures = std::env::temp_dir().join(format!("canary-page-{}", std::process::id()));
     std::fs::create_dir_all(&pictures).unwrap();
-    let bot = |bot: &support::Bot| serde_json::json!({ "name": bot.name(), "url": format!("http://{}", bot.api()), "pid": bot.pid() });
+    let bot = |bot: &Bot| serde_json::json!({ "name": bot.name(), "url": format!("http://{}", bot.api()), "pid": bot.pid() });
     let plan = serde_json::json!({
         "bots": bots.iter().map(bot).collect::<Vec<_>>(),
         "proxies": proxies,

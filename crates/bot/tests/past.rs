@@ -1,23 +1,22 @@
 //! The history of real bots: after a partition, after a crash, and with a disk that fails.
 
-#![allow(clippy::unwrap_used, clippy::print_stdout)]
-
-use crate::support;
-
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
+use crate::support::lab::Lab;
+use crate::support::pki::Directory;
+use crate::support::tools::skip;
+use crate::support::{
+    Bot, Plan, beside_others, eventually, get_json, mesh, mesh_of, patience, plans, secs, settle,
+    wait,
+};
 use serde_json::Value;
-use support::lab::Lab;
-use support::pki::Directory;
-use support::tools::skip;
-use support::{Bot, Plan, TOKEN, beside_others, get_json, mesh, patience, plans, settle, wait};
 
 /// Records are written once a minute.
-const WRITTEN: Duration = Duration::from_secs(100);
+const WRITTEN: Duration = secs(100);
 /// Within this time, every pair is measured and its result is recorded.
-const MARGIN: Duration = Duration::from_secs(6);
+const MARGIN: Duration = secs(6);
 
 fn time_of(text: &str) -> SystemTime {
     humantime::parse_rfc3339(text).unwrap()
@@ -43,13 +42,8 @@ fn files(directory: &Path) -> usize {
 
 /// Sets a mark by the command.
 fn mark(bot: &Bot, text: &str) {
-    let directory = Directory::new();
-    let marked = Command::new(env!("CARGO_BIN_EXE_canary-bot"))
-        .args(["mark", text, "--server", &format!("http://{}", bot.api())])
-        .args(["--token-file", &directory.write("token", TOKEN)])
-        .output()
-        .unwrap();
-    assert!(marked.status.success(), "{marked:?}");
+    let (is_marked, output) = bot.ask(&["mark", text]);
+    assert!(is_marked, "{output}");
 }
 
 /// Whether a bot has a mark once in its history.
@@ -66,9 +60,9 @@ fn a_bot_that_did_not_run_gets_the_marks_of_that_time() {
     let away = bots.pop().unwrap().plan.clone();
     mark(&bots[0], "deploy 119");
     let is_everywhere = |bots: &[Bot]| bots.iter().all(|bot| has_mark(bot, "deploy 119"));
-    assert!(wait(patience(Duration::from_secs(20)), || is_everywhere(&bots)).is_some());
+    eventually!(patience(secs(20)), || is_everywhere(&bots));
     bots.push(away.start());
-    assert!(wait(patience(Duration::from_secs(40)), || is_everywhere(&bots)).is_some());
+    eventually!(patience(secs(40)), || is_everywhere(&bots));
 }
 
 #[test]
@@ -81,10 +75,10 @@ fn a_bot_that_started_while_it_was_cut_off_gets_the_marks_later() {
     cut_off.signal("STOP");
     let neighbour = plans[0].start();
     let answers = || get_json(neighbour.api(), "/api/v2/verdict").is_some();
-    assert!(wait(patience(Duration::from_secs(20)), answers).is_some());
+    eventually!(patience(secs(20)), answers);
     mark(&neighbour, "deploy 122");
     let bot = plans[1].start();
-    let has = |text: &str| wait(patience(Duration::from_secs(60)), || has_mark(&bot, text));
+    let has = |text: &str| wait(patience(secs(60)), || has_mark(&bot, text));
     assert!(has("deploy 122").is_some());
     cut_off.signal("CONT");
     assert!(has("deploy 121").is_some());
@@ -101,16 +95,15 @@ fn after_a_partition_both_sides_of_every_second_are_in_the_record() {
     let Some(lab) = Lab::build(4) else { return };
     let length = std::env::var("CANARY_TEST_CUT").unwrap_or_else(|_| "2m".to_owned());
     let length = humantime::parse_duration(&length).unwrap();
-    let bots: Vec<_> = (1..=4).map(|number| lab.start(number)).collect();
-    settle(&bots);
+    let bots = lab.mesh();
     lab.cut(4, true);
     let cut = SystemTime::now();
     mark(&bots[0], "deploy 120");
-    assert!(wait(length * 2, || SystemTime::now() > cut + length).is_some());
+    eventually!(length * 2, || SystemTime::now() > cut + length);
     lab.cut(4, false);
     // A probe that began just before the repair may be answered.
     let seconds = 2 * MARGIN.as_secs()..(length - MARGIN).as_secs();
-    let mut wrong: Vec<_> = seconds.map(|second| cut + Duration::from_secs(second)).collect();
+    let mut wrong: Vec<_> = seconds.map(|second| cut + secs(second)).collect();
     // On a busy machine a bot may stand still, and then has no record of some seconds.
     let wrong_max = wrong.len() / 10;
     let matrix = |bot: &Bot, at: SystemTime| {
@@ -129,7 +122,7 @@ fn after_a_partition_both_sides_of_every_second_are_in_the_record() {
             is_right && matrix["nodes"][source]["state"] == "alive"
         })
     };
-    let seen = wait(patience(Duration::from_secs(60)), || {
+    let seen = wait(patience(secs(60)), || {
         wrong.retain(|at| !is_right(&bots[0], *at) || !is_right(&bots[3], *at));
         wrong.is_empty()
     });
@@ -142,15 +135,14 @@ fn after_a_partition_both_sides_of_every_second_are_in_the_record() {
     let events = get_json(bots[0].api(), "/api/v2/events?from=-1h&topics=pair").unwrap();
     assert!(events.to_string().contains("path_failed"), "{events:#}");
     let is_marked = || bots.iter().all(|bot| has_mark(bot, "deploy 120"));
-    assert!(wait(patience(Duration::from_secs(40)), is_marked).is_some());
+    eventually!(patience(secs(40)), is_marked);
 }
 
 #[test]
 fn a_new_bot_finds_the_past_of_a_node_that_is_gone() {
     let _turn = beside_others();
     let plans = plans(3);
-    let mut bots: Vec<_> = plans[..2].iter().map(Plan::start).collect();
-    settle(&bots);
+    let mut bots = mesh_of(&plans[..2]);
     let (stays, gone) = (&plans[0].name, &plans[1].name);
     let recorded = |bot: &Bot| states(&history(bot, gone, stays));
     // The other bot copies a minute if it had the row when that minute began.
@@ -159,13 +151,13 @@ fn a_new_bot_finds_the_past_of_a_node_that_is_gone() {
         let mut minutes = recorded(&bots[0]).into_iter().map(|(at, _)| at);
         minutes.find(|at| time_of(at) >= copied).filter(|_| minutes.next().is_some())
     };
-    assert!(wait(WRITTEN * 2, || whole().is_some()).is_some());
+    eventually!(WRITTEN * 2, || whole().is_some());
     let at = whole().unwrap();
     bots[1].signal("TERM");
-    bots[1].ended(patience(Duration::from_secs(10))).unwrap();
+    bots[1].ended(patience(secs(10))).unwrap();
     let new = plans[2].start();
     let has_pair = || recorded(&new).iter().any(|(minute, _)| *minute == at);
-    assert!(wait(patience(Duration::from_secs(30)), has_pair).is_some());
+    eventually!(patience(secs(30)), has_pair);
     let matrix = get_json(new.api(), &format!("/api/v2/matrix?at={at}")).unwrap();
     let row = matrix["rows"].as_array().unwrap().iter().find(|row| row["source"] == *gone);
     assert!(row.unwrap()["states"].as_array().unwrap().contains(&"ok".into()), "{matrix:#}");
@@ -180,27 +172,23 @@ fn a_killed_bot_loses_at_most_a_minute_and_every_bot_gets_the_marks() {
     for plan in &mut plans {
         plan.more = vec!["--data-dir".to_owned(), directory.path(&plan.name)];
     }
-    let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let mut bots = mesh_of(&plans);
     mark(&bots[0], "deploy 118");
     let has_mark = |bot: &Bot| has_mark(bot, "deploy 118");
-    assert!(wait(patience(Duration::from_secs(20)), || bots.iter().all(has_mark)).is_some());
+    eventually!(patience(secs(20)), || bots.iter().all(has_mark));
 
     let (two, one) = (plans[2].name.clone(), plans[1].name.clone());
     let minutes = |bot: &Bot| states(&history(bot, &two, &one)).len();
     // The second minute is in the file when the third one begins.
-    assert!(wait(WRITTEN * 2, || minutes(&bots[2]) >= 3).is_some());
+    eventually!(WRITTEN * 2, || minutes(&bots[2]) >= 3);
     // The others have copies, and would help.
     bots.drain(..2);
     let before = states(&history(&bots[0], &two, &one));
     bots[0].signal("KILL");
-    bots[0].ended(Duration::from_secs(10)).unwrap();
+    bots[0].ended(secs(10)).unwrap();
     assert!(files(Path::new(&folder(&plans[2]))) > 0);
     let bot = plans[2].start();
-    assert!(
-        wait(patience(Duration::from_secs(30)), || !states(&history(&bot, &two, &one)).is_empty())
-            .is_some()
-    );
+    eventually!(patience(secs(30)), || !states(&history(&bot, &two, &one)).is_empty());
     let after = states(&history(&bot, &two, &one));
     let lost = before.iter().filter(|minute| !after.contains(minute)).count();
     assert!(lost <= 1, "{before:?} {after:?}");
@@ -225,13 +213,9 @@ fn a_disk_that_fails_stops_the_storing_and_not_the_bot() {
     let mut plans = plans(2);
     let folder = format!("{disk}/history");
     plans[0].more = vec!["--data-dir".to_owned(), folder.clone()];
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    let problem = || {
-        let verdict = get_json(bots[0].api(), "/api/v2/verdict").unwrap_or_default();
-        verdict["history_problem"].as_str().map(str::to_owned)
-    };
-    assert!(wait(WRITTEN, || files(Path::new(&folder)) > 0).is_some());
+    let bots = mesh_of(&plans);
+    let problem = || bots[0].verdict()["history_problem"].as_str().map(str::to_owned);
+    eventually!(WRITTEN, || files(Path::new(&folder)) > 0);
     assert_eq!(problem(), None);
 
     let filler = format!("{disk}/filler");
@@ -241,19 +225,19 @@ fn a_disk_that_fails_stops_the_storing_and_not_the_bot() {
     }
     let _ = std::fs::write(&filler, vec![1; 1 << 20]);
     let is_full = || problem().is_some_and(|problem| problem.contains("space"));
-    assert!(wait(WRITTEN, is_full).is_some(), "{:?}", problem());
+    eventually!(WRITTEN, is_full, "{:?}", problem());
     std::fs::remove_file(&filler).unwrap();
-    assert!(wait(WRITTEN, || problem().is_none()).is_some(), "{:?}", problem());
+    eventually!(WRITTEN, || problem().is_none(), "{:?}", problem());
 
     assert!(mount("-o remount,ro"));
     let is_read_only =
         || problem().is_some_and(|problem| problem.to_lowercase().contains("read-only"));
-    assert!(wait(WRITTEN, is_read_only).is_some(), "{:?}", problem());
+    eventually!(WRITTEN, is_read_only, "{:?}", problem());
     assert!(mount("-o remount,rw"));
-    assert!(wait(WRITTEN, || problem().is_none()).is_some(), "{:?}", problem());
+    eventually!(WRITTEN, || problem().is_none(), "{:?}", problem());
 
     std::fs::remove_dir_all(&folder).unwrap();
-    assert!(wait(WRITTEN, || files(Path::new(&folder)) > 0).is_some());
+    eventually!(WRITTEN, || files(Path::new(&folder)) > 0);
     assert_eq!(problem(), None);
     // It measured and answered the whole time.
     let [one, other] = [&plans[0].name, &plans[1].name];
@@ -272,11 +256,10 @@ fn the_oldest_files_are_removed_at_the_size_that_is_set() {
     let mut plans = plans(2);
     plans[0].more =
         ["--data-dir", &directory.path(""), "--history-size", "1MB"].map(String::from).into();
-    let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let mut bots = mesh_of(&plans);
     // A bot writes its records when it stops, and after each minute.
     bots[0].signal("TERM");
-    bots[0].ended(patience(Duration::from_secs(10))).unwrap();
+    bots[0].ended(patience(secs(10))).unwrap();
     let is_kept = [1, 2, 3].map(|hour| Path::new(&directory.path(&file(hour))).exists());
     assert_eq!(is_kept, [false, false, true]);
 }
@@ -290,13 +273,12 @@ fn a_directory_that_cannot_be_used_is_reported_at_the_start() {
     let begun = Instant::now();
     settle(&bots);
     let is_reported = || {
-        let verdict = get_json(bots[0].api(), "/api/v2/verdict").unwrap_or_default();
-        verdict["history_problem"].is_string()
+        bots[0].verdict()["history_problem"].is_string()
             && bots[0].logged().contains("cannot store the history on disk")
     };
-    assert!(wait(patience(Duration::from_secs(10)), is_reported).is_some());
+    eventually!(patience(secs(10)), is_reported);
     // The first records are written after a minute.
-    assert!(begun.elapsed() < Duration::from_secs(60));
+    assert!(begun.elapsed() < secs(60));
 }
 
 /// Removes a mount on drop.

@@ -4,17 +4,14 @@
 //! each fault so many times.
 
 #![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
 
 use std::sync::Mutex;
 use std::time::Duration;
 
+use crate::support::lab::inside;
+use crate::support::zones::{LINKS, Zones, on_link};
+use crate::support::{Bot, alone, patience, secs, settle, wait_at_rest};
 use serde_json::Value;
-use support::lab::inside;
-use support::zones::{LINKS, Zones, on_link};
-use support::{Bot, alone, patience, settle, wait_at_rest};
 
 /// How many meshes run at once.
 const MESHES: usize = 8;
@@ -117,10 +114,10 @@ fn run(zones: &Zones, fault: &Fault, number: usize) -> Result<Duration, String> 
     let bots = zones.start(&[]);
     settle(&bots);
     let is_green = |bot: &Bot| bot.verdict()["green"] == true;
-    wait_at_rest(patience(Duration::from_secs(60)), REST, || bots.iter().all(is_green));
+    wait_at_rest(patience(secs(60)), REST, || bots.iter().all(is_green));
     let expected = (fault.cause)(zones, number);
     let (mut is_named, mut shown, mut misleading) = ([false; 4], Vec::new(), None);
-    let taken = wait_at_rest(patience(Duration::from_secs(150)), REST, || {
+    let taken = wait_at_rest(patience(secs(150)), REST, || {
         shown.clear();
         for (bot, is_named) in bots.iter().zip(&mut is_named) {
             for incident in bot.incidents() {

@@ -1,39 +1,29 @@
 //! Tests pushed metrics with a real Prometheus, a real VictoriaMetrics, and an OTLP receiver that
 //! uses the official message classes.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
-
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use serde_json::Value;
-use support::pki::{Authority, Directory, GOOD};
-use support::tools::{Running, otlp, program, said};
-use support::{
-    Bot, Plan, base64, beside_others, bot_command, counted, free_ports, get_with, own_address,
-    plans, settle, wait,
+use crate::support::pki::{Authority, Directory, GOOD};
+use crate::support::tools::{Running, otlp, program, said};
+use crate::support::{
+    Bot, assert_contains, base64, beside_others, bot_command, counted, eventually, free_port_at,
+    get_with, mesh_of, own_address, plans, plans_with, secs, wait,
 };
+use serde_json::Value;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = secs(20);
 
 /// Starts a mesh of two bots that push every second.
 fn sending(more: &[&str]) -> Vec<Bot> {
-    let mut plans = plans(2);
-    for plan in &mut plans {
-        plan.more
-            .extend(more.iter().chain(&["--push-interval", "1s"]).map(|arg| (*arg).to_owned()));
-    }
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    bots
+    mesh_of(&plans_with(2, &[more, &["--push-interval", "1s"]].concat()))
 }
 
-fn free_address() -> SocketAddr {
-    let address = own_address();
-    SocketAddr::new(address, free_ports(address, 1)[0])
+/// The number of samples that a bot pushed by this protocol with this result.
+fn pushed(bot: &Bot, protocol: &str, result: &str) -> f64 {
+    let labels = format!("{{protocol=\"{protocol}\",result=\"{result}\"}}");
+    counted(bot, &format!("canary_push_samples_total{labels}"))
 }
 
 /// Prepares a Prometheus that accepts remote write at `server`.
@@ -64,20 +54,15 @@ fn has(server: SocketAddr, headers: &str, query: &str, count: usize) {
 #[test]
 fn prometheus_accepts_pushed_samples_waiting_ones_and_the_end_of_a_series() {
     let _turn = beside_others();
-    let (directory, server) = (Directory::new(), free_address());
+    let (directory, server) = (Directory::new(), free_port_at(own_address()));
     let Some(mut prometheus) = prometheus(&directory, server) else { return };
-    let mut bots = sending(&[
-        "--remote-write-url",
-        &format!("http://{server}/api/v1/write"),
-        "--label",
-        "instance=mine",
-        "--label",
-        "empty=",
-    ]);
+    let url = format!("http://{server}/api/v1/write");
+    let mut bots =
+        sending(&["--remote-write-url", &url, "--label", "instance=mine", "--label", "empty="]);
     // The receiver does not run yet. Samples wait, and every failure is counted.
     let waits =
         |bot: &Bot| counted(bot, "canary_push_waiting_bytes{protocol=\"remote_write\"}") > 0.0;
-    assert!(wait(PATIENCE, || bots.iter().all(waits)).is_some());
+    eventually!(PATIENCE, || bots.iter().all(waits));
     assert!(counted(&bots[0], "canary_push_failures_total{protocol=\"remote_write\"}") > 0.0);
     let _prometheus = Running::start(&mut prometheus);
     has(server, "", "canary_probes_total{result=\"success\"} > 0", 2);
@@ -98,22 +83,10 @@ fn prometheus_accepts_pushed_samples_waiting_ones_and_the_end_of_a_series() {
     // Delayed samples keep the time at which they were measured.
     let nothing_waits =
         |bot: &Bot| counted(bot, "canary_push_waiting_bytes{protocol=\"remote_write\"}") == 0.0;
-    assert!(wait(PATIENCE, || nothing_waits(&bots[0])).is_some());
-    let of = |result: &str| {
-        counted(
-            &bots[0],
-            &format!("canary_push_samples_total{{protocol=\"remote_write\",result=\"{result}\"}}"),
-        )
-    };
-    assert!(
-        wait(PATIENCE, || of("sent") > 1_000.0).is_some()
-            && of("refused") == 0.0
-            && of("dropped") == 0.0,
-        "{} {} {}",
-        of("sent"),
-        of("refused"),
-        of("dropped")
-    );
+    eventually!(PATIENCE, || nothing_waits(&bots[0]));
+    let of = |result| pushed(&bots[0], "remote_write", result);
+    eventually!(PATIENCE, || of("sent") > 1_000.0, "{}", of("sent"));
+    assert_eq!([of("refused"), of("dropped")], [0.0; 2]);
     // The series of a node that left end immediately, not after the five minutes that Prometheus
     // waits.
     let gone = bots.pop().unwrap();
@@ -127,15 +100,13 @@ fn prometheus_accepts_pushed_samples_waiting_ones_and_the_end_of_a_series() {
 #[test]
 fn bots_of_one_name_in_two_meshes_have_series_of_their_own() {
     let _turn = beside_others();
-    let (directory, server) = (Directory::new(), free_address());
+    let (directory, server) = (Directory::new(), free_port_at(own_address()));
     let Some(mut prometheus) = prometheus(&directory, server) else { return };
     let _prometheus = Running::start(&mut prometheus);
     let url = format!("http://{server}/api/v1/write");
     let _bots = ["north", "south"].map(|mesh| {
-        let mut plan = plans(1).remove(0);
         let more = ["--mesh-name", mesh, "--push-interval", "1s", "--remote-write-url", &url];
-        plan.more.extend(more.map(str::to_owned));
-        plan.start()
+        plans_with(1, &more)[0].start()
     });
     for (query, count) in [
         ("canary_build_info{instance=\"bot-00\"}", 2),
@@ -169,7 +140,7 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
 #[test]
 fn prometheus_takes_all_samples_after_the_clock_was_set_back() {
     let _turn = beside_others();
-    let (directory, server) = (Directory::new(), free_address());
+    let (directory, server) = (Directory::new(), free_port_at(own_address()));
     let Some(mut prometheus) = prometheus(&directory, server) else { return };
     let Some(mut compiler) = program("cc") else { return };
     let (source, library) = (directory.write("clock.c", CLOCK), directory.path("clock.so"));
@@ -181,14 +152,9 @@ fn prometheus_takes_all_samples_after_the_clock_was_set_back() {
     plan.add(&["--push-interval", "1s", "--remote-write-url", &url]);
     let set_by = directory.write("seconds", "0");
     let mut command = bot_command();
-    let bot = plan.start_by({
-        command.env("LD_PRELOAD", &library).env("CLOCK_SET_BY", &set_by);
-        command
-    });
-    let samples = |result: &str| {
-        let labels = format!("{{protocol=\"remote_write\",result=\"{result}\"}}");
-        counted(&bot, &format!("canary_push_samples_total{labels}"))
-    };
+    command.env("LD_PRELOAD", &library).env("CLOCK_SET_BY", &set_by);
+    let bot = plan.start_by(command);
+    let samples = |result| pushed(&bot, "remote_write", result);
     let sends_more = |than: f64| wait(PATIENCE, || samples("sent") > than).is_some();
     assert!(sends_more(0.0), "{}", bot.logged());
     directory.write("seconds", "-60");
@@ -202,31 +168,19 @@ fn prometheus_takes_all_samples_after_the_clock_was_set_back() {
 fn victoria_metrics_accepts_samples_with_its_password() {
     let _turn = beside_others();
     let Some(mut victoria) = program("victoria-metrics") else { return };
-    let (directory, server) = (Directory::new(), free_address());
-    victoria.args([
-        format!("-httpListenAddr={server}"),
-        format!("-storageDataPath={}", directory.path("data")),
-    ]);
-    victoria.args([
-        "-httpAuth.username=owl",
-        "-httpAuth.password=hush-9",
-        "-search.latencyOffset=0s",
-    ]);
+    let (directory, server) = (Directory::new(), free_port_at(own_address()));
+    victoria.arg(format!("-httpListenAddr={server}"));
+    victoria.arg(format!("-storageDataPath={}", directory.path("data")));
+    victoria.args(["-httpAuth.username=owl", "-httpAuth.password=hush-9"]);
+    victoria.arg("-search.latencyOffset=0s");
     let _victoria = Running::start(&mut victoria);
     let file = directory.write("password", "owl:wrong\n");
-    let bots = sending(&[
-        "--remote-write-url",
-        &format!("http://{server}/api/v1/write"),
-        "--remote-write-token-file",
-        &file,
-    ]);
+    let url = format!("http://{server}/api/v1/write");
+    let bots = sending(&["--remote-write-url", &url, "--remote-write-token-file", &file]);
     // Rejected samples are counted and dropped. The bot reloads a corrected file by itself.
-    let refused = |bot: &Bot| {
-        counted(bot, "canary_push_samples_total{protocol=\"remote_write\",result=\"refused\"}")
-            > 0.0
-    };
-    assert!(wait(PATIENCE, || bots.iter().all(refused)).is_some());
-    assert!(bots[0].logged().contains("401"), "{}", bots[0].logged());
+    let refused = |bot: &Bot| pushed(bot, "remote_write", "refused") > 0.0;
+    eventually!(PATIENCE, || bots.iter().all(refused));
+    assert_contains(&bots[0].logged(), &["401"]);
     directory.write("password", "owl:hush-9\n");
     let password = format!("Authorization: Basic {}\r\n", base64("owl:hush-9"));
     has(server, &password, "canary_probes_total{result=\"success\"} > 0", 2);
@@ -289,7 +243,7 @@ fn the_collector_of_opentelemetry_accepts_otlp_over_tls() {
     let _turn = beside_others();
     let Some(mut python) = otlp() else { return };
     let (directory, server, authority) =
-        (Directory::new(), free_address(), Authority::new("receivers"));
+        (Directory::new(), free_port_at(own_address()), Authority::new("receivers"));
     let (certificate, key) = authority.issue("receiver", &[&server.ip().to_string()], GOOD);
     let pair = directory.write("receiver.pem", &format!("{certificate}{key}"));
     let (ca, token) =
@@ -317,31 +271,22 @@ fn the_collector_of_opentelemetry_accepts_otlp_over_tls() {
         bots.iter().all(|bot| lines(bot).iter().all(|line| said.contains(line)))
     });
     assert!(whole.is_some(), "{}\n{}\n{}", read(&said), read(&wrong), bots[0].logged());
-    let of = |result: &str| {
-        counted(
-            &bots[0],
-            &format!("canary_push_samples_total{{protocol=\"otlp\",result=\"{result}\"}}"),
-        )
-    };
-    assert!(
-        wait(PATIENCE, || of("sent") > 100.0 && of("refused") >= 1.0).is_some(),
-        "{} {}",
-        of("sent"),
-        of("refused")
-    );
-    assert!(
-        bots[0].logged().contains("one is too old") && !read(&wrong).contains("Error"),
-        "{}\n{}",
-        bots[0].logged(),
-        read(&wrong)
-    );
+    let counts = || ["sent", "refused"].map(|result| pushed(&bots[0], "otlp", result));
+    eventually!(PATIENCE, || counts()[0] > 100.0 && counts()[1] >= 1.0, "{:?}", counts());
+    assert_contains(&bots[0].logged(), &["one is too old"]);
+    assert!(!read(&wrong).contains("Error"), "{}", read(&wrong));
     // A node that leaves ends its own series. Other nodes end their series about it.
     let gone = bots.pop().unwrap();
     gone.signal("TERM");
     let ended = [&gone, &bots[0]]
         .map(|bot| format!("canary-bot {} ended canary_mesh_node_up - 1", bot.name()));
-    let told = wait(PATIENCE, || ended.iter().all(|line| read(&said).contains(line)));
-    assert!(told.is_some() && !read(&wrong).contains("Error"), "{}\n{}", read(&said), read(&wrong));
+    let arrived = wait(PATIENCE, || ended.iter().all(|line| read(&said).contains(line)));
+    assert!(
+        arrived.is_some() && !read(&wrong).contains("Error"),
+        "{}\n{}",
+        read(&said),
+        read(&wrong)
+    );
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! The tests of the program that end within a minute. `cargo test` runs them. They are one program,
 //! so that they are linked only once and can run one after another.
 
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
+
 mod api;
 mod chart;
 mod cli;

@@ -2,21 +2,20 @@
 //! and so must the refused node. Unrelated clients must not be reported. The bots run on separate
 //! hosts.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
+use crate::support::lab::Lab;
+use crate::support::pki::{Authority, Directory, GOOD, flags};
+use crate::support::puppet::{call, join_request, node};
+use crate::support::{
+    Bot, TOKEN, assert_exit, beside_others, bot_command, eventually, mesh_of, plans_with, secs,
+    settle, trust, trust_exactly, wait,
+};
 use serde_json::Value;
-use support::lab::Lab;
-use support::pki::{Authority, Directory, GOOD, flags};
-use support::puppet::{Message, call, node};
-use support::{Bot, TOKEN, beside_others, bot_command, plans, settle, trust, trust_exactly, wait};
 
 /// The maximum time from the first refusal to the incident at every bot, on a busy machine.
-const TOLD_WITHIN: Duration = Duration::from_secs(60);
+const REPORTED_WITHIN: Duration = secs(60);
 
 fn words(text: &[&str]) -> Vec<String> {
     text.iter().map(|word| (*word).to_owned()).collect()
@@ -24,12 +23,12 @@ fn words(text: &[&str]) -> Vec<String> {
 
 /// Waits until the verdict of a bot has all these texts and this value of `healthy`.
 fn says(bot: &Bot, healthy: bool, expected: &[&str]) {
-    let is_said = || {
+    let is_reported = || {
         let verdict = bot.verdict();
         let text = verdict["verdict"].as_str().unwrap_or_default();
         verdict["healthy"] == healthy && expected.iter().all(|part| text.contains(part))
     };
-    let said = wait(TOLD_WITHIN, is_said);
+    let said = wait(REPORTED_WITHIN, is_reported);
     assert!(said.is_some(), "{} says {:#} {:#?}", bot.name(), bot.verdict(), bot.incidents());
 }
 
@@ -55,7 +54,7 @@ fn a_host_that_restarts_with_an_old_mesh_token_is_reported_by_every_bot_and_by_i
     // token.
     let mut gone = bots.pop().unwrap();
     gone.signal("TERM");
-    assert!(gone.ended(TOLD_WITHIN).is_some());
+    assert!(gone.ended(REPORTED_WITHIN).is_some());
     let refused = lab.start_with(4, &token("old-token"));
     says(&refused, true, &["host-4 waits for the first peer"]);
     let address = lab.address(4).to_string();
@@ -66,11 +65,9 @@ fn a_host_that_restarts_with_an_old_mesh_token_is_reported_by_every_bot_and_by_i
     let ids = ids(&bots, "node_refused");
     assert!(ids.iter().all(|id| *id == ids[0]), "{ids:?}");
     says(&refused, false, &["host-4 has reached no other node since", "mesh token"]);
-    let directory = Directory::new();
-    let mut status = bot_command();
-    let server = format!("http://{}", refused.api());
-    status.args(["status", "--server", &server, "--token-file", &directory.write("token", TOKEN)]);
-    assert_eq!(status.output().unwrap().status.code(), Some(3));
+    let (directory, server) = (Directory::new(), refused.api().to_string());
+    let status = ["status", "--server", &server, "--token-file", &directory.write("token", TOKEN)];
+    assert_exit(&bot_command().args(status).output().unwrap(), 3, &[]);
     drop(refused);
     bots.push(lab.start_with(4, &token("new-token")));
     for bot in &bots {
@@ -118,7 +115,7 @@ fn a_certificate_that_expires_is_named_first_by_every_bot() {
     }
     // The report must stay when the node is silent.
     let silent = || bots[..2].iter().all(|bot| bot.incidents().len() == 1);
-    assert!(wait(TOLD_WITHIN, silent).is_some(), "{:#?}", bots[0].incidents());
+    eventually!(REPORTED_WITHIN, silent, "{:#?}", bots[0].incidents());
     let (name, address) = names(&lab, 3);
     let own = authority.issue(&name, &[&name, &address], GOOD);
     secured(&lab, &directory, 3, &authority.pem(), &own);
@@ -141,7 +138,7 @@ fn a_host_that_restarts_with_a_certificate_of_another_authority_is_reported() {
     settle(&bots);
     let mut gone = bots.pop().unwrap();
     gone.signal("TERM");
-    assert!(gone.ended(TOLD_WITHIN).is_some());
+    assert!(gone.ended(REPORTED_WITHIN).is_some());
     let refused = start(3, &Authority::new("another authority"));
     for bot in &bots {
         says(bot, false, &["host-3 left at", "has been refused since", "--ca-cert-path"]);
@@ -152,10 +149,8 @@ fn a_host_that_restarts_with_a_certificate_of_another_authority_is_reported() {
 #[test]
 fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
     let _turn = beside_others();
-    let mut plans = plans(2);
-    plans.iter_mut().for_each(|plan| plan.add(&["--mesh-token", "of-the-mesh"]));
-    let bots: Vec<_> = plans.iter().map(support::Plan::start).collect();
-    settle(&bots);
+    let plans = plans_with(2, &["--mesh-token", "of-the-mesh"]);
+    let bots = mesh_of(&plans);
     let port = plans[0].mesh();
     // Simulates port scans, health checks and browsers.
     let harmless = || {
@@ -164,7 +159,7 @@ fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
         assert!([401, 429].contains(&asked.unwrap().0));
         false
     };
-    assert!(wait(Duration::from_secs(25), harmless).is_none());
+    assert!(wait(secs(25), harmless).is_none());
     for bot in &bots {
         assert_eq!(bot.incidents(), Vec::<Value>::new());
     }
@@ -172,11 +167,11 @@ fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
     let reported = || {
         number += 1;
         let name = format!("buy-now-{number}");
-        let join = Message::default().message(1, &node(&name, "127.0.0.1:9", 1, number)).0;
+        let join = join_request(&node(&name, "127.0.0.1:9", 1, number));
         let _ = call(port, "Join", &join);
         bots.iter().all(|bot| !bot.incidents().is_empty())
     };
-    assert!(wait(TOLD_WITHIN, reported).is_some());
+    eventually!(REPORTED_WITHIN, reported);
     for bot in &bots {
         let [incident] = &bot.incidents()[..] else { panic!("{:#?}", bot.incidents()) };
         assert_eq!(
@@ -187,5 +182,5 @@ fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
         assert_eq!(bot.verdict()["healthy"], true);
     }
     let over = || bots.iter().all(|bot| bot.incidents().is_empty());
-    assert!(wait(TOLD_WITHIN, over).is_some(), "{:#?}", bots[0].incidents());
+    eventually!(REPORTED_WITHIN, over, "{:#?}", bots[0].incidents());
 }

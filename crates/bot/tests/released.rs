@@ -5,8 +5,6 @@
 //! released bots, and the library as programs call it. New things are allowed. `UPDATE_GOLDEN=1`
 //! adds them to the lists and never removes a line.
 
-#![allow(clippy::unwrap_used)]
-
 mod library;
 mod messages;
 

@@ -3,20 +3,15 @@
 //! This needs root, iproute2 and iptables. Otherwise the tests are skipped.
 
 #![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
 
-use crate::support;
-
-use std::time::Duration;
-
+use crate::support::routers::Routers;
+use crate::support::tools::skip;
+use crate::support::{Bot, beside_others, eventually, get_json, patience, secs, settle, wait};
 use serde_json::Value;
-use support::routers::Routers;
-use support::tools::skip;
-use support::{Bot, beside_others, patience, settle, wait};
 
 /// The route between the duck and the owl, as one bot shows it.
 fn route(bot: &Bot) -> Value {
-    support::get_json(bot.api(), "/api/v2/route?source=duck&target=owl").unwrap_or_default()
+    get_json(bot.api(), "/api/v2/route?source=duck&target=owl").unwrap_or_default()
 }
 
 /// The addresses of the routers in a trace, with `-` for one that did not answer.
@@ -67,7 +62,7 @@ const FAULTS: &[Fault] = &[
     },
 ];
 
-fn play(is_ipv6: bool) {
+fn trace_faults(is_ipv6: bool) {
     let Some(lab) = Routers::build(is_ipv6) else { return };
     let bots = ["swan", "duck", "owl"].map(|host| lab.start(host));
     settle(&bots);
@@ -83,7 +78,7 @@ fn play(is_ipv6: bool) {
         let route = route(&bots[0]);
         routers(&route["there"]["now"]) == whole && route["back"]["now"]["end"] == "reached"
     };
-    assert!(wait(patience(Duration::from_secs(30)), is_whole).is_some(), "{:#}", route(&bots[0]));
+    eventually!(patience(secs(30)), is_whole, "{:#}", route(&bots[0]));
     for Fault { name, rule, rule_ipv6, end, named } in FAULTS {
         let rule = if is_ipv6 { rule_ipv6 } else { rule };
         if !lab.rule("r2", true, rule) {
@@ -103,7 +98,7 @@ fn play(is_ipv6: bool) {
                     && is_of_failure(back)
             })
         };
-        let found = wait(patience(Duration::from_secs(60)), is_found);
+        let found = wait(patience(secs(60)), is_found);
         let route_now = route(&bots[1]);
         eprintln!("{name}: found after {found:.0?}: {}", route_now["answer"]);
         assert!(found.is_some(), "{name}: {route_now:#}");
@@ -111,19 +106,18 @@ fn play(is_ipv6: bool) {
             assert_eq!(routers(&route_now["there"]["before"]), whole, "{name}");
         }
         assert!(lab.rule("r2", false, rule), "{name}");
-        let over = wait(patience(Duration::from_secs(60)), is_whole);
-        assert!(over.is_some(), "{name} is over: {:#}", route(&bots[0]));
+        eventually!(patience(secs(60)), is_whole, "{name} is over: {:#}", route(&bots[0]));
     }
 }
 
 #[test]
 fn a_trace_names_the_router_behind_which_packets_end() {
     let _turn = beside_others();
-    play(false);
+    trace_faults(false);
 }
 
 #[test]
 fn a_trace_names_the_router_behind_which_packets_end_with_ipv6() {
     let _turn = beside_others();
-    play(true);
+    trace_faults(true);
 }

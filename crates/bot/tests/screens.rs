@@ -1,20 +1,16 @@
 //! Compares the output of commands with reviewed text. A server answers with reviewed responses of
 //! the API.
 
-#![allow(clippy::unwrap_used)]
-
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::path::Path;
 
-use crate::support::bot_command;
+use crate::support::{assert_golden, bot_command, stderr, stdout};
 
 /// Returns a response that the API tests have reviewed.
 fn reviewed(name: &str) -> String {
-    std::fs::read_to_string(
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../api/tests/golden").join(name),
-    )
-    .unwrap()
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../api/tests/golden");
+    std::fs::read_to_string(folder.join(name)).unwrap()
 }
 
 /// The summary of an incident, which is also in the response of `/api/v2/incidents` below.
@@ -118,24 +114,11 @@ fn commands_print_the_reviewed_text() {
         ("top-json", &["top", "--json"], 0),
     ] {
         let output = bot_command().args(arguments).args(["--server", &url]).output().unwrap();
-        let (text, errors) = (
-            String::from_utf8(output.stdout).unwrap().replace(&url, "http://owl:8080"),
-            String::from_utf8_lossy(&output.stderr).into_owned(),
-        );
-        assert_eq!(output.status.code(), Some(code), "{name}: {text}{errors}");
+        let text = stdout(&output).replace(&url, "http://owl:8080");
+        assert_eq!(output.status.code(), Some(code), "{name}: {text}{}", stderr(&output));
         // The output must have no control sequences and no invisible characters.
         assert!(!text.contains(['\x1b', '\u{202e}']), "{name}: {text:?}");
-        let file = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("tests/golden")
-            .join(format!("screen-{name}.txt"));
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(&file, &text).unwrap();
-        }
-        let before = std::fs::read_to_string(&file).unwrap_or_default();
-        assert!(
-            text == before,
-            "{name} differs from the reviewed text; UPDATE_GOLDEN=1 writes it again. It is now:\n{text}"
-        );
+        assert_golden(&format!("screen-{name}.txt"), &text);
     }
 }
 

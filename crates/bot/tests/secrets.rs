@@ -2,21 +2,17 @@
 //! message that does not include their content. A file that becomes invalid later must not affect
 //! the others.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
-
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Output};
-use std::time::Duration;
 
-use canary_bot::tls::PemObject as _;
-use support::pki::{self, Authority, Directory, GOOD, Kind};
-use support::{
-    Plan, beside_others, bot_command, counted, get_with, plans, stderr as said, trust, wait,
+use crate::support::pki::{self, Authority, Directory, GOOD, Kind};
+use crate::support::{
+    TOKEN, assert_exit, base64, beside_others, bot_command, counted, eventually, plans, secs,
+    stderr, trust,
 };
+use canary_bot::tls::PemObject as _;
 
 const EXPIRED: Kind = Kind { days: (-30, -1), ..GOOD };
 
@@ -24,6 +20,16 @@ fn dry_run(arguments: &[&str], environment: &[(&str, OsString)]) -> Output {
     let mut command = bot_command();
     command.args(["--dry-run", "--listen-address", "127.0.0.1"]).args(arguments);
     command.envs(environment.iter().map(|(name, value)| (name, value))).output().unwrap()
+}
+
+/// The flags of the bot `owl` with this certificate of a CA and this own certificate.
+fn secured<'a>(ca: &'a str, own: &'a str) -> [&'a str; 8] {
+    ["--name", "owl", "--token", TOKEN, "--ca-cert-path", ca, "--server-cert-path", own]
+}
+
+/// A dry run with these files of a CA, of the own certificate and of its key.
+fn dry_run_with(ca: &str, own: &str, key: &str) -> Output {
+    dry_run(&[&secured(ca, own)[..], &["--server-key-path", key]].concat(), &[])
 }
 
 #[test]
@@ -34,30 +40,14 @@ fn a_key_is_never_printed_and_one_that_lost_its_lines_works() {
     let (ca, own) =
         (directory.write("ca.pem", &authority.pem()), directory.write("owl.pem", &certificate));
     let body: String = key.lines().filter(|line| !line.contains("-----")).collect();
-    let run = |path: &str| {
-        dry_run(
-            &[
-                "--name",
-                "owl",
-                "--token",
-                "a-token-for-tests",
-                "--ca-cert-path",
-                &ca,
-                "--server-cert-path",
-                &own,
-                "--server-key-path",
-                path,
-            ],
-            &[],
-        )
-    };
+    let run = |path: &str| dry_run_with(&ca, &own, path);
     for (name, text) in [
         ("one", key.replace('\n', "")),
         ("escaped", key.replace('\n', "\\n")),
         ("spaces", key.replace('\n', " ")),
     ] {
         let output = run(&directory.write(name, &text));
-        assert_eq!(output.status.code(), Some(0), "{name}: {}", said(&output));
+        assert_eq!(output.status.code(), Some(0), "{name}: {}", stderr(&output));
     }
     let cut = |text: &str| text.replace("-----END", "-----BAD");
     let swapped: String = key.replace('M', "*");
@@ -68,40 +58,25 @@ fn a_key_is_never_printed_and_one_that_lost_its_lines_works() {
         ("damaged", swapped),
     ] {
         let output = run(&directory.write(name, &text));
-        let said = said(&output);
+        let said = stderr(&output);
         assert_eq!(output.status.code(), Some(2), "{name}");
         assert!(said.contains(name) && !said.contains(&body[8..24]), "{said}");
         let decimals: Vec<_> = body.bytes().take(6).map(|byte| byte.to_string()).collect();
         assert!(!said.contains(&decimals.join(", ")), "{said}");
         // Passes the same content in a variable.
-        let inline = OsString::from(support::base64(&text));
-        let output = dry_run(
-            &[
-                "--name",
-                "owl",
-                "--token",
-                "a-token-for-tests",
-                "--ca-cert-path",
-                &ca,
-                "--server-cert-path",
-                &own,
-            ],
-            &[("MESH_SERVER_KEY", inline)],
-        );
-        assert!(
-            output.status.code() == Some(2) && !self::said(&output).contains(&body[8..24]),
-            "{}",
-            self::said(&output)
-        );
+        let inline = OsString::from(base64(&text));
+        let output = dry_run(&secured(&ca, &own), &[("MESH_SERVER_KEY", inline)]);
+        assert_exit(&output, 2, &[]);
+        assert!(!stderr(&output).contains(&body[8..24]), "{}", stderr(&output));
     }
     let encrypted =
         key.replacen("-----\n", "-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n", 1);
     let output = run(&directory.write("encrypted", &encrypted));
-    assert!(said(&output).contains("encrypted"), "{}", said(&output));
+    assert!(stderr(&output).contains("encrypted"), "{}", stderr(&output));
 }
 
 #[test]
-fn one_bad_authority_in_a_bundle_spoils_no_other() {
+fn one_bad_authority_in_a_bundle_does_not_affect_the_others() {
     let directory = Directory::new();
     let (good, old) = (Authority::new("good"), Authority::new("old"));
     let expired = old.issue("an old root", &["127.0.0.1"], EXPIRED).0;
@@ -110,18 +85,9 @@ fn one_bad_authority_in_a_bundle_spoils_no_other() {
         dry_run(&["--name", "owl", "--token", "a-token-for-tests", "--ca-cert-path", bundle], &[])
     };
     let output = run(&directory.write("bundle.pem", &format!("{expired}{garbage}{}", good.pem())));
-    assert_eq!(output.status.code(), Some(0), "{}", said(&output));
-    assert!(
-        said(&output).contains("warning") && said(&output).contains("an old root"),
-        "{}",
-        said(&output)
-    );
+    assert_exit(&output, 0, &["warning", "an old root"]);
     let output = run(&directory.write("none.pem", &format!("{expired}{garbage}")));
-    assert!(
-        output.status.code() == Some(2) && said(&output).contains("expired"),
-        "{}",
-        said(&output)
-    );
+    assert_exit(&output, 2, &["expired"]);
 }
 
 #[test]
@@ -140,7 +106,7 @@ fn a_variable_that_cannot_be_read_or_that_nothing_has_stops_the_start() {
     ] {
         let name = format!("MESH_{setting}");
         let output = dry_run(&["--name", "owl"], &[(&name, bytes.clone())]);
-        let said = said(&output);
+        let said = stderr(&output);
         assert!(
             output.status.code() == Some(2) && said.contains(&name) && !said.contains("secret"),
             "{said}"
@@ -148,11 +114,7 @@ fn a_variable_that_cannot_be_read_or_that_nothing_has_stops_the_start() {
     }
     let text = |value: &str| OsString::from(value);
     let output = dry_run(&["--name", "owl"], &[("MESH_TARGETS", text("owl:8081"))]);
-    assert!(
-        output.status.code() == Some(2) && said(&output).contains("did you mean MESH_TARGET?"),
-        "{}",
-        said(&output)
-    );
+    assert_exit(&output, 2, &["did you mean MESH_TARGET?"]);
     // Kubernetes sets these variables for Services. They are not settings of the bot.
     let injected = [
         "MESH_PORT",
@@ -164,7 +126,7 @@ fn a_variable_that_cannot_be_read_or_that_nothing_has_stops_the_start() {
     let injected: Vec<_> =
         injected.iter().map(|name| (*name, text("tcp://10.0.0.1:8081"))).collect();
     let output = dry_run(&["--name", "owl"], &injected);
-    assert_eq!(output.status.code(), Some(0), "{}", said(&output));
+    assert_exit(&output, 0, &[]);
 }
 
 #[test]
@@ -174,24 +136,7 @@ fn a_mistake_in_a_chain_names_the_certificate_that_has_it() {
     let (certificate, key) = authority.issue("owl", &["127.0.0.1"], GOOD);
     let ca = directory.write("ca.pem", &authority.pem());
     let key = directory.write("owl-key.pem", &key);
-    let run = |text: &str| {
-        let own = directory.write("owl.pem", text);
-        said(&dry_run(
-            &[
-                "--name",
-                "owl",
-                "--token",
-                "a-token-for-tests",
-                "--ca-cert-path",
-                &ca,
-                "--server-cert-path",
-                &own,
-                "--server-key-path",
-                &key,
-            ],
-            &[],
-        ))
-    };
+    let run = |text: &str| stderr(&dry_run_with(&ca, &directory.write("owl.pem", text), &key));
     assert!(run(&certificate).contains("the configuration works"));
     let wrong_order = run(&format!("{}{certificate}", authority.pem()));
     assert!(wrong_order.contains("it must be the bot's own"), "{wrong_order}");
@@ -202,11 +147,7 @@ fn a_mistake_in_a_chain_names_the_certificate_that_has_it() {
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let output =
         dry_run(&["--name", "owl", "--token", "a-token-for-tests", "--ca-cert-path", &pipe], &[]);
-    assert!(
-        output.status.code() == Some(2) && said(&output).contains("no regular file"),
-        "{}",
-        said(&output)
-    );
+    assert_exit(&output, 2, &["no regular file"]);
     // A key that other users can read works, but causes a warning.
     std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o666)).unwrap();
     let words = run(&certificate);
@@ -218,44 +159,28 @@ fn a_token_rotates_while_a_certificate_is_broken() {
     let _turn = beside_others();
     let directory = Directory::new();
     let authority = Authority::new("the authority");
-    let plan = plans(1).remove(0);
+    let mut plan = plans(1).remove(0);
     let (certificate, key) = authority.issue(&plan.name, &[&plan.address.to_string()], GOOD);
     let ca = directory.write("ca.pem", &authority.pem());
     let (own, key) =
         (directory.write("own.pem", &certificate), directory.write("own-key.pem", &key));
     let token = directory.write("token", "one\n");
-    let more = [
-        "--ca-cert-path",
-        &ca,
-        "--server-cert-path",
-        &own,
-        "--server-key-path",
-        &key,
-        "--token-file",
-        &token,
-    ];
-    let plan = Plan { more: more.map(str::to_owned).to_vec(), ..plan };
+    plan.add(&["--ca-cert-path", &ca, "--server-cert-path", &own, "--server-key-path", &key]);
+    plan.add(&["--token-file", &token]);
     trust(plan.api(), &authority.pem());
     let bot = plan.start();
-    let answers = |token: &str| {
-        get_with(bot.api(), "/version", &format!("Authorization: Bearer {token}\r\n"))
-            .map_or(0, |answer| answer.status)
-    };
-    assert!(wait(Duration::from_secs(20), || answers("one") == 200).is_some());
+    let answers = |token| bot.status_for(token);
+    eventually!(secs(20), || answers("one") == 200);
     let is_broken = || counted(&bot, "canary_reload_broken") > 0.0;
     assert!(!is_broken());
     std::fs::remove_file(&ca).unwrap();
     assert!(Command::new("mkfifo").arg(&ca).status().unwrap().success());
-    assert!(wait(Duration::from_secs(20), is_broken).is_some(), "{}", bot.logged());
+    eventually!(secs(20), is_broken, "{}", bot.logged());
     directory.write("token", "two\n");
-    assert!(
-        wait(Duration::from_secs(10), || answers("two") == 200 && answers("one") == 401).is_some(),
-        "{}",
-        bot.logged()
-    );
+    eventually!(secs(10), || answers("two") == 200 && answers("one") == 401, "{}", bot.logged());
     std::fs::remove_file(&ca).unwrap();
     directory.write("ca.pem", &authority.pem());
-    assert!(wait(Duration::from_secs(10), || !is_broken()).is_some(), "{}", bot.logged());
+    eventually!(secs(10), || !is_broken(), "{}", bot.logged());
 }
 
 #[test]
@@ -274,23 +199,13 @@ fn a_development_authority_takes_further_hosts_and_a_wrong_name_leaves_nothing_b
     let mode = |path: &str| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!((mode(&place), mode(&format!("{place}/owl-key.pem"))), (0o700, 0o600));
     let added = issue(&["host-21,127.0.0.1"]);
-    assert!(added.status.success(), "{}", said(&added));
+    assert!(added.status.success(), "{}", stderr(&added));
     for name in ["owl", "host-21"] {
-        let path = |file: &str| format!("{place}/{file}");
-        let arguments = [
-            "--name",
-            name,
-            "--token",
-            "a-token-for-tests",
-            "--ca-cert-path",
-            &path("ca.pem"),
-            "--server-cert-path",
-            &path(&format!("{name}.pem")),
-            "--server-key-path",
-            &path(&format!("{name}-key.pem")),
-        ];
-        let output = dry_run(&arguments, &[]);
-        assert_eq!(output.status.code(), Some(0), "{}", said(&output));
+        let [ca, own, key] =
+            ["ca", name, &format!("{name}-key")].map(|file| format!("{place}/{file}.pem"));
+        let files = ["--ca-cert-path", &ca, "--server-cert-path", &own, "--server-key-path", &key];
+        let output = dry_run(&[&["--name", name, "--token", TOKEN][..], &files].concat(), &[]);
+        assert_exit(&output, 0, &[]);
     }
     let token = bot_command().args(["token", "new", "-"]).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&token.stdout).trim().len(), 64);
@@ -307,7 +222,7 @@ fn a_development_certificate_does_not_outlast_its_authority() {
         command.args(["tls", "dev", "--directory", &directory.path(""), "owl"]).output().unwrap()
     };
     let expired = issue(-1);
-    assert!(!expired.status.success() && said(&expired).contains("has expired"));
+    assert!(!expired.status.success() && stderr(&expired).contains("has expired"));
     assert!(issue(30).status.success());
     let expires = |file: &str| {
         let pem = std::fs::read(directory.path(file)).unwrap();

@@ -1,24 +1,27 @@
 //! Tests the files for operators: the systemd unit, the alerts and the dashboards.
 
 #![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
+use crate::support::pki::Directory;
+use crate::support::tools::{Running, program, said, skip};
+use crate::support::{
+    Bot, TOKEN, beside_others, bot_command, eventually, free_port_at, get, mesh, plans, secs, wait,
+};
 use serde_json::Value;
-use support::pki::Directory;
-use support::tools::{Running, program, said, skip};
-use support::{TOKEN, beside_others, bot_command, free_ports, get, mesh, plans, settle, wait};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 const LOOPBACK: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+
+/// Reads a file of the repository.
+fn read(path: &str) -> String {
+    std::fs::read_to_string(format!("{ROOT}/{path}")).unwrap()
+}
 
 /// Starts a program and writes its output to a file.
 fn start(command: &mut Command, log: &Path) -> Running {
@@ -32,7 +35,7 @@ fn a_supervisor_is_notified_of_the_start_of_the_running_loop_and_of_the_stop() {
     let folder = Directory::new();
     let path = folder.0.join("socket");
     let socket = UnixDatagram::bind(&path).unwrap();
-    socket.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
+    socket.set_read_timeout(Some(secs(10))).unwrap();
     let hear = || {
         let mut message = [0; 256];
         let length = socket.recv(&mut message).unwrap();
@@ -40,25 +43,15 @@ fn a_supervisor_is_notified_of_the_start_of_the_running_loop_and_of_the_stop() {
     };
     let mut command = bot_command();
     let plan = plans(1).remove(0);
-    command.args([
-        "--name",
-        "owl",
-        "--listen-address",
-        &plan.address.to_string(),
-        "--listen-port",
-        "0",
-        "-p",
-        "0",
-        "--token",
-        TOKEN,
-    ]);
+    command.args(["--name", "owl", "--listen-address", &plan.address.to_string()]);
+    command.args(["--listen-port", "0", "-p", "0", "--token", TOKEN]);
     command.env("NOTIFY_SOCKET", &path).env("WATCHDOG_USEC", "300000").stderr(Stdio::piped());
     let mut bot = plan.start_bare(command);
     let first: BTreeSet<_> = (0..6).map(|_| hear()).collect();
     assert_eq!(first, BTreeSet::from(["READY=1".to_owned(), "WATCHDOG=1".to_owned()]));
     bot.signal("TERM");
-    assert!(wait(Duration::from_secs(5), || hear() == "STOPPING=1").is_some());
-    assert!(bot.ended(Duration::from_secs(5)).is_some_and(|status| status.success()));
+    eventually!(secs(5), || hear() == "STOPPING=1");
+    assert!(bot.ended(secs(5)).is_some_and(|status| status.success()));
 }
 
 #[test]
@@ -67,8 +60,7 @@ fn the_unit_is_valid_and_exposes_little() {
         return;
     }
     let folder = Directory::new();
-    let unit =
-        std::fs::read_to_string(format!("{ROOT}/deploy/systemd/canary-bot.service")).unwrap();
+    let unit = read("deploy/systemd/canary-bot.service");
     // Replaces the path of the installed program, which does not exist here.
     let unit = unit.replace("/usr/bin/canary-bot", env!("CARGO_BIN_EXE_canary-bot"));
     let path = folder.write("canary-bot.service", &unit);
@@ -79,19 +71,15 @@ fn the_unit_is_valid_and_exposes_little() {
             said(program("systemd-analyze").unwrap().args(["verify", "--man=no", path]));
         assert!(valid && warnings.is_empty(), "{warnings}");
     }
-    let (done, exposure) = said(program("systemd-analyze").unwrap().args([
-        "security",
-        "--offline=true",
-        "--threshold=20",
-        &path,
-    ]));
+    let security = ["security", "--offline=true", "--threshold=20", &path];
+    let (done, exposure) = said(Command::new("systemd-analyze").args(security));
     let last =
         exposure.lines().rev().find(|line| line.contains("exposure level")).unwrap_or_default();
     eprintln!("{last}");
     assert!(done, "{exposure}");
     // The sample configuration must work unchanged, and also with all settings enabled, except for
     // those that need files.
-    let config = std::fs::read_to_string(format!("{ROOT}/deploy/systemd/config.toml")).unwrap();
+    let config = read("deploy/systemd/config.toml");
     let all: String = config
         .lines()
         .map(|line| {
@@ -123,8 +111,7 @@ fn drop_in(unit: &str) -> String {
 #[test]
 fn the_service_never_starts_without_a_secret_that_its_unit_names() {
     let folder = Directory::new();
-    let unit =
-        std::fs::read_to_string(format!("{ROOT}/deploy/systemd/canary-bot.service")).unwrap();
+    let unit = read("deploy/systemd/canary-bot.service");
     let bot = || bot_command();
     let (made, why) =
         said(bot().args(["tls", "dev", "127.0.0.1", "--directory"]).arg(folder.0.join("made")));
@@ -234,7 +221,7 @@ fn the_static_program_loads_no_module_that_the_host_names_for_look_ups() {
     };
     assert_eq!(ends(&without), Some(42), "nothing loads the module");
     assert_eq!(ends(&with), Some(0));
-    let build = std::fs::read_to_string(format!("{ROOT}/deploy/build")).unwrap();
+    let build = read("deploy/build");
     assert!(build.contains("deploy/hosts.c"), "the program that is handed out lacks it");
 }
 
@@ -250,7 +237,7 @@ fn every_alert_fires_when_it_should_and_is_silent_when_it_should_be() {
             said(Command::new(promtool.get_program()).args(what).arg(format!("{ROOT}/{file}")));
         assert!(valid, "{file}: {why}");
     }
-    let page = std::fs::read_to_string(format!("{ROOT}/docs/prometheus.md")).unwrap();
+    let page = read("docs/prometheus.md");
     let folder = Directory::new();
     let blocks = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
     // The promtool of Debian does not know Kubernetes.
@@ -261,25 +248,16 @@ fn every_alert_fires_when_it_should_and_is_silent_when_it_should_be() {
         // One block continues the list of another.
         let head = if block.contains("scrape_configs:") { "" } else { "scrape_configs:\n" };
         let file = folder.write("prometheus.yml", &format!("{head}{block}"));
-        let (valid, why) = said(Command::new(promtool.get_program()).args([
-            "check",
-            "config",
-            "--syntax-only",
-            &file,
-        ]));
+        let check = ["check", "config", "--syntax-only", &file];
+        let (valid, why) = said(Command::new(promtool.get_program()).args(check));
         assert!(valid, "{why}\n{block}");
     }
-    let (done, why) = said(promtool.args([
-        "test",
-        "rules",
-        &format!("{ROOT}/charts/canary-bot/ci/alerts_test.yaml"),
-    ]));
+    let tests = format!("{ROOT}/charts/canary-bot/ci/alerts_test.yaml");
+    let (done, why) = said(promtool.args(["test", "rules", &tests]));
     assert!(done, "{why}");
-    let alerts =
-        std::fs::read_to_string(format!("{ROOT}/charts/canary-bot/files/alerts.yaml")).unwrap();
-    let tests =
-        std::fs::read_to_string(format!("{ROOT}/charts/canary-bot/ci/alerts_test.yaml")).unwrap();
-    let runbooks = std::fs::read_to_string(format!("{ROOT}/docs/runbooks.md")).unwrap();
+    let alerts = read("charts/canary-bot/files/alerts.yaml");
+    let tests = read("charts/canary-bot/ci/alerts_test.yaml");
+    let runbooks = read("docs/runbooks.md");
     for alert in alerts.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
         let firing = tests.split("- eval_time:").any(|test| {
             test.contains(&format!("alertname: {alert}\n")) && test.contains("exp_labels")
@@ -301,15 +279,14 @@ fn prometheus(
     native: bool,
 ) -> (Running, SocketAddr) {
     let targets: Vec<_> = bots.iter().map(|bot| format!("\"{bot}\"")).collect();
-    let alerts =
-        std::fs::read_to_string(format!("{ROOT}/charts/canary-bot/files/alerts.yaml")).unwrap();
+    let alerts = read("charts/canary-bot/files/alerts.yaml");
     let rules = folder.write("alerts.yaml", &alerts.replace("for: 30s", "for: 2s"));
     let alerting = alertmanager.map_or_else(String::new, |at| {
         format!(
             "alerting: {{ alertmanagers: [{{ static_configs: [{{ targets: [\"{at}\"] }}] }}] }}\n"
         )
     });
-    let listen = SocketAddr::new(LOOPBACK, free_ports(LOOPBACK, 1)[0]);
+    let listen = free_port_at(LOOPBACK);
     let config = format!(
         "global: {{ scrape_interval: 1s, evaluation_interval: 1s }}\nrule_files: [\"{rules}\"]\n{alerting}scrape_configs:\n  - job_name: canary\n    \
          authorization: {{ credentials: {TOKEN} }}\n    static_configs: [{{ targets: [{}] }}]\n  \
@@ -318,11 +295,8 @@ fn prometheus(
     );
     let config = folder.write("prometheus.yaml", &config);
     let mut command = program("prometheus").unwrap();
-    command.args([
-        &format!("--config.file={config}"),
-        &format!("--web.listen-address={listen}"),
-        "--log.level=warn",
-    ]);
+    command.arg(format!("--config.file={config}"));
+    command.args([&format!("--web.listen-address={listen}"), "--log.level=warn"]);
     command.arg(format!("--storage.tsdb.path={}", folder.0.join("data").display()));
     if native {
         command.arg("--enable-feature=native-histograms");
@@ -333,16 +307,7 @@ fn prometheus(
 /// Sends a request to the API of Prometheus. `text` is encoded and becomes the last value of the
 /// query string. Returns null if the request fails.
 fn ask(prometheus: SocketAddr, path: &str, text: &str) -> Value {
-    let encoded: String = text
-        .bytes()
-        .map(|byte| {
-            if byte.is_ascii_alphanumeric() {
-                char::from(byte).to_string()
-            } else {
-                format!("%{byte:02X}")
-            }
-        })
-        .collect();
+    let encoded: String = text.bytes().map(|byte| format!("%{byte:02X}")).collect();
     let answer = get(prometheus, &format!("/api/v1/{path}={encoded}"))
         .ok()
         .and_then(|answer| serde_json::from_str::<Value>(&answer.body).ok());
@@ -379,10 +344,7 @@ fn all_jobs(prometheus: SocketAddr, board: &Value) -> String {
 fn dashboard_queries(jobs: impl Fn(&Value) -> String, mesh: &str) -> Vec<(String, String)> {
     let mut queries = Vec::new();
     for board in ["mesh", "pair", "node", "bots"] {
-        let text = std::fs::read_to_string(format!(
-            "{ROOT}/charts/canary-bot/files/dashboards/{board}.json"
-        ))
-        .unwrap();
+        let text = read(&format!("charts/canary-bot/files/dashboards/{board}.json"));
         let board: Value = serde_json::from_str(&text).unwrap();
         let jobs = jobs(&board);
         for panel in board["panels"].as_array().unwrap() {
@@ -401,14 +363,8 @@ fn dashboard_queries(jobs: impl Fn(&Value) -> String, mesh: &str) -> Vec<(String
                     expression = expression.replace(variable, value);
                 }
                 assert!(!expression.contains('$'), "{expression}");
-                queries.push((
-                    format!(
-                        "{}: {}",
-                        board["title"].as_str().unwrap(),
-                        panel["title"].as_str().unwrap()
-                    ),
-                    expression,
-                ));
+                let [board, panel] = [&board, panel].map(|of| of["title"].as_str().unwrap());
+                queries.push((format!("{board}: {panel}"), expression));
             }
         }
     }
@@ -418,7 +374,7 @@ fn dashboard_queries(jobs: impl Fn(&Value) -> String, mesh: &str) -> Vec<(String
 /// Returns the queries of the manual without their comparisons, so that they return data although
 /// nothing is wrong.
 fn queries_of_the_manual() -> Vec<String> {
-    let page = std::fs::read_to_string(format!("{ROOT}/docs/prometheus.md")).unwrap();
+    let page = read("docs/prometheus.md");
     let (_, section) = page.split_once("\n## Queries\n").unwrap();
     let rows = section.split("\n## ").next().unwrap().lines();
     let queries = rows.filter_map(|row| row.split(" | `").nth(1)?.split('`').next());
@@ -441,7 +397,7 @@ fn every_query_of_every_dashboard_returns_data_of_bots_alone_with_classic_and_wi
         return;
     }
     let mut bots = mesh(4);
-    let addresses: Vec<_> = bots.iter().map(support::Bot::api).collect();
+    let addresses: Vec<_> = bots.iter().map(Bot::api).collect();
     let folders = [Directory::new(), Directory::new()];
     let running = [(0, false), (1, true)]
         .map(|(index, native)| prometheus(&folders[index], &addresses, None, native));
@@ -454,11 +410,11 @@ fn every_query_of_every_dashboard_returns_data_of_bots_alone_with_classic_and_wi
                 .iter()
                 .all(|expression| !query(*address, expression).is_empty())
         };
-        assert!(wait(Duration::from_secs(30), are_scraped).is_some());
+        eventually!(secs(30), are_scraped);
         let all = dashboard_queries(|board| all_jobs(*address, board), ".*");
         let mut empty = all.clone();
         assert!(empty.len() > 30, "{}", empty.len());
-        let took = wait(Duration::from_secs(60), || {
+        let took = wait(secs(60), || {
             empty.retain(|(_, expression)| query(*address, expression).is_empty());
             empty.is_empty()
         });
@@ -496,7 +452,7 @@ fn every_query_of_every_dashboard_returns_data_of_bots_alone_with_classic_and_wi
             running.iter().any(|(_, address)| !query(*address, &expression).is_empty())
                 || may_be_empty
         };
-        assert!(wait(Duration::from_secs(20), has_data).is_some(), "no data: {expression}");
+        eventually!(secs(20), has_data, "no data: {expression}");
     }
     let native = query(running[1].1, "count(canary_probe_duration_seconds)");
     let classic = query(running[1].1, "count(canary_probe_duration_seconds_bucket)");
@@ -514,25 +470,17 @@ fn a_killed_bot_makes_exactly_one_page() {
         "alertmanager.yaml",
         "route: { receiver: nobody, group_by: [alertname, job, culprit], group_wait: 1s }\nreceivers: [{ name: nobody }]\n",
     );
-    let listen = SocketAddr::new(LOOPBACK, free_ports(LOOPBACK, 1)[0]);
+    let listen = free_port_at(LOOPBACK);
     let mut command = program("prometheus-alertmanager").unwrap();
-    command.args([
-        &format!("--config.file={config}"),
-        &format!("--web.listen-address={listen}"),
-        "--cluster.listen-address=",
-    ]);
+    command.arg(format!("--config.file={config}"));
+    command.args([&format!("--web.listen-address={listen}"), "--cluster.listen-address="]);
     command.arg(format!("--storage.path={}", folder.0.join("alerts").display()));
     let _alertmanager = start(&mut command, &folder.0.join("alertmanager.log"));
     let mut bots = mesh(4);
-    settle(&bots);
-    let addresses: Vec<_> = bots.iter().map(support::Bot::api).collect();
+    let addresses: Vec<_> = bots.iter().map(Bot::api).collect();
     let (_prometheus, address) = prometheus(&folder, &addresses, Some(listen), false);
-    assert!(
-        wait(Duration::from_secs(30), || query(address, "sum(up{job=\"canary\"})")
-            .first()
-            .is_some_and(|sum| sum["value"][1] == "4"))
-        .is_some()
-    );
+    let up = || query(address, "sum(up{job=\"canary\"})");
+    eventually!(secs(30), || up().first().is_some_and(|sum| sum["value"][1] == "4"));
     let pages = || -> Vec<(String, String)> {
         let answer = get(listen, "/api/v2/alerts")
             .ok()
@@ -547,10 +495,10 @@ fn a_killed_bot_makes_exactly_one_page() {
     };
     assert!(pages().is_empty(), "{:?}", pages());
     bots.pop().unwrap().kill();
-    let paged = wait(Duration::from_secs(60), || !pages().is_empty());
+    let paged = wait(secs(60), || !pages().is_empty());
     eprintln!("the page comes after {paged:.1?}");
     // Further pages would arrive when the other bots detect the fault.
-    let more = wait(Duration::from_secs(20), || pages().len() > 1);
+    let more = wait(secs(20), || pages().len() > 1);
     assert!(paged.is_some() && more.is_none(), "{:?}", pages());
     assert_eq!(pages(), [("CanaryNodeUnreachable".to_owned(), "bot-03".to_owned())]);
 }

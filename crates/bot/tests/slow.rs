@@ -2,28 +2,30 @@
 //! programs. `cargo xtask test` runs them. They are one program, so that they are linked only once
 //! and can run one after another.
 
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
+
 mod alerts;
 mod checks;
 mod clients;
-mod edges;
 mod expected;
 mod flood;
-mod found;
 mod guide;
+mod local_bot;
 mod logs;
 mod mixed;
-mod neighbours;
 mod old_bots;
-mod outsiders;
+mod old_bots_load;
 mod packets;
 mod page;
 mod past;
 mod places;
+mod proxies;
 mod push;
 mod refused;
+mod resources;
 mod routes;
 mod ship;
-mod siege;
 mod stories;
 mod support;
 mod tls;
+mod tls_clients;

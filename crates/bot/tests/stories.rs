@@ -1,16 +1,13 @@
 //! Tests the promises of the mesh with real processes on loopback.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
-
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use support::tools::skip;
-use support::{
-    Bot, Plan, all_know_all, alone, beside_others, calls_dead, fitting, full_matrix, mesh, names,
-    patience, plans, plans_at, settle, suspects, wait, wait_at_rest,
+use crate::support::tools::{Running, skip};
+use crate::support::{
+    Bot, Plan, all_know_all, alone, beside_others, calls_dead, eventually, fitting, full_matrix,
+    mesh, mesh_of, only_missing, patience, plans, plans_at, plans_with, secs, settle, suspects,
+    wait, wait_at_rest,
 };
 
 const PROBE_TIMEOUT_NANOS: u64 = 3_000_000_000;
@@ -18,10 +15,6 @@ const PROBE_TIMEOUT_NANOS: u64 = 3_000_000_000;
 const CODE_ERROR: f64 = 1.0005;
 /// The number of threads that read the matrices of a large mesh.
 const LOOKERS: usize = 8;
-
-fn secs(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
 
 /// Starts `count` bots at the same time. Returns how long it takes after the last start until every
 /// bot has all nodes, and until every bot has a result for every pair.
@@ -95,27 +88,16 @@ fn a_hundred_bots_started_at_one_instant_are_a_whole_mesh() {
     eprintln!("{count} bots: all know all after {known:?}, every pair at every bot after {full:?}");
     assert!(known.is_some() && full.is_some(), "known after {known:?}, full after {full:?}");
     assert!(bots.iter_mut().all(Bot::running));
-    assert!(wait(patience(secs(30)), || all_know_all(&bots)).is_some(), "nobody is lost");
+    eventually!(patience(secs(30)), || all_know_all(&bots), "nobody is lost");
 }
 
 /// Sends a signal to the last bot and removes it from the list. Waits until all other bots have
 /// dropped it, and no other node.
 fn fault_is_known_to_all(bots: &mut Vec<Bot>, signal: &str) {
     let victim = bots.pop().unwrap();
-    let living = names(bots.iter());
     victim.signal(signal);
     let limit = patience(secs(6));
-    let dropped = wait(limit, || {
-        bots.iter().all(|bot| {
-            let known = bot.nodes().unwrap_or_default();
-            let missing: Vec<_> = living
-                .iter()
-                .filter(|name| *name != bot.name() && !known.contains(*name))
-                .collect();
-            assert!(missing.is_empty(), "{} dropped living ones: {missing:?}", bot.name());
-            !known.contains(victim.name())
-        })
-    });
+    let dropped = wait(limit, || only_missing(bots, victim.name()));
     eprintln!("{} others, SIG{signal}: dropped by all after {dropped:?}", bots.len());
     assert!(
         dropped.is_some(),
@@ -174,7 +156,7 @@ fn all_but_one_killed_and_started_again_are_one_mesh() {
         bot.kill();
     }
     let survivor = bots.pop().unwrap();
-    assert!(wait(secs(15), || survivor.nodes().is_some_and(|known| known.is_empty())).is_some());
+    eventually!(secs(15), || survivor.lists_count(0));
     let mut again: Vec<_> = bots.iter().map(|bot| bot.plan.start()).collect();
     again.push(survivor);
     settle(&again);
@@ -186,10 +168,7 @@ fn a_bot_restarted_at_another_port_is_in_and_its_old_address_is_forgotten() {
     let mut bots = mesh(4);
     let mut moved = bots.pop().unwrap();
     moved.kill();
-    let mut plan = moved.plan.clone();
-    let ports = support::free_ports(plan.address, 2);
-    (plan.mesh_port, plan.api_port) = (ports[0], ports[1]);
-    bots.push(plan.start());
+    bots.push(moved.plan.on_free_ports().start());
     settle(&bots);
     // No bot must connect to the old address any more. The listener waits longer than the interval
     // in which dead nodes are retried.
@@ -223,9 +202,7 @@ fn another_bot_at_a_dead_ones_address_does_not_keep_the_dead_alive() {
     let mut heir = dead.plan.clone();
     heir.name = "heir".to_owned();
     bots.push(heir.start());
-    let dropped = wait(patience(secs(6)), || {
-        bots.iter().all(|bot| bot.nodes().is_some_and(|known| !known.contains(dead.name())))
-    });
+    let dropped = wait(patience(secs(6)), || bots.iter().all(|bot| bot.omits(dead.name())));
     assert!(dropped.is_some(), "the dead one is kept alive");
     settle(&bots);
 }
@@ -234,48 +211,18 @@ fn another_bot_at_a_dead_ones_address_does_not_keep_the_dead_alive() {
 fn a_terminated_bot_leaves_within_three_seconds_without_a_suspicion() {
     let _turn = beside_others();
     for signal in ["TERM", "INT"] {
-        let mut plans = plans(4);
-        plans.iter_mut().for_each(|plan| plan.more.push("--debug".to_owned()));
-        let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-        settle(&bots);
+        let mut bots = mesh_of(&plans_with(4, &["--debug"]));
         let mut leaving = bots.pop().unwrap();
         leaving.signal(signal);
         let status = leaving.ended(patience(secs(3))).expect("it ends in time");
         assert_eq!(status.code(), Some(0), "{}", leaving.log());
-        let dropped = wait(patience(secs(2)), || {
-            bots.iter().all(|bot| bot.nodes().is_some_and(|known| !known.contains(leaving.name())))
-        });
-        assert!(dropped.is_some(), "a goodbye is heard at once");
+        let dropped = wait(patience(secs(2)), || bots.iter().all(|bot| bot.omits(leaving.name())));
+        assert!(dropped.is_some(), "a goodbye arrives at once");
         let log = bots[0].log();
         assert!(log.contains("the node left") && !suspects(&log), "{log}");
         // After a crash, the log must report a suspected node.
         bots.pop().unwrap().kill();
-        assert!(wait(secs(30), || bots.iter().any(|bot| suspects(&bot.logged()))).is_some());
-    }
-}
-
-/// Busy loops that end on drop.
-struct Load(Vec<std::process::Child>);
-
-impl Load {
-    fn start(count: usize) -> Self {
-        let busy = || {
-            Command::new("sh")
-                .args(["-c", "while :; do :; done"])
-                .stdin(Stdio::null())
-                .spawn()
-                .unwrap()
-        };
-        Self((0..count).map(|_| busy()).collect())
-    }
-}
-
-impl Drop for Load {
-    fn drop(&mut self) {
-        for child in &mut self.0 {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        eventually!(secs(30), || bots.iter().any(|bot| suspects(&bot.logged())));
     }
 }
 
@@ -284,7 +231,8 @@ fn a_starved_machine_causes_no_false_death() {
     let _turn = alone();
     let mut bots = mesh(20);
     let cores = std::thread::available_parallelism().unwrap().get();
-    let load = Load::start(2 * cores);
+    let busy = |_| Running::start(Command::new("sh").args(["-c", "while :; do :; done"]));
+    let load: Vec<_> = (0..2 * cores).map(busy).collect();
     let begun = Instant::now();
     wait(secs(70), || {
         for bot in &bots {
@@ -309,19 +257,10 @@ fn a_starved_machine_causes_no_false_death() {
 fn the_own_address_among_the_targets_is_fine_and_names_are_looked_up() {
     // Old (Go) bots exited if their own address was in the list.
     let _turn = beside_others();
-    let address = std::net::IpAddr::from([127, 0, 0, 1]);
-    let ports = support::free_ports(address, 4);
-    let plan = |index: usize, seeds: Vec<String>| Plan {
-        name: format!("bot-{index}"),
-        address,
-        mesh_port: ports[index],
-        api_port: ports[index + 2],
-        seeds,
-        more: Vec::new(),
-    };
-    let seeds = vec![format!("dns:localhost:{}", ports[0]), format!("localhost:{}", ports[1])];
-    let bots: Vec<_> = (0..2).map(|index| plan(index, seeds.clone()).start()).collect();
-    settle(&bots);
+    let mut plans = plans_at([127, 0, 0, 1].into(), 2);
+    let [first, second] = [0, 1].map(|index| format!("localhost:{}", plans[index].mesh_port));
+    plans.iter_mut().for_each(|plan| plan.seeds = vec![format!("dns:{first}"), second.clone()]);
+    mesh_of(&plans);
 }
 
 #[test]
@@ -332,8 +271,7 @@ fn a_mesh_on_ipv6_is_a_mesh() {
         skip("this host has no IPv6 loopback");
         return;
     }
-    let bots: Vec<_> = plans_at(address, 3).iter().map(Plan::start).collect();
-    settle(&bots);
+    mesh_of(&plans_at(address, 3));
 }
 
 #[test]
@@ -350,17 +288,10 @@ fn as_the_first_process_of_a_container_a_bot_still_leaves_on_sigterm() {
     let plan = plans(1).remove(0);
     let mut command = Command::new("unshare");
     // The first process of a PID namespace receives only signals that it handles.
-    command.args([
-        "--user",
-        "--map-root-user",
-        "--pid",
-        "--fork",
-        "--kill-child",
-        "--",
-        env!("CARGO_BIN_EXE_canary-bot"),
-    ]);
+    command.args(["--user", "--map-root-user", "--pid", "--fork", "--kill-child", "--"]);
+    command.arg(env!("CARGO_BIN_EXE_canary-bot"));
     let mut outer = plan.start_by(command);
-    assert!(wait(secs(10), || outer.nodes().is_some()).is_some(), "it starts");
+    eventually!(secs(10), || outer.nodes().is_some(), "it starts");
     let inner =
         std::fs::read_to_string(format!("/proc/{0}/task/{0}/children", outer.pid())).unwrap();
     assert!(Command::new("kill").args(["-TERM", inner.trim()]).status().unwrap().success());

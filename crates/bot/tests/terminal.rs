@@ -1,20 +1,15 @@
 //! Tests the output of commands on a terminal: lists, and the live matrix in a real terminal.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::io::{Read as _, Write as _};
 use std::net::{IpAddr, TcpListener, TcpStream};
 use std::process::{Command, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
 
-use support::pki::Directory;
-use support::tools::{program, said};
-use support::{
-    Bot, Plan, TOKEN, base64, beside_others, bot_command, free_ports, mesh, own_address, patience,
-    plans, plans_at, settle, wait,
+use crate::support::pki::Directory;
+use crate::support::tools::{program, said};
+use crate::support::{
+    Bot, Plan, TOKEN, assert_contains, base64, beside_others, bot_command, eventually, free_ports,
+    mesh, mesh_of, own_address, patience, plans, plans_at, plans_with, secs, stderr, stdout, wait,
 };
 
 fn ask(bot: &Bot, token: &str, arguments: &[&str]) -> (Option<i32>, String) {
@@ -26,6 +21,17 @@ fn ask(bot: &Bot, token: &str, arguments: &[&str]) -> (Option<i32>, String) {
         .output()
         .unwrap();
     (status.code(), String::from_utf8([stdout, stderr].concat()).unwrap())
+}
+
+/// Runs `canary-bot doctor` with the name and the addresses of a bot, and these flags. Returns its
+/// exit code and its output.
+fn doctor(plan: &Plan, flags: &[&str]) -> (Option<i32>, String) {
+    let directory = Directory::new();
+    let mut command = bot_command();
+    command.args(["doctor", "--token-file", &directory.write("token", TOKEN)]);
+    let plan = Plan { seeds: plan.seeds[..1].to_vec(), ..plan.clone() };
+    let output = command.args(plan.flags()).args(flags).output().unwrap();
+    (output.status.code(), stdout(&output) + &stderr(&output))
 }
 
 /// The program with only these settings.
@@ -85,23 +91,12 @@ fn a_command_finds_the_bot_of_its_host_by_the_settings_of_the_bot() {
             directory.write("config.toml", &lines.collect::<String>());
             settings = vec![("MESH_CONFIG".to_owned(), path("config.toml"))];
         }
-        let plan = Plan {
-            name: "owl".to_owned(),
-            address: anywhere,
-            mesh_port: ports[0],
-            api_port: ports[1],
-            seeds: Vec::new(),
-            more: Vec::new(),
-        };
+        let plan = Plan { mesh_port: ports[0], api_port: ports[1], ..Plan::at("owl", anywhere) };
         let mut command = with_settings(&settings);
         command.stderr(Stdio::piped());
         let mut bot = plan.start_bare(command);
         let ask = |what: &str| said(with_settings(&settings).arg(what));
-        assert!(
-            wait(patience(Duration::from_secs(10)), || ask("check").0).is_some(),
-            "{given:?}: {}",
-            ask("check").1
-        );
+        eventually!(patience(secs(10)), || ask("check").0, "{given:?}: {}", ask("check").1);
         let (_, text) = ask("status");
         assert!(text.contains("1 known, 1 visible from owl"), "{given:?}: {text}");
         if let Some((_, host)) = given.first().filter(|_| number == 1) {
@@ -129,7 +124,7 @@ fn a_bot_on_loopback_is_found_and_gets_no_token_that_is_not_its_own() {
     let settings = [("MESH_API_PORT".to_owned(), plan.api_port.to_string())];
     let ask = |more: &[&str]| said(with_settings(&settings).arg("status").args(more));
     let given = ["--token-file", &token];
-    assert!(wait(patience(Duration::from_secs(10)), || ask(&given).0).is_some(), "{}", bot.log());
+    eventually!(patience(secs(10)), || ask(&given).0, "{}", bot.log());
     let own = ("MESH_TOKEN_FILE".to_owned(), token.clone());
     let elsewhere = ("MESH_API_ADDRESS".to_owned(), own_address().to_string());
     let settings = [&settings[..], &[own, elsewhere]].concat();
@@ -156,7 +151,7 @@ fn the_first_look_of_the_manual_runs() {
     for (index, port) in ports.iter().enumerate() {
         script = script.replace(&format!("<port {index}>"), &port.to_string());
     }
-    let rest = patience(Duration::from_secs(4)).as_secs_f64();
+    let rest = patience(secs(4)).as_secs_f64();
     let script = script
         .replace("127.0.0.1", &address.to_string())
         .replace("sleep 4", &format!("sleep {rest}"));
@@ -202,11 +197,7 @@ fn every_command_shows_the_mesh() {
         "{matrix:?}"
     );
     let verdict = || lines(&["top", "--once"])[0].clone();
-    assert!(
-        wait(Duration::from_secs(10), || verdict() == "All 3 nodes reach each other.").is_some(),
-        "{}",
-        verdict()
-    );
+    eventually!(secs(10), || verdict() == "All 3 nodes reach each other.", "{}", verdict());
     assert!(lines(&["events", "--plain"]).iter().any(|line| line.ends_with("node_joined\tbot-02")));
     assert_eq!(lines(&["check"]), ["ok"]);
     bots[0].kill();
@@ -219,92 +210,42 @@ fn every_command_shows_the_mesh() {
 #[test]
 fn the_doctor_asks_a_running_bot_and_joins_where_none_runs() {
     let _turn = beside_others();
-    let directory = Directory::new();
-    let token = directory.write("token", TOKEN);
     let bots = mesh(2);
     let plan = &bots[1].plan;
-    let doctor = |name: &str, mesh_port: u16, api_port: u16| {
-        let address = plan.address.to_string();
-        let (mesh_port, api_port, target) =
-            (mesh_port.to_string(), api_port.to_string(), bots[0].plan.target());
-        let settings = [
-            "--listen-address",
-            &address,
-            "--listen-port",
-            &mesh_port,
-            "-p",
-            &api_port,
-            "-t",
-            &target,
-            "--token-file",
-            &token,
-        ];
-        let output = bot_command().args(["doctor", "-n", name]).args(settings).output().unwrap();
-        (output.status.code(), String::from_utf8(output.stdout).unwrap())
-    };
-    let (code, text) = doctor(&plan.name, plan.mesh_port, plan.api_port);
+    let (code, text) = doctor(plan, &[]);
     assert_eq!(code, Some(0), "{text}");
-    for expected in [
+    let expected = [
         ": bot-01 runs here already",
         "answers as bot-00 in ",
         "ways from here 1 of 1 work",
         "ways back      1 of 1 work",
         "0 problems",
-    ] {
-        assert!(text.contains(expected), "{expected} is missing in:\n{text}");
-    }
-    let free = free_ports(plan.address, 2);
-    let (code, text) = doctor("newcomer", free[0], free[1]);
-    assert_eq!(code, Some(0), "{text}");
-    assert!(text.contains("ways back      1 of 1 work"), "{text}");
-    let (code, text) = doctor("newcomer", plan.mesh_port, free[1]);
+    ];
+    assert_contains(&text, &expected);
+    let newcomer = Plan { name: "newcomer".to_owned(), ..plan.on_free_ports() };
+    let (code, text) = doctor(&newcomer, &[]);
+    assert!(code == Some(0) && text.contains("ways back      1 of 1 work"), "{text}");
+    let (code, text) = doctor(&Plan { mesh_port: plan.mesh_port, ..newcomer }, &[]);
     assert!(code == Some(3) && text.contains("another bot, bot-01, has it"), "{text}");
-    let (code, text) = doctor(&plan.name, free[0], free[1]);
-    assert_eq!(code, Some(3), "{text}");
-    assert!(
-        text.contains(&format!(
-            "problem  name           bot-01 is the name of a living node at {}",
-            plan.target()
-        )),
-        "{text}"
-    );
+    let (code, text) = doctor(&plan.on_free_ports(), &[]);
+    let taken =
+        format!("problem  name           bot-01 is the name of a living node at {}", plan.target());
+    assert!(code == Some(3) && text.contains(&taken), "{text}");
 }
 
 #[test]
 fn the_doctor_reports_a_bot_that_is_not_admitted() {
     let _turn = beside_others();
-    let directory = Directory::new();
-    let token = directory.write("token", TOKEN);
     let mut plans = plans(2);
     for (plan, mesh) in plans.iter_mut().zip(["one", "other"]) {
         plan.add(&["--mesh-name", mesh]);
         plan.seeds.truncate(1);
     }
     let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    assert!(
-        wait(Duration::from_secs(10), || bots.iter().all(|bot| bot.nodes().is_some())).is_some()
-    );
-    let (plan, address) = (&plans[1], plans[1].address.to_string());
-    let (mesh_port, api_port) = (plan.mesh_port.to_string(), plan.api_port.to_string());
-    let settings = [
-        "--listen-address",
-        &address,
-        "--listen-port",
-        &mesh_port,
-        "-p",
-        &api_port,
-        "-t",
-        &plan.seeds[0],
-    ];
-    let mut command = bot_command();
-    let command = command
-        .args(["doctor", "-n", &plan.name, "--mesh-name", "other", "--token-file", &token])
-        .args(settings);
-    let (done, text) = said(command);
-    assert!(
-        !done && text.contains("problem  join           the bot that runs here is alone"),
-        "{text}"
-    );
+    eventually!(secs(10), || bots.iter().all(|bot| bot.nodes().is_some()));
+    let (code, text) = doctor(&plans[1], &["--mesh-name", "other"]);
+    assert_ne!(code, Some(0), "{text}");
+    assert_contains(&text, &["problem  join           the bot that runs here is alone"]);
 }
 
 /// The user of `doctor` may not have the mesh token of the service. `doctor` must still recognize
@@ -312,48 +253,22 @@ fn the_doctor_reports_a_bot_that_is_not_admitted() {
 #[test]
 fn the_doctor_knows_a_running_bot_whose_mesh_token_it_was_not_given() {
     let _turn = beside_others();
-    let directory = Directory::new();
-    let token = directory.write("token", TOKEN);
-    let mut plans = plans(2);
-    for plan in &mut plans {
-        plan.more = vec!["--mesh-token".to_owned(), "a-mesh-token".to_owned()];
-    }
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    let (plan, address) = (&plans[1], plans[1].address.to_string());
-    let (mesh_port, api_port) = (plan.mesh_port.to_string(), plan.api_port.to_string());
-    let mut command = bot_command();
-    command.args(["doctor", "-n", &plan.name, "--listen-address", &address]);
-    command.args(["--listen-port", &mesh_port, "-p", &api_port]);
-    command.args(["-t", &plan.seeds[0], "--token-file", &token]);
-    let (_, text) = said(&mut command);
-    for expected in
-        ["bot-01 runs here already, with another mesh token", "ways back      1 of 1 work"]
-    {
-        assert!(text.contains(expected), "{expected} is missing in:\n{text}");
-    }
+    let bots = mesh_of(&plans_with(2, &["--mesh-token", "a-mesh-token"]));
+    let (_, text) = doctor(&bots[1].plan, &[]);
+    assert_contains(&text, &["bot-01 runs here already, with another mesh token"]);
+    assert_contains(&text, &["ways back      1 of 1 work"]);
     assert!(!text.contains("another process has it"), "{text}");
 }
 
 #[test]
 fn the_doctor_knows_the_bot_of_this_host_also_while_it_hangs() {
     let _turn = beside_others();
-    let directory = Directory::new();
-    let token = directory.write("token", TOKEN);
     let bots = mesh(2);
-    let plan = &bots[1].plan;
-    let (address, mesh_port) = (plan.address.to_string(), plan.mesh_port.to_string());
-    let mut command = bot_command();
-    command.args(["doctor", "-n", &plan.name, "--listen-address", &address]);
-    command.args(["--listen-port", &mesh_port, "-p", &plan.api_port.to_string()]);
-    command.args(["-t", &plan.seeds[0], "--token-file", &token]);
     bots[1].signal("STOP");
-    let (is_well, text) = said(&mut command);
+    let (code, text) = doctor(&bots[1].plan, &[]);
     bots[1].signal("CONT");
-    assert!(
-        !is_well && text.contains("accepts connections and does not answer: it hangs"),
-        "{text}"
-    );
+    assert_ne!(code, Some(0), "{text}");
+    assert_contains(&text, &["accepts connections and does not answer: it hangs"]);
     assert!(!text.contains("another process"), "{text}");
 }
 
@@ -365,9 +280,7 @@ fn a_mesh_port_is_not_taken_for_the_api() {
     let mut plans = plans(2);
     plans[1].more = vec!["--mesh-token".to_owned(), "a-mesh-token".to_owned()];
     let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    assert!(
-        wait(Duration::from_secs(10), || bots.iter().all(|bot| bot.nodes().is_some())).is_some()
-    );
+    eventually!(secs(10), || bots.iter().all(|bot| bot.nodes().is_some()));
     for (plan, command) in plans.iter().flat_map(|plan| [(plan, "check"), (plan, "status")]) {
         let asked = [command, "--server", &plan.target(), "--token-file", &token];
         let (is_well, text) = said(bot_command().args(asked));
@@ -477,8 +390,9 @@ impl Terminal {
     }
 
     fn shows(&self, words: &str) {
-        assert!(
-            wait(Duration::from_secs(30), || self.screen().contains(words)).is_some(),
+        eventually!(
+            secs(30),
+            || self.screen().contains(words),
             "no {words:?} in\n{}",
             self.screen()
         );
@@ -523,7 +437,7 @@ fn shells_complete_commands_flags_values_files_and_nodes() {
         terminal.press(&[source, "Enter"]);
         terminal.press(&["clear; echo is ready", "Enter"]);
         let is_ready = || terminal.screen().starts_with("is ready");
-        assert!(wait(Duration::from_secs(30), is_ready).is_some(), "{}", terminal.screen());
+        eventually!(secs(30), is_ready, "{}", terminal.screen());
         for (typed, completed) in [
             ("canary-bot stat", "canary-bot status"),
             ("canary-bot --targ", "canary-bot --target"),
@@ -538,7 +452,7 @@ fn shells_complete_commands_flags_values_files_and_nodes() {
         ] {
             // A completed word ends with a space, or with the character that separates a value.
             terminal.press(&[typed, "Tab", "X"]);
-            let found = wait(Duration::from_secs(10), || {
+            let found = wait(secs(10), || {
                 let screen = terminal.screen();
                 [" X", "=X"].iter().any(|end| screen.contains(&format!("{completed}{end}")))
             });

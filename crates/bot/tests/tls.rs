@@ -1,30 +1,21 @@
 //! Tests TLS and tokens with real bots: which peers are admitted, and how certificates and tokens
 //! are replaced while the bots run.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Output};
 use std::sync::Arc;
 use std::time::Duration;
 
-use support::pki::{Authority, Directory, GOOD, Kind, flags, mutual, self_signed};
-use support::puppet::{Message, node};
-use support::{
-    Bot, Plan, beside_others, bot_command, counted, failures, get, plans, plans_at, settle, stderr,
-    tls_client, tls_server, trust, trust_exactly, wait,
+use crate::support::pki::{Authority, Directory, GOOD, Kind, flags, mutual, self_signed};
+use crate::support::puppet::{join_request, node, post};
+use crate::support::{
+    Bot, Plan, assert_contains, assert_exit, base64, beside_others, bot_command, counted,
+    eventually, failures, get, get_with, keep_measuring, mesh_of, plans, plans_at, runtime, secs,
+    status_of, stderr, tls_client, tls_server, tls_stream, trust, trust_exactly, unix_now, wait,
 };
 
-const SOON: Duration = Duration::from_secs(10);
-
-fn start(plans: &[Plan]) -> Vec<Bot> {
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
-    bots
-}
+const SOON: Duration = secs(10);
 
 /// Sends one call over TLS and HTTP/1.1. Returns an error if the connection is refused at any time.
 fn call_tls(
@@ -33,17 +24,8 @@ fn call_tls(
     method: &str,
     body: &[u8],
 ) -> std::io::Result<(u16, String)> {
-    let stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(SOON))?;
-    let session = rustls::ClientConnection::new(client, address.ip().into())
-        .map_err(std::io::Error::other)?;
-    let mut stream = rustls::StreamOwned::new(session, stream);
-    let head = format!(
-        "POST /mesh.v2.MeshService/{method} HTTP/1.1\r\nHost: bot\r\nContent-Type: application/proto\r\nConnect-Protocol-Version: 1\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
-        body.len()
-    );
-    stream.write_all(head.as_bytes())?;
-    stream.write_all(body)?;
+    let mut stream = tls_stream(address, client)?;
+    stream.write_all(&post(&format!("mesh.v2.MeshService/{method}"), "close", body))?;
     let mut answer = Vec::new();
     match stream.read_to_end(&mut answer) {
         // Some servers close the connection without a TLS goodbye. Earlier data is still valid.
@@ -51,49 +33,31 @@ fn call_tls(
         _ => {}
     }
     let answer = String::from_utf8_lossy(&answer).into_owned();
-    let status = answer
-        .split(' ')
-        .nth(1)
-        .and_then(|status| status.parse().ok())
-        .ok_or(std::io::ErrorKind::UnexpectedEof)?;
-    Ok((status, answer))
+    Ok((status_of(&answer)?, answer))
 }
 
 #[test]
 fn five_bots_form_a_mesh_in_mutual_mode() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
-    let bots = start(&mutual(&directory, &authority, 5));
+    let bots = mesh_of(&mutual(&directory, &authority, 5));
     for bot in &bots {
-        assert!(
-            counted(
-                bot,
-                "canary_probe_phase_duration_seconds_sum{target=\"bot-01\",phase=\"tls\"}"
-            ) > 0.0
-                || bot.name() == "bot-01"
-        );
-        assert!(failures(bot) < 1.0, "{} failed to measure somebody", bot.name());
+        let series = "canary_probe_phase_duration_seconds_sum{target=\"bot-01\",phase=\"tls\"}";
+        assert!(counted(bot, series) > 0.0 || bot.name() == "bot-01");
+        assert!(failures(bot) < 1.0, "{} failed to measure a node", bot.name());
     }
     // Every bot publishes the TLS parameters and the certificate expiry of all bots.
-    let told = |bot: &Bot| {
+    let has_all = |bot: &Bot| {
         let agreed = counted(bot, "canary_node_tls_info{") > 4.5;
         let day = 86400.0;
-        let left =
-            counted(bot, "canary_node_certificate_expiry_timestamp_seconds{") / 5.0 - now_unix();
+        let left = counted(bot, "canary_node_certificate_expiry_timestamp_seconds{") / 5.0
+            - unix_now().as_secs_f64();
         agreed && (29.0 * day..30.1 * day).contains(&left)
     };
-    assert!(
-        wait(SOON * 3, || bots.iter().all(told)).is_some(),
-        "{}",
-        get(bots[0].api(), "/metrics").unwrap().body
-    );
-    let metrics = get(bots[0].api(), "/metrics").unwrap().body;
-    let told = "canary_node_tls_info{node=\"bot-03\",version=\"TLSv1.3\",group=\"x25519\"}";
-    assert!(metrics.contains(told), "{metrics}");
-}
-
-fn now_unix() -> f64 {
-    std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs_f64()
+    let metrics = || get(bots[0].api(), "/metrics").unwrap().body;
+    eventually!(SOON * 3, || bots.iter().all(has_all), "{}", metrics());
+    let info = "canary_node_tls_info{node=\"bot-03\",version=\"TLSv1.3\",group=\"x25519\"}";
+    assert_contains(&metrics(), &[info]);
 }
 
 #[test]
@@ -102,7 +66,7 @@ fn five_bots_form_a_mesh_with_optional_client_certificates() {
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let mut plans = mutual(&directory, &authority, 5);
     plans.iter_mut().for_each(|plan| plan.add(&["--client-auth", "optional"]));
-    let _bots = start(&plans);
+    let _bots = mesh_of(&plans);
     // The bot admits a peer without a certificate, but not a peer with a wrong one.
     let (address, ca) = (plans[0].mesh(), authority.pem());
     assert_eq!(call_tls(address, tls_client(&ca, None), "Identify", &[]).unwrap().0, 200);
@@ -120,7 +84,7 @@ fn five_bots_share_one_certificate_that_signed_itself() {
         plan.more = flags(&directory, &plan.name, &own.0, &own);
         trust_exactly(plan.api(), &own.0);
     }
-    start(&plans);
+    mesh_of(&plans);
 }
 
 #[test]
@@ -138,34 +102,27 @@ fn a_bot_behind_a_name_with_many_addresses_needs_a_certificate_for_the_name() {
         plan.seeds = seeds.clone();
         trust_exactly(plan.api(), &own.0);
     }
-    let _bots = start(&plans);
+    let _bots = mesh_of(&plans);
     let mut stranger = plans_at(plans[0].address, 1).remove(0);
     let own = authority.issue("stranger", &["somebody-else"], GOOD);
     stranger.more = flags(&directory, "stranger", &authority.pem(), &own);
     stranger.add(&["--join-address", "somebody-else"]);
     stranger.seeds = vec![format!("dns:localhost:{}", stranger.mesh_port)];
-    let mut seeker = plans[0].clone();
-    seeker.name = "seeker".to_owned();
-    let ports = support::free_ports(seeker.address, 2);
-    (seeker.mesh_port, seeker.api_port) = (ports[0], ports[1]);
-    seeker.seeds = stranger.seeds.clone();
+    let (name, seeds) = ("seeker".to_owned(), stranger.seeds.clone());
+    let seeker = Plan { name, seeds, ..plans[0].on_free_ports() };
     // The bot at this address has a certificate for another name.
     let (_stranger, seeker) = (stranger.start(), seeker.start());
-    assert!(
-        wait(SOON * 2, || seeker.logged().contains("not valid for name")).is_some(),
-        "{}",
-        seeker.logged()
-    );
+    seeker.wait_for_log(SOON * 2, "not valid for name");
 }
 
 /// Starts a proxy that terminates TLS with this certificate and forwards the bytes.
-fn edge(address: IpAddr, own: &(String, String), behind: SocketAddr) -> u16 {
+fn proxy(address: IpAddr, own: &(String, String), behind: SocketAddr) -> u16 {
     let acceptor = tokio_rustls::TlsAcceptor::from(tls_server(own));
     let listener = TcpListener::bind((address, 0)).unwrap();
     listener.set_nonblocking(true).unwrap();
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = runtime();
         runtime.block_on(async move {
             let listener = tokio::net::TcpListener::from_std(listener).unwrap();
             while let Ok((stream, _)) = listener.accept().await {
@@ -182,33 +139,33 @@ fn edge(address: IpAddr, own: &(String, String), behind: SocketAddr) -> u16 {
 }
 
 #[test]
-fn five_bots_form_a_mesh_behind_edges_with_a_token() {
+fn five_bots_form_a_mesh_behind_proxies_with_a_token() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let mut plans = plans(5);
     let ca = directory.write("ca.pem", &authority.pem());
     let token = directory.write("token", "a-secret-of-the-mesh\n");
     let own = authority.issue("edge", &[&plans[0].address.to_string()], GOOD);
-    let edges: Vec<_> = plans.iter().map(|plan| edge(plan.address, &own, plan.mesh())).collect();
-    for (plan, port) in plans.iter_mut().zip(&edges) {
+    let proxies: Vec<_> = plans.iter().map(|plan| proxy(plan.address, &own, plan.mesh())).collect();
+    for (plan, port) in plans.iter_mut().zip(&proxies) {
         let join = format!("{}:{port}", plan.address);
         plan.seeds =
-            edges.iter().take(2).map(|port| format!("https://{}:{port}", plan.address)).collect();
+            proxies.iter().take(2).map(|port| format!("https://{}:{port}", plan.address)).collect();
         plan.add(&["--ca-cert-path", &ca, "--join-address", &join, "--mesh-token-file", &token]);
     }
-    let bots = start(&plans);
+    let bots = mesh_of(&plans);
     // The port behind the proxy has no TLS. The mesh token protects it.
-    let (status, _) = support::puppet::call(plans[0].mesh(), "Identify", &[]).unwrap();
+    let (status, _) = crate::support::puppet::call(plans[0].mesh(), "Identify", &[]).unwrap();
     assert_eq!(status, 401);
-    assert!(counted(&bots[0], "canary_mesh_refused_total{reason=\"mesh_token\"}") >= 1.0);
+    assert!(bots[0].refusals("mesh_token") >= 1.0);
 }
 
 #[test]
-fn outsiders_are_refused() {
+fn clients_without_a_valid_certificate_are_refused() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let plans = mutual(&directory, &authority, 2);
-    let bots = start(&plans);
+    let bots = mesh_of(&plans);
     let (address, ca) = (plans[0].mesh(), authority.pem());
     let host = plans[0].address.to_string();
     let issue = |kind| authority.issue("stranger", &["stranger", &host], kind);
@@ -229,17 +186,10 @@ fn outsiders_are_refused() {
         ("for servers only", Some(issue(Kind { client: false, ..GOOD }))),
     ];
     for (why, own) in &refused {
-        let before =
-            counted(&bots[0], "canary_mesh_refused_total{reason=\"mesh_handshakes_failed\"}");
-        assert!(
-            call_tls(address, tls_client(&ca, own.as_ref()), "Identify", &[]).is_err(),
-            "{why}: admitted"
-        );
-        assert!(
-            counted(&bots[0], "canary_mesh_refused_total{reason=\"mesh_handshakes_failed\"}")
-                > before,
-            "{why}: not counted"
-        );
+        let before = bots[0].refusals("mesh_handshakes_failed");
+        let answer = call_tls(address, tls_client(&ca, own.as_ref()), "Identify", &[]);
+        assert!(answer.is_err(), "{why}: admitted");
+        assert!(bots[0].refusals("mesh_handshakes_failed") > before, "{why}: not counted");
     }
     // Plain text gets no answer on the mesh port, and a hint on the API port.
     for (port, expected) in [(plans[0].mesh_port, ""), (plans[0].api_port, "HTTP/1.1 400")] {
@@ -254,7 +204,7 @@ fn outsiders_are_refused() {
     }
     // The API does not request client certificates, but always requires a token.
     assert_eq!(get(bots[0].api(), "/api/v1/nodes").unwrap().status, 200);
-    assert_eq!(support::get_with(bots[0].api(), "/api/v1/nodes", "").unwrap().status, 401);
+    assert_eq!(get_with(bots[0].api(), "/api/v1/nodes", "").unwrap().status, 401);
 }
 
 #[test]
@@ -262,18 +212,18 @@ fn a_client_that_claims_another_name_than_its_certificate_is_refused() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let plans = mutual(&directory, &authority, 2);
-    let bots = start(&plans);
+    let bots = mesh_of(&plans);
     let (address, ca) = (plans[0].mesh(), authority.pem());
     // This client has a valid certificate of the mesh, but only for its own name.
     let own = authority.issue("mallory", &["mallory"], GOOD);
-    let join = Message::default().message(1, &node("bot-77", "127.0.0.1:9", 1, 77)).0;
+    let join = join_request(&node("bot-77", "127.0.0.1:9", 1, 77));
     let (status, answer) = call_tls(address, tls_client(&ca, Some(&own)), "Join", &join).unwrap();
     assert_eq!(status, 403, "{answer}");
     assert!(answer.contains("mallory") && answer.contains("bot-77"), "{answer}");
-    assert!(counted(&bots[0], "canary_mesh_refused_total{reason=\"mesh_impostor\"}") >= 1.0);
+    assert!(bots[0].refusals("mesh_impostor") >= 1.0);
     // With its own name, the bot accepts the request. The answer says that the client's target
     // cannot be reached.
-    let join = Message::default().message(1, &node("mallory", "127.0.0.1:9", 1, 78)).0;
+    let join = join_request(&node("mallory", "127.0.0.1:9", 1, 78));
     assert_eq!(call_tls(address, tls_client(&ca, Some(&own)), "Join", &join).unwrap().0, 200);
 }
 
@@ -286,14 +236,10 @@ fn a_bot_of_another_authority_stays_outside_and_says_why() {
     let own = other.issue("bot-02", &["bot-02", &plans[2].address.to_string()], GOOD);
     plans[2].more = flags(&directory, "foreign", &other.pem(), &own);
     trust(plans[2].api(), &other.pem());
-    let bots = start(&plans[..2]);
+    let bots = mesh_of(&plans[..2]);
     let foreign = plans[2].start();
-    assert!(
-        wait(SOON * 3, || foreign.logged().contains("TLS handshake failed")).is_some(),
-        "{}",
-        foreign.logged()
-    );
-    assert!(wait(SOON, || counted(&foreign, "canary_mesh_targets_failing") >= 1.0).is_some());
+    foreign.wait_for_log(SOON * 3, "TLS handshake failed");
+    eventually!(SOON, || counted(&foreign, "canary_mesh_targets_failing") >= 1.0);
     assert_eq!(bots[0].nodes().unwrap().len(), 1);
     assert!(foreign.nodes().unwrap().is_empty());
 }
@@ -309,17 +255,12 @@ fn a_mesh_token_that_is_wrong_or_missing_keeps_a_bot_outside_and_is_rotated_with
         plan.add(&["--mesh-token-file", file]);
     }
     plans[2].add(&["--mesh-token", "wrong-token"]);
-    let bots = start(&plans[..2]);
-    let outsider = plans[2].start();
-    assert!(
-        wait(SOON * 3, || outsider.logged().contains("the mesh token is missing or wrong"))
-            .is_some(),
-        "{}",
-        outsider.logged()
-    );
-    assert!(wait(SOON, || counted(&outsider, "canary_mesh_targets_failing") >= 1.0).is_some());
+    let bots = mesh_of(&plans[..2]);
+    let refused_bot = plans[2].start();
+    refused_bot.wait_for_log(SOON * 3, "the mesh token is missing or wrong");
+    eventually!(SOON, || counted(&refused_bot, "canary_mesh_targets_failing") >= 1.0);
     assert_eq!(bots[0].nodes().unwrap().len(), 1);
-    let log = outsider.logged();
+    let log = refused_bot.logged();
     assert!(!log.contains("wrong-token") && !log.contains("old-token"), "a token is in the log");
     // First, both tokens are accepted. Then bots send the new one. Finally, the old one is no
     // longer accepted.
@@ -333,14 +274,7 @@ fn a_mesh_token_that_is_wrong_or_missing_keeps_a_bot_outside_and_is_rotated_with
     rotate("old-token\nnew-token\n", 1.0);
     rotate("new-token\nold-token\n", 2.0);
     rotate("new-token\n", 3.0);
-    let before: Vec<_> = bots.iter().map(|bot| counted(bot, "canary_probes_total")).collect();
-    assert!(
-        wait(SOON * 2, || bots
-            .iter()
-            .zip(&before)
-            .all(|(bot, before)| counted(bot, "canary_probes_total") > before + 2.0))
-        .is_some()
-    );
+    keep_measuring(&bots, 3.0, SOON * 2);
     assert!(bots.iter().all(|bot| failures(bot) < 1.0), "a probe failed by the rotation");
 }
 
@@ -350,7 +284,7 @@ fn a_set_is_swapped_while_it_is_used_and_one_that_does_not_work_is_not() {
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let mut plans = mutual(&directory, &authority, 3);
     plans.iter_mut().for_each(|plan| plan.add(&["--probe-interval", "200ms"]));
-    let bots = start(&plans);
+    let bots = mesh_of(&plans);
     let (address, ca) = (plans[0].mesh(), authority.pem());
     let stranger = authority.issue("stranger", &["stranger"], GOOD);
     let presented = || presented(address, tls_client(&ca, Some(&stranger)));
@@ -359,9 +293,9 @@ fn a_set_is_swapped_while_it_is_used_and_one_that_does_not_work_is_not() {
         let own = authority.issue(&plan.name, &[&plan.name, &plan.address.to_string()], GOOD);
         // A certificate without its key is invalid, and the bot must keep the old pair.
         directory.write(&format!("{}.pem", plan.name), &own.0);
-        assert!(
-            wait(SOON, || counted(&bots[0], "canary_reload_broken") > 0.0 || plan.name != "bot-00")
-                .is_some(),
+        eventually!(
+            SOON,
+            || counted(&bots[0], "canary_reload_broken") > 0.0 || plan.name != "bot-00",
             "no metric says so"
         );
         if plan.name == "bot-00" {
@@ -370,20 +304,11 @@ fn a_set_is_swapped_while_it_is_used_and_one_that_does_not_work_is_not() {
         directory.write(&format!("{}-key.pem", plan.name), &own.1);
     }
     let taken = wait(SOON, || presented() != before).unwrap();
-    assert!(taken <= Duration::from_secs(5), "{taken:?}");
-    assert!(
-        wait(SOON, || bots.iter().all(|bot| counted(bot, "canary_reload_broken") < 1.0)).is_some()
-    );
-    let probes: Vec<_> = bots.iter().map(|bot| counted(bot, "canary_probes_total")).collect();
-    assert!(
-        wait(SOON, || bots
-            .iter()
-            .zip(&probes)
-            .all(|(bot, before)| counted(bot, "canary_probes_total") > before + 20.0))
-        .is_some()
-    );
+    assert!(taken <= secs(5), "{taken:?}");
+    eventually!(SOON, || bots.iter().all(|bot| counted(bot, "canary_reload_broken") < 1.0));
+    keep_measuring(&bots, 21.0, SOON);
     for bot in &bots {
-        assert!(failures(bot) < 1.0, "{} failed to measure somebody", bot.name());
+        assert!(failures(bot) < 1.0, "{} failed to measure a node", bot.name());
     }
     assert!(counted(&bots[0], "canary_tls_certificate_expiry_timestamp_seconds") > 1.7e9);
 }
@@ -393,7 +318,7 @@ fn a_set_that_does_not_work_yet_is_tried_again() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let plans = mutual(&directory, &authority, 2);
-    let mut bots = start(&plans);
+    let mut bots = mesh_of(&plans);
     let (address, ca) = (plans[0].mesh(), authority.pem());
     let stranger = authority.issue("stranger", &["stranger"], GOOD);
     let presented = || presented(address, tls_client(&ca, Some(&stranger)));
@@ -401,20 +326,15 @@ fn a_set_that_does_not_work_yet_is_tried_again() {
     let own = authority.issue_ahead("bot-00", &["bot-00", &plans[0].address.to_string()], 8);
     directory.write("bot-00.pem", &own.0);
     directory.write("bot-00-key.pem", &own.1);
-    assert!(
-        wait(SOON, || counted(&bots[0], "canary_reload_broken") > 0.0).is_some(),
-        "no metric says so"
-    );
+    eventually!(SOON, || counted(&bots[0], "canary_reload_broken") > 0.0, "no metric says so");
     assert_eq!(presented(), before);
     // From here on, only the time changes.
-    assert!(wait(SOON * 2, || presented() != before).is_some(), "it is not in force");
-    assert!(wait(SOON, || counted(&bots[0], "canary_reload_broken") < 1.0).is_some());
+    eventually!(SOON * 2, || presented() != before, "it is not in force");
+    eventually!(SOON, || counted(&bots[0], "canary_reload_broken") < 1.0);
     // A requested reload happens immediately, even if no file has changed.
     let done = counted(&bots[0], "canary_reloads_total{result=\"done\"}");
     bots[0].signal("HUP");
-    assert!(
-        wait(SOON, || counted(&bots[0], "canary_reloads_total{result=\"done\"}") > done).is_some()
-    );
+    eventually!(SOON, || counted(&bots[0], "canary_reloads_total{result=\"done\"}") > done);
     assert!(bots[0].running());
 }
 
@@ -432,9 +352,9 @@ fn the_authorities_of_the_system_are_read_again_at_a_signal() {
     assert!(wait(SOON, || get(bot.api(), "/livez").is_ok()).is_some() && !is_broken());
     directory.write("system.pem", "");
     bot.signal("HUP");
-    assert!(wait(SOON, is_broken).is_some(), "nothing is read");
+    eventually!(SOON, is_broken, "nothing is read");
     directory.write("system.pem", &authority.pem());
-    assert!(wait(SOON, || !is_broken()).is_some(), "what does not work is not tried again");
+    eventually!(SOON, || !is_broken(), "what does not work is not tried again");
 }
 
 #[test]
@@ -447,17 +367,13 @@ fn a_file_that_hangs_delays_no_measurement() {
         plan.more =
             ["--mesh-token-file", &file, "--probe-interval", "200ms"].map(str::to_owned).to_vec();
     }
-    let bots = start(&plans);
+    let bots = mesh_of(&plans);
     // Opening the pipe blocks, because nothing ever writes to it.
     let pipe = directory.path("pipe");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     std::fs::rename(&pipe, directory.path("bot-00-token")).unwrap();
-    let probes = counted(&bots[0], "canary_probes_total");
     // Waits longer than the interval in which files are checked.
-    assert!(
-        wait(SOON * 2, || counted(&bots[0], "canary_probes_total") > probes + 30.0).is_some(),
-        "nothing is measured any more"
-    );
+    keep_measuring(&bots[..1], 31.0, SOON * 2);
     assert!(bots.iter().all(|bot| failures(bot) < 1.0), "a probe failed");
 }
 
@@ -487,71 +403,36 @@ fn each_mistake_in_the_certificates_stops_the_start_and_is_named() {
     let issue = |kind| authority.issue("owl", &["owl.example.net"], kind);
     let good = issue(GOOD);
     let check = |name: &str, ca: &str, own: &(String, String), expected: &[&str]| {
-        let output = dry_run(&flags(&directory, name, ca, own));
-        let said = stderr(&output);
         let code = if expected.is_empty() { 0 } else { 2 };
-        assert_eq!(output.status.code(), Some(code), "{name}: {said}");
-        assert!(expected.iter().all(|part| said.contains(part)), "{name}: {said}");
+        assert_exit(&dry_run(&flags(&directory, name, ca, own)), code, expected);
     };
     check("good", &ca, &good, &[]);
     check("several", &format!("{}{ca}", other.pem()), &good, &[]);
     let alone = self_signed("owl", &["owl.example.net"]);
     check("self", &alone.0, &alone, &[]);
+    let other_key = (good.0.clone(), issue(GOOD).1);
     check(
         "mismatch",
         &ca,
-        &(good.0.clone(), issue(GOOD).1),
+        &other_key,
         &["mismatch-key.pem is not that of", "mismatch.pem", "CN=owl"],
     );
-    check(
-        "expired",
-        &ca,
-        &issue(Kind { days: (-9, -1), ..GOOD }),
-        &["expired.pem", "CN=owl", "expired on"],
-    );
-    check(
-        "early",
-        &ca,
-        &issue(Kind { days: (1, 9), ..GOOD }),
-        &["early.pem", "CN=owl", "not valid before"],
-    );
-    check(
-        "foreign",
-        &other.pem(),
-        &good,
-        &["foreign.pem", "CN=owl", "not signed by the CA in", "foreign-ca.pem"],
-    );
-    check(
-        "server",
-        &ca,
-        &issue(Kind { client: false, ..GOOD }),
-        &["server.pem", "as a client", "clientAuth"],
-    );
-    check(
-        "client",
-        &ca,
-        &issue(Kind { server: false, ..GOOD }),
-        &["client.pem", "as a server", "serverAuth"],
-    );
-    check(
-        "name",
-        &ca,
-        &authority.issue("owl", &["swan.example.net"], GOOD),
-        &["name.pem", "owl.example.net", "swan.example.net"],
-    );
+    let [expired, early] = [(-9, -1), (1, 9)].map(|days| issue(Kind { days, ..GOOD }));
+    check("expired", &ca, &expired, &["expired.pem", "CN=owl", "expired on"]);
+    check("early", &ca, &early, &["early.pem", "CN=owl", "not valid before"]);
+    let unsigned = ["foreign.pem", "CN=owl", "not signed by the CA in", "foreign-ca.pem"];
+    check("foreign", &other.pem(), &good, &unsigned);
+    let server = issue(Kind { client: false, ..GOOD });
+    check("server", &ca, &server, &["server.pem", "as a client", "clientAuth"]);
+    let client = issue(Kind { server: false, ..GOOD });
+    check("client", &ca, &client, &["client.pem", "as a server", "serverAuth"]);
+    let swan = authority.issue("owl", &["swan.example.net"], GOOD);
+    check("name", &ca, &swan, &["name.pem", "owl.example.net", "swan.example.net"]);
     check("empty", "", &good, &["empty-ca.pem has no certificate"]);
-    check(
-        "garbage",
-        "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
-        &good,
-        &["garbage-ca.pem"],
-    );
-    check(
-        "keyless",
-        &ca,
-        &(good.0.clone(), good.0.clone()),
-        &["keyless-key.pem has no private key"],
-    );
+    let garbage = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+    check("garbage", garbage, &good, &["garbage-ca.pem"]);
+    let keyless = (good.0.clone(), good.0.clone());
+    check("keyless", &ca, &keyless, &["keyless-key.pem has no private key"]);
     for (given, expected) in [
         (vec!["--ca-cert-path", "/nowhere/ca.pem"], "/nowhere/ca.pem"),
         (vec!["--ca-cert-path", ""], "--ca-cert-path: no path is given"),
@@ -589,12 +470,12 @@ fn each_mistake_in_the_certificates_stops_the_start_and_is_named() {
         );
     }
     // All certificates and keys as base64, with every type of key that openssl writes.
-    let inline = |flag: &str, text: &str| [format!("--{flag}"), support::base64(text)];
+    let inline = |flag: &str, text: &str| [format!("--{flag}"), base64(text)];
     let all =
         [inline("ca-cert", &ca), inline("server-cert", &good.0), inline("server-key", &good.1)]
             .concat();
     let output = dry_run(&all);
-    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+    assert_exit(&output, 0, &[]);
 }
 
 #[test]
@@ -602,20 +483,11 @@ fn a_development_authority_and_a_token_are_made_and_work() {
     let directory = Directory::new();
     let run = |arguments: &[&str]| bot_command().args(arguments).output().unwrap();
     let place = directory.path("dev");
-    assert!(
-        run(&["tls", "dev", "--directory", &place, "owl,owl.example.net,127.0.0.1", "swan"])
-            .status
-            .success()
-    );
+    let hosts = "owl,owl.example.net,127.0.0.1";
+    assert_exit(&run(&["tls", "dev", "--directory", &place, hosts, "swan"]), 0, &[]);
     let at = |name: &str| directory.path(&format!("dev/{name}"));
-    let own = [
-        "--ca-cert-path",
-        &at("ca.pem"),
-        "--server-cert-path",
-        &at("owl.pem"),
-        "--server-key-path",
-        &at("owl-key.pem"),
-    ];
+    let [ca, own, key] = ["ca.pem", "owl.pem", "owl-key.pem"].map(at);
+    let own = ["--ca-cert-path", &ca, "--server-cert-path", &own, "--server-key-path", &key];
     let output = dry_run(&own.map(str::to_owned));
     assert!(output.status.success(), "{}", stderr(&output));
     let again = run(&["tls", "dev", "--directory", &place, "owl"]);
@@ -624,11 +496,8 @@ fn a_development_authority_and_a_token_are_made_and_work() {
     assert!(run(&["token", "new", &token]).status.success());
     use std::os::unix::fs::PermissionsExt as _;
     for secret in [&token, &at("owl-key.pem"), &at("ca-key.pem")] {
-        assert_eq!(
-            std::fs::metadata(secret).unwrap().permissions().mode() & 0o777,
-            0o600,
-            "{secret}"
-        );
+        let mode = std::fs::metadata(secret).unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, 0o600, "{secret}");
     }
     assert_eq!(std::fs::read_to_string(&token).unwrap().trim().len(), 64);
     assert_eq!(run(&["token", "new", &token]).status.code(), Some(1));
@@ -657,6 +526,6 @@ fn a_plain_http_request_to_an_api_with_tls_gets_a_hint() {
             let said = [output.stdout, output.stderr].concat();
             !output.status.success() && String::from_utf8_lossy(&said).contains("write https://")
         };
-        assert!(wait(Duration::from_secs(20), learns).is_some(), "{command}");
+        eventually!(secs(20), learns, "{command}");
     }
 }

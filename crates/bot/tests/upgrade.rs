@@ -9,19 +9,20 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
-use support::pki::{Authority, Directory, mutual};
-use support::tools::{said, skip};
-use support::{
-    Bot, Plan, TOKEN, beside_others, counted, failures, get_json, patience, plans, wait,
+use crate::support::pki::{Authority, Directory, mutual};
+use crate::support::tools::{said, skip};
+use crate::support::{
+    Bot, Plan, TOKEN, beside_others, counted, eventually, failures, get_json, patience, plans,
+    plans_with, secs, wait,
 };
+use serde_json::{Value, json};
 
 /// Names the released program.
 const RELEASED: &str = "CANARY_BOT_RELEASED";
 /// Three of them are targets to join at, two are not.
 const BOTS: usize = 5;
 /// How long a step may take. It takes seconds; the rest is for a busy machine.
-const STEP: Duration = Duration::from_secs(30);
+const STEP: Duration = secs(30);
 /// Measurements of every pair after which a false alarm would have been raised: one a second, and a
 /// bot states an incident after at most 15 s.
 const ROUNDS: usize = 15;
@@ -269,12 +270,11 @@ impl Mesh {
 
     /// Waits until a false alarm would have been raised.
     fn stays_without_false_alarms(&mut self) {
-        let measured = |member: &Member| counted(&member.bot, "canary_probes_total{");
-        let enough = |member: &Member| measured(member) + (ROUNDS * (BOTS - 1)) as f64;
+        let series = |member: &Member| counted(&member.bot, "canary_probes_total{");
+        let enough = |member: &Member| series(member) + (ROUNDS * (BOTS - 1)) as f64;
         let goals: Vec<_> = self.members.iter().map(enough).collect();
-        let done =
-            || self.members.iter().zip(&goals).all(|(member, goal)| measured(member) >= *goal);
-        assert!(wait(patience(STEP * 2), done).is_some(), "the bots no longer measure each other");
+        let done = || self.members.iter().zip(&goals).all(|(member, goal)| series(member) >= *goal);
+        eventually!(patience(STEP * 2), done, "the bots no longer measure each other");
         self.has_no_false_alarms();
     }
 
@@ -332,9 +332,5 @@ fn a_mesh_with_mutual_tls_is_upgraded_and_rolled_back() {
 fn a_mesh_with_a_token_is_upgraded_and_rolled_back() {
     let directory = Directory::new();
     let token = directory.write("mesh-token", "a-secret-of-the-mesh\n");
-    let mut plans = plans(BOTS);
-    for plan in &mut plans {
-        plan.add(&["--mesh-token-file", &token]);
-    }
-    upgrade_and_roll_back("mesh token", plans, None);
+    upgrade_and_roll_back("mesh token", plans_with(BOTS, &["--mesh-token-file", &token]), None);
 }

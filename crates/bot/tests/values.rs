@@ -1,15 +1,13 @@
 //! Tests setting values in the forms that users and programs write. Flags, variables and the file
 //! must accept the same values. An error must name the invalid setting.
 
-#![allow(clippy::unwrap_used)]
-
-use crate::support;
-
 use std::process::Output;
-use std::time::Duration;
 
-use support::pki::{Authority, Directory, GOOD};
-use support::{beside_others, bot_command, get_with, plans, settle, stderr as said, wait};
+use crate::support::pki::{Authority, Directory, GOOD};
+use crate::support::{
+    assert_contains, assert_exit, beside_others, bot_command, eventually, plans, secs, settle,
+    stderr,
+};
 
 /// Runs `canary-bot config WHAT` with an address that needs no name resolution.
 fn config(what: &str, arguments: &[&str], environment: &[(&str, &str)]) -> Output {
@@ -71,7 +69,7 @@ fn a_value_is_the_same_in_every_source() {
             assert!(shown.lines().any(|shown| shown.starts_with(&line)), "{way}: {shown}");
         }
         for (way, output) in by_all(&directory, "check", setting, text) {
-            assert_eq!(output.status.code(), Some(0), "{way}: {}", said(&output));
+            assert_eq!(output.status.code(), Some(0), "{way}: {}", stderr(&output));
         }
     }
 }
@@ -115,7 +113,7 @@ fn a_value_that_cannot_be_meant_is_named_with_its_remedy_in_every_source() {
         ("label", "zone=${ZONE}", 0, "${ZONE} is not expanded"),
     ] {
         for (way, output) in by_all(&directory, "check", setting, text) {
-            let said = said(&output);
+            let said = stderr(&output);
             assert_eq!(output.status.code(), Some(code), "{way}: {said}");
             assert!(said.contains(words) && said.contains(&way), "{way}: {said}");
             assert!(!said.contains('\r') && !said.contains("geheimnis"), "{said:?}");
@@ -133,14 +131,14 @@ fn a_token_that_is_probably_not_intended_is_named_in_every_source() {
     ] {
         let in_file = directory.write("token", text);
         let url = ["--otlp-url", "https://owl.example/v1/metrics", "--otlp-token-file", &in_file];
-        let sent = said(&config("check", &url, &[]));
+        let sent = stderr(&config("check", &url, &[]));
         assert!(sent.contains("placeholder") == (words == "placeholder"), "{sent}");
         for setting in ["token", "mesh-token"] {
             let file = [format!("--{setting}-file"), in_file.clone()];
             let file = config("check", &[&file[0], &file[1]], &[]);
             let by_all = by_all(&directory, "check", setting, text).map(|(_, output)| output);
             for output in by_all.iter().chain([&file]) {
-                let said = said(output);
+                let said = stderr(output);
                 assert_eq!(output.status.code(), Some(0), "{said}");
                 assert!(said.contains(words) && !said.contains("mine"), "{setting}: {said}");
             }
@@ -162,7 +160,7 @@ fn a_table_of_labels_is_a_list_of_them_and_takes_no_setting() {
     let shown = config("show", &["--plain", "--config", &file], &[]);
     assert!(String::from_utf8_lossy(&shown.stdout).contains("label\track=1.10\t"), "{shown:?}");
     let below = directory.write("below.toml", "[label]\nzone = \"a\"\ntoken = \"s3cret\"\n");
-    let said = said(&config("check", &["--config", &below], &[]));
+    let said = stderr(&config("check", &["--config", &below], &[]));
     assert!(said.contains("line 3") && said.contains("above [label]"), "{said}");
     assert!(!said.contains("s3cret"), "{said}");
 }
@@ -201,7 +199,7 @@ fn mistakes_of_the_file_are_named_with_line_and_remedy() {
         let file = directory.path("file.toml");
         std::fs::write(&file, &text).unwrap();
         let output = config("check", &["--config", &file], &[]);
-        let said = said(&output);
+        let said = stderr(&output);
         assert_eq!(output.status.code(), Some(code), "{text:?}: {said}");
         for words in words {
             assert!(said.contains(words), "{words} is missing in {said}");
@@ -216,37 +214,37 @@ fn mistakes_of_the_file_are_named_with_line_and_remedy() {
 fn an_empty_variable_that_opens_the_mesh_port_is_a_warning() {
     let empty = [("MESH_MESH_TOKEN", ""), ("MESH_CA_CERT_PATH", ""), ("MESH_NAME", "")];
     let output = config("check", &[], &empty);
-    let said = said(&output);
+    let said = stderr(&output);
     assert_eq!(output.status.code(), Some(0), "{said}");
     assert!(said.contains("MESH_CA_CERT_PATH") && said.contains("mesh port is open"), "{said}");
     assert!(!said.contains("MESH_NAME"), "{said}");
     let closed = config("check", &["--mesh-token", "a-token-of-the-mesh"], &empty);
-    assert!(!self::said(&closed).contains("open"), "{}", self::said(&closed));
+    assert!(!stderr(&closed).contains("open"), "{}", stderr(&closed));
     // A value with only a line break is probably a mistake.
     let output = config("check", &[], &[("MESH_MESH_TOKEN", "\r")]);
-    assert_eq!(output.status.code(), Some(2), "{}", self::said(&output));
+    assert_exit(&output, 2, &[]);
 }
 
 #[test]
 fn quotes_without_a_name_are_no_name() {
     let output = config("check", &[], &[("MESH_NAME", "\"\"")]);
-    let said = said(&output);
+    let said = stderr(&output);
     assert_eq!(output.status.code(), Some(2), "{said}");
     assert!(said.starts_with("canary-bot: MESH_NAME: \"\" does not work"), "{said}");
 }
 
 #[test]
 fn a_port_after_an_address_without_brackets_is_a_warning() {
-    for (address, is_doubtful) in [
+    for (address, is_ambiguous) in [
         ("2001:db8::7:8081", true),
         ("[2001:db8::7]:8081", false),
         ("2001:db8::7:8082", false),
         ("2001:db8::8081", false),
     ] {
         let output = config("check", &["--join-address", address], &[]);
-        let said = said(&output);
+        let said = stderr(&output);
         assert_eq!(output.status.code(), Some(0), "{said}");
-        assert_eq!(said.contains("write [2001:db8::7]:8081"), is_doubtful, "{said}");
+        assert_eq!(said.contains("write [2001:db8::7]:8081"), is_ambiguous, "{said}");
     }
 }
 
@@ -277,11 +275,11 @@ fn every_authority_of_a_bundle_is_read_or_named() {
     ] {
         // The second authority has signed the bot's certificate.
         let output = check(&bundle);
-        assert_eq!(output.status.code(), Some(0), "{}", said(&output));
-        assert!(!said(&output).contains("left out"), "{}", said(&output));
+        assert_exit(&output, 0, &[]);
+        assert!(!stderr(&output).contains("left out"), "{}", stderr(&output));
     }
     let foreign = first.replace("CERTIFICATE", "PKCS7");
-    let said = said(&check(format!("{foreign}{second}").as_bytes()));
+    let said = stderr(&check(format!("{foreign}{second}").as_bytes()));
     assert!(said.contains("left out") && said.contains("PKCS7"), "{said}");
 }
 
@@ -293,20 +291,17 @@ fn a_token_in_quotes_opens_the_api_with_them_and_without() {
     let mut plan = plans(1).remove(0);
     plan.more = vec!["--token-file".to_owned(), file];
     let bot = plan.start();
-    let status = |token: &str| {
-        get_with(bot.api(), "/version", &format!("Authorization: Bearer {token}\r\n"))
-            .map_or(0, |answer| answer.status)
-    };
+    let status = |token| bot.status_for(token);
     let opens = || status("first-token-of-mine-1") == 200;
-    assert!(wait(Duration::from_secs(20), opens).is_some(), "{}", bot.logged());
+    eventually!(secs(20), opens, "{}", bot.logged());
     assert_eq!((status("\"first-token-of-mine-1\""), status("first-token")), (200, 401));
-    assert!(bot.logged().contains("line 1: character 1"), "{}", bot.logged());
+    assert_contains(&bot.logged(), &["line 1: character 1"]);
     // A client sends the line unchanged.
     let other = directory.write("other", "# of the API\n'first-token-of-mine-1'\n");
     let server = bot.api().to_string();
     let mut client = bot_command();
     let output = client.args(["status", "--server", &server, "--token-file", &other]).output();
-    let said = said(&output.unwrap());
+    let said = stderr(&output.unwrap());
     assert!(said.contains("line 2: character 1 of the token is a quote; give"), "{said}");
 }
 

@@ -5,10 +5,10 @@ use std::process::Command;
 
 use serde_json::{Map, Value};
 
-use super::support::bot_command;
-use super::support::pki::Directory;
-use super::support::tools::{helm, python, said};
 use super::{CHART, of_kind, parsed, render, tools_are_there, workload};
+use crate::support::bot_command;
+use crate::support::pki::Directory;
+use crate::support::tools::{helm, python, said};
 
 fn render_values(text: &str) -> (bool, String) {
     let directory = Directory::new();

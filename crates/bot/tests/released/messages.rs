@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
-use crate::support::original::call_now;
+use crate::support::old_bot::call_now;
 use crate::support::puppet::{Message, call};
 use crate::support::{Bot, Plan, counted, free_ports, get_json, wait};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use super::tools::skip;
-use super::{Bot, Plan};
+use super::{Bot, Plan, settle};
 
 /// Hosts in network namespaces on one bridge. They are removed on drop.
 pub struct Lab {
@@ -96,24 +96,21 @@ impl Lab {
     /// Starts the bot of a host with additional flags.
     pub fn start_with(&self, number: u8, more: &[String]) -> Bot {
         let seeds = (1..=2).map(|seed| format!("{}:8081", self.address(seed))).collect();
-        let name = format!("host-{number}");
-        let plan = Plan {
-            name,
-            address: self.address(number),
-            mesh_port: 8081,
-            api_port: 8080,
-            seeds,
-            more: more.to_vec(),
-        };
+        let mut plan = Plan::at(&format!("host-{number}"), self.address(number));
+        (plan.seeds, plan.more) = (seeds, more.to_vec());
         plan.start_by(self.command(number))
+    }
+
+    /// Starts the bots of all hosts, and waits until their mesh is complete.
+    pub fn mesh(&self) -> Vec<Bot> {
+        let bots: Vec<_> = (1..).take(self.hosts.len()).map(|number| self.start(number)).collect();
+        settle(&bots);
+        bots
     }
 
     /// The program on a host.
     pub fn command(&self, number: u8) -> Command {
-        let host = &self.hosts[usize::from(number) - 1];
-        let mut command = Command::new("ip");
-        command.args(["netns", "exec", host, env!("CARGO_BIN_EXE_canary-bot")]);
-        command
+        bot_inside(&self.hosts[usize::from(number) - 1])
     }
 
     /// Drops packets from one host to another that are larger than `bytes_max`, or stops doing so.
@@ -162,6 +159,13 @@ impl Drop for Lab {
     }
 }
 
+/// The program in a namespace.
+pub fn bot_inside(namespace: &str) -> Command {
+    let mut command = Command::new("ip");
+    command.args(["netns", "exec", namespace, env!("CARGO_BIN_EXE_canary-bot")]);
+    command
+}
+
 /// Runs a command in the namespace of a host.
 pub fn inside(host: &str, arguments: &str) -> bool {
     let arguments = format!("netns exec {host} {arguments}");
@@ -184,16 +188,16 @@ impl NameServer {
                 if is_silent.load(Ordering::Relaxed) {
                     continue;
                 }
-                let question = &packet[..len];
-                // The header (RFC 1035 section 4.1.1), one question, and addresses if the question
+                let query = &packet[..len];
+                // The header (RFC 1035 section 4.1.1), one question, and addresses if it
                 // has type A.
-                let end = 12 + question[12..].iter().position(|byte| *byte == 0).unwrap() + 5;
-                let is_a = question[end - 4..end - 2] == [0, 1];
-                let numbers = hosts(&name_of(&question[12..]));
+                let end = 12 + query[12..].iter().position(|byte| *byte == 0).unwrap() + 5;
+                let is_a = query[end - 4..end - 2] == [0, 1];
+                let numbers = hosts(&name_of(&query[12..]));
                 let count = if is_a { numbers.len() as u8 } else { 0 };
                 let code = if numbers.is_empty() { 3 } else { 0 };
                 let mut answer =
-                    [&question[..2], &[0x84, code, 0, 1, 0, count, 0, 0, 0, 0], &question[12..end]]
+                    [&query[..2], &[0x84, code, 0, 1, 0, count, 0, 0, 0, 0], &query[12..end]]
                         .concat();
                 for number in numbers.iter().filter(|_| is_a) {
                     answer.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, a, b, c, *number]);
@@ -209,13 +213,13 @@ impl NameServer {
     }
 }
 
-/// Returns the name in a question, with dots between its labels.
-fn name_of(mut question: &[u8]) -> String {
+/// Returns the name in a query, with dots between its labels.
+fn name_of(mut query: &[u8]) -> String {
     let mut labels = Vec::new();
-    while let Some((length, rest)) = question.split_first().filter(|(length, _)| **length > 0) {
+    while let Some((length, rest)) = query.split_first().filter(|(length, _)| **length > 0) {
         let (label, rest) = rest.split_at(usize::from(*length));
         labels.push(String::from_utf8_lossy(label).to_lowercase());
-        question = rest;
+        query = rest;
     }
     labels.join(".")
 }
@@ -228,11 +232,8 @@ impl ResolverFile {
         let [a, b, c] = lab.network;
         let directory = Path::new("/etc/netns").join(host);
         std::fs::create_dir_all(&directory).unwrap();
-        std::fs::write(
-            directory.join("resolv.conf"),
-            format!("nameserver {a}.{b}.{c}.254\n{more}"),
-        )
-        .unwrap();
+        let text = format!("nameserver {a}.{b}.{c}.254\n{more}");
+        std::fs::write(directory.join("resolv.conf"), text).unwrap();
         Self(directory)
     }
 }

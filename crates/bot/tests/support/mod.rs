@@ -3,6 +3,8 @@
 #![allow(
     dead_code,
     unreachable_pub,
+    unused_imports,
+    unused_macros,
     clippy::unwrap_used,
     clippy::print_stderr,
     reason = "each test file uses a part of it"
@@ -10,7 +12,7 @@
 
 pub mod lab;
 pub mod mixed;
-pub mod original;
+pub mod old_bot;
 pub mod pace;
 pub mod pki;
 pub mod puppet;
@@ -25,13 +27,35 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::Value;
 
 pub const TOKEN: &str = "a-token-for-tests";
+
+/// Asserts that [`wait`] with this limit and this condition succeeds. A message may follow.
+macro_rules! eventually {
+    ($limit:expr, $done:expr $(, $($message:tt)+)?) => {
+        assert!($crate::support::wait($limit, $done).is_some() $(, $($message)+)?)
+    };
+}
+pub(crate) use eventually;
+
+pub const fn secs(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+/// The time since the start of 1970.
+pub fn unix_now() -> Duration {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap()
+}
+
+/// An async runtime without threads of its own.
+pub fn runtime() -> tokio::runtime::Runtime {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
+}
 
 /// How often a test checks the state that it waits for.
 const LOOK: Duration = Duration::from_millis(50);
@@ -108,6 +132,11 @@ pub fn free_ports(address: IpAddr, count: usize) -> Vec<u16> {
     .collect()
 }
 
+/// Returns a free port of an address.
+pub fn free_port_at(address: IpAddr) -> SocketAddr {
+    SocketAddr::new(address, free_ports(address, 1)[0])
+}
+
 /// The program, without the settings in the environment of the tests.
 pub fn bot_command() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_canary-bot"));
@@ -115,7 +144,8 @@ pub fn bot_command() -> Command {
     command
 }
 
-fn without_settings(command: &mut Command) {
+/// Keeps the settings in the environment of the tests from a command.
+pub fn without_settings(command: &mut Command) {
     for (name, _) in std::env::vars_os() {
         if ["MESH_", "CANARY_"].iter().any(|start| name.to_string_lossy().starts_with(start)) {
             command.env_remove(name);
@@ -131,6 +161,34 @@ pub fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
+/// Asserts that a text has all of these parts.
+#[track_caller]
+pub fn assert_contains(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part:?} is missing in:\n{text}");
+    }
+}
+
+/// Asserts that a program ended with this code, and that its stderr has all of these parts.
+#[track_caller]
+pub fn assert_exit(output: &Output, code: i32, parts: &[&str]) {
+    assert_eq!(output.status.code(), Some(code), "{}", stderr(output));
+    assert_contains(&stderr(output), parts);
+}
+
+/// Compares a text for users with the reviewed version. `UPDATE_GOLDEN=1` updates the file.
+#[track_caller]
+pub fn assert_golden(name: &str, text: &str) {
+    let file = format!("{}/tests/golden/{name}", env!("CARGO_MANIFEST_DIR"));
+    if std::env::var_os("UPDATE_GOLDEN").is_some() {
+        std::fs::write(&file, text).unwrap();
+    }
+    assert!(
+        text == std::fs::read_to_string(&file).unwrap_or_default(),
+        "{name} differs from the reviewed text; if that is meant, run again with UPDATE_GOLDEN=1. It is now:\n{text}"
+    );
+}
+
 /// The configuration of one bot.
 #[derive(Clone, Debug)]
 pub struct Plan {
@@ -143,6 +201,29 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// A bot with the default ports and without targets.
+    pub fn at(name: &str, address: IpAddr) -> Self {
+        let (seeds, more) = (Vec::new(), Vec::new());
+        Self { name: name.to_owned(), address, mesh_port: 8081, api_port: 8080, seeds, more }
+    }
+
+    /// The same bot on other ports.
+    pub fn on_free_ports(&self) -> Self {
+        let ports = free_ports(self.address, 2);
+        Self { mesh_port: ports[0], api_port: ports[1], ..self.clone() }
+    }
+
+    /// The flags that set the name and the addresses of the bot, and its targets.
+    pub fn flags(&self) -> Vec<String> {
+        let own = [
+            format!("--name={}", self.name),
+            format!("--listen-address={}", self.address),
+            format!("--listen-port={}", self.mesh_port),
+            format!("--api-port={}", self.api_port),
+        ];
+        own.into_iter().chain(self.seeds.iter().map(|seed| format!("--target={seed}"))).collect()
+    }
+
     /// Adds flags.
     pub fn add(&mut self, flags: &[&str]) {
         self.more.extend(flags.iter().map(|&flag| flag.to_owned()));
@@ -180,34 +261,13 @@ impl Plan {
     /// Starts the bot with resource limits in the syntax of `ulimit`.
     pub fn start_limited(&self, limits: &str) -> Bot {
         let mut command = Command::new("sh");
-        command.args([
-            "-c",
-            &format!("{limits}; exec \"$0\" \"$@\""),
-            env!("CARGO_BIN_EXE_canary-bot"),
-        ]);
+        let script = format!("{limits}; exec \"$0\" \"$@\"");
+        command.args(["-c", &script, env!("CARGO_BIN_EXE_canary-bot")]);
         self.start_by(command)
     }
 
     fn start_as(&self, mut command: Command, stderr: Stdio) -> Bot {
-        command
-            .args([
-                "--name",
-                &self.name,
-                "--listen-address",
-                &self.address.to_string(),
-                "--token",
-                TOKEN,
-            ])
-            .args([
-                "--listen-port",
-                &self.mesh_port.to_string(),
-                "--api-port",
-                &self.api_port.to_string(),
-            ]);
-        for seed in &self.seeds {
-            command.args(["--target", seed]);
-        }
-        command.args(&self.more).stderr(stderr);
+        command.args(self.flags()).args(["--token", TOKEN]).args(&self.more).stderr(stderr);
         without_settings(&mut command);
         self.start_bare(command)
     }
@@ -305,6 +365,17 @@ impl Bot {
         series.map(|(_, value)| value).sum()
     }
 
+    /// How often the bot refused something for this reason.
+    pub fn refusals(&self, reason: &str) -> f64 {
+        self.metric("canary_mesh_refused_total", reason)
+    }
+
+    /// The HTTP status of a request with this token, or 0 if the bot does not answer.
+    pub fn status_for(&self, token: &str) -> u16 {
+        let header = format!("Authorization: Bearer {token}\r\n");
+        get_with(self.api(), "/version", &header).map_or(0, |answer| answer.status)
+    }
+
     /// A value from `/proc/PID/status`, in kB.
     pub fn memory_kb(&self, key: &str) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid())).unwrap();
@@ -349,6 +420,12 @@ impl Bot {
             .into_owned()
     }
 
+    /// Waits until the log has these words.
+    #[track_caller]
+    pub fn wait_for_log(&self, limit: Duration, words: &str) {
+        eventually!(limit, || self.logged().contains(words), "no {words:?} in {}", self.logged());
+    }
+
     /// Kills the bot and returns its complete output on stderr.
     pub fn log(&mut self) -> String {
         self.kill();
@@ -367,6 +444,11 @@ impl Bot {
         get_json(self.api(), "/api/v2/verdict").unwrap_or_default()
     }
 
+    /// The sentence of the verdict. It is empty if the bot does not answer.
+    pub fn sentence(&self) -> String {
+        self.verdict()["verdict"].as_str().unwrap_or_default().to_owned()
+    }
+
     /// The open incidents, the most severe one first.
     pub fn incidents(&self) -> Vec<Value> {
         let answer = get_json(self.api(), "/api/v2/incidents?state=open").unwrap_or_default();
@@ -379,6 +461,29 @@ impl Bot {
         let json = get_json(self.api(), "/api/v1/nodes")?;
         let names = json.get("nodes")?.as_array()?.iter().filter_map(Value::as_str);
         Some(names.filter(|name| *name != self.plan.name).map(str::to_owned).collect())
+    }
+
+    /// Whether this bot lists a node.
+    pub fn lists(&self, name: &str) -> bool {
+        self.nodes().is_some_and(|nodes| nodes.contains(name))
+    }
+
+    /// Whether this bot answers, and does not list a node.
+    pub fn omits(&self, name: &str) -> bool {
+        self.nodes().is_some_and(|nodes| !nodes.contains(name))
+    }
+
+    /// Whether this bot answers, and lists this many other nodes.
+    pub fn lists_count(&self, count: usize) -> bool {
+        self.nodes().is_some_and(|nodes| nodes.len() == count)
+    }
+
+    /// Whether this bot has a sample of a pair that is a latency, or one that is a failure.
+    pub fn has_sample(&self, from: &str, to: &str, is_latency: bool) -> bool {
+        let is_of_pair = |sample: &Sample| sample.from == from && sample.to == to;
+        self.samples()
+            .iter()
+            .any(|sample| is_of_pair(sample) && sample.nanos.is_some() == is_latency)
     }
 
     /// Returns the samples in the API of this bot.
@@ -471,39 +576,36 @@ pub fn tls_client(ca: &str, own: Option<&(String, String)>) -> Arc<rustls::Clien
     for certificate in CertificateDer::pem_slice_iter(ca.as_bytes()) {
         roots.add(certificate.unwrap()).unwrap();
     }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap();
-    let builder = builder.with_root_certificates(roots);
-    Arc::new(match own {
-        Some((certificate, key)) => {
-            let chain = CertificateDer::pem_slice_iter(certificate.as_bytes())
-                .map(Result::unwrap)
-                .collect();
-            builder
-                .with_client_auth_cert(
-                    chain,
-                    PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap(),
-                )
-                .unwrap()
-        }
+    let builder = rustls::ClientConfig::builder().with_root_certificates(roots);
+    Arc::new(match own.map(chain_and_key) {
+        Some((chain, key)) => builder.with_client_auth_cert(chain, key).unwrap(),
         None => builder.with_no_client_auth(),
     })
+}
+
+/// Reads a certificate and its key from PEM.
+fn chain_and_key(own: &(String, String)) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
+    let chain = CertificateDer::pem_slice_iter(own.0.as_bytes()).map(Result::unwrap);
+    (chain.collect(), PrivateKeyDer::from_pem_slice(own.1.as_bytes()).unwrap())
+}
+
+/// Opens a connection with TLS. The handshake happens at the first read or write.
+pub fn tls_stream(
+    address: SocketAddr,
+    client: Arc<rustls::ClientConfig>,
+) -> io::Result<rustls::StreamOwned<rustls::ClientConnection, TcpStream>> {
+    let stream = TcpStream::connect(address)?;
+    stream.set_read_timeout(Some(secs(10)))?;
+    let session = rustls::ClientConnection::new(client, address.ip().into()).unwrap();
+    Ok(rustls::StreamOwned::new(session, stream))
 }
 
 /// Returns a server that presents this certificate, uses HTTP/2, and does not request client
 /// certificates.
 pub fn tls_server(own: &(String, String)) -> Arc<rustls::ServerConfig> {
-    let chain = CertificateDer::pem_slice_iter(own.0.as_bytes()).map(Result::unwrap).collect();
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = rustls::ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap();
-    let builder = builder.with_no_client_auth();
-    let mut config = builder
-        .with_single_cert(chain, PrivateKeyDer::from_pem_slice(own.1.as_bytes()).unwrap())
-        .unwrap();
+    let (chain, key) = chain_and_key(own);
+    let builder = rustls::ServerConfig::builder().with_no_client_auth();
+    let mut config = builder.with_single_cert(chain, key).unwrap();
     config.alpn_protocols = vec![b"h2".to_vec()];
     config.into()
 }
@@ -515,16 +617,11 @@ pub fn trust(address: SocketAddr, ca: &str) {
 
 /// All later requests to this address use TLS and accept only this certificate.
 pub fn trust_exactly(address: SocketAddr, certificate: &str) {
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let provider = rustls::crypto::aws_lc_rs::default_provider();
     let expected = CertificateDer::from_pem_slice(certificate.as_bytes()).unwrap();
-    let verifier = Exactly(expected, provider.signature_verification_algorithms);
-    let builder = rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap();
-    let config = builder
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_no_client_auth();
+    let verifier = Arc::new(Exactly(expected, provider.signature_verification_algorithms));
+    let builder = rustls::ClientConfig::builder().dangerous();
+    let config = builder.with_custom_certificate_verifier(verifier).with_no_client_auth();
     trusted().insert(address, Arc::new(config));
 }
 
@@ -592,12 +689,13 @@ pub fn get_with(address: SocketAddr, path: &str, headers: &str) -> io::Result<An
     }
     let answer = String::from_utf8_lossy(&answer).into_owned();
     let (head, body) = answer.split_once("\r\n\r\n").ok_or(io::ErrorKind::InvalidData)?;
-    let status = head
-        .split(' ')
-        .nth(1)
-        .and_then(|status| status.parse().ok())
-        .ok_or(io::ErrorKind::InvalidData)?;
-    Ok(Answer { status, headers: head.to_lowercase(), body: body.to_owned() })
+    Ok(Answer { status: status_of(head)?, headers: head.to_lowercase(), body: body.to_owned() })
+}
+
+/// Reads the status in the first line of an HTTP/1 response.
+pub fn status_of(response: &str) -> io::Result<u16> {
+    let status = response.split(' ').nth(1).and_then(|status| status.parse().ok());
+    status.ok_or_else(|| io::ErrorKind::InvalidData.into())
 }
 
 pub fn get_json(address: SocketAddr, path: &str) -> Option<Value> {
@@ -684,9 +782,41 @@ pub fn settle(bots: &[Bot]) {
     assert!(settled.is_some(), "the mesh of {} did not become whole", bots.len());
 }
 
-/// Starts a mesh and waits until it is complete.
-pub fn mesh(count: usize) -> Vec<Bot> {
-    let bots: Vec<_> = plans(count).iter().map(Plan::start).collect();
+/// Waits until each bot has finished this many further probes.
+#[track_caller]
+pub fn keep_measuring(bots: &[Bot], probes: f64, limit: Duration) {
+    let finished = |bot| counted(bot, "canary_probes_total");
+    let goals: Vec<_> = bots.iter().map(|bot| finished(bot) + probes).collect();
+    let done = || bots.iter().zip(&goals).all(|(bot, goal)| finished(bot) >= *goal);
+    eventually!(limit, done, "a bot stopped measuring");
+}
+
+/// Whether no bot lists the node `missing`. Fails if a bot does not list all other `bots`.
+pub fn only_missing(bots: &[Bot], missing: &str) -> bool {
+    let present = names(bots);
+    bots.iter().all(|bot| {
+        let known = bot.nodes().unwrap_or_default();
+        let lost: Vec<_> = present.difference(&known).filter(|name| *name != bot.name()).collect();
+        assert!(lost.is_empty(), "{} dropped living ones: {lost:?}", bot.name());
+        !known.contains(missing)
+    })
+}
+
+/// Starts these bots and waits until their mesh is complete.
+pub fn mesh_of(plans: &[Plan]) -> Vec<Bot> {
+    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
     settle(&bots);
     bots
+}
+
+/// Starts a mesh and waits until it is complete.
+pub fn mesh(count: usize) -> Vec<Bot> {
+    mesh_of(&plans(count))
+}
+
+/// Returns the plans of a mesh whose bots all have these flags.
+pub fn plans_with(count: usize, flags: &[&str]) -> Vec<Plan> {
+    let mut plans = plans(count);
+    plans.iter_mut().for_each(|plan| plan.add(flags));
+    plans
 }

@@ -91,12 +91,9 @@ impl Authority {
     }
 
     fn sign(&self, mut params: CertificateParams, kind: Kind) -> (String, String) {
-        params
-            .extended_key_usages
-            .extend(kind.server.then_some(ExtendedKeyUsagePurpose::ServerAuth));
-        params
-            .extended_key_usages
-            .extend(kind.client.then_some(ExtendedKeyUsagePurpose::ClientAuth));
+        let usages = &mut params.extended_key_usages;
+        usages.extend(kind.server.then_some(ExtendedKeyUsagePurpose::ServerAuth));
+        usages.extend(kind.client.then_some(ExtendedKeyUsagePurpose::ClientAuth));
         let key = KeyPair::generate().unwrap();
         (params.signed_by(&key, &self.0).unwrap().pem(), key.serialize_pem())
     }

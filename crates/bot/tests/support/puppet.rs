@@ -130,20 +130,34 @@ pub fn rows_of(puppets: &[Puppet], names: &[String], version: u64, unix_ms: u64)
     puppets.iter().fold(Message::default(), |gossip, puppet| gossip.message(6, &row(puppet)))
 }
 
+/// The message of a request to join with the record of a node.
+pub fn join_request(node: &Message) -> Vec<u8> {
+    Message::default().message(1, node).0
+}
+
+/// A call of the Connect protocol over HTTP/1.1. `connection` is `close` or `keep-alive`.
+pub fn post(method: &str, connection: &str, body: &[u8]) -> Vec<u8> {
+    let head = format!(
+        "POST /{method} HTTP/1.1\r\nHost: bot\r\nContent-Type: application/proto\r\n\
+ Connect-Protocol-Version: 1\r\nConnection: {connection}\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    );
+    [head.as_bytes(), body].concat()
+}
+
+/// A message with the prefix of gRPC.
+pub fn grpc_frame(body: &[u8]) -> Bytes {
+    [&[0][..], &u32::try_from(body.len()).unwrap().to_be_bytes(), body].concat().into()
+}
+
 /// Calls a method with this message. Returns the status and the body of the response.
 pub fn call(address: SocketAddr, method: &str, body: &[u8]) -> io::Result<(u16, Vec<u8>)> {
     let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
     stream.set_read_timeout(Some(Duration::from_secs(8)))?;
     stream.set_write_timeout(Some(Duration::from_secs(8)))?;
-    let head = format!(
-        "POST /mesh.v2.MeshService/{method} HTTP/1.1\r\nHost: bot\r\nContent-Type: application/proto\r\nConnect-Protocol-Version: 1\r\n\
-         Connection: close\r\nContent-Length: {}\r\n\r\n",
-        body.len()
-    );
-    stream.write_all(head.as_bytes())?;
     // A server that refuses a request may close the connection before it has received the whole
     // body.
-    let _ = stream.write_all(body);
+    let _ = stream.write_all(&post(&format!("mesh.v2.MeshService/{method}"), "close", body));
     let mut answer = Vec::new();
     let read = stream.read_to_end(&mut answer);
     let end = answer.windows(4).position(|window| window == b"\r\n\r\n");
@@ -151,11 +165,7 @@ pub fn call(address: SocketAddr, method: &str, body: &[u8]) -> io::Result<(u16, 
         return Err(read.err().unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into()));
     };
     let head = String::from_utf8_lossy(&answer[..end]).into_owned();
-    let status = head
-        .split(' ')
-        .nth(1)
-        .and_then(|status| status.parse().ok())
-        .ok_or(io::ErrorKind::InvalidData)?;
+    let status = super::status_of(&head)?;
     let body = &answer[end + 4..];
     let chunked = head.to_lowercase().contains("transfer-encoding: chunked");
     Ok((status, if chunked { unchunk(body) } else { body.to_vec() }))
@@ -177,8 +187,8 @@ fn unchunk(mut body: &[u8]) -> Vec<u8> {
 }
 
 /// The runtime of all puppets. It has one thread.
-static STAGE: LazyLock<Handle> = LazyLock::new(|| {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+static RUNTIME: LazyLock<Handle> = LazyLock::new(|| {
+    let runtime = super::runtime();
     let handle = runtime.handle().clone();
     std::thread::spawn(move || runtime.block_on(std::future::pending::<()>()));
     handle
@@ -212,16 +222,14 @@ impl Puppet {
         let listener = std::net::TcpListener::bind((address, 0)).unwrap();
         listener.set_nonblocking(true).unwrap();
         let target = listener.local_addr().unwrap();
-        let instance = fastrand::Rng::with_seed(
-            u64::from(target.port()) << 32 | u64::from(std::process::id()),
-        )
-        .u64(1..);
+        let seed = u64::from(target.port()) << 32 | u64::from(std::process::id());
+        let instance = fastrand::Rng::with_seed(seed).u64(1..);
         let dials = Arc::new(AtomicU64::new(0));
         let me = node(name, &target.to_string(), incarnation, instance);
         let probe =
             Message::default().bytes(1, name.as_bytes()).varint(2, incarnation).fixed(3, instance);
         let counted = Arc::clone(&dials);
-        STAGE.spawn(async move {
+        RUNTIME.spawn(async move {
             let listener = tokio::net::TcpListener::from_std(listener).unwrap();
             while let Ok((stream, _)) = listener.accept().await {
                 counted.fetch_add(1, Ordering::Relaxed);
@@ -237,8 +245,7 @@ impl Puppet {
 
     /// Sends a join request. Returns the number of the result.
     pub fn join(&self, bot: SocketAddr) -> Option<u8> {
-        let (status, answer) =
-            call(bot, "Join", &Message::default().message(1, &self.node()).0).ok()?;
+        let (status, answer) = call(bot, "Join", &join_request(&self.node())).ok()?;
         (status == 200 && answer.first() == Some(&8)).then(|| answer[1])
     }
 
@@ -283,11 +290,10 @@ pub async fn answer(
 fn send_answer(mut respond: h2::server::SendResponse<Bytes>, body: &[u8]) {
     let head =
         http::Response::builder().header("content-type", "application/grpc").body(()).unwrap();
-    let framed = [&[0][..], &u32::try_from(body.len()).unwrap().to_be_bytes(), body].concat();
     let mut trailers = http::HeaderMap::new();
     trailers.insert("grpc-status", "0".parse().unwrap());
     if let Ok(mut send) = respond.send_response(head, false) {
-        let _ = send.send_data(Bytes::from(framed), false);
+        let _ = send.send_data(grpc_frame(body), false);
         let _ = send.send_trailers(trailers);
     }
 }

@@ -5,10 +5,9 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv6Addr};
-use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use super::lab::{free_network, inside, ip};
+use super::lab::{bot_inside, free_network, inside, ip};
 use super::tools::skip;
 use super::{Bot, Plan};
 
@@ -152,17 +151,9 @@ impl Routers {
     }
 
     pub fn start(&self, host: &str) -> Bot {
-        let plan = Plan {
-            name: host.to_owned(),
-            address: self.address(host),
-            mesh_port: 8081,
-            api_port: 8080,
-            seeds: vec![std::net::SocketAddr::new(self.address("swan"), 8081).to_string()],
-            more: Vec::new(),
-        };
-        let mut command = Command::new("ip");
-        command.args(["netns", "exec", &self.namespace(host), env!("CARGO_BIN_EXE_canary-bot")]);
-        plan.start_by(command)
+        let seeds = vec![std::net::SocketAddr::new(self.address("swan"), 8081).to_string()];
+        let plan = Plan { seeds, ..Plan::at(host, self.address(host)) };
+        plan.start_by(bot_inside(&self.namespace(host)))
     }
 
     /// Adds a rule to the firewall of a router, or removes it. Returns false if this is not

@@ -1,6 +1,7 @@
 //! Third-party clients and programs. If one is missing, its test is skipped. In CI, which installs
 //! all of them, the test fails.
 
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
@@ -43,7 +44,10 @@ pub fn program(name: &str) -> Option<Command> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let found =
         std::env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file());
-    found_or_said(name, found)
+    if found.is_none() {
+        skip(&format!("{name} is not installed"));
+    }
+    found.map(Command::new)
 }
 
 /// Returns a file in the folder of `CANARY_TEST_TOOLS`, which has Python packages in `python` and
@@ -96,11 +100,12 @@ pub fn node_with(package: &str) -> Option<Command> {
     program("node")
 }
 
-fn found_or_said(name: &str, found: Option<PathBuf>) -> Option<Command> {
-    if found.is_none() {
-        skip(&format!("{name} is not installed"));
-    }
-    found.map(Command::new)
+/// Runs a program with this input until it ends.
+pub fn run_with_input(command: &mut Command, input: &[u8]) -> Output {
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    child.stdin.take().unwrap().write_all(input).unwrap();
+    child.wait_with_output().unwrap()
 }
 
 /// Runs a program without input until it ends. Returns whether it succeeded, and its output.

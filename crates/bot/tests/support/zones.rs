@@ -104,14 +104,9 @@ impl Zones {
         let mut bots = Vec::new();
         for (lab, zone) in self.0.iter().zip(["a", "b"]) {
             for number in 1..ROUTER {
-                let mut plan = Plan {
-                    name: format!("{zone}{number}"),
-                    address: lab.address(number),
-                    mesh_port: 8081,
-                    api_port: 8080,
-                    seeds: seeds.clone(),
-                    more: vec!["--label".to_owned(), format!("zone={zone}")],
-                };
+                let mut plan = Plan::at(&format!("{zone}{number}"), lab.address(number));
+                plan.seeds.clone_from(&seeds);
+                plan.add(&["--label", &format!("zone={zone}")]);
                 plan.add(flags);
                 bots.push(plan.start_by(lab.command(number)));
             }

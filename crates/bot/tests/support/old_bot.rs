@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::{Bytes, BytesMut};
 
-use super::puppet::Message;
+use super::puppet::{Message, grpc_frame};
 
 /// The message size limit of old (Go) bots.
 const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -53,7 +53,7 @@ impl State {
 }
 
 /// A running double, which stops on drop.
-pub struct Original {
+pub struct OldBot {
     pub name: String,
     pub target: SocketAddr,
     state: Arc<Mutex<State>>,
@@ -140,7 +140,7 @@ fn messages(message: &[u8], wanted: u64) -> Vec<Vec<u8>> {
 }
 
 fn unix() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() as i64
+    super::unix_now().as_secs() as i64
 }
 
 impl Me {
@@ -158,14 +158,8 @@ impl Me {
     }
 
     fn some_nodes(&self, count: usize) -> Vec<(String, String)> {
-        let mut nodes: Vec<_> = self
-            .state()
-            .nodes
-            .iter()
-            .map(|(name, target)| (name.clone(), target.clone()))
-            .collect();
-        let seed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().subsec_nanos();
-        fastrand::Rng::with_seed(u64::from(seed)).shuffle(&mut nodes);
+        let mut nodes = Vec::from_iter(self.state().nodes.clone());
+        fastrand::Rng::with_seed(super::unix_now().subsec_nanos().into()).shuffle(&mut nodes);
         nodes.truncate(count);
         nodes
     }
@@ -209,7 +203,7 @@ impl Me {
                 self.discovered();
                 for new in messages(body, 1) {
                     if self.record(&new) {
-                        self.tell_of(new);
+                        self.announce(new);
                     }
                 }
                 Ok(Vec::new())
@@ -261,14 +255,14 @@ impl Me {
         self.discovered();
         if nodes.keys().any(|known| *known != name) {
             self.record(joiner);
-            self.tell_of(joiner.to_vec());
+            self.announce(joiner.to_vec());
         }
         let known = nodes.iter().filter(|(known, _)| **known != name);
         let answer = Message::default().varint(1, 1).bytes(2, self.name.as_bytes());
         known.fold(answer, |answer, (name, target)| answer.message(3, &node(name, target)))
     }
 
-    fn tell_of(&self, new: Vec<u8>) {
+    fn announce(&self, new: Vec<u8>) {
         let name = text(&new, 1);
         for (_, target) in
             self.some_nodes(3).into_iter().filter(|(known, _)| *known != name).take(2)
@@ -330,17 +324,17 @@ impl Me {
                 continue;
             }
             for (name, target) in self.some_nodes(1) {
-                let mut heard = false;
+                let mut is_answered = false;
                 for attempt in 0..3 {
                     if attempt > 0 {
                         tokio::time::sleep(Duration::from_secs(5)).await;
                     }
-                    heard = self.call(&target, "Ping", &self.node().0).await.is_ok();
-                    if heard {
+                    is_answered = self.call(&target, "Ping", &self.node().0).await.is_ok();
+                    if is_answered {
                         break;
                     }
                 }
-                if !heard {
+                if !is_answered {
                     let mut state = self.state();
                     state.nodes.remove(&name);
                     // A bot without other nodes starts to join again.
@@ -356,16 +350,10 @@ impl Me {
             if !self.state().runs() {
                 continue;
             }
-            let samples = self.state().samples.iter().fold(
-                Message::default(),
-                |all, ((from, to, key), (value, ts))| {
-                    let sample = Message::default()
-                        .bytes(1, from.as_bytes())
-                        .bytes(2, to.as_bytes())
-                        .varint(3, *key);
-                    all.message(1, &sample.bytes(4, value.as_bytes()).varint(5, *ts as u64))
-                },
-            );
+            let mut samples = Message::default();
+            for ((from, to, key), (value, ts)) in &self.state().samples {
+                samples = samples.message(1, &sample(from, to, *key, value, *ts));
+            }
             for (_, target) in self.some_nodes(2) {
                 let _ = self.call(&target, "PushSamples", &samples.0).await;
             }
@@ -396,16 +384,9 @@ impl Me {
                         }
                     }
                 };
-                match measured {
-                    Ok((_, request)) => {
-                        put(RTT_TOTAL, Some(total));
-                        put(RTT_REQUEST, Some(request.as_nanos()));
-                    }
-                    Err(_) => {
-                        put(RTT_TOTAL, None);
-                        put(RTT_REQUEST, None);
-                    }
-                }
+                let request = measured.ok().map(|(_, request)| request.as_nanos());
+                put(RTT_TOTAL, request.and(Some(total)));
+                put(RTT_REQUEST, request);
             }
         }
     }
@@ -463,10 +444,7 @@ impl Me {
                 let Ok(mut send) = respond.send_response(head, false) else { return };
                 let status = answered.as_ref().err().copied().unwrap_or_default();
                 if let Ok(answer) = answered {
-                    let framed =
-                        [&[0][..], &u32::try_from(answer.len()).unwrap().to_be_bytes(), &answer]
-                            .concat();
-                    let _ = send.send_data(framed.into(), false);
+                    let _ = send.send_data(grpc_frame(&answer), false);
                 }
                 let mut trailers = http::HeaderMap::new();
                 trailers.insert("grpc-status", status.into());
@@ -476,15 +454,13 @@ impl Me {
     }
 }
 
-fn node(name: &str, target: &str) -> Message {
+/// Returns a node in the format of old (Go) bots.
+pub fn node(name: &str, target: &str) -> Message {
     Message::default().bytes(1, name.as_bytes()).bytes(2, target.as_bytes())
 }
 
-/// Sends one call on a new connection without TLS. Returns the response, and the duration of the
-/// request without the connection setup.
-pub async fn call(target: &str, method: &str, body: &[u8]) -> std::io::Result<(Vec<u8>, Duration)> {
-    call_by(None, target, method, body).await
-}
+/// Sends one call on a new connection. Returns the response, and the duration of the request
+/// without the connection setup.
 
 async fn call_by(
     tls: Option<&Tls>,
@@ -499,11 +475,8 @@ async fn call_by(
             None => Box::new(stream),
             Some(tls) => {
                 let host = stream.peer_addr()?.ip().into();
-                Box::new(
-                    tokio_rustls::TlsConnector::from(Arc::clone(&tls.client))
-                        .connect(host, stream)
-                        .await?,
-                )
+                let connector = tokio_rustls::TlsConnector::from(Arc::clone(&tls.client));
+                Box::new(connector.connect(host, stream).await?)
             }
         };
         let scheme = if tls.is_some() { "https" } else { "http" };
@@ -518,8 +491,7 @@ async fn call_by(
                 .unwrap();
         let begun = Instant::now();
         let (answer, mut send) = sender.send_request(request, false).map_err(other)?;
-        let framed = [&[0][..], &u32::try_from(body.len()).unwrap().to_be_bytes(), body].concat();
-        send.send_data(framed.into(), true).map_err(other)?;
+        send.send_data(grpc_frame(body), true).map_err(other)?;
         let answer = answer.await.map_err(other)?;
         let early = answer.headers().get("grpc-status").cloned();
         let mut incoming = answer.into_body();
@@ -542,10 +514,10 @@ async fn call_by(
         .map_err(|_| std::io::ErrorKind::TimedOut)?
 }
 
-/// Like [`call`], but blocks. This is for callers outside a runtime.
+/// Sends one call without TLS, and blocks until it is answered.
 pub fn call_now(target: SocketAddr, method: &str, body: &[u8]) -> std::io::Result<Vec<u8>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(call(&target.to_string(), method, body)).map(|(answer, _)| answer)
+    let answered = super::runtime().block_on(call_by(None, &target.to_string(), method, body));
+    answered.map(|(answer, _)| answer)
 }
 
 /// Returns a sample in the format of old (Go) bots.
@@ -554,7 +526,7 @@ pub fn sample(from: &str, to: &str, key: u64, value: &str, ts: i64) -> Message {
     names.varint(3, key).bytes(4, value.as_bytes()).varint(5, ts as u64)
 }
 
-impl Original {
+impl OldBot {
     pub fn start(name: &str, target: SocketAddr, targets: &[String]) -> Self {
         Self::start_with(name, target, targets, None)
     }
@@ -577,9 +549,7 @@ impl Original {
         let listener = std::net::TcpListener::bind(target).unwrap();
         listener.set_nonblocking(true).unwrap();
         let thread = std::thread::spawn(move || {
-            let runtime =
-                tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-            runtime.block_on(async move {
+            super::runtime().block_on(async move {
                 let listener = tokio::net::TcpListener::from_std(listener).unwrap();
                 tokio::spawn(me.clone().join(targets));
                 tokio::spawn(me.clone().ping_one());
@@ -601,13 +571,13 @@ impl Original {
 
     /// Starts a double that has already joined and is now stuck.
     pub fn stuck_on(name: &str, address: IpAddr) -> Self {
-        let original = Self::start_on(name, address, &[]);
-        original.state().stuck = true;
-        original
+        let old_bot = Self::start_on(name, address, &[]);
+        old_bot.state().stuck = true;
+        old_bot
     }
 
     pub fn start_on(name: &str, address: IpAddr, targets: &[String]) -> Self {
-        Self::start(name, SocketAddr::new(address, super::free_ports(address, 1)[0]), targets)
+        Self::start(name, super::free_port_at(address), targets)
     }
 
     pub fn state(&self) -> MutexGuard<'_, State> {
@@ -646,7 +616,7 @@ impl Original {
     }
 }
 
-impl Drop for Original {
+impl Drop for OldBot {
     fn drop(&mut self) {
         self.stop();
     }

@@ -1,11 +1,10 @@
 //! Tests that commands on a host with the installed package find the local bot without flags.
 
-#![allow(clippy::unwrap_used)]
-
 use std::process::Command;
 
 use crate::support::lab::{Lab, ip};
 use crate::support::tools::said;
+use crate::support::{assert_contains, without_settings};
 
 /// The script uses a separate `/etc` that has only the files of the package and its unit.
 const SCRIPT: &str = r#"
@@ -36,14 +35,10 @@ fn the_bot_of_the_package_is_found_without_any_flag() {
     assert!(ip(&format!("-n {host} route add default via {a}.{b}.{c}.254")));
     let mut command = Command::new("ip");
     command.args(["netns", "exec", host, "sh", "-c", SCRIPT, env!("CARGO_BIN_EXE_canary-bot")]);
-    for (name, _) in std::env::vars_os() {
-        if ["MESH_", "CANARY_"].iter().any(|ours| name.to_string_lossy().starts_with(ours)) {
-            command.env_remove(name);
-        }
-    }
+    without_settings(&mut command);
     let (_, text) = said(&mut command);
     let node = format!("owl\talive\t{address}:8081\tthis bot");
-    for expected in [
+    let expected = [
         &format!("as root: {node}"),
         &format!(
             "as another user: canary-bot: http://{address}:8080 wants a token, and this user may not read /etc/canary-bot/api-token"
@@ -53,7 +48,6 @@ fn the_bot_of_the_package_is_found_without_any_flag() {
         "a probe by another user: without the certificates and the mesh token of the bot on this host: ",
         &format!("without a route: {node}"),
         "without a bot: canary-bot: no bot answers on this host",
-    ] {
-        assert!(text.contains(expected), "{expected} is missing in:\n{text}");
-    }
+    ];
+    assert_contains(&text, &expected);
 }

@@ -3,39 +3,23 @@
 //!
 //! If a program is missing, its test is skipped. In CI, it fails.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
-
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
-use support::lab::{Lab, inside};
-use support::pki::{Authority, Directory, GOOD};
-use support::tools::skip;
-use support::{Plan, beside_others, free_ports, plans, settle, wait};
+use crate::support::lab::{Lab, inside};
+use crate::support::pki::{Authority, Directory, GOOD};
+use crate::support::tools::skip;
+use crate::support::{beside_others, eventually, free_ports, mesh_of, plans, secs};
 
 /// A proxy process, which is stopped on drop.
-struct Edge(Child);
+struct Proxy(Child);
 
-impl Drop for Edge {
+impl Drop for Proxy {
     fn drop(&mut self) {
         // SIGTERM lets the proxy stop its own child processes.
         let _ = Command::new("kill").arg(self.0.id().to_string()).status();
         let _ = self.0.wait();
     }
-}
-
-fn is_there(program: &str) -> bool {
-    let found = Command::new(program)
-        .arg(if program == "caddy" { "version" } else { "-v" })
-        .output()
-        .is_ok();
-    if !found {
-        skip(&format!("{program} is not installed"));
-    }
-    found
 }
 
 /// Starts two bots that have only the proxy addresses of each other. `configure` writes the proxy
@@ -45,7 +29,7 @@ fn form_a_mesh_behind(
     arguments: impl Fn(&str) -> Vec<String>,
     configure: impl Fn(&Directory, &[(SocketAddr, SocketAddr)]) -> String,
 ) {
-    if !is_there(program) {
+    if crate::support::tools::program(program).is_none() {
         return;
     }
     let _turn = beside_others();
@@ -73,27 +57,16 @@ fn form_a_mesh_behind(
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    let _edge = Edge(child);
+    let _proxy = Proxy(child);
     for (plan, (front, _)) in plans.iter_mut().zip(&routes) {
         plan.seeds = routes.iter().map(|(front, _)| front.to_string()).collect();
-        plan.add(&[
-            "--ca-cert-path",
-            &ca,
-            "--join-address",
-            &front.to_string(),
-            "--mesh-token",
-            "of-the-mesh",
-        ]);
+        plan.add(&["--ca-cert-path", &ca, "--join-address", &front.to_string()]);
+        plan.add(&["--mesh-token", "of-the-mesh"]);
     }
-    let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    settle(&bots);
+    let bots = mesh_of(&plans);
     for bot in &bots {
         let through_tls = || bot.metric("canary_probe_phase_duration_seconds_sum", "tls") > 0.0;
-        assert!(
-            wait(Duration::from_secs(10), through_tls).is_some(),
-            "{} measured no TLS",
-            bot.name()
-        );
+        eventually!(secs(10), through_tls, "{} measured no TLS", bot.name());
     }
 }
 

@@ -3,36 +3,33 @@
 //! on time, the resources must be freed, and everything must be counted.
 
 #![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
-use support::puppet::{
-    Message, Puppet, call, fingerprint, frame, heard, node, packed_roster, refused,
+use crate::support::puppet::{
+    Message, Puppet, call, fingerprint, frame, heard, join_request, node, packed_roster, refused,
 };
-use support::{Bot, Plan, TOKEN, alone, counted, failures, get, own_address, plans, settle, wait};
+use crate::support::{
+    Bot, Plan, TOKEN, alone, counted, eventually, failures, get, own_address, plans_with, runtime,
+    secs, settle, wait,
+};
+use bytes::Bytes;
 
 const LIMITS: &str = "ulimit -n 1024; ulimit -d 262144";
-const SOON: Duration = Duration::from_secs(15);
+const SOON: Duration = secs(15);
 /// The longest timeout that applies to these attacks is that of API responses, 20 s.
-const HELD_FOR: Duration = Duration::from_secs(60);
+const HELD_FOR: Duration = secs(60);
 
 /// The attacked bot, a second bot, and the mesh port of the first one.
-struct Siege {
+struct Victim {
     bots: Vec<Bot>,
     port: SocketAddr,
 }
 
-impl Siege {
+impl Victim {
     fn begin() -> Self {
-        let mut plans = plans(2);
-        for plan in &mut plans {
-            plan.add(&["--probe-interval", "500ms"]);
-        }
+        let plans = plans_with(2, &["--probe-interval", "500ms"]);
         let bots = vec![plans[0].start_limited(LIMITS), plans[1].start()];
         settle(&bots);
         let port = plans[0].mesh();
@@ -60,7 +57,7 @@ impl Siege {
         assert!(on_time.is_some(), "{what}: nothing is measured");
         let during = self.bots[0].memory_kb("VmRSS:");
         drop(held);
-        let back = wait(Duration::from_secs(60), || {
+        let back = wait(secs(60), || {
             self.bots[0].memory_kb("VmRSS:") < 110_000
                 && get(api, "/livez").is_ok_and(|answer| answer.status == 200)
         });
@@ -80,7 +77,7 @@ impl Siege {
 async fn connect_from(number: u8, to: SocketAddr) -> Option<tokio::net::TcpStream> {
     let socket = tokio::net::TcpSocket::new_v4().ok()?;
     socket.bind(SocketAddr::from((Ipv4Addr::new(127, 201, 0, number + 1), 0))).ok()?;
-    tokio::time::timeout(Duration::from_secs(2), socket.connect(to)).await.ok()?.ok()
+    tokio::time::timeout(secs(2), socket.connect(to)).await.ok()?.ok()
 }
 
 /// Runs an attack in the background until the returned runtime is dropped.
@@ -122,20 +119,20 @@ async fn half_uploads(to: SocketAddr, connections: u8, streams: usize, bytes: us
 #[test]
 fn half_uploads_take_bounded_memory() {
     let _turn = alone();
-    let mut siege = Siege::begin();
-    siege.endure(
+    let mut victim = Victim::begin();
+    victim.endure(
         "40 connections with 16 half messages of 570 kB each",
         "mesh_overdrawn",
         |port, _| beside(half_uploads(port, 40, 16, 570_000)),
     );
-    siege.endure("again", "malformed", |port, _| beside(half_uploads(port, 40, 16, 570_000)));
+    victim.endure("again", "malformed", |port, _| beside(half_uploads(port, 40, 16, 570_000)));
 }
 
 #[test]
 fn rows_of_ghosts_take_bounded_memory() {
     let _turn = alone();
-    let mut siege = Siege::begin();
-    siege.endure("800 ghosts with a roster of 4,000 names each", "rows_full", |port, _| {
+    let mut victim = Victim::begin();
+    victim.endure("800 ghosts with a roster of 4,000 names each", "rows_full", |port, _| {
         let liar = Puppet::start("liar", own_address(), 1);
         assert_eq!(liar.join(port), Some(1));
         let nowhere = own_address();
@@ -145,19 +142,19 @@ fn rows_of_ghosts_take_bounded_memory() {
             let names: Vec<_> = (0..4000).map(|index| format!("{number:03x}{index:03x}")).collect();
             let frame = frame(1, &fingerprint(&names).to_le_bytes(), 1, &refused(4000));
             let row = Message::default().fixed(1, 1 << 40 | number).message(2, &frame);
-            let told = Message::default().message(5, &heard(&ghost, 1, 0)).message(6, &row);
-            let _ = liar.gossip(port, &told);
+            let gossip = Message::default().message(5, &heard(&ghost, 1, 0)).message(6, &row);
+            let _ = liar.gossip(port, &gossip);
             let _ = liar.gossip(port, &Message::default().bytes(7, &packed_roster(&names)));
         }
         liar
     });
-    let nodes = siege.bots[0].nodes().unwrap();
+    let nodes = victim.bots[0].nodes().unwrap();
     assert!(
         !nodes.iter().any(|name| name.starts_with("ghost")),
         "names that never answered are listed"
     );
     assert!(
-        (counted(&siege.bots[0], "canary_probe_interval_seconds") - 0.5).abs() < 0.01,
+        (counted(&victim.bots[0], "canary_probe_interval_seconds") - 0.5).abs() < 0.01,
         "they stretch the interval"
     );
 }
@@ -191,20 +188,16 @@ async fn unread(to: SocketAddr, connections: u8, streams: usize, path: &'static 
 #[test]
 fn answers_that_are_not_read_end_their_connections() {
     let _turn = alone();
-    let mut siege = Siege::begin();
+    let mut victim = Victim::begin();
     for (what, path, window) in [
         ("100 connections that read no /livez", "/livez", 0),
         ("100 connections that read no /metrics", "/metrics", 1),
     ] {
-        siege.endure(what, "api_unread", |_, api| {
+        victim.endure(what, "api_unread", |_, api| {
             let attack = beside(unread(api, 100, 16, path, window));
             // The port refuses some clients, and accepts others again after 20 s.
-            assert!(
-                wait(Duration::from_secs(60), || get(api, "/livez")
-                    .is_ok_and(|answer| answer.status == 200))
-                .is_some(),
-                "{what}"
-            );
+            let lives = || get(api, "/livez").is_ok_and(|answer| answer.status == 200);
+            eventually!(secs(60), lives, "{what}");
             attack
         });
     }
@@ -213,9 +206,9 @@ fn answers_that_are_not_read_end_their_connections() {
 #[test]
 fn idle_connections_of_one_address_leave_descriptors_for_all_else() {
     let _turn = alone();
-    let mut siege = Siege::begin();
-    siege.endure("1,100 idle connections", "mesh_address_full", |port, api| {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let mut victim = Victim::begin();
+    victim.endure("1,100 idle connections", "mesh_address_full", |port, api| {
+        let runtime = runtime();
         let held = runtime.block_on(async {
             let mut held = Vec::new();
             for _ in 0..1100 {
@@ -226,22 +219,22 @@ fn idle_connections_of_one_address_leave_descriptors_for_all_else() {
         assert_eq!(get(api, "/livez").unwrap().status, 200, "the API has no descriptor");
         (held, runtime)
     });
-    let warnings = siege.bots[0].logged().matches("cannot accept").count();
+    let warnings = victim.bots[0].logged().matches("cannot accept").count();
     assert!(warnings <= 2, "{warnings} lines of one kind");
 }
 
 #[test]
 fn a_flood_of_joins_keeps_no_newcomer_of_another_address_out() {
     let _turn = alone();
-    let mut siege = Siege::begin();
-    siege.endure("joins of one address, 100 a second", "joins_limited", |port, _| {
+    let mut victim = Victim::begin();
+    victim.endure("joins of one address, 100 a second", "joins_limited", |port, _| {
         let nobody = own_address();
         beside(async move {
             for number in 0_u64.. {
                 tokio::task::spawn_blocking(move || {
                     let joiner =
                         node(&format!("flood-{number}"), &format!("{nobody}:9"), 1, number + 1);
-                    let _ = call(port, "Join", &Message::default().message(1, &joiner).0);
+                    let _ = call(port, "Join", &join_request(&joiner));
                 });
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
@@ -252,11 +245,11 @@ fn a_flood_of_joins_keeps_no_newcomer_of_another_address_out() {
 #[test]
 fn compressed_requests_are_refused_on_the_mesh_port() {
     let _turn = alone();
-    let siege = Siege::begin();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let victim = Victim::begin();
+    let runtime = runtime();
     let ask = |path: &str, header: Option<(&str, &str)>| {
         runtime.block_on(async {
-            let stream = tokio::net::TcpStream::connect(siege.port).await.unwrap();
+            let stream = tokio::net::TcpStream::connect(victim.port).await.unwrap();
             let (sender, connection) =
                 h2::client::Builder::new().handshake::<_, Bytes>(stream).await.unwrap();
             tokio::spawn(connection);
@@ -297,26 +290,28 @@ fn compressed_requests_are_refused_on_the_mesh_port() {
 }
 
 /// Returns the answer of a bot to a join request with a target on another host.
-fn told(port: SocketAddr, target: &str) -> String {
+fn join_answer(port: SocketAddr, target: &str) -> String {
     let joiner = node("scanner", target, 1, 77);
-    let (_, answer) = call(port, "Join", &Message::default().message(1, &joiner).0).unwrap();
+    let (_, answer) = call(port, "Join", &join_request(&joiner)).unwrap();
     String::from_utf8_lossy(&answer).into_owned()
 }
 
 #[test]
 fn the_answer_to_a_joiner_reveals_nothing_about_other_hosts() {
     let _turn = alone();
-    let siege = Siege::begin();
+    let victim = Victim::begin();
     let nobody = own_address();
-    let (closed, unknown) =
-        (told(siege.port, &format!("{nobody}:9")), told(siege.port, "no-such-name.invalid:80"));
+    let (closed, unknown) = (
+        join_answer(victim.port, &format!("{nobody}:9")),
+        join_answer(victim.port, "no-such-name.invalid:80"),
+    );
     let silent = std::net::TcpListener::bind((nobody, 0)).unwrap();
-    let open = told(siege.port, &silent.local_addr().unwrap().to_string());
+    let open = join_answer(victim.port, &silent.local_addr().unwrap().to_string());
     for answer in [&closed, &unknown, &open] {
         assert!(answer.contains("no connection"), "{answer:?}");
     }
     // A bot with an external address does not connect to loopback for others. This bot does,
     // because its whole mesh is on loopback.
-    let plan: &Plan = &siege.bots[0].plan;
+    let plan: &Plan = &victim.bots[0].plan;
     assert!(plan.address.is_loopback());
 }

@@ -1,28 +1,27 @@
 //! Tests a mesh with mutual TLS with third-party clients: openssl, curl, grpcio and buf. Captures
 //! its traffic with tcpdump.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-use crate::support;
-
 use std::net::{IpAddr, SocketAddr};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use support::pki::{Authority, Directory, GOOD, Kind, flags, mutual};
-use support::tools::{buf, program, python, said, skip};
-use support::{Bot, Plan, TOKEN, beside_others, plans, settle, wait};
+use crate::support::pki::{Authority, Directory, GOOD, Kind, flags, mutual};
+use crate::support::tools::{buf, program, python, run_with_input, said, skip};
+use crate::support::{
+    Bot, Plan, TOKEN, assert_contains, beside_others, eventually, get, mesh_of, plans, secs,
+    settle, stderr, stdout,
+};
 
-const SOON: Duration = Duration::from_secs(10);
+const SOON: Duration = secs(10);
 
 /// Two bots with mutual TLS, and an external client with different kinds of certificates.
-struct Stage {
+struct SecuredMesh {
     directory: Directory,
     plans: Vec<Plan>,
     bots: Vec<Bot>,
 }
 
-impl Stage {
+impl SecuredMesh {
     fn new() -> Self {
         let (directory, authority) = (Directory::new(), Authority::new("the authority"));
         let other = Authority::new("the authority");
@@ -43,8 +42,7 @@ impl Stage {
             write(name, &authority, kind);
         }
         write("foreign", &other, GOOD);
-        let bots: Vec<_> = plans.iter().map(Plan::start).collect();
-        settle(&bots);
+        let bots = mesh_of(&plans);
         Self { directory, plans, bots }
     }
 
@@ -67,54 +65,27 @@ fn openssl_is_admitted_only_with_a_valid_certificate() {
     if program("openssl").is_none() {
         return;
     }
-    let stage = Stage::new();
+    let secured = SecuredMesh::new();
     let dial = |own: Option<&str>, ca: &str, more: &[&str]| {
         let mut command = program("openssl").unwrap();
-        command.args([
-            "s_client",
-            "-connect",
-            &stage.mesh().to_string(),
-            "-CAfile",
-            &stage.file(ca),
-            "-verify_return_error",
-            "-alpn",
-            "h2",
-        ]);
+        command.args(["s_client", "-connect", &secured.mesh().to_string()]);
+        command.args(["-CAfile", &secured.file(ca), "-verify_return_error", "-alpn", "h2"]);
         if let Some(own) = own {
-            command.args([
-                "-cert",
-                &stage.file(&format!("{own}.pem")),
-                "-key",
-                &stage.file(&format!("{own}-key.pem")),
-            ]);
+            command.args(["-cert", &secured.file(&format!("{own}.pem"))]);
+            command.args(["-key", &secured.file(&format!("{own}-key.pem"))]);
         }
         // The client reads until the peer closes the connection, because a refusal arrives after
         // the client's part of the handshake.
         command.args(more).arg("-ign_eof").env("SSL_CERT_DIR", "/nonexistent");
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
         // This line is not valid HTTP/2. The bot answers an admitted client with an error frame and
         // closes the connection.
-        std::io::Write::write_all(
-            &mut child.stdin.take().unwrap(),
-            b"GET / HTTP/1.1\r\n\r\n\r\n\r\n",
-        )
-        .unwrap();
-        let output = child.wait_with_output().unwrap();
-        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+        let output = run_with_input(&mut command, b"GET / HTTP/1.1\r\n\r\n\r\n\r\n");
+        stdout(&output) + &stderr(&output)
     };
     for version in ["-tls1_2", "-tls1_3"] {
         let text = dial(Some("good"), "ca.pem", &[version]);
-        assert!(
-            text.contains("Verify return code: 0 (ok)")
-                && text.contains("ALPN protocol: h2")
-                && !text.contains("alert"),
-            "{text}"
-        );
+        assert_contains(&text, &["Verify return code: 0 (ok)", "ALPN protocol: h2"]);
+        assert!(!text.contains("alert"), "{text}");
         let alert = |own: Option<&str>, expected: &[&str]| {
             let text = dial(own, "ca.pem", &[version]);
             assert!(expected.iter().any(|alert| text.contains(alert)), "{version} {own:?}: {text}");
@@ -155,31 +126,19 @@ fn curl_needs_the_token_and_the_authority_and_no_certificate_for_the_api() {
     if program("curl").is_none() {
         return;
     }
-    let stage = Stage::new();
+    let secured = SecuredMesh::new();
     let ask = |url: String, more: &[&str]| {
-        said(
-            program("curl")
-                .unwrap()
-                .args([
-                    "-sS",
-                    "--max-time",
-                    "5",
-                    "-o",
-                    "/dev/null",
-                    "-w",
-                    "%{http_code} %{http_version}",
-                ])
-                .arg(url)
-                .args(more),
-        )
+        let mut curl = Command::new("curl");
+        curl.args(["-sS", "--max-time", "5", "-o", "/dev/null"]);
+        said(curl.args(["-w", "%{http_code} %{http_version}", &url]).args(more))
     };
-    let (ca, api, mesh) = (stage.file("ca.pem"), stage.api(), stage.mesh());
+    let (ca, api, mesh) = (secured.file("ca.pem"), secured.api(), secured.mesh());
     let token = format!("Authorization: Bearer {TOKEN}");
     let nodes = format!("https://{api}/api/v1/nodes");
     assert_eq!(ask(nodes.clone(), &["--cacert", &ca, "-H", &token]).1, "200 2");
     assert_eq!(ask(nodes.clone(), &["--cacert", &ca, "-H", &token, "--http1.1"]).1, "200 1.1");
     assert_eq!(ask(nodes.clone(), &["--cacert", &ca]).1, "401 2");
-    let (done, text) = ask(nodes, &["--cacert", &stage.file("other-ca.pem"), "-H", &token]);
+    let (done, text) = ask(nodes, &["--cacert", &secured.file("other-ca.pem"), "-H", &token]);
     assert!(!done && text.starts_with("000"), "{text}");
     // The API port answers plain HTTP only with a hint.
     assert_eq!(ask(format!("http://{api}/livez"), &[]).1, "400 1.1");
@@ -196,8 +155,8 @@ fn grpcio_and_buf_call_the_mesh_only_with_a_valid_certificate() {
     if python().is_none() || buf().is_none() {
         return;
     }
-    let stage = Stage::new();
-    let script = stage.directory.write(
+    let secured = SecuredMesh::new();
+    let script = secured.directory.write(
         "call.py",
         r#"
 import sys, grpc
@@ -215,33 +174,20 @@ except grpc.RpcError as error:
     );
     let proto = concat!(env!("CARGO_MANIFEST_DIR"), "/../../proto");
     let ask = |own: Option<&str>, ca: &str| {
-        let files = own
-            .map(|own| (stage.file(&format!("{own}.pem")), stage.file(&format!("{own}-key.pem"))));
+        let files = own.map(|own| {
+            (secured.file(&format!("{own}.pem")), secured.file(&format!("{own}-key.pem")))
+        });
         let (certificate, key) = files.clone().unwrap_or(("-".to_owned(), "-".to_owned()));
-        let by_grpcio = said(python().unwrap().args([
-            &script,
-            &stage.mesh().to_string(),
-            &stage.file(ca),
-            &certificate,
-            &key,
-        ]));
+        let (mesh, ca) = (secured.mesh().to_string(), secured.file(ca));
+        let by_grpcio = said(python().unwrap().args([&script, &mesh, &ca, &certificate, &key]));
         let mut command = buf().unwrap();
-        command.args([
-            "curl",
-            "--schema",
-            proto,
-            "--protocol",
-            "grpc",
-            "--cacert",
-            &stage.file(ca),
-            "--data",
-            "{}",
-        ]);
+        command.args(["curl", "--schema", proto, "--protocol", "grpc"]);
+        command.args(["--cacert", &ca, "--data", "{}"]);
         if let Some((certificate, key)) = &files {
             command.args(["--cert", certificate, "--key", key]);
         }
         let by_buf =
-            said(command.arg(format!("https://{}/mesh.v2.MeshService/Identify", stage.mesh())));
+            said(command.arg(format!("https://{}/mesh.v2.MeshService/Identify", secured.mesh())));
         [("grpcio", by_grpcio), ("buf", by_buf)]
     };
     for (client, (done, text)) in ask(Some("good"), "ca.pem") {
@@ -268,24 +214,13 @@ except grpc.RpcError as error:
 fn captured(directory: &Directory, address: IpAddr, live: impl FnOnce()) -> Vec<u8> {
     let file = directory.path("capture.pcap");
     let mut capture = Command::new("tcpdump");
-    capture.args([
-        "-i",
-        "lo",
-        "-U",
-        "--immediate-mode",
-        "-w",
-        &file,
-        "-s",
-        "0",
-        "-B",
-        "16384",
-        "host",
-        &address.to_string(),
-    ]);
+    capture.args(["-i", "lo", "-U", "--immediate-mode", "-s", "0", "-B", "16384"]);
+    capture.args(["-w", &file, "host", &address.to_string()]);
     let mut capture =
         capture.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-    assert!(
-        wait(SOON, || std::fs::metadata(&file).is_ok_and(|file| file.len() >= 24)).is_some(),
+    eventually!(
+        SOON,
+        || std::fs::metadata(&file).is_ok_and(|file| file.len() >= 24),
         "tcpdump does not begin"
     );
     live();
@@ -312,7 +247,7 @@ fn nothing_is_plain_on_the_wire() {
     };
     let mesh = |bots: &[Bot]| {
         settle(bots);
-        assert_eq!(support::get(bots[0].api(), "/api/v1/nodes").unwrap().status, 200);
+        assert_eq!(get(bots[0].api(), "/api/v1/nodes").unwrap().status, 200);
     };
     let directory = Directory::new();
     let open = plans(2);
