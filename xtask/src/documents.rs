@@ -196,13 +196,13 @@ fn flags_and_metrics_exist(root: &Path) -> Vec<String> {
     let read = |path: &PathBuf| fs::read_to_string(path).unwrap_or_default();
     let of_flag = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     let of_metric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
-    let told: String = files_below(root, &["crates/bot/tests/golden"], "txt")
+    let help: String = files_below(root, &["crates/bot/tests/golden"], "txt")
         .iter()
         .filter(|path| path.to_string_lossy().contains("help"))
         .chain(&files_below(root, &["crates/sim/tests/golden"], "txt"))
         .map(read)
         .collect();
-    let mut flags = words_with(&told, "--", of_flag);
+    let mut flags = words_with(&help, "--", of_flag);
     flags.extend(FOREIGN_FLAGS.split(' '));
     let reference = read(&root.join("docs/metrics.md"));
     let families = words_with(&reference, "canary_", of_metric);

@@ -78,8 +78,8 @@ fn builds_nothing_again(root: &Path) -> bool {
     println!("==> cargo build, which has nothing to do");
     let output = Command::new(env!("CARGO")).arg("build").current_dir(root).output();
     let Ok(output) = output else { return false };
-    let told = String::from_utf8_lossy(&output.stderr);
-    let compiled: Vec<_> = told.lines().filter(|line| line.contains("Compiling")).collect();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let compiled: Vec<_> = stderr.lines().filter(|line| line.contains("Compiling")).collect();
     if !compiled.is_empty() {
         eprintln!("a build after `cargo test` compiled again:\n{}", compiled.join("\n"));
     }

@@ -72,7 +72,7 @@ const BANS: &[(&str, &str, &str, &str)] = &[
         "crates/node/src",
         "pb::",
         "transport,/v1/",
-        "generated types stop at the transport, and at the bridge to the original",
+        "generated types stop at the transport, and at the bridge to old bots",
     ),
     ("crates/api/src", "canary_node::", "", "node and api meet in bot"),
     ("crates", "process::exit", "", "only main ends the process"),
@@ -125,14 +125,14 @@ fn arrows(root: &Path) -> Vec<String> {
         };
         for dependency in package["dependencies"].as_array().into_iter().flatten() {
             let used = dependency["name"].as_str().unwrap_or_default();
-            let ours = ARROWS.iter().any(|(known, _)| *known == used);
+            let is_own = ARROWS.iter().any(|(known, _)| *known == used);
             // Tests may use more crates, because nothing depends on tests.
             let in_tests = dependency["kind"].as_str() == Some("dev");
-            if ours && !in_tests && !may_use.contains(&used) {
+            if is_own && !in_tests && !may_use.contains(&used) {
                 problems.push(format!("{name} must not use {used}"));
             }
             let foreign = DECIDES.iter().find(|(decides, _)| *decides == name);
-            if let Some((_, may_use)) = foreign.filter(|_| !ours && !in_tests)
+            if let Some((_, may_use)) = foreign.filter(|_| !is_own && !in_tests)
                 && !may_use.contains(&used)
             {
                 problems.push(format!("{name} must not use {used}: of others {may_use:?} alone"));

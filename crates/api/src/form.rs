@@ -173,11 +173,11 @@ mod tests {
             let asked = HeaderMap::from_iter([(header::ACCEPT, accept)]);
             Form::wanted(&asked).content_type(&asked)
         };
-        let told = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-        assert_eq!(answered("application/openmetrics-text;version=1.0.0"), told);
+        let expected = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+        assert_eq!(answered("application/openmetrics-text;version=1.0.0"), expected);
         assert_eq!(
             answered("application/openmetrics-text;version=1.0.0;escaping=allow-utf-8"),
-            format!("{told}; escaping=underscores")
+            format!("{expected}; escaping=underscores")
         );
         assert_eq!(
             answered("text/plain;version=0.0.4;escaping=dots"),

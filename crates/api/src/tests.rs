@@ -130,7 +130,7 @@ impl Mesh {
     }
 
     /// Simulates a bot whose main loop is stuck.
-    fn wedge(&self) {
+    fn stall(&self) {
         self.is_wedged.store(true, Ordering::Relaxed);
     }
 

@@ -415,14 +415,15 @@ fn unmeasured(question: &Question<'_>, there: &History, gaps: &[Range<Wall>]) ->
 }
 
 /// The most periods that a sentence lists.
-const GAPS_TOLD: usize = 3;
+const GAPS_NAMED_MAX: usize = 3;
 
 fn spell(question: &Question<'_>, gaps: &[Range<Wall>]) -> String {
-    let mut told: Vec<_> = gaps.iter().take(GAPS_TOLD).map(|gap| question.between(gap)).collect();
-    if gaps.len() > GAPS_TOLD {
-        told.push(format!("in {} more periods", gaps.len() - GAPS_TOLD));
+    let mut parts: Vec<_> =
+        gaps.iter().take(GAPS_NAMED_MAX).map(|gap| question.between(gap)).collect();
+    if gaps.len() > GAPS_NAMED_MAX {
+        parts.push(format!("in {} more periods", gaps.len() - GAPS_NAMED_MAX));
     }
-    match told.split_last() {
+    match parts.split_last() {
         Some((last, [])) => last.clone(),
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
         None => String::new(),

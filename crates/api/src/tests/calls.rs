@@ -44,7 +44,7 @@ async fn health_needs_no_token_and_follows_the_loop() {
         assert!(status == StatusCode::OK && shown.contains("SERVING"), "{shown}");
     }
     assert_eq!(health("api.v1.Odd").await.0, StatusCode::NOT_FOUND);
-    api.mesh.wedge();
+    api.mesh.stall();
     let (status, shown) = health("").await;
     assert!(status == StatusCode::OK && shown.contains("NOT_SERVING"), "{shown}");
 }

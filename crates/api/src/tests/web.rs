@@ -81,7 +81,7 @@ async fn a_bot_is_alive_while_its_loop_runs() {
         let ask = async || api.send(Request::get(path)).await;
         assert_eq!(bytes(ask().await).await, b"ok\n");
     }
-    api.mesh.wedge();
+    api.mesh.stall();
     for path in ["/livez", "/readyz"] {
         let response = api.send(Request::get(path)).await;
         assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);

@@ -15,12 +15,13 @@ use serde_json::Value;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
+use super::Problem;
 use super::answer::answer;
 use super::live::{Marked, Topic};
+use super::notes::{self, MARK_CHARS_MAX, is_label};
 use super::paging::Limit;
 use super::past::{notes_of, period_of};
 use super::views::Event;
-use super::{Problem, notes};
 use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -123,14 +124,6 @@ async fn recorded(
     events.sort_by_key(|(_, at, _)| *at);
     let events: Vec<_> = events.into_iter().map(|(.., event)| event).collect();
     serde_json::json!({ "events": events, "next_after": next_after })
-}
-
-/// The maximum length of a mark in characters. A mark is a label in a graph, not a report.
-const MARK_CHARS_MAX: usize = 200;
-
-/// Whether a text can be a mark.
-pub(super) fn is_label(text: &str) -> bool {
-    (1..=MARK_CHARS_MAX).contains(&text.chars().count()) && !text.chars().any(is_invisible)
 }
 
 /// A change that people made to the network.

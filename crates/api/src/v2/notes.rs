@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::{NodeName, Wall};
+use canary_core::{NodeName, Wall, is_invisible};
 use canary_history::Record;
 use canary_insight::Id;
 use serde_json::Value;
 
-use super::events::is_label;
 use super::past::Episode;
 use crate::PeerMark;
 
@@ -19,6 +18,14 @@ const RUN_SEQUENCES: u64 = 1_000_000;
 /// A run that lasted longer than this has found the incidents of the run before again, if they were
 /// not over.
 const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(60);
+
+/// The maximum length of a mark in characters. A mark is a label in a graph, not a report.
+pub(super) const MARK_CHARS_MAX: usize = 200;
+
+/// Whether a text can be a mark.
+pub(super) fn is_label(text: &str) -> bool {
+    (1..=MARK_CHARS_MAX).contains(&text.chars().count()) && !text.chars().any(is_invisible)
+}
 
 /// The recorded events with their times.
 pub(super) fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Value)> {

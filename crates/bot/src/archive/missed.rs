@@ -102,8 +102,8 @@ impl Archive {
         let source = &member.record.name;
         let theirs = self.request(member, source, &notes(source)).await?;
         let busy = || RecallError::Unanswered(me.clone(), "it has too many requests".to_owned());
-        let ours = self.read(notes(me)).await.ok_or_else(busy)?;
-        let mut known = canary_api::marks(&ours, me);
+        let own = self.read(notes(me)).await.ok_or_else(busy)?;
+        let mut known = canary_api::marks(&own, me);
         let mut marks = canary_net::lock(&self.marks);
         known.extend(marks.waiting.iter().cloned());
         let is_same = |one: &PeerMark, other: &PeerMark| {
