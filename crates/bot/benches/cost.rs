@@ -38,31 +38,17 @@ const LOOK: Duration = Duration::from_secs(20);
 struct Done {
     probes: f64,
     exchanges: f64,
+    at: Instant,
 }
 
 impl Done {
     fn by(bots: &[Bot]) -> Self {
         let sum = |name, value| bots.iter().map(|bot| bot.metric(name, value)).sum();
         Self {
+            at: Instant::now(),
             probes: sum("canary_probes_total", "success"),
             exchanges: sum("canary_mesh_messages_total", "exchange"),
         }
-    }
-}
-
-/// The resources that this work used.
-#[derive(Clone, Copy, Debug)]
-struct Used {
-    /// Seconds of CPU.
-    cpu: f64,
-    packets: f64,
-    bytes: f64,
-}
-
-impl Used {
-    fn by(bots: &[Bot]) -> Self {
-        let (bytes, packets) = sent_on_loopback();
-        Self { cpu: bots.iter().map(Bot::cpu).sum(), packets, bytes }
     }
 }
 
@@ -112,16 +98,13 @@ fn main() {
         println!("{}", part.title);
         // Each program runs twice, alternately, because the speed of a machine varies over time.
         for program in programs.iter().chain(&programs) {
-            let bare = bare::cost();
-            println!("  a bare TCP exchange: {:.2} ms of CPU", bare * 1000.0);
-            look(program, part, bare);
+            look(program, part);
         }
     }
 }
 
-/// Starts forty bots, measures them for some time, and prints their resource usage. A bare TCP
-/// exchange takes `bare` seconds of CPU.
-fn look(program: &Path, part: Part, bare: f64) {
+/// Starts forty bots, measures them for some time, and prints their resource usage.
+fn look(program: &Path, part: Part) {
     let directory = Directory::new();
     let mut plans = if part.tls {
         mutual(&directory, &Authority::new("the authority"), BOTS)
@@ -136,16 +119,17 @@ fn look(program: &Path, part: Part, bare: f64) {
     wait(SETTLE, || false);
     // Reading the metrics of the bots uses resources, so this happens outside the measured time.
     let done = Done::by(&bots);
-    let (used, begun) = (Used::by(&bots), Instant::now());
-    wait(LOOK, || false);
-    let (used_after, seconds) = (Used::by(&bots), begun.elapsed().as_secs_f64());
+    let (sent, begun) = (sent_on_loopback(), Instant::now());
+    wait(LOOK / 2, || false);
+    let (sent_after, seconds) = (sent_on_loopback(), begun.elapsed().as_secs_f64());
+    let [bytes, packets] = [0, 1].map(|index| (sent_after[index] - sent[index]) / seconds);
+    let (cpu, [event_loop, blocking]) = cpu_beside_bare_exchanges(&bots);
     let done_after = Done::by(&bots);
     let (calls, allocations) = (system_calls(&bots), allocations(&bots));
-    let (cpu, packets) = (used_after.cpu - used.cpu, used_after.packets - used.packets);
-    let bytes = used_after.bytes - used.bytes;
-    let (probes, exchanges) =
-        (done_after.probes - done.probes, done_after.exchanges - done.exchanges);
-    let each = |figure: f64| figure / seconds / BOTS as f64;
+    let seconds = (done_after.at - done.at).as_secs_f64();
+    let probes = (done_after.probes - done.probes) / seconds;
+    let exchanges = (done_after.exchanges - done.exchanges) / seconds;
+    let each = |figure: f64| figure / BOTS as f64;
     println!("  {}", program.display());
     println!(
         "    a bot: {:.2} % of a core, {:.2} kB/s, {:.1} exchanges/s, {} system calls/s, {} allocations/s",
@@ -156,15 +140,29 @@ fn look(program: &Path, part: Part, bare: f64) {
         shown(allocations.map(|allocations| allocations / BOTS as f64)),
     );
     println!(
-        "    a measurement, mesh included ({:.0}/s): {:.2} ms of CPU ({:.1} times the bare exchange), {:.1} packets, {:.0} bytes, {} system calls, {} allocations",
-        probes / seconds,
+        "    a measurement, mesh included ({probes:.0}/s): {:.2} ms of CPU, {:.1} packets, {:.0} bytes, {} system calls, {} allocations",
         cpu / probes * 1000.0,
-        cpu / probes / bare,
         packets / probes,
         bytes / probes,
-        shown(calls.map(|calls| calls * seconds / probes)),
-        shown(allocations.map(|allocations| allocations * seconds / probes)),
+        shown(calls.map(|calls| calls / probes)),
+        shown(allocations.map(|allocations| allocations / probes)),
     );
+    for (kind, bare) in [("in an event loop", event_loop), ("that blocks", blocking)] {
+        let (times, ms) = (cpu / probes / bare, bare * 1000.0);
+        println!("    {times:.2} times a bare TCP exchange {kind} ({ms:.2} ms)");
+    }
+}
+
+/// Returns the cores that the bots use, and the seconds of CPU for a bare exchange of both kinds.
+/// All run at the same time, because the speed of a machine varies.
+fn cpu_beside_bare_exchanges(bots: &[Bot]) -> (f64, [f64; 2]) {
+    let meshes = [bare::Kind::EventLoop, bare::Kind::Blocking].map(bare::Mesh::start);
+    wait(SECOND, || false);
+    let cpu = || bots.iter().map(Bot::cpu).sum::<f64>();
+    let meters = meshes.each_ref().map(bare::Mesh::meter);
+    let (before, begun) = (cpu(), Instant::now());
+    wait(LOOK, || false);
+    ((cpu() - before) / begun.elapsed().as_secs_f64(), meters.map(|meter| meter()))
 }
 
 fn shown(figure: Option<f64>) -> String {
@@ -172,12 +170,12 @@ fn shown(figure: Option<f64>) -> String {
 }
 
 /// Bytes and packets that the loopback device sent, including headers.
-fn sent_on_loopback() -> (f64, f64) {
+fn sent_on_loopback() -> [f64; 2] {
     let devices = std::fs::read_to_string("/proc/net/dev").unwrap();
     let line = devices.lines().find(|line| line.trim().starts_with("lo:")).unwrap();
     let fields: Vec<f64> =
         line.split(':').nth(1).unwrap().split_whitespace().map(|at| at.parse().unwrap()).collect();
-    (fields[8], fields[9])
+    [fields[8], fields[9]]
 }
 
 /// System calls per second of all bots together. `None` if `perf` is not allowed to count them.

@@ -23,6 +23,11 @@ impl Bucket {
         Self { rate, tokens: rate.burst, filled_at: now }
     }
 
+    /// The most tokens that it holds.
+    pub(crate) fn burst(&self) -> f64 {
+        self.rate.burst
+    }
+
     /// The number of available tokens.
     pub fn level(&mut self, now: Time) -> f64 {
         let gained = now.since(self.filled_at).as_secs_f64() * self.rate.per_second;

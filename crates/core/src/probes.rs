@@ -21,6 +21,10 @@ use crate::series::Timing;
 use crate::time::{ActiveTime, Moment, Time};
 use crate::trace::Flow;
 
+/// The share of its burst up to which an empty budget is refilled. The rest is a reserve, because a
+/// full budget gains nothing while a timer is late.
+const REFILLED_SHARE: f64 = 0.8;
+
 /// Why a probe was ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
@@ -218,6 +222,14 @@ impl Probes {
             Some(wait) if wait > Duration::ZERO => Err(Full::Budget(wait)),
             _ => Ok(()),
         }
+    }
+
+    /// The time until the budget of scheduled probes has most of its burst again.
+    pub(crate) fn refill_time(&mut self, now: Time) -> Duration {
+        let budget = self.lanes[Lane::Schedule as usize].budget.as_mut();
+        budget.map_or(Duration::ZERO, |budget| {
+            budget.wait((budget.burst() * REFILLED_SHARE).max(1.0), now)
+        })
     }
 
     /// Takes a probe from the budget of a lane.

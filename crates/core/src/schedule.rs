@@ -71,6 +71,8 @@ pub(crate) struct Schedule {
     /// first, then those that have waited longest.
     ready: Queue<Slot, (Measured, Time)>,
     delay: Histogram,
+    /// When the latest probe was ordered.
+    fired_at: Time,
     /// How many turns in a row were taken early.
     early: u32,
     /// A search for the largest packet that reaches a node is running. There is one at a time.
@@ -226,24 +228,41 @@ impl Schedule {
     /// Orders the probes that are due, as far as the budget allows. Pairs that were never measured
     /// go first.
     pub(crate) fn fire_ready(&mut self, cx: &mut Context) {
-        let now = cx.now;
         while let Some((_, slot)) = self.ready.first() {
             if cx.probes.under_way() >= cx.load.window() {
                 return;
             }
-            match cx.probes.check(Lane::Schedule, now.time) {
-                Ok(()) => {}
-                Err(Full::Places) => return,
-                Err(Full::Budget(wait)) => {
-                    cx.deadlines
-                        .timers
-                        .set(Timer::Budget, now.time + wait.max(Duration::from_millis(1)));
-                    return;
-                }
+            let allowed_at = self.next_probe_at(cx);
+            if allowed_at > cx.now.time {
+                return cx.deadlines.timers.set(Timer::Budget, allowed_at);
+            }
+            if cx.probes.free(Lane::Schedule) == 0 {
+                return;
             }
             self.ready.cancel(slot);
             self.fire(slot, cx);
         }
+        cx.deadlines.timers.cancel(Timer::Budget);
+    }
+
+    /// When the next probe may begin.
+    ///
+    /// Waking up for a probe costs as much as the probe itself. So if the budget is used up, the
+    /// schedule pauses until it allows several probes. These follow each other, so that they do not
+    /// disturb each other: each waits for the end of the one before, but only for half of the
+    /// average time between two probes.
+    fn next_probe_at(&self, cx: &mut Context) -> Time {
+        let now = cx.now.time;
+        let paused_until = &mut cx.deadlines.turns_paused_until;
+        if *paused_until <= now
+            && matches!(cx.probes.check(Lane::Schedule, now), Err(Full::Budget(_)))
+        {
+            *paused_until = now + cx.probes.refill_time(now);
+        }
+        if cx.probes.under_way() == 0 || !cx.load.keeps_up() {
+            return *paused_until;
+        }
+        (self.fired_at + Duration::from_secs_f64(0.5 / cx.config.probe_rate_max)).max(*paused_until)
     }
 
     /// Measures the next pair now if its turn is near, because waking up for it later costs as much
@@ -287,6 +306,7 @@ impl Schedule {
             return self.give_turn(slot, TurnReason::NotBefore(not_before), cx);
         }
         cx.probes.spend(Lane::Schedule, cx.now.time);
+        self.fired_at = cx.now.time;
         let ordered = cx.order_probe(slot, Purpose::Schedule).is_some();
         if ordered && let Some(member) = cx.members.get_mut(slot) {
             member.probing = true;

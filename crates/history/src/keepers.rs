@@ -3,6 +3,8 @@
 //! All bots that know the same nodes choose the same keepers, so a bot knows which others to ask
 //! about the past of a node that does not answer.
 
+use std::cmp::Reverse;
+
 use canary_core::{Labels, MemberView, NodeName, Snapshot, rendezvous};
 
 /// The least number of keepers of each node. One of them is in another zone, if there is one.
@@ -51,20 +53,22 @@ pub fn keepers<'a>(
     let mut weighed: Vec<_> = candidates
         .iter()
         .filter(|candidate| candidate.name != *source)
-        .map(|candidate| (rendezvous(&candidate.name, source), candidate))
+        .map(|Candidate { name, zone }| (Reverse(rendezvous(name, source)), name, zone.as_deref()))
         .collect();
-    weighed.sort_unstable_by(|(a, x), (b, y)| b.cmp(a).then(x.name.cmp(&y.name)));
-    let is_elsewhere = |candidate: &Candidate| candidate.zone.as_deref() != zone;
-    // If the whole zone fails, a copy remains elsewhere.
-    let first_elsewhere = weighed.iter().position(|(_, candidate)| is_elsewhere(candidate));
-    // A few nodes elsewhere cannot store the rows of all others.
-    let elsewhere = weighed.iter().filter(|(_, candidate)| is_elsewhere(candidate)).count();
-    let have_room = elsewhere * 4 * count >= candidates.len();
-    if let Some(place) = first_elsewhere.filter(|place| *place >= count && have_room) {
-        weighed.swap(count - 1, place);
+    let elsewhere = || weighed.iter().filter(|(.., other)| *other != zone);
+    // If the whole zone fails, a copy remains elsewhere. But a few nodes elsewhere cannot store the
+    // rows of all others.
+    let have_room = elsewhere().count() * 4 * count >= candidates.len();
+    let best_elsewhere = elsewhere().min().copied().filter(|_| have_room);
+    if weighed.len() > count {
+        weighed.select_nth_unstable(count);
+        weighed.truncate(count);
     }
-    weighed.truncate(count);
-    weighed.into_iter().map(|(_, candidate)| &candidate.name).collect()
+    weighed.sort_unstable();
+    if let Some((last, elsewhere)) = weighed.last_mut().zip(best_elsewhere) {
+        *last = elsewhere.max(*last);
+    }
+    weighed.into_iter().map(|(_, name, _)| name).collect()
 }
 
 /// The zone of a node.

@@ -31,6 +31,8 @@ const ATTEMPTS_MAX: u8 = 16;
 pub(crate) struct Matrix {
     nodes: Vec<Option<Node>>,
     index: BTreeMap<NodeName, Index>,
+    /// The index of each node of the latest snapshot, in its order, after that of this bot.
+    order: Vec<Index>,
     /// The node indexes of each roster, in the order of its names.
     places: BTreeMap<RosterId, Arc<[u32]>>,
     /// This bot's own index.
@@ -108,15 +110,25 @@ impl<'a> Observed<'a> {
     }
 }
 
+/// The records of this bot and of all known nodes.
+fn records(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<Record>> {
+    std::iter::once(&snapshot.me).chain(snapshot.nodes().map(|view| &view.record))
+}
+
 impl Matrix {
     /// Reads the new data of a snapshot.
     pub(crate) fn read(&mut self, snapshot: &Snapshot) {
         self.pair_interval = snapshot.pair_interval;
         self.attempts_per_frame = attempts(snapshot.publish_interval, snapshot.pair_interval);
-        self.number(snapshot);
+        if self.has_same_nodes(snapshot) {
+            self.is_renumbered = false;
+            self.freed.clear();
+        } else {
+            self.number(snapshot);
+            self.forget_restarted(snapshot);
+        }
         self.forget_rosters(snapshot);
         let now = snapshot.now.time;
-        self.forget_restarted(snapshot);
         let present = self.present(snapshot);
         let own = Observed {
             record: &snapshot.me,
@@ -143,9 +155,8 @@ impl Matrix {
             turns,
         };
         let has_quality = self.index.len().pow(2) <= QUALITY_PAIRS_MAX;
-        for observed in std::iter::once(own).chain(others) {
+        for (observed, index) in std::iter::once(own).chain(others).zip(self.order.clone()) {
             let Observed { record, can_gossip, row, row_state, .. } = observed;
-            let Some(&index) = self.index.get(&record.name) else { continue };
             let places = row.and_then(|row| self.places_of(row));
             let nodes = self.nodes.len();
             let Some(Some(node)) = self.nodes.get_mut(index) else { continue };
@@ -183,14 +194,18 @@ impl Matrix {
     /// about such a node shows nothing.
     fn present(&self, snapshot: &Snapshot) -> FixedBitSet {
         let mut present = FixedBitSet::with_capacity(self.nodes.len());
-        let others =
-            snapshot.present().filter(|view| view.takes_part).map(|view| &view.record.name);
-        for index in
-            std::iter::once(&snapshot.me.name).chain(others).filter_map(|name| self.index.get(name))
-        {
-            present.set(*index, true);
+        present.insert(self.me);
+        for (view, index) in snapshot.nodes().zip(self.order.iter().skip(1)) {
+            present.set(*index, view.is_listed() && view.takes_part);
         }
         present
+    }
+
+    /// Whether a snapshot has the same nodes as the previous one. Most have, and comparing their
+    /// names takes longer than reading the new rows.
+    fn has_same_nodes(&self, snapshot: &Snapshot) -> bool {
+        let known = self.order.iter().filter_map(|index| self.node(*index));
+        known.map(|node| Arc::as_ptr(&node.record)).eq(records(snapshot).map(Arc::as_ptr))
     }
 
     /// Forgets that restarted nodes failed now and then. A restart shows nothing about the path to
@@ -212,10 +227,8 @@ impl Matrix {
 
     /// Assigns an index to every known node, and frees the indexes of forgotten nodes.
     fn number(&mut self, snapshot: &Snapshot) {
-        let known: BTreeMap<&NodeName, &Arc<Record>> =
-            std::iter::once((&snapshot.me.name, &snapshot.me))
-                .chain(snapshot.nodes().map(|view| (&view.record.name, &view.record)))
-                .collect();
+        let known: BTreeMap<_, _> =
+            records(snapshot).map(|record| (&record.name, record)).collect();
         let gone: Vec<_> = self
             .index
             .iter()
@@ -248,6 +261,7 @@ impl Matrix {
             self.places.clear();
         }
         self.me = self.index.get(&snapshot.me.name).copied().unwrap_or_default();
+        self.order = records(snapshot).filter_map(|record| self.index(&record.name)).collect();
     }
 
     fn places_of(&mut self, row: &Row) -> Option<Arc<[u32]>> {

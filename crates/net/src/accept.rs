@@ -28,7 +28,7 @@ use ipnet::IpNet;
 use rustls::ServerConfig;
 use rustls::pki_types::UnixTime;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -36,11 +36,12 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
-use tracing::{debug, warn};
+use tracing::{debug, error, warn};
 
 use crate::Boxed;
 use crate::arrival::note_arrivals;
 use crate::http_stream::HttpStream;
+use crate::listener::Listener;
 use crate::live::Live;
 use crate::log_throttle::LogThrottle;
 use crate::quota::{Full, Quota};
@@ -250,6 +251,10 @@ pub fn serve(
 }
 
 async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
+    let listener = match Listener::new(listener) {
+        Ok(listener) => listener,
+        Err(error) => return error!(%error, "cannot wait for connections"),
+    };
     let Port { limits, stats, .. } = &*port;
     let quota = |most, of_address| Quota::new(most, of_address, Arc::clone(&limits.proxies));
     let places = quota(limits.connections, limits.connections_per_address);
@@ -257,9 +262,11 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
     let failing = LogThrottle::default();
     let mut connections = JoinSet::new();
     let mut watching = std::pin::pin!(port.unread.watch(limits.write_timeout, &stats.unread));
+    let mut stopped = std::pin::pin!(port.stop.cancelled());
     loop {
         let accepted = tokio::select! {
-            () = port.stop.cancelled() => break,
+            biased;
+            () = &mut stopped => break,
             () = &mut watching => continue,
             Some(_) = connections.join_next() => continue,
             accepted = listener.accept() => accepted,
@@ -288,16 +295,21 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
                 continue;
             }
         };
+        let tls = port_tls.config();
+        let shortcut = port.shortcut.as_ref().filter(|_| tls.is_none());
+        let seen = shortcut.map_or(Seen::Nothing, |known| Seen::at(&stream, known));
+        // Already answered. Dropping the socket sends the response together with the FIN.
+        if matches!(seen, Seen::End) {
+            continue;
+        }
         // Send packets at once: responses are small, and clients wait for them.
         let _ = stream.set_nodelay(true);
+        let Ok(stream) = TcpStream::from_std(stream) else {
+            stats.failed.fetch_add(1, Ordering::Relaxed);
+            continue;
+        };
         let port = Arc::clone(&port);
-        let Some(config) = port_tls.config() else {
-            let seen =
-                port.shortcut.as_ref().map_or(Seen::Nothing, |known| Seen::at(&stream, known));
-            // Already answered. Dropping the socket sends the response together with the FIN.
-            if matches!(seen, Seen::End) {
-                continue;
-            }
+        let Some(config) = tls else {
             let stream = Either::Left(WriteTimeout::new(stream, port.limits.write_timeout));
             connections.spawn(async move {
                 let _place = place;

@@ -2,6 +2,7 @@
 //! own: it had to wake up, or was busy.
 
 use std::io;
+use std::os::fd::AsFd;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, SystemTime};
 
@@ -12,7 +13,7 @@ use tokio::net::TcpStream;
 /// to all connections that it accepts from now on. If the system does not support this, reads
 /// return no time.
 #[cfg(target_os = "linux")]
-pub fn note_arrivals(socket: &impl std::os::fd::AsFd) {
+pub fn note_arrivals(socket: &impl AsFd) {
     let _ =
         nix::sys::socket::setsockopt(socket, nix::sys::socket::sockopt::ReceiveTimestampns, &true);
 }
@@ -39,7 +40,7 @@ impl Arrival {
 
 /// Reads the available data. Returns the number of bytes, and when the last of them arrived.
 #[cfg(target_os = "linux")]
-pub(crate) fn read(stream: &TcpStream, buffer: &mut [u8]) -> io::Result<(usize, Arrival)> {
+pub(crate) fn read(stream: &impl AsFd, buffer: &mut [u8]) -> io::Result<(usize, Arrival)> {
     use std::io::IoSliceMut;
     use std::os::fd::AsRawFd as _;
     use std::time::UNIX_EPOCH;
@@ -50,8 +51,12 @@ pub(crate) fn read(stream: &TcpStream, buffer: &mut [u8]) -> io::Result<(usize, 
     #[repr(align(8))]
     struct Note([u8; 64]);
     let (mut parts, mut note) = ([IoSliceMut::new(buffer)], Note([0; 64]));
-    let received =
-        recvmsg::<()>(stream.as_raw_fd(), &mut parts, Some(&mut note.0), MsgFlags::empty())?;
+    let received = recvmsg::<()>(
+        stream.as_fd().as_raw_fd(),
+        &mut parts,
+        Some(&mut note.0),
+        MsgFlags::empty(),
+    )?;
     // Without a timestamp, the data is still valid.
     let arrived = received.cmsgs().ok().and_then(|mut notes| {
         notes.find_map(|note| match note {
@@ -64,7 +69,7 @@ pub(crate) fn read(stream: &TcpStream, buffer: &mut [u8]) -> io::Result<(usize, 
 
 /// Reads the available data, and returns the number of bytes. The time of their arrival is unknown.
 #[cfg(not(target_os = "linux"))]
-pub(crate) fn read(stream: &TcpStream, buffer: &mut [u8]) -> io::Result<(usize, Arrival)> {
+pub(crate) fn read(stream: &impl AsFd, buffer: &mut [u8]) -> io::Result<(usize, Arrival)> {
     use std::io::Read as _;
     let read = (&*socket2::SockRef::from(stream)).read(buffer)?;
     Ok((read, Arrival::default()))

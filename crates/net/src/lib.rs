@@ -19,6 +19,7 @@ pub mod clock;
 mod failures;
 pub mod files;
 mod http_stream;
+mod listener;
 mod live;
 mod log_throttle;
 pub mod origin;

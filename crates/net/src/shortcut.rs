@@ -6,6 +6,7 @@
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::SocketAddr;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +14,7 @@ use std::task::{Poll, ready};
 
 use bytes::Bytes;
 use tokio::io::{AsyncRead as _, AsyncWriteExt as _, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
@@ -26,7 +27,7 @@ use crate::write_timeout::WriteTimeout;
 /// Returns the response if the bytes are a complete known request, and `None` if HTTP has to read
 /// them. The client sends no further request, so the connection ends with the response. The other
 /// arguments are when the request arrived, and the socket of the connection.
-pub type Shortcut = Arc<dyn Fn(&[u8], Arrival, &TcpStream) -> Option<Vec<u8>> + Send + Sync>;
+pub type Shortcut = Arc<dyn Fn(&[u8], Arrival, BorrowedFd<'_>) -> Option<Vec<u8>> + Send + Sync>;
 
 /// Most bytes that a [`Shortcut`] gets. Longer requests are left to HTTP. One packet of 9,000 bytes
 /// fits, the largest that most networks carry.
@@ -55,7 +56,7 @@ pub(crate) fn acknowledge_with_answers(listener: &TcpListener) {
 impl Seen {
     /// Reads from a connection that was just accepted. Often the request has already arrived, and
     /// can be answered without waiting for a task.
-    pub(crate) fn at(stream: &TcpStream, shortcut: &Shortcut) -> Self {
+    pub(crate) fn at(stream: &impl AsFd, shortcut: &Shortcut) -> Self {
         let mut buffer = [0; SHORTCUT_BYTES_MAX];
         let (read, arrival) = match arrival::read(stream, &mut buffer) {
             Ok((0, _)) => return Self::End,
@@ -63,7 +64,7 @@ impl Seen {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Self::Nothing,
             Err(_) => return Self::End,
         };
-        let Some(answer) = shortcut(read, arrival, stream) else {
+        let Some(answer) = shortcut(read, arrival, stream.as_fd()) else {
             return Self::Other(Bytes::copy_from_slice(read));
         };
         let _ = send_last(stream, &answer);
@@ -92,7 +93,7 @@ pub(crate) async fn begin(
         let read = read_some(&mut stream).await?;
         let answer = {
             let transport = transport_of(&stream);
-            shortcut(&read, transport.arrival, transport.stream())
+            shortcut(&read, transport.arrival, transport.stream().as_fd())
         };
         let Some(answer) = answer else { return Ok(Some(read)) };
         send_answer(&mut stream, &answer).await?;
@@ -139,7 +140,7 @@ async fn send_answer(stream: &mut Channel, answer: &[u8]) -> io::Result<()> {
 
 /// Sends bytes together with the end of the connection. The caller has to drop the connection
 /// afterwards. The socket's buffer always has room for so few bytes.
-fn send_last(stream: &TcpStream, bytes: &[u8]) -> io::Result<()> {
+fn send_last(stream: &impl AsFd, bytes: &[u8]) -> io::Result<()> {
     #[cfg(target_os = "linux")]
     let flags = rustix::net::SendFlags::MORE;
     #[cfg(not(target_os = "linux"))]

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -146,7 +147,7 @@ async fn known_requests_are_answered_without_http() {
         (listener.local_addr().unwrap(), Arc::new(Stats::default()), CancellationToken::new());
     let is_dated = Arc::new(AtomicBool::new(cfg!(not(target_os = "linux"))));
     let dated = Arc::clone(&is_dated);
-    let shortcut = move |read: &[u8], arrival: Arrival, _: &TcpStream| {
+    let shortcut = move |read: &[u8], arrival: Arrival, _: BorrowedFd<'_>| {
         dated.fetch_or(!arrival.elapsed().is_zero(), Ordering::Relaxed);
         (read == b"known").then(|| b"answer".to_vec())
     };

@@ -125,8 +125,11 @@ async fn connect(
 
 /// Opens a socket for connections to `address`.
 pub(crate) fn open(address: SocketAddr) -> io::Result<Socket> {
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-    socket.set_nonblocking(true)?;
+    let open = |kind| Socket::new(Domain::for_address(address), kind, Some(Protocol::TCP));
+    #[cfg(target_os = "linux")]
+    let socket = open(Type::STREAM.nonblocking())?;
+    #[cfg(not(target_os = "linux"))]
+    let socket = open(Type::STREAM).and_then(|new| new.set_nonblocking(true).map(|()| new))?;
     if address.is_ipv6() {
         crate::kernel::fix_flow_label(&socket);
     }

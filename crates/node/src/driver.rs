@@ -28,8 +28,10 @@ use crate::v1;
 
 /// Shortest time between two snapshots. A change in between is part of the next snapshot.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(250);
-/// Longest time between two snapshots, so that the ages and intervals in them stay accurate.
-const SNAPSHOT_AGE_MAX: Duration = Duration::from_millis(500);
+/// A snapshot takes time for each member. So if there is no new event, the pause between two
+/// snapshots is this long for each member, up to the limit.
+const SNAPSHOT_PAUSE_PER_MEMBER: Duration = Duration::from_millis(2);
+const SNAPSHOT_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Most inputs handled before the outputs are carried out, so that neither side starves the other.
 const INPUTS_PER_TURN: usize = 64;
 /// How long a peer's certificate counts for the earliest expiry that is reported.
@@ -117,6 +119,8 @@ pub(crate) struct Driver {
     soonest: Option<(u64, Instant)>,
     /// When the last snapshot was published.
     shown_at: Instant,
+    /// The shortest time until the next snapshot, unless there is a new event.
+    pause: Duration,
     /// Number of the first event that is not in the last snapshot.
     unpublished_from: u64,
     /// When the last sweep ran.
@@ -144,6 +148,7 @@ impl Driver {
             latest: 0,
             soonest: None,
             shown_at: Instant::now(),
+            pause: SNAPSHOT_INTERVAL,
             unpublished_from: 0,
             swept_at: Instant::now(),
             alarm: Alarm::default(),
@@ -177,11 +182,14 @@ impl Driver {
         if self.parts.me.borrow().differs(&identity) {
             self.parts.me.send_replace(identity);
         }
-        if self.shown_at.elapsed() >= SNAPSHOT_INTERVAL {
+        if self.shown_at.elapsed() >= if self.has_news() { SNAPSHOT_INTERVAL } else { self.pause } {
             let now = clock::now().time;
             let unresolved = self.parts.links.unresolved();
             self.parts.core.handle_unresolved(unresolved.map(|lasting| now.back(lasting)));
-            self.parts.snapshots.send_replace(Arc::new(self.parts.core.snapshot(clock::now())));
+            let snapshot = self.parts.core.snapshot(clock::now());
+            let pause = SNAPSHOT_PAUSE_PER_MEMBER * snapshot.members.len() as u32;
+            self.pause = pause.clamp(SNAPSHOT_INTERVAL, SNAPSHOT_PAUSE_MAX);
+            self.parts.snapshots.send_replace(Arc::new(snapshot));
             self.shown_at = Instant::now();
             self.unpublished_from = self.parts.core.events().next();
         }
@@ -190,8 +198,13 @@ impl Driver {
     /// The latest time for the next snapshot. Most snapshots are published while the driver is
     /// awake for another reason, because an extra wake-up costs more than a snapshot.
     fn show_at(&self) -> Instant {
-        let is_news = self.parts.core.events().next() > self.unpublished_from;
-        self.shown_at + if is_news { SNAPSHOT_INTERVAL } else { SNAPSHOT_AGE_MAX }
+        let pause = if self.has_news() { Duration::ZERO } else { self.pause };
+        self.shown_at + pause + SNAPSHOT_INTERVAL
+    }
+
+    /// Whether there is an event that the last snapshot does not have.
+    fn has_news(&self) -> bool {
+        self.parts.core.events().next() > self.unpublished_from
     }
 
     fn sweep(&mut self) {
@@ -213,7 +226,7 @@ impl Driver {
 
     async fn event(&mut self) -> Event {
         let timeout = self.parts.core.poll_timeout();
-        let due = timeout.map_or(SNAPSHOT_AGE_MAX, |at| at.since(clock::now().time));
+        let due = timeout.map_or(SNAPSHOT_PAUSE_MAX, |at| at.since(clock::now().time));
         let wake = (Instant::now() + due).min(self.show_at());
         tokio::select! {
             // Handle waiting events before the timer: an answer that is already in the queue is not

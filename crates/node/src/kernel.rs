@@ -1,13 +1,12 @@
 //! The kernel's information about a connection, on systems that provide it.
 
 use canary_core::KernelTiming;
-use tokio::net::TcpStream;
 
 /// Smoothed round-trip time, and the numbers of segments sent and retransmitted so far. `None` if
 /// the system does not provide them.
 #[cfg(target_os = "linux")]
-pub(crate) fn timing(stream: &TcpStream) -> Option<KernelTiming> {
-    let info = info(stream)?;
+pub(crate) fn timing(socket: &impl std::os::fd::AsRawFd) -> Option<KernelTiming> {
+    let info = info(socket)?;
     Some(KernelTiming {
         rtt: std::time::Duration::from_micros(u64::from(info.tcpi_rtt)),
         retransmissions: info.tcpi_total_retrans,
@@ -18,8 +17,8 @@ pub(crate) fn timing(stream: &TcpStream) -> Option<KernelTiming> {
 /// How many bytes the other side accepts now. Zero on Linux before 5.4, and `None` if the system
 /// does not provide it.
 #[cfg(target_os = "linux")]
-pub(crate) fn window(stream: &TcpStream) -> Option<u32> {
-    Some(info(stream)?.tcpi_snd_wnd)
+pub(crate) fn window(socket: &impl std::os::fd::AsRawFd) -> Option<u32> {
+    Some(info(socket)?.tcpi_snd_wnd)
 }
 
 /// The packet size of a connection, and whether all sent data has arrived.
@@ -102,6 +101,6 @@ pub(crate) fn fix_flow_label<S>(_socket: &S) {}
 
 /// `None`: the system does not provide this.
 #[cfg(not(target_os = "linux"))]
-pub(crate) fn timing(_stream: &TcpStream) -> Option<KernelTiming> {
+pub(crate) fn timing<S>(_socket: &S) -> Option<KernelTiming> {
     None
 }

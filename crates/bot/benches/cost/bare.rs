@@ -1,14 +1,16 @@
 //! Bare TCP exchanges between processes: the physical limit for the cost of a measurement.
 //!
 //! Each process connects to every other one at the interval at which a bot would measure it, sends
-//! 40 bytes, reads 64 bytes and closes the connection.
+//! 40 bytes, reads 64 bytes and closes the connection. There are two [`Kind`]s of such programs.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, Stdio, id};
 use std::time::{Duration, Instant};
 
-use super::{BOTS, LOOK, cpu_of, wait};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+use super::{BOTS, cpu_of};
 
 /// The argument of a process that exchanges bytes with others.
 pub(crate) const ARGUMENT: &str = "bare-exchanges";
@@ -16,21 +18,40 @@ const INTERVAL: Duration = Duration::from_secs(3);
 const REQUEST: [u8; 40] = [1; 40];
 const RESPONSE: [u8; 64] = [2; 64];
 
-/// Seconds of CPU for one exchange, both ends included.
-pub(crate) fn cost() -> f64 {
-    let mut peers: Vec<_> = (0..BOTS).map(|_| Peer::start()).collect();
-    let ports: Vec<_> = peers.iter().map(|peer| peer.port.clone()).collect();
-    for (number, peer) in peers.iter_mut().enumerate() {
-        let others = ports.iter().enumerate().filter(|(other, _)| *other != number);
-        let others: Vec<_> = others.map(|(_, port)| port.as_str()).collect();
-        writeln!(peer.child.stdin.as_ref().unwrap(), "{}", others.join(" ")).unwrap();
+/// How a program waits for its sockets.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Kind {
+    /// In an event loop, with a task for each connection. A program that measures many hosts has to
+    /// work like this, because one that does not answer must not delay the others.
+    EventLoop,
+    /// In its system calls, for one connection at a time. Nothing can be cheaper.
+    Blocking,
+}
+
+/// As many running processes as there are bots.
+pub(crate) struct Mesh(Vec<Peer>);
+
+impl Mesh {
+    pub(crate) fn start(kind: Kind) -> Self {
+        let peers: Vec<_> = (0..BOTS).map(|_| Peer::start(kind)).collect();
+        for peer in &peers {
+            let others = peers.iter().map(|other| other.port.as_str());
+            let others: Vec<_> = others.filter(|port| *port != peer.port).collect();
+            writeln!(peer.child.stdin.as_ref().unwrap(), "{}", others.join(" ")).unwrap();
+        }
+        Self(peers)
     }
-    wait(INTERVAL, || false);
-    let cpu = || peers.iter().map(|peer| cpu_of(peer.child.id())).sum::<f64>();
-    let (before, begun) = (cpu(), Instant::now());
-    wait(LOOK, || false);
-    let exchanges = begun.elapsed().div_duration_f64(INTERVAL) * (BOTS * (BOTS - 1)) as f64;
-    (cpu() - before) / exchanges
+
+    /// Returns a function that computes the seconds of CPU for one exchange since now, both ends
+    /// included.
+    pub(crate) fn meter(&self) -> impl Fn() -> f64 {
+        let cpu = || self.0.iter().map(|peer| cpu_of(peer.child.id())).sum::<f64>();
+        let (before, begun) = (cpu(), Instant::now());
+        move || {
+            let rounds = begun.elapsed().div_duration_f64(INTERVAL);
+            (cpu() - before) / (rounds * (BOTS * (BOTS - 1)) as f64)
+        }
+    }
 }
 
 struct Peer {
@@ -39,9 +60,9 @@ struct Peer {
 }
 
 impl Peer {
-    fn start() -> Self {
+    fn start(kind: Kind) -> Self {
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .arg(ARGUMENT)
+            .args([ARGUMENT, &format!("{kind:?}")])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -61,33 +82,60 @@ impl Drop for Peer {
 
 /// The work of one process: it prints its port, reads those of the others, and runs until it is
 /// killed.
-#[allow(clippy::disallowed_methods, reason = "the exchanges have a rhythm, as probes do")]
 pub(crate) fn exchange() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     println!("{}", listener.local_addr().unwrap().port());
     let mut ports = String::new();
     std::io::stdin().read_line(&mut ports).unwrap();
     let ports: Vec<u16> = ports.split_whitespace().map(|port| port.parse().unwrap()).collect();
+    let pause = INTERVAL / u32::try_from(ports.len()).unwrap();
+    // The processes start together, but must not wake up together.
+    let first = Instant::now() + pause.mul_f64(fastrand::Rng::with_seed(id().into()).f64());
+    let times = std::iter::successors(Some(first), move |due| Some(*due + pause));
+    let turns = times.zip(ports.into_iter().cycle());
+    if std::env::args().any(|argument| argument == format!("{:?}", Kind::Blocking)) {
+        return blocking(listener, turns);
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(event_loop(listener, turns));
+}
+
+// Both kinds ignore failed exchanges: the processes are killed one after the other.
+
+#[expect(clippy::disallowed_methods, reason = "the exchanges have a rhythm, as probes do")]
+fn blocking(listener: TcpListener, turns: impl Iterator<Item = (Instant, u16)>) {
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let (mut stream, mut request) = (stream.unwrap(), REQUEST);
-            // The other process may have been killed.
             let _ = stream.read_exact(&mut request).and_then(|()| stream.write_all(&RESPONSE));
         }
     });
-    let pause = INTERVAL / u32::try_from(ports.len()).unwrap();
-    let mut due = Instant::now();
-    let exchange = |port: u16| {
-        let mut stream = TcpStream::connect(("127.0.0.1", port))?;
-        stream.write_all(&REQUEST)?;
-        stream.read_exact(&mut [0; RESPONSE.len()])
-    };
-    for port in ports.into_iter().cycle() {
-        due += pause;
+    for (due, port) in turns {
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
-        // The other processes are killed one after the other.
-        if exchange(port).is_err() {
-            return;
+        let _ = TcpStream::connect(("127.0.0.1", port)).and_then(|mut stream| {
+            stream.write_all(&REQUEST)?;
+            stream.read_exact(&mut [0; RESPONSE.len()])
+        });
+    }
+}
+
+async fn event_loop(listener: TcpListener, turns: impl Iterator<Item = (Instant, u16)>) {
+    listener.set_nonblocking(true).unwrap();
+    let listener = tokio::net::TcpListener::from_std(listener).unwrap();
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            tokio::spawn(async move {
+                stream.read_exact(&mut [0; REQUEST.len()]).await?;
+                stream.write_all(&RESPONSE).await
+            });
         }
+    });
+    for (due, port) in turns {
+        tokio::time::sleep_until(due.into()).await;
+        tokio::spawn(async move {
+            let mut stream = tokio::net::TcpStream::connect(("127.0.0.1", port)).await?;
+            stream.write_all(&REQUEST).await?;
+            stream.read_exact(&mut [0; RESPONSE.len()]).await
+        });
     }
 }

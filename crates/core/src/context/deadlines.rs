@@ -17,7 +17,7 @@ pub(crate) enum Timer {
     Publish,
     /// Regular maintenance: retention, silent members, forgotten nodes.
     Housekeeping,
-    /// The budget allows the next probe.
+    /// The next pair whose turn has come may be measured.
     Budget,
     /// The next dial of a dead member.
     Dial(Slot),
@@ -63,6 +63,8 @@ pub(crate) struct Deadlines {
     pub(crate) timers: Queue<Timer, Time>,
     /// When each pair is measured next.
     pub(crate) turns: Queue<Slot, Time>,
+    /// No turn is due before this time, because the budget of probes is used up.
+    pub(crate) turns_paused_until: Time,
     /// Until when this bot waits for others.
     pub(crate) peers: Queue<PeerDeadline, ActiveTime>,
 }
@@ -71,7 +73,8 @@ impl Deadlines {
     /// The earliest deadline, with its expected time on the clock of the driver.
     pub(crate) fn next(&self, local_health: &LocalHealth) -> Option<(Time, Due)> {
         let timer = self.timers.first().map(|(at, timer)| (at, Due::Timer(timer)));
-        let turn = self.turns.first().map(|(at, slot)| (at, Due::Turn(slot)));
+        let turn = self.turns.first();
+        let turn = turn.map(|(at, slot)| (at.max(self.turns_paused_until), Due::Turn(slot)));
         let peer = self.peers.first().map(|(at, peer)| (local_health.time_of(at), Due::Peer(peer)));
         timer.into_iter().chain(turn).chain(peer).min_by_key(|(at, _)| *at)
     }

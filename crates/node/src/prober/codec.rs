@@ -79,7 +79,8 @@ pub(crate) struct ProbeRequest<'a> {
 impl<'a> ProbeRequest<'a> {
     /// Encodes the request. `None` if it would be too long.
     pub(crate) fn write(&self) -> Option<Vec<u8>> {
-        let mut fields = vec![METHOD_POST, if self.https { SCHEME_HTTPS } else { SCHEME_HTTP }];
+        let mut fields = Vec::with_capacity(PROBE_BYTES_EXPECTED + self.filling);
+        fields.extend([METHOD_POST, if self.https { SCHEME_HTTPS } else { SCHEME_HTTP }]);
         field(&mut fields, PATH, PROBE_PATH.as_bytes());
         field(&mut fields, AUTHORITY, self.authority.as_bytes());
         field(&mut fields, CONTENT_TYPE, GRPC);
@@ -92,7 +93,7 @@ impl<'a> ProbeRequest<'a> {
         }
         let mut encoded = Vec::with_capacity(PROBE_BYTES_EXPECTED + self.filling);
         encoded.extend(PREFACE);
-        frame(&mut encoded, SETTINGS, 0, 0, &[ENABLE_PUSH_OFF, MARK].concat());
+        frame(&mut encoded, SETTINGS, 0, 0, [ENABLE_PUSH_OFF, MARK].as_flattened());
         frame(&mut encoded, HEADERS, END_HEADERS, STREAM, &fields);
         frame(&mut encoded, DATA, END_STREAM, STREAM, &EMPTY_MESSAGE);
         (encoded.len() <= PROBE_BYTES_MAX).then_some(encoded)
@@ -170,13 +171,14 @@ pub(crate) fn encode_response(body: &[u8], waited: Duration) -> Option<Vec<u8>> 
     let mut encoded = Vec::with_capacity(PROBE_BYTES_EXPECTED);
     frame(&mut encoded, SETTINGS, 0, 0, &[&WAITED[..], &waited, &MARK].concat());
     frame(&mut encoded, SETTINGS, ACK, 0, &[]);
-    let mut fields = vec![STATUS_200];
+    let mut fields = Vec::with_capacity(PROBE_BYTES_EXPECTED);
+    fields.push(STATUS_200);
     field(&mut fields, CONTENT_TYPE, GRPC);
     frame(&mut encoded, HEADERS, END_HEADERS, STREAM, &fields);
     frame(&mut encoded, DATA, 0, STREAM, body);
-    let mut trailers = Vec::new();
-    named(&mut trailers, b"grpc-status", b"0");
-    frame(&mut encoded, HEADERS, END_HEADERS | END_STREAM, STREAM, &trailers);
+    fields.clear();
+    named(&mut fields, b"grpc-status", b"0");
+    frame(&mut encoded, HEADERS, END_HEADERS | END_STREAM, STREAM, &fields);
     (encoded.len() <= PROBE_BYTES_MAX).then_some(encoded)
 }
 

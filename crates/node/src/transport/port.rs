@@ -1,6 +1,7 @@
 //! The mesh port: which service answers a request, and limits for its time and its memory.
 
 use std::net::IpAddr;
+use std::os::fd::BorrowedFd;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use canary_rpc::{AnswerBody, Service};
 use http::{HeaderMap, Response, header};
 use http_body_util::{Either, Empty};
 use hyper::body::Body as _;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tower_service::Service as _;
 
@@ -81,7 +82,9 @@ pub(crate) async fn serve(
         limits,
         stats,
         stop.clone(),
-        Some(Arc::new(move |read: &[u8], arrival, socket: &_| known.probed(read, arrival, socket))),
+        Some(Arc::new(move |read: &[u8], arrival, socket: BorrowedFd<'_>| {
+            known.probed(read, arrival, socket)
+        })),
         canary_net::service(move |request| Arc::clone(&port).answer(request)),
     );
     tokio::select! {
@@ -100,7 +103,7 @@ struct Port {
 impl Port {
     /// Answers a probe that arrived as one fast probe. `None` for any other data, and for a caller
     /// without a valid token.
-    fn probed(&self, read: &[u8], arrival: Arrival, socket: &TcpStream) -> Option<Vec<u8>> {
+    fn probed(&self, read: &[u8], arrival: Arrival, socket: BorrowedFd<'_>) -> Option<Vec<u8>> {
         let request = ProbeRequest::read(read)?;
         let tokens = self.guard.tokens.get();
         if !tokens.is_empty() {

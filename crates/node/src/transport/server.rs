@@ -1,6 +1,7 @@
 //! The service of the mesh port. It answers probes and requests for the details of a pair itself,
 //! and forwards all other requests to the driver.
 
+use std::os::fd::BorrowedFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -19,7 +20,6 @@ use canary_rpc::{
     AnswerFuture, Call, Calls, ConnectError, ErrorCode, HEALTH_SERVICE, Health, Method,
     RequestContext, Service,
 };
-use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{MESSAGE_BYTES_MAX, detail, pb, wire};
@@ -291,7 +291,7 @@ impl MeshService {
 
     /// Returns the answer to a fast probe. `arrival` is when the probe arrived, and `socket` is its
     /// connection.
-    pub(super) fn probed(&self, arrival: Arrival, socket: &TcpStream) -> Option<Vec<u8>> {
+    pub(super) fn probed(&self, arrival: Arrival, socket: BorrowedFd<'_>) -> Option<Vec<u8>> {
         let answer = wire::fast_probe_response(&self.me.borrow().me, arrival, socket);
         let message = answer.encode_to_vec();
         let body = [&[0], &u32::try_from(message.len()).ok()?.to_be_bytes()[..], &message].concat();

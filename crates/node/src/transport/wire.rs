@@ -7,6 +7,7 @@
 
 use std::borrow::Cow;
 use std::cell::Cell;
+use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +23,6 @@ use canary_core::{
 };
 use canary_net::arrival::Arrival;
 use canary_rpc::client::message_of;
-use tokio::net::TcpStream;
 
 use super::pb;
 use super::pb::__buffa::oneof::exchange_response::Result as ExchangeResult;
@@ -78,10 +78,10 @@ fn identity_of(answer: pb::ProbeResponse) -> Result<Answerer, Malformed> {
 pub(super) fn fast_probe_response(
     record: &Record,
     arrival: Arrival,
-    socket: &TcpStream,
+    socket: BorrowedFd<'_>,
 ) -> pb::ProbeResponse {
     let answer = probe_response(record);
-    match (kernel::timing(socket), arrival.known_elapsed()) {
+    match (kernel::timing(&socket), arrival.known_elapsed()) {
         (Some(kernel), Some(waited)) => pb::ProbeResponse {
             // 0 means that the time is not known.
             arrived_us: clock::micros_ago(waited).max(1),
