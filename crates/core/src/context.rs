@@ -49,6 +49,9 @@ pub(crate) const ROWS_READ_MAX: usize = 128;
 /// Shortest pause between regular turns, as a share of the interval. The longest pause is above the
 /// interval by the same amount.
 pub(crate) const SHORTEST_TURN: f64 = 0.95;
+/// Pairs that are measured ahead of their turns are spread over at least this time. It is the
+/// default interval, whose load every host is expected to bear.
+const ROUND_MIN: Duration = Duration::from_secs(3);
 
 /// The rows of all partners, with their records.
 pub(crate) type PartnerRows = [(Arc<Record>, Arc<Row>)];
@@ -273,9 +276,18 @@ impl Context {
 
     /// The same for a host that is not overloaded.
     pub(crate) fn planned_interval(&self) -> Duration {
+        self.within_budget(self.config.probe_interval)
+    }
+
+    /// The shortest time in which this bot may measure all pairs once, whatever their interval.
+    pub(crate) fn shortest_round(&self) -> Duration {
+        self.load.stretched(self.within_budget(ROUND_MIN))
+    }
+
+    /// This interval, or a longer one if the probe budget needs more time for all pairs.
+    fn within_budget(&self, interval: Duration) -> Duration {
         let pairs = self.members.present_known();
-        let within_budget = Duration::from_secs_f64(pairs as f64 / self.config.probe_rate_max);
-        self.config.probe_interval.max(within_budget)
+        interval.max(Duration::from_secs_f64(pairs as f64 / self.config.probe_rate_max))
     }
 
     /// Interval at which this bot measures a member. It is the pair interval. A node outside gossip

@@ -174,7 +174,13 @@ impl Schedule {
             TurnReason::NotBefore(time) => {
                 cx.deadlines.turns.set(slot, time + FIRST_PROBE_SPREAD.mul_f64(cx.rng.f64()));
             }
+            // A pair may have failed only because this host was overloaded. It does not wait for a
+            // long interval.
             TurnReason::Shorter => {
+                let interval = match member.pair.failing_since() {
+                    Some(_) if can_gossip => interval.min(cx.shortest_round()),
+                    _ => interval,
+                };
                 if cx
                     .deadlines
                     .turns
