@@ -133,10 +133,10 @@ impl AlertReceiver {
         let describe = |headers: &mut http::HeaderMap| {
             headers.insert(header::CONTENT_TYPE, json);
         };
-        let is_passing = |status: StatusCode| {
+        let is_temporary = |status: StatusCode| {
             status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS
         };
-        let sending = post.send(describe, is_passing, connection);
+        let sending = post.send(describe, is_temporary, connection);
         tokio::time::timeout(TIMEOUT, sending).await.unwrap_or_else(|_| {
             let why = format!("no answer within {} s", TIMEOUT.as_secs());
             Err(Problem::later("late", why))
@@ -290,7 +290,7 @@ impl<'a> Delivery<'a> {
                 "the receiver of alerts did not accept one; this bot and others try again"
             );
         }
-        if !problem.is_passing {
+        if !problem.is_temporary {
             return Sent::Refused;
         }
         let asked = problem.wait.map(|asked| asked.min(PAUSE_ASKED_MAX)).unwrap_or_default();

@@ -299,7 +299,7 @@ async fn watch(live: Arc<v2::live::Live>, source: Arc<dyn Source>, stop: Cancell
         for mark in source.peer_marks() {
             live.receive(mark, snapshot.now.wall);
         }
-        live.look(&snapshot, &source.report(), source.history());
+        live.update(&snapshot, &source.report(), source.history());
         let notes = live.notes_after(&mut recorded, snapshot.now.wall);
         if !notes.is_empty() {
             source.remember(notes);

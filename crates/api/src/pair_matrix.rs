@@ -311,8 +311,7 @@ impl PairMatrix {
         let Some((attempt, wall)) = member.pair.latest() else {
             return Cell { unmeasured: Some(Unmeasured::Never), ..Cell::default() };
         };
-        let now = self.snapshot.now.wall.unix_millis();
-        let age = Duration::from_millis(now.saturating_sub(wall.unix_millis()));
+        let age = self.snapshot.now.wall.since(wall);
         let (attempts, lost) = series.loss();
         let (latest, timing) = match attempt {
             Attempt::Ok(timing) => (Outcome::Ok, Some(timing)),
@@ -356,10 +355,8 @@ impl PairMatrix {
         let is_present = target.is_none_or(|target| target.status.is_present());
         let of_cell = || unmeasured(latest, view.cell.age(), within, is_present);
         // Both times are by the clock of the source, so only their difference is used.
-        let (label, begun) = (row.frame().wall().unix_millis(), view.wall.unix_millis());
-        let age = (row.frame_age(self.snapshot.now.time)
-            + Duration::from_millis(label.saturating_sub(begun)))
-        .saturating_sub(Duration::from_millis(begun.saturating_sub(label)));
+        let (label, frame_age) = (row.frame().wall(), row.frame_age(self.snapshot.now.time));
+        let age = (frame_age + label.since(view.wall)).saturating_sub(view.wall.since(label));
         Cell {
             latest,
             note: view.note.filter(|_| matches!(latest, Outcome::Failed(_))),

@@ -250,9 +250,9 @@ async fn deliver(push: &Push, version: &str, outbox: &Outbox) {
         connection = None;
         counts.failures.fetch_add(1, Relaxed);
         if let Some(left_out) = throttle.allows(&problem.kind) {
-            tracing::warn!(receiver = %push.receiver, why = problem.why, tried_again = problem.is_passing, left_out, "the receiver of metrics does not take them");
+            tracing::warn!(receiver = %push.receiver, why = problem.why, tried_again = problem.is_temporary, left_out, "the receiver of metrics does not take them");
         }
-        if !problem.is_passing {
+        if !problem.is_temporary {
             counts.refused.fetch_add(batch.samples, Relaxed);
             continue;
         }
@@ -284,13 +284,8 @@ async fn send(
 ) -> Result<u64, Problem> {
     let Push { receiver, credentials, tls, protocol, .. } = push;
     let post = Post { receiver, credentials, tls, version, body: batch.body.clone() };
-    let answer = post
-        .send(
-            |headers| protocol.describe(headers),
-            |status| protocol.is_passing(status),
-            connection,
-        )
-        .await?;
+    let describe = |headers: &mut _| protocol.describe(headers);
+    let answer = post.send(describe, |status| protocol.is_temporary(status), connection).await?;
     let refused = if *protocol == PushProtocol::Otlp { otlp::refused(&answer.body) } else { None };
     let Some((refused, why)) = refused else {
         return Ok(0);

@@ -14,7 +14,7 @@ const UNIMPLEMENTED: u32 = 12;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Dialect {
     /// The format of old (Go) bots: a gRPC code and a message as JSON. Unknown paths use it, too.
-    Original,
+    V1,
     /// RFC 9457, for API v2.
     Problem,
     /// A line of text, for scrapers.
@@ -100,21 +100,20 @@ impl Refusal {
         let ((code, name), message) = (self.code(), self.message());
         // For a gRPC client, an unknown path is an unknown method.
         let grpc_code = if self == Self::NoSuchPath { UNIMPLEMENTED } else { code };
-        if matches!(dialect, Dialect::Call | Dialect::Original)
+        if matches!(dialect, Dialect::Call | Dialect::V1)
             && let Some(headers) = canary_net::refused_call(asked, grpc_code, Some(message))
         {
             return (headers, ()).into_response();
         }
-        let mut response = match dialect {
-            Dialect::Original => {
-                (self.status(), Json(json!({ "code": code, "message": message }))).into_response()
-            }
-            Dialect::Problem => v2::refuse(self.status(), self.advice()),
-            Dialect::Text => (self.status(), self.line()).into_response(),
-            Dialect::Call => {
-                (self.status(), Json(json!({ "code": name, "message": message }))).into_response()
-            }
-        };
+        let mut response =
+            match dialect {
+                Dialect::V1 => (self.status(), Json(json!({ "code": code, "message": message })))
+                    .into_response(),
+                Dialect::Problem => v2::refuse(self.status(), self.advice()),
+                Dialect::Text => (self.status(), self.line()).into_response(),
+                Dialect::Call => (self.status(), Json(json!({ "code": name, "message": message })))
+                    .into_response(),
+            };
         let headers = response.headers_mut();
         match self {
             Self::NoToken => headers.insert(

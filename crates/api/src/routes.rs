@@ -12,7 +12,7 @@ use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
 
 use crate::refusals::{Dialect, Refusal};
-use crate::state::{Api, WEDGED_AFTER};
+use crate::state::{Api, STUCK_AFTER};
 use crate::tagged::{JSON, tagged};
 use crate::web::Listed;
 use crate::{auth, mesh_metrics, metrics, requests, rpc, v1, v2, web};
@@ -38,7 +38,7 @@ fn open() -> Vec<Endpoint> {
         endpoint("/", "The page, for browsers", get(web::index)),
         endpoint("/docs", "The documentation of the API", get(web::docs)),
         endpoint("/openapi.json", "API v2 as OpenAPI 3.1", get(v2::serve_document)),
-        endpoint("/v1/api.swagger.json", "The API of the original as OpenAPI 2", get(swagger)),
+        endpoint("/v1/api.swagger.json", "API v1 as OpenAPI 2", get(swagger)),
         endpoint("/livez", "Whether the loop of this bot runs", get(alive)),
         endpoint("/readyz", "Whether this bot answers; never depends on others", get(ready)),
     ]
@@ -47,17 +47,17 @@ fn open() -> Vec<Endpoint> {
 /// The paths that need a token, with the format of their refusals. API v2 has its own list, from
 /// which its OpenAPI document is generated. gRPC methods are listed by reflection.
 fn guarded() -> Vec<(Dialect, Endpoint)> {
-    let original = |path, about, handler| (Dialect::Original, endpoint(path, about, handler));
+    let v1 = |path, about, handler| (Dialect::V1, endpoint(path, about, handler));
     let text = |path, about, handler| (Dialect::Text, endpoint(path, about, handler));
     vec![
-        original(
+        v1(
             "/api/v1/samples",
-            "The latest sample of every pair, as the original spells it",
+            "The latest sample of every pair, in the format of old (Go) bots",
             get(v1::samples),
         ),
-        original(
+        v1(
             "/api/v1/nodes",
-            "The names of all present nodes, as the original spells them",
+            "The names of all present nodes, in the format of old (Go) bots",
             get(v1::nodes),
         ),
         text("/metrics", "This bot's own pairs and health, for Prometheus", get(metrics::metrics)),
@@ -66,7 +66,7 @@ fn guarded() -> Vec<(Dialect, Endpoint)> {
             "The last values of all pairs, for a Prometheus that scrapes one bot alone",
             get(mesh_metrics::metrics),
         ),
-        original("/version", "The version of the program", get(program_version)),
+        v1("/version", "The version of the program", get(program_version)),
     ]
 }
 
@@ -96,7 +96,7 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
         .route_service("/grpc.health.v1.Health/{method}", health)
         .merge(behind_token(Dialect::Call, calls))
         .merge(behind_token(Dialect::Problem, second))
-        .merge(behind_token(Dialect::Original, Router::new().fallback(no_such_path)));
+        .merge(behind_token(Dialect::V1, Router::new().fallback(no_such_path)));
     for (dialect, Endpoint { path, about, handler }) in guarded() {
         listed.push(Listed { path, about, is_open: false });
         let route = Router::new().route(path, handler).layer(packed.clone());
@@ -128,7 +128,7 @@ async fn swagger(headers: HeaderMap) -> Response {
 /// stuck.
 async fn alive(State(api): State<Arc<Api>>) -> Response {
     let age = api.source.snapshot_age();
-    if age < WEDGED_AFTER {
+    if age < STUCK_AFTER {
         "ok\n".into_response()
     } else {
         let seconds = age.as_secs();
@@ -153,7 +153,7 @@ async fn program_version(State(api): State<Arc<Api>>) -> Response {
 }
 
 async fn no_such_path(headers: HeaderMap) -> Response {
-    Refusal::NoSuchPath.answer(Dialect::Original, &headers)
+    Refusal::NoSuchPath.answer(Dialect::V1, &headers)
 }
 
 /// Responds to a method that the path does not support.

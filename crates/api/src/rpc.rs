@@ -11,7 +11,7 @@ use canary_rpc::{
 };
 use tokio::sync::Semaphore;
 
-use crate::state::{Api, WEDGED_AFTER};
+use crate::state::{Api, STUCK_AFTER};
 use crate::v1;
 
 /// The name of the service in gRPC paths.
@@ -96,7 +96,7 @@ pub(crate) fn services(api: &Arc<Api>) -> (Service, Service) {
     // The bot is healthy while its main loop runs, as in `/livez`.
     let health: Arc<dyn Calls> = Health::new(Box::new(move |service| {
         let is_known = service.is_empty() || service == API_SERVICE;
-        is_known.then(|| api.source.snapshot_age() < WEDGED_AFTER)
+        is_known.then(|| api.source.snapshot_age() < STUCK_AFTER)
     }));
     (
         Service::new([(API_SERVICE, METHODS, service)], &[API_SERVICE]),

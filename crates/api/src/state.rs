@@ -15,7 +15,7 @@ use crate::{Config, Content, Source};
 
 /// The bot publishes a snapshot every second. If the latest one is older than this, the main loop
 /// is stuck.
-pub(crate) const WEDGED_AFTER: Duration = Duration::from_secs(10);
+pub(crate) const STUCK_AFTER: Duration = Duration::from_secs(10);
 
 /// The state that all handlers share.
 pub(crate) struct Api {

@@ -25,7 +25,7 @@ use canary_core::{
     Roster, Row, Slower, Snapshot, Standing, State, Status, Target, Time, Timing, Wall,
 };
 use canary_insight::{Insight, Report};
-use canary_net::{Guard, Live, Stats, Token, Tokens};
+use canary_net::{Guard, Live, Token, Tokens};
 use http::{Method, Request, Response, StatusCode, header};
 use serde_json::Value;
 use tower::ServiceExt as _;
@@ -44,7 +44,7 @@ const NAMES: [&str; 4] = ["owl", "duck", "goose", "<img src=x onerror=alert(1)>"
 
 /// A mesh that tests can change.
 struct Mesh {
-    told: Mutex<(Arc<Snapshot>, Arc<Report>, Insight)>,
+    state: Mutex<(Arc<Snapshot>, Arc<Report>, Insight)>,
     is_wedged: AtomicBool,
     /// The records of all bots.
     past: Mutex<Vec<canary_history::Record>>,
@@ -66,7 +66,7 @@ impl Source for Mesh {
     }
 
     fn snapshot(&self) -> Arc<Snapshot> {
-        Arc::clone(&self.told.lock().unwrap().0)
+        Arc::clone(&self.state.lock().unwrap().0)
     }
 
     fn snapshot_age(&self) -> Duration {
@@ -78,7 +78,7 @@ impl Source for Mesh {
     }
 
     fn report(&self) -> Arc<Report> {
-        Arc::clone(&self.told.lock().unwrap().1)
+        Arc::clone(&self.state.lock().unwrap().1)
     }
 
     fn transport(&self) -> Transport {
@@ -108,13 +108,13 @@ impl Source for Mesh {
             first_request: Duration::from_micros(700),
             ..Timing::default()
         };
-        let told = Detail { latest: Some(timing), successes: 17, ..Detail::default() };
+        let detail = Detail { latest: Some(timing), successes: 17, ..Detail::default() };
         let is_silent = source.record.name.as_str() == "goose";
         Box::pin(async move {
             if is_silent {
                 Err("goose could not be asked: no answer within 2 s".to_owned())
             } else {
-                Ok((told, Duration::from_secs(1)))
+                Ok((detail, Duration::from_secs(1)))
             }
         })
     }
@@ -124,9 +124,9 @@ impl Mesh {
     fn new(snapshot: Snapshot) -> Arc<Self> {
         let mut insight = Insight::new();
         let report = Arc::new(insight.observe(&snapshot));
-        let told = Mutex::new((Arc::new(snapshot), report, insight));
+        let state = Mutex::new((Arc::new(snapshot), report, insight));
         let (past, replaced) = (Mutex::default(), Mutex::default());
-        Arc::new(Self { told, is_wedged: AtomicBool::new(false), past, replaced })
+        Arc::new(Self { state, is_wedged: AtomicBool::new(false), past, replaced })
     }
 
     /// Simulates a bot whose main loop is stuck.
@@ -135,7 +135,7 @@ impl Mesh {
     }
 
     fn show(&self, snapshot: Snapshot) {
-        let mut held = self.told.lock().unwrap();
+        let mut held = self.state.lock().unwrap();
         held.1 = Arc::new(held.2.observe(&snapshot));
         held.0 = Arc::new(snapshot);
     }
@@ -168,20 +168,14 @@ fn snapshot(second: u64, duck_to_goose: State) -> Snapshot {
         jitter: Some(JitterCode::encode(Duration::from_micros(micros / 10))),
     };
     let row = |source: &str, age: Duration| {
-        let cell = |(place, target): (usize, &NodeName)| match (source, target.as_str()) {
-            (source, target) if source == target => Cell::default(),
-            ("duck", "goose") => {
-                Cell { state: duck_to_goose, age_ticks: 8, loss: 51, retransmissions: 0 }
-            }
-            ("duck", target) if target == NAMES[3] => {
-                Cell { state: ok(12_000), age_ticks: 8, loss: 0, retransmissions: 1 }
-            }
-            _ => Cell {
-                state: ok(400 * (place as u64 + 1)),
-                age_ticks: 8,
-                loss: 0,
-                retransmissions: 1,
-            },
+        let cell = |(place, target): (usize, &NodeName)| {
+            let (state, loss, retransmissions) = match (source, target.as_str()) {
+                (source, target) if source == target => return Cell::default(),
+                ("duck", "goose") => (duck_to_goose, 51, 0),
+                ("duck", target) if target == NAMES[3] => (ok(12_000), 0, 1),
+                _ => (ok(400 * (place as u64 + 1)), 0, 1),
+            };
+            Cell { state, age_ticks: 8, loss, retransmissions }
         };
         let cells: Vec<_> = roster.names().iter().enumerate().map(cell).collect();
         let frame = Frame::new(second + 1, roster.id(), now.wall.back(age), &cells)
@@ -287,34 +281,71 @@ impl Api {
         };
         let config = Config { guard, content, version: "1.2.3" };
         let journal = Arc::new(Journal::default());
-        let api = crate::state::Api::new(
-            config,
-            Arc::clone(&mesh) as Arc<dyn Source>,
-            Arc::clone(&journal),
-            Arc::new(Stats::default()),
-        );
+        let source = Arc::clone(&mesh) as Arc<dyn Source>;
+        let api = crate::state::Api::new(config, source, Arc::clone(&journal), Arc::default());
         let pushes = Arc::clone(&api.pushes);
         let router = routes::router(Arc::new(api));
         Self { mesh, journal, pushes, router }
     }
 
-    fn look(&self) {
-        self.journal.look(&self.mesh.snapshot(), &self.mesh.report(), HistoryState::default());
+    fn update(&self) {
+        self.journal.update(&self.mesh.snapshot(), &self.mesh.report(), HistoryState::default());
     }
 
     async fn ask(&self, request: Request<Body>) -> Response<Body> {
         self.router.clone().oneshot(request).await.unwrap()
     }
 
-    async fn get(&self, path: &str) -> Value {
-        let response = self.ask(request(path).body(Body::empty()).unwrap()).await;
+    /// Sends a request without a body.
+    async fn send(&self, request: http::request::Builder) -> Response<Body> {
+        self.ask(request.body(Body::empty()).unwrap()).await
+    }
+
+    async fn text(&self, path: &str) -> String {
+        let response = self.send(request(path)).await;
         assert_eq!(response.status(), StatusCode::OK, "{path}");
-        serde_json::from_slice(&bytes(response).await).unwrap()
+        text_of(response).await
+    }
+
+    async fn get(&self, path: &str) -> Value {
+        serde_json::from_str(&self.text(path).await).unwrap()
+    }
+
+    /// The packed form of a matrix.
+    async fn packed(&self, path: &str) -> Vec<u8> {
+        bytes(self.send(request(path).header(header::ACCEPT, "application/octet-stream")).await)
+            .await
+    }
+
+    /// Asserts that a request is refused with this status, and that the reason has these words.
+    async fn refuses(&self, path: &str, status: u16, words: &str) {
+        let response = self.send(request(path)).await;
+        assert_eq!(response.status().as_u16(), status, "{path}");
+        let problem = json_of(response).await;
+        assert!(problem["detail"].as_str().unwrap().contains(words), "{path}: {problem}");
     }
 }
 
 fn request(path: &str) -> http::request::Builder {
     Request::get(path).header(header::AUTHORIZATION, format!("Bearer {TOKEN}"))
+}
+
+fn post(path: &str, content_type: &str, body: impl Into<Body>) -> Request<Body> {
+    let request = request(path).method(Method::POST).header(header::CONTENT_TYPE, content_type);
+    request.body(body.into()).unwrap()
+}
+
+/// The request that sets a mark.
+fn mark(text: &str) -> Request<Body> {
+    post("/api/v2/marks", "application/json", serde_json::json!({ "text": text }).to_string())
+}
+
+async fn text_of(response: Response<Body>) -> String {
+    String::from_utf8(bytes(response).await).unwrap()
+}
+
+async fn json_of(response: Response<Body>) -> Value {
+    serde_json::from_slice(&bytes(response).await).unwrap()
 }
 
 async fn bytes(response: Response<Body>) -> Vec<u8> {
@@ -326,7 +357,7 @@ fn golden(name: &str, value: &Value) {
     golden_text(name, format!("{value:#}\n"));
 }
 
-fn golden_text(name: &str, text: String) {
+pub(crate) fn golden_text(name: &str, text: String) {
     let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::create_dir_all(file.parent().unwrap()).unwrap();

@@ -95,11 +95,8 @@ impl Rows {
     fn write(&mut self, samples: &[Sample<'_>]) -> Bytes {
         let mut text = String::with_capacity(120 * samples.len());
         for sample in samples {
-            text.push_str(if std::mem::replace(&mut self.written, true) {
-                ","
-            } else {
-                "{\"samples\":["
-            });
+            let is_first = !std::mem::replace(&mut self.written, true);
+            text.push_str(if is_first { "{\"samples\":[" } else { "," });
             // Strings and a fixed set of keys always have a JSON form.
             text.push_str(&serde_json::to_string(sample).expect("a sample is strings alone"));
         }
@@ -240,12 +237,8 @@ mod tests {
     #[test]
     fn a_failed_attempt_is_nan_and_never_a_latency() {
         let (from, to) = ("owl".parse().expect("valid"), "duck".parse().expect("valid"));
-        let samples = pair(
-            &from,
-            &to,
-            Attempt::Failed(canary_core::Failure::Timeout).into(),
-            Wall::from_unix_millis(0),
-        );
+        let failed = Attempt::Failed(canary_core::Failure::Timeout);
+        let samples = pair(&from, &to, failed.into(), Wall::from_unix_millis(0));
         assert!(samples.iter().all(|sample| sample.value == "NaN"));
         let json = serde_json::to_string(&samples[0]).expect("strings");
         assert_eq!(

@@ -5,18 +5,19 @@ mod files;
 mod missed;
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use canary_api::{HistoryConfig, HistoryState, PeerMark};
-use canary_core::{MemberView, NodeName, Wall};
+use canary_core::{MemberView, NodeName};
 use canary_history::{
     Minute, Note, Record, Recorder, Store, Wanted, add, candidates, keepers, missing, moved,
     packed, packed_latest, zone,
 };
-use canary_net::{Boxed, LogThrottle};
+use canary_net::{Boxed, LogThrottle, clock};
 use canary_node::{Historian, Mark, Reader, Recall, RecallError};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -307,9 +308,10 @@ impl Archive {
     }
 }
 
-fn now() -> Wall {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    Wall::from_unix_millis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
+/// A request for only the events of a node. A pair of a node with itself has no measurements.
+fn events_of(node: &NodeName, minutes: RangeInclusive<Minute>) -> Wanted {
+    let node = Some(node.clone());
+    Wanted { source: node.clone(), target: node, nodes: false, ..Wanted::all(minutes) }
 }
 
 /// Splits a request into parts whose answers are short enough. An answer has some minutes more than
@@ -332,7 +334,7 @@ fn measurements_first(records: Vec<Record>) -> Vec<Record> {
 
 impl Historian for Answerer {
     fn recall(&self, request: Recall) -> Boxed<Option<Vec<u8>>> {
-        let ahead = i64::try_from(now().unix_millis()).unwrap_or(i64::MAX)
+        let ahead = i64::try_from(clock::wall().unix_millis()).unwrap_or(i64::MAX)
             - i64::try_from(request.now.unix_millis()).unwrap_or(i64::MAX);
         let (first, last) = request.minutes;
         let length_max =
@@ -362,7 +364,7 @@ impl Historian for Answerer {
     }
 
     fn mark(&self, mark: Mark) -> bool {
-        let at = now().back(mark.age);
+        let at = clock::wall().back(mark.age);
         let mut marks = canary_net::lock(&self.marks);
         marks.received.retain(|at| at.elapsed() < MARKS_MAX.1);
         if marks.received.len() >= MARKS_MAX.0 {
@@ -441,12 +443,7 @@ impl Keeper {
             return;
         }
         let first = Minute::of(now.back(OPEN_MAX));
-        let notes = Wanted {
-            source: Some(me.clone()),
-            target: Some(me.clone()),
-            nodes: false,
-            ..Wanted::all(first..=Minute::of(now))
-        };
+        let notes = events_of(me, first..=Minute::of(now));
         let mut records = Vec::new();
         // Each request for the history reports the files that cannot be read.
         let _ = store.read(&notes, &mut |record| records.push(record));
@@ -543,7 +540,7 @@ mod tests {
             source: name("duck"),
             target: target.map(name),
             minutes: (1_000, 1_000 + REQUEST_MINUTES_MAX),
-            now: now(),
+            now: clock::wall(),
             notes: true,
         });
         let Ok(Order::Read(wanted, reply)) = received.try_recv() else { panic!("nothing is read") };

@@ -15,6 +15,7 @@ use canary_net::tls::{Material, Materials, Mode, TlsError};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Collected, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::flags;
 use crate::tokens::TokenSource;
@@ -210,8 +211,7 @@ impl Server {
     /// Whether the bot answers and its own loop runs. The result never depends on other bots, and
     /// the request needs no token.
     pub(crate) async fn is_alive(&self) -> Result<bool, AskError> {
-        let late = |_| AskError::Late { url: self.url() };
-        match tokio::time::timeout(TIMEOUT, self.fetch("/livez")).await.map_err(late)? {
+        match self.in_time(self.fetch("/livez")).await {
             Ok(_) => Ok(true),
             Err(AskError::Status { status: StatusCode::SERVICE_UNAVAILABLE, .. }) => Ok(false),
             Err(error) => Err(error),
@@ -220,73 +220,59 @@ impl Server {
 
     /// Sends a GET request for `path`, and parses the response as JSON.
     pub(crate) async fn get(&self, path: &str) -> Result<serde_json::Value, AskError> {
-        let url = || self.url();
-        let answer = tokio::time::timeout(TIMEOUT, self.fetch(path))
-            .await
-            .map_err(|_| AskError::Late { url: url() })??;
-        serde_json::from_slice(&answer).map_err(|_| AskError::Answer(url()))
+        let answer = self.in_time(self.fetch(path)).await?;
+        serde_json::from_slice(&answer).map_err(|_| AskError::Answer(self.url()))
     }
 
     /// Removes a dead node from the mesh. `by` names the person who removes it.
     pub(crate) async fn remove(&self, node: &str, by: &str) -> Result<(), AskError> {
-        let url = || self.url();
         let path = format!("/api/v2/nodes/{}?by={}", encoded(node), encoded(by));
-        let asked = self.send(Method::DELETE, &path, Bytes::new());
-        let response = tokio::time::timeout(TIMEOUT, asked)
-            .await
-            .map_err(|_| AskError::Late { url: url() })??;
-        let status = response.status();
-        match status {
-            StatusCode::NO_CONTENT => return Ok(()),
-            StatusCode::UNAUTHORIZED => return Err(self.unauthorized(response.headers())),
-            _ => {}
-        }
-        match explained(response).await {
-            Some(why) => Err(AskError::Kept { node: node.to_owned(), why }),
-            None => Err(AskError::Status { url: url(), status }),
+        let response = self.in_time(self.send(Method::DELETE, &path, Bytes::new())).await?;
+        match self.with_status(response, StatusCode::NO_CONTENT).await {
+            Err(AskError::Refused(why)) => Err(AskError::Kept { node: node.to_owned(), why }),
+            other => other.map(drop),
         }
     }
 
     /// Sets a mark, which the bot sends to the others.
     pub(crate) async fn mark(&self, text: &str) -> Result<(), AskError> {
         let body = Bytes::from(serde_json::json!({ "text": text }).to_string());
-        let asked = self.send(Method::POST, "/api/v2/marks", body);
-        let response = tokio::time::timeout(TIMEOUT, asked)
-            .await
-            .map_err(|_| AskError::Late { url: self.url() })??;
-        let status = response.status();
-        match status {
-            StatusCode::CREATED => Ok(()),
+        let response = self.in_time(self.send(Method::POST, "/api/v2/marks", body)).await?;
+        self.with_status(response, StatusCode::CREATED).await.map(drop)
+    }
+
+    async fn in_time<T>(
+        &self,
+        request: impl Future<Output = Result<T, AskError>>,
+    ) -> Result<T, AskError> {
+        let late = |_| AskError::Late { url: self.url() };
+        tokio::time::timeout(TIMEOUT, request).await.map_err(late)?
+    }
+
+    /// Returns the body of a response if it has the expected status.
+    async fn with_status(
+        &self,
+        response: Response<Incoming>,
+        expected: StatusCode,
+    ) -> Result<Incoming, AskError> {
+        match response.status() {
+            status if status == expected => Ok(response.into_body()),
             StatusCode::UNAUTHORIZED => Err(self.unauthorized(response.headers())),
-            _ => Err(explained(response)
-                .await
-                .map_or(AskError::Status { url: self.url(), status }, AskError::Refused)),
+            status => {
+                let unexplained = AskError::Status { url: self.url(), status };
+                Err(explained(response).await.map_or(unexplained, AskError::Refused))
+            }
         }
     }
 
     async fn fetch(&self, path: &str) -> Result<Bytes, AskError> {
         let response = self.send(Method::GET, path, Bytes::new()).await?;
-        match response.status() {
-            StatusCode::OK => {}
-            StatusCode::UNAUTHORIZED => return Err(self.unauthorized(response.headers())),
-            status => {
-                let unexplained = AskError::Status { url: self.url(), status };
-                return Err(explained(response).await.map_or(unexplained, AskError::Refused));
-            }
+        let body = self.with_status(response, StatusCode::OK).await?;
+        match Limited::new(body, ANSWER_BYTES_MAX).collect().await {
+            Ok(body) => Ok(body.to_bytes()),
+            Err(why) if why.is::<LengthLimitError>() => Err(AskError::Large { url: self.url() }),
+            Err(why) => Err(AskError::Broken { url: self.url(), why }),
         }
-        let broken = |why: Box<dyn std::error::Error + Send + Sync>| {
-            let url = self.url();
-            if why.is::<LengthLimitError>() {
-                AskError::Large { url }
-            } else {
-                AskError::Broken { url, why }
-            }
-        };
-        Ok(Limited::new(response.into_body(), ANSWER_BYTES_MAX)
-            .collect()
-            .await
-            .map_err(broken)?
-            .to_bytes())
     }
 
     /// Sends a request to the first place that accepts a connection.
@@ -332,13 +318,9 @@ impl Server {
             Some(address) => origin.at(address),
             None => origin,
         };
-        let tls = if origin.is_secure() {
-            Materials { mode: Mode::Edge, ca: self.ca.clone(), ..Materials::default() }
-                .load()?
-                .client
-        } else {
-            None
-        };
+        let materials =
+            || Materials { mode: Mode::Edge, ca: self.ca.clone(), ..Materials::default() };
+        let tls = if origin.is_secure() { materials().load()?.client } else { None };
         let broken =
             |why: Box<dyn std::error::Error + Send + Sync>| AskError::Broken { url: url(), why };
         let mut dialled = origin.dial(tls).await.map_err(|error| match error {
@@ -476,14 +458,9 @@ pub(crate) fn query(path: &str, parameters: &[(&str, Option<&str>)]) -> String {
 
 /// Percent-encodes a part of a URL: every byte except unreserved characters (RFC 3986).
 pub(crate) fn encoded(text: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    text.bytes()
-        .map(
-            |byte| {
-                if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }
-            },
-        )
-        .collect()
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 #[cfg(test)]

@@ -75,13 +75,8 @@ pub(crate) fn write(
         let put = || {
             std::fs::create_dir_all(path.parent().unwrap_or(directory))?;
             let mut options = std::fs::OpenOptions::new();
-            let mut file = options
-                .write(true)
-                .truncate(replaces)
-                .create(replaces)
-                .create_new(!replaces)
-                .open(&path)?;
-            file.write_all(text.as_bytes())
+            options.write(true).truncate(replaces).create(replaces).create_new(!replaces);
+            options.open(&path)?.write_all(text.as_bytes())
         };
         put().map_err(|source| AssetsError { path: path.clone(), source })?;
         written.push(path);

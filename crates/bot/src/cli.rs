@@ -2,6 +2,7 @@
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use canary_core::Target;
 use canary_net::Token;
@@ -26,7 +27,7 @@ use crate::secrets::Secrets;
 use crate::services::Services;
 use crate::settings::Settings;
 use crate::sources::{Problem, Sources};
-use crate::status::Status;
+use crate::status::{Status, escaped};
 use crate::{assets, completion, demo, effective, flags, here, issue, logs, manual, run, top};
 
 const FAILED: u8 = 1;
@@ -71,24 +72,15 @@ pub fn main() -> ExitCode {
         Some(("forget", matches)) => forget(matches),
         Some(("probe", matches)) => probe(matches),
         Some(("doctor", matches)) => doctor(matches),
-        Some(("alert", matches)) => match matches.subcommand() {
-            Some((_, matches)) => alert_test(matches),
-            None => Ok(ExitCode::from(USAGE)),
-        },
+        Some(("alert", matches)) => alert_test(only_subcommand(matches)),
         Some(("config", matches)) => config(matches),
-        Some(("tls", matches)) => match matches.subcommand() {
-            Some((_, matches)) => tls_dev(matches),
-            None => Ok(ExitCode::from(USAGE)),
-        },
-        Some(("token", matches)) => match matches.subcommand() {
-            Some((_, matches)) => token_new(matches),
-            None => Ok(ExitCode::from(USAGE)),
-        },
+        Some(("tls", matches)) => tls_dev(only_subcommand(matches)),
+        Some(("token", matches)) => token_new(only_subcommand(matches)),
         Some(("assets", matches)) => assets(matches),
         Some(("completion", matches)) => complete(matches),
         Some(("man", matches)) => man(matches),
-        Some(("run", matches)) => run_bot(matches),
-        _ => run_bot(&matches),
+        Some(("run", matches)) => start(matches, false),
+        _ => start(&matches, false),
     };
     result.unwrap_or_else(|error| {
         // The reader has closed the pipe because it needs no more output.
@@ -97,6 +89,24 @@ pub fn main() -> ExitCode {
         }
         ExitCode::from(if error.is_usage() { USAGE } else { FAILED })
     })
+}
+
+/// The arguments of the only subcommand of a command.
+fn only_subcommand(matches: &ArgMatches) -> &ArgMatches {
+    matches.subcommand().expect("the parser requires a subcommand").1
+}
+
+/// Writes to stdout, and flushes it.
+fn print(
+    write: impl FnOnce(&mut io::StdoutLock<'static>) -> io::Result<()>,
+) -> Result<(), RunError> {
+    let mut out = io::stdout().lock();
+    write(&mut out).and_then(|()| out.flush()).map_err(RunError::Stdout)
+}
+
+/// Runs requests to a bot until they end.
+fn request<T>(task: impl Future<Output = Result<T, AskError>>) -> Result<T, RunError> {
+    drive(async { Ok(task.await?) })
 }
 
 /// The certificates and the mesh token for `probe`: the given ones, or else those of the bot on
@@ -141,7 +151,7 @@ fn credentials(matches: &ArgMatches) -> Result<(Materials, Option<Token>), AskEr
 
 /// Whether the bot on this host knows a node at each of the targets.
 fn are_known(matches: &ArgMatches) -> bool {
-    let known = drive(async { Ok(list::node_targets(&here::server(Access::Read)).await?) });
+    let known = request(list::node_targets(&here::server(Access::Read)));
     let targets = matches.get_many::<Target>("target").into_iter().flatten();
     known.is_ok_and(|known| targets.map(ToString::to_string).all(|target| known.contains(&target)))
 }
@@ -153,16 +163,13 @@ fn probe(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         tokens: canary_net::Live::new(canary_net::Tokens::new(token)),
         ..canary_net::Guard::default()
     };
+    let time = |name| matches.get_one::<Duration>(name).copied().unwrap_or_default();
     let ping = Ping {
         targets: matches.get_many("target").into_iter().flatten().cloned().collect(),
         count: matches.get_one("count").copied(),
         // Without a pause, the requests would flood the target.
-        interval: matches
-            .get_one::<std::time::Duration>("interval")
-            .copied()
-            .unwrap_or_default()
-            .max(std::time::Duration::from_millis(10)),
-        prober: Prober::new(matches.get_one("timeout").copied().unwrap_or_default(), guard),
+        interval: time("interval").max(Duration::from_millis(10)),
+        prober: Prober::new(time("timeout"), guard),
         json: matches.get_flag("json"),
     };
     let interrupted = async { drop(tokio::signal::ctrl_c().await) };
@@ -185,8 +192,7 @@ fn form(matches: &ArgMatches) -> Form {
 
 /// Writes a list to stdout.
 fn put(list: &List, form: Form) -> Result<ExitCode, RunError> {
-    let mut out = io::stdout().lock();
-    list.write(form, room(), &mut out).and_then(|()| out.flush()).map_err(RunError::Stdout)?;
+    print(|out| list.write(form, room(), out))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -205,8 +211,7 @@ fn chosen<'a>(matches: &'a ArgMatches, name: &str) -> Option<&'a str> {
 
 fn nodes(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
-    let list = drive(async { Ok(List::nodes(&server, chosen(matches, "state")).await?) })?;
-    put(&list, form(matches))
+    put(&request(List::nodes(&server, chosen(matches, "state")))?, form(matches))
 }
 
 fn pairs(matches: &ArgMatches) -> Result<ExitCode, RunError> {
@@ -217,14 +222,12 @@ fn pairs(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         ("target", target.as_deref()),
         ("state", chosen(matches, "state")),
     ];
-    let list = drive(async { Ok(List::pairs(&server, &filters).await?) })?;
-    put(&list, form(matches))
+    put(&request(List::pairs(&server, &filters))?, form(matches))
 }
 
 fn checks(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
-    let list = drive(async { Ok(List::checks(&server).await?) })?;
-    put(&list, form(matches))
+    put(&request(List::checks(&server))?, form(matches))
 }
 
 /// The width of the terminal in columns, if stdout is one.
@@ -242,64 +245,49 @@ fn columns() -> Option<usize> {
 fn matrix(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let (metric, at) = (chosen(matches, "metric").unwrap_or("total"), chosen(matches, "at"));
-    let (text, code) = drive(async {
-        Ok(match matches.get_flag("json") {
-            true => {
-                let text = format!(
-                    "{}\n",
-                    crate::status::escaped(&format!(
-                        "{:#}",
-                        server
-                            .get(&query("/api/v2/matrix", &[("metric", Some(metric)), ("at", at)]))
-                            .await?
-                    ))
-                );
-                (text, ExitCode::SUCCESS)
-            }
-            false => {
-                let grid = Grid::of(&server, metric, at).await?;
-                let code = if grid.has_no_record() { UNKNOWN } else { 0 };
-                let services = match at {
-                    Some(_) => Services::default(),
-                    None => Services::of(&server, &server.get("/api/v2/verdict").await?).await?,
-                };
-                (grid.table(room()) + &services.below_matrix(room()), ExitCode::from(code))
-            }
-        })
+    if matches.get_flag("json") {
+        let path = query("/api/v2/matrix", &[("metric", Some(metric)), ("at", at)]);
+        let matrix = request(server.get(&path))?;
+        print(|out| writeln!(out, "{}", escaped(&format!("{matrix:#}"))))?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let (grid, services) = request(async {
+        let grid = Grid::of(&server, metric, at).await?;
+        let services = match at {
+            Some(_) => Services::default(),
+            None => Services::of(&server, &server.get("/api/v2/verdict").await?).await?,
+        };
+        Ok((grid, services))
     })?;
-    let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(RunError::Stdout)?;
-    Ok(code)
+    print(|out| write!(out, "{}{}", grid.table(room()), services.below_matrix(room())))?;
+    Ok(ExitCode::from(if grid.has_no_record() { UNKNOWN } else { 0 }))
 }
 
 /// How often `events --follow` asks for new events.
-const FOLLOW: std::time::Duration = std::time::Duration::from_secs(1);
+const FOLLOW: Duration = Duration::from_secs(1);
 
 fn events(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let form = form(matches);
     let period = [chosen(matches, "from"), chosen(matches, "to")];
     if !matches.get_flag("follow") {
-        return put(&drive(async { Ok(List::events(&server, 0, period).await?.0) })?, form);
+        return put(&request(List::events(&server, 0, period))?.0, form);
     }
     drive(async {
         let (list, mut after) = List::events(&server, 0, period).await?;
-        list.follow(form, room(), &mut io::stdout().lock()).map_err(RunError::Stdout)?;
+        print(|out| list.follow(form, room(), out))?;
         let mut is_broken = false;
         loop {
             // Keep asking while a bot restarts. The numbers of its events continue.
             match List::events(&server, after, [None; 2]).await {
                 Ok((list, next)) => {
-                    list.follow(form, room(), &mut io::stdout().lock())
-                        .map_err(RunError::Stdout)?;
+                    print(|out| list.follow(form, room(), out))?;
                     (after, is_broken) = (next, false);
                 }
                 Err(error) if !is_broken => {
                     is_broken = true;
-                    logs::say(format!(
-                        "canary-bot: {}; trying again",
-                        canary_net::with_causes(&error)
-                    ));
+                    let error = canary_net::with_causes(&error);
+                    logs::say(format!("canary-bot: {error}; trying again"));
                 }
                 Err(_) => {}
             }
@@ -326,15 +314,13 @@ fn show_top(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn check(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Open)?;
-    let (code, said) = match drive(async { Ok(server.is_alive().await?) }) {
+    let (code, said) = match request(server.is_alive()) {
         Ok(true) => (0, "ok".to_owned()),
         Ok(false) => (UNHEALTHY, format!("the loop of the bot at {} does not run", server.url())),
         Err(error) => (UNHEALTHY, canary_net::with_causes(&error)),
     };
     let said = match matches.get_flag("json") {
-        true => crate::status::escaped(
-            &serde_json::json!({ "healthy": code == 0, "detail": said }).to_string(),
-        ),
+        true => escaped(&serde_json::json!({ "healthy": code == 0, "detail": said }).to_string()),
         false => said,
     };
     writeln!(io::stdout(), "{said}").map_err(RunError::Stdout)?;
@@ -372,31 +358,20 @@ fn refuse(problems: &[Problem]) -> ExitCode {
 }
 
 fn config(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let mut out = io::stdout().lock();
     match matches.subcommand() {
-        Some(("init", _)) => out
-            .write_all(effective::sample().as_bytes())
-            .and_then(|()| out.flush())
-            .map_err(RunError::Stdout)?,
+        Some(("init", _)) => print(|out| out.write_all(effective::sample().as_bytes()))?,
         Some(("show", matches)) => {
             let mut problems = Vec::new();
             let sources = here::sources(matches, &mut problems);
             if !problems.is_empty() {
                 return Ok(refuse(&problems));
             }
-            effective::list(&sources)
-                .write(form(matches), room(), &mut out)
-                .and_then(|()| out.flush())
-                .map_err(RunError::Stdout)?;
+            return put(&effective::list(&sources), form(matches));
         }
         Some((_, matches)) => return start(matches, true),
         None => return Ok(ExitCode::from(USAGE)),
     }
     Ok(ExitCode::SUCCESS)
-}
-
-fn run_bot(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    start(matches, false)
 }
 
 /// Runs a bot, or only checks its configuration.
@@ -459,7 +434,7 @@ fn doctor(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             let settings = here::with_kept_token(settings).with_tested_directory();
             drive(findings.examine(settings, !matches.get_flag("no-join")))?
         }
-        Err(problems) => findings.refuse(&problems).map_err(RunError::Stdout)?,
+        Err(problems) => findings.refuse(&problems)?,
     };
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::from(UNHEALTHY) })
 }
@@ -529,19 +504,14 @@ fn server(matches: &ArgMatches, access: Access) -> Result<Server, AskError> {
 
 fn status(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
-    let status = drive(async { Ok(Status::of(&server, chosen(matches, "at")).await?) })?;
+    let status = request(Status::of(&server, chosen(matches, "at")))?;
     let code = match status.is_healthy() {
         _ if status.is_unknown() => ExitCode::from(UNKNOWN),
         true => ExitCode::SUCCESS,
         false => ExitCode::from(UNHEALTHY),
     };
-    let mut out = io::stdout().lock();
-    let written = if matches.get_flag("json") {
-        status.write_json(&mut out)
-    } else {
-        status.write(room(), &mut out)
-    };
-    written.and_then(|()| out.flush()).map_err(RunError::Stdout)?;
+    let is_json = matches.get_flag("json");
+    print(|out| if is_json { status.write_json(out) } else { status.write(room(), out) })?;
     Ok(code)
 }
 
@@ -549,14 +519,9 @@ fn history(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let pair = ["source", "target"].map(|key| node_name(matches, key).unwrap_or_default());
     let (from, to) = (chosen(matches, "from"), chosen(matches, "to"));
-    let past = drive(async { Ok(PairPast::of(&server, pair, from, to).await?) })?;
-    let mut out = io::stdout().lock();
-    let written = if matches.get_flag("json") {
-        past.write_json(&mut out)
-    } else {
-        past.write(room(), &mut out)
-    };
-    written.and_then(|()| out.flush()).map_err(RunError::Stdout)?;
+    let past = request(PairPast::of(&server, pair, from, to))?;
+    let is_json = matches.get_flag("json");
+    print(|out| if is_json { past.write_json(out) } else { past.write(room(), out) })?;
     Ok(match past.cause() {
         Cause::NotNetwork => ExitCode::SUCCESS,
         Cause::Network => ExitCode::from(UNHEALTHY),
@@ -567,13 +532,9 @@ fn history(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn route(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let pair = ["source", "target"].map(|key| node_name(matches, key).unwrap_or_default());
-    let route = drive(async { Ok(PairRoute::of(&server, pair).await?) })?;
-    let mut out = io::stdout().lock();
-    let written = match matches.get_flag("json") {
-        true => route.write_json(&mut out),
-        false => route.write(room(), &mut out),
-    };
-    written.and_then(|()| out.flush()).map_err(RunError::Stdout)?;
+    let route = request(PairRoute::of(&server, pair))?;
+    let is_json = matches.get_flag("json");
+    print(|out| if is_json { route.write_json(out) } else { route.write(room(), out) })?;
     Ok(match route.works() {
         Some(true) => ExitCode::SUCCESS,
         Some(false) => ExitCode::from(UNHEALTHY),
@@ -585,7 +546,7 @@ fn mark(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let words: Vec<_> = matches.get_many::<String>("text").into_iter().flatten().collect();
     let text = words.into_iter().map(String::as_str).collect::<Vec<_>>().join(" ");
-    drive(async { Ok(server.mark(text.trim()).await?) })?;
+    request(server.mark(text.trim()))?;
     writeln!(io::stdout(), "marked: {}", text.trim()).map_err(RunError::Stdout)?;
     Ok(ExitCode::SUCCESS)
 }
@@ -607,11 +568,8 @@ fn token_new(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn assets(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let directory = chosen(matches, "directory").unwrap_or(".");
-    for path in assets::write(
-        chosen(matches, "kind").unwrap_or_default(),
-        directory.as_ref(),
-        matches.get_flag("force"),
-    )? {
+    let kind = chosen(matches, "kind").unwrap_or_default();
+    for path in assets::write(kind, directory.as_ref(), matches.get_flag("force"))? {
         writeln!(io::stdout(), "{}", path.display()).map_err(RunError::Stdout)?;
     }
     Ok(ExitCode::SUCCESS)

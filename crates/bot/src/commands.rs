@@ -1,5 +1,6 @@
 //! The commands and their arguments, as the help shows them.
 
+use clap::builder::{PossibleValuesParser, Str, StyledStr};
 use clap::{Arg, Command, value_parser};
 
 use crate::demo::BOTS_MAX;
@@ -29,23 +30,10 @@ pub(crate) fn command() -> Command {
         .args(settings())
         .args_conflicts_with_subcommands(true)
         .max_term_width(110)
-        .subcommand(running())
-        .subcommand(demonstration())
-        .subcommand(status())
-        .subcommand(history())
-        .subcommand(routing())
-        .subcommand(marking())
+        .subcommands([running(), demonstration(), status(), history(), routing(), marking()])
         .subcommands(asking())
-        .subcommand(forgetting())
-        .subcommand(probing())
-        .subcommand(doctor())
-        .subcommand(alerting())
-        .subcommand(config())
-        .subcommand(certificates())
-        .subcommand(tokens())
-        .subcommand(files())
-        .subcommand(completion())
-        .subcommand(manual())
+        .subcommands([forgetting(), probing(), doctor(), alerting(), config(), certificates()])
+        .subcommands([tokens(), files(), completion(), manual()])
 }
 
 fn settings() -> impl Iterator<Item = Arg> {
@@ -58,33 +46,15 @@ fn running() -> Command {
 }
 
 fn demonstration() -> Command {
+    let count = option("bots", "NUMBER", format!("How many bots, from 2 to {BOTS_MAX}"));
+    let ends = "Exit after this time, such as 60s. The exit code is 0 if the matrix was complete, \
+        otherwise 1";
+    let fault = "Inject a fault after a few seconds and show how the bots report it";
     Command::new("demo")
         .about("Run a mesh of several bots in one process on loopback, and show it")
-        .arg(
-            Arg::new("bots")
-                .long("bots")
-                .value_name("NUMBER")
-                .help(format!("How many bots, from 2 to {BOTS_MAX}"))
-                .default_value("5")
-                .value_parser(bots),
-        )
-        .arg(
-            Arg::new("for")
-                .long("for")
-                .value_name("TIME")
-                .help(
-                    "Exit after this time, such as 60s. The exit code is 0 if the matrix was \
-                     complete, otherwise 1",
-                )
-                .value_parser(time),
-        )
-        .arg(
-            Arg::new("fault")
-                .long("fault")
-                .value_name("FAULT")
-                .help("Inject a fault after a few seconds and show how the bots report it")
-                .value_parser(clap::builder::EnumValueParser::<demo::Fault>::new()),
-        )
+        .arg(count.default_value("5").value_parser(bots))
+        .arg(option("for", "TIME", ends).value_parser(time))
+        .arg(option("fault", "FAULT", fault).value_parser(value_parser!(demo::Fault)))
 }
 
 fn status() -> Command {
@@ -100,13 +70,9 @@ fn status() -> Command {
 }
 
 fn history() -> Command {
-    let node = |name: &'static str, help: &'static str| {
-        Arg::new(name).required(true).value_name(name.to_uppercase()).help(help)
-    };
     Command::new("history")
         .about("Show whether the network between two nodes was the cause of a problem")
-        .arg(node("source", "One node"))
-        .arg(node("target", "The other node"))
+        .args(pair())
         .args(period())
         .arg(switch("json", "Write JSON"))
         .args(server_args())
@@ -119,13 +85,9 @@ fn history() -> Command {
 }
 
 fn routing() -> Command {
-    let node = |name: &'static str, help: &'static str| {
-        Arg::new(name).required(true).value_name(name.to_uppercase()).help(help)
-    };
     Command::new("route")
         .about("Show which routers packets pass between two nodes, and where they end")
-        .arg(node("source", "One node"))
-        .arg(node("target", "The other node"))
+        .args(pair())
         .arg(switch("json", "Write JSON"))
         .args(server_args())
         .after_help(
@@ -148,22 +110,20 @@ const TIME: &str = "such as 10:42, \"yesterday 10:42\", -2h or RFC 3339, in UTC"
 
 /// An earlier time.
 fn at() -> Arg {
-    Arg::new("at")
-        .long("at")
-        .value_name("TIME")
-        .allow_hyphen_values(true)
-        .help(format!("Show an earlier time, {TIME}"))
+    option("at", "TIME", format!("Show an earlier time, {TIME}")).allow_hyphen_values(true)
+}
+
+/// The two nodes of a pair.
+fn pair() -> [Arg; 2] {
+    let node = |name: &'static str| Arg::new(name).required(true).value_name(name.to_uppercase());
+    [node("source").help("One node"), node("target").help("The other node")]
 }
 
 /// The begin and the end of a period.
 fn period() -> [Arg; 2] {
-    let time = |name: &'static str, help: String| {
-        Arg::new(name).long(name).value_name("TIME").allow_hyphen_values(true).help(help)
-    };
-    [
-        time("from", format!("Begin of the period, {TIME}")),
-        time("to", "End of the period [default: now]".to_owned()),
-    ]
+    let from = option("from", "TIME", format!("Begin of the period, {TIME}"));
+    let to = option("to", "TIME", "End of the period [default: now]");
+    [from, to].map(|arg| arg.allow_hyphen_values(true))
 }
 
 fn doctor() -> Command {
@@ -173,10 +133,7 @@ fn doctor() -> Command {
              and connections from other hosts",
         )
         .args(settings())
-        .arg(switch(
-            "no-join",
-            "Do not ask the targets to connect to this host",
-        ))
+        .arg(switch("no-join", "Do not ask the targets to connect to this host"))
         .arg(switch("json", "Write a JSON object for each finding"))
         .after_help(
             "This command reads the same flags, variables and files as the bot. \
@@ -188,27 +145,20 @@ fn doctor() -> Command {
 }
 
 fn alerting() -> Command {
-    Command::new("alert")
-        .about("Test the receiver of alerts")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
-        .subcommand(
-            Command::new("test")
-                .about("Send a test alert and its end to the --alert-url of the bot on this host")
-                .args(settings())
-                .after_help(
-                    "This command reads the same flags, variables and files as the bot.\n\
+    group("alert", "Test the receiver of alerts").subcommand(
+        Command::new("test")
+            .about("Send a test alert and its end to the --alert-url of the bot on this host")
+            .args(settings())
+            .after_help(
+                "This command reads the same flags, variables and files as the bot.\n\
                      Exit codes: 0 the receiver accepted the alert, 1 it did not, \
                      2 usage or configuration error.",
-                ),
-        )
+            ),
+    )
 }
 
 fn config() -> Command {
-    Command::new("config")
-        .about("Write, check or show the configuration of a bot")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
+    group("config", "Write, check or show the configuration of a bot")
         .subcommand(
             Command::new("init")
                 .about("Write a configuration file to stdout, with every setting commented out"),
@@ -231,42 +181,27 @@ fn config() -> Command {
 }
 
 fn certificates() -> Command {
-    let hosts = "Names and addresses of one host. The files get the first name";
-    let about = "Make a certificate authority for development, and a certificate for each host";
-    let directory = Arg::new("directory").long("directory").value_name("PATH");
-    Command::new("tls")
-        .about("Make certificates to try TLS with")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
-        .subcommand(
-            Command::new("dev")
-                .about(about)
-                .arg(
-                    Arg::new("host")
-                        .required(true)
-                        .num_args(1..)
-                        .value_name("NAME[,NAME]")
-                        .help(hosts),
-                )
-                .arg(directory.default_value("tls").help("Where to write")),
-        )
+    let names = "Names and addresses of one host. The files get the first name";
+    let hosts = Arg::new("host").required(true).num_args(1..).value_name("NAME[,NAME]").help(names);
+    group("tls", "Make certificates to try TLS with").subcommand(
+        Command::new("dev")
+            .about("Make a certificate authority for development, and a certificate for each host")
+            .arg(hosts)
+            .arg(option("directory", "PATH", "Where to write").default_value("tls")),
+    )
 }
 
 fn tokens() -> Command {
     let path = Arg::new("path").required(true).value_name("PATH");
-    Command::new("token")
-        .about("Make tokens")
-        .subcommand_required(true)
-        .arg_required_else_help(true)
-        .subcommand(
-            Command::new("new")
-                .about("Write a random token to a new file that only its owner can read")
-                .arg(path.help("New file for the token; it must not exist. Use - for stdout")),
-        )
+    group("token", "Make tokens").subcommand(
+        Command::new("new")
+            .about("Write a random token to a new file that only its owner can read")
+            .arg(path.help("New file for the token; it must not exist. Use - for stdout")),
+    )
 }
 
 fn files() -> Command {
-    let kinds = clap::builder::PossibleValuesParser::new(assets::kinds().collect::<Vec<_>>());
+    let kinds = PossibleValuesParser::new(assets::kinds().collect::<Vec<_>>());
     let kind = Arg::new("kind").required(true).value_name("KIND").help("What to write");
     let directory = Arg::new("directory").value_name("PATH").default_value(".");
     Command::new("assets")
@@ -304,14 +239,7 @@ fn asking() -> [Command; 7] {
         Command::new(name).about(about).args(server_args())
     };
     let one_of = |name: &'static str, help: &'static str, values: &'static [&'static str]| {
-        Arg::new(name)
-            .long(name)
-            .value_name(name.to_uppercase())
-            .help(help)
-            .value_parser(clap::builder::PossibleValuesParser::new(values))
-    };
-    let named = |name: &'static str, help: &'static str| {
-        Arg::new(name).long(name).value_name("NODE").help(help)
+        option(name, name.to_uppercase(), help).value_parser(PossibleValuesParser::new(values))
     };
     let metric = || one_of("metric", "What to show", &METRICS).default_value("total");
     [
@@ -320,8 +248,8 @@ fn asking() -> [Command; 7] {
         ),
         command("pairs", "List all pairs of nodes. Each direction is its own pair")
             .args(form_args())
-            .arg(named("source", "Only pairs from this node"))
-            .arg(named("target", "Only pairs to this node"))
+            .arg(option("source", "NODE", "Only pairs from this node"))
+            .arg(option("target", "NODE", "Only pairs to this node"))
             .arg(one_of(
                 "state",
                 "Only pairs in this state",
@@ -370,35 +298,15 @@ fn forgetting() -> Command {
 }
 
 fn probing() -> Command {
-    let path = |name: &'static str, help: &'static str| {
-        Arg::new(name).long(name).value_name("PATH").help(help)
-    };
-    let length = |name: &'static str, default: &'static str, help: &'static str| {
-        Arg::new(name)
-            .long(name)
-            .value_name("TIME")
-            .default_value(default)
-            .value_parser(time)
-            .help(help)
-    };
+    let path = |name, help| option(name, "PATH", help);
+    let length =
+        |name, default, help| option(name, "TIME", help).default_value(default).value_parser(time);
+    let targets = Arg::new("target").required(true).num_args(1..).value_name("HOST:PORT");
+    let count = option("count", "NUMBER", "Exit after this number of attempts [default: none]");
     Command::new("probe")
         .about("Measure the round-trip time to bots, like ping, without joining the mesh")
-        .arg(
-            Arg::new("target")
-                .required(true)
-                .num_args(1..)
-                .value_name("HOST:PORT")
-                .value_parser(target)
-                .help("Mesh ports of bots"),
-        )
-        .arg(
-            Arg::new("count")
-                .short('c')
-                .long("count")
-                .value_name("NUMBER")
-                .value_parser(value_parser!(u64).range(1..))
-                .help("Exit after this number of attempts [default: none]"),
-        )
+        .arg(targets.value_parser(target).help("Mesh ports of bots"))
+        .arg(count.short('c').value_parser(value_parser!(u64).range(1..)))
         .arg(switch("size", "Find the largest packets that arrive, instead of the round-trip time"))
         .arg(length("interval", "1s", "Time between two attempts").short('i'))
         .arg(length("timeout", "3s", "How long to wait for an answer"))
@@ -423,6 +331,16 @@ fn probing() -> Command {
         )
 }
 
+/// A command that only has subcommands.
+fn group(name: &'static str, about: &'static str) -> Command {
+    Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
+}
+
+/// A flag that takes a value.
+fn option(name: &'static str, value_name: impl Into<Str>, help: impl Into<StyledStr>) -> Arg {
+    Arg::new(name).long(name).value_name(value_name.into()).help(help.into())
+}
+
 fn switch(name: &'static str, help: &'static str) -> Arg {
     Arg::new(name).long(name).action(clap::ArgAction::SetTrue).help(help)
 }
@@ -436,21 +354,14 @@ fn form_args() -> [Arg; 2] {
 
 /// Flags that select the bot to ask, its token, and the authorities to trust.
 fn server_args() -> [Arg; 3] {
+    let server = "API of the bot to ask, such as owl:8080 or https://owl/canary \
+        [default: the bot on this host]";
+    let token = "File whose first line is a token for that API \
+        [default: the token of the bot on this host]";
+    let ca = "PEM file with the authorities to trust for https [default: the system's]";
     [
-        Arg::new("server")
-            .long("server")
-            .value_name("URL")
-            .env("CANARY_SERVER")
-            .help("API of the bot to ask, such as owl:8080 or https://owl/canary [default: the bot on this host]"),
-        Arg::new("token-file")
-            .long("token-file")
-            .value_name("PATH")
-            .env("CANARY_TOKEN_FILE")
-            .help("File whose first line is a token for that API [default: the token of the bot on this host]"),
-        Arg::new("ca-cert-path")
-            .long("ca-cert-path")
-            .value_name("PATH")
-            .env("CANARY_CA_CERT_PATH")
-            .help("PEM file with the authorities to trust for https [default: the system's]"),
+        option("server", "URL", server).env("CANARY_SERVER"),
+        option("token-file", "PATH", token).env("CANARY_TOKEN_FILE"),
+        option("ca-cert-path", "PATH", ca).env("CANARY_CA_CERT_PATH"),
     ]
 }

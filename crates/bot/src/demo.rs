@@ -88,14 +88,9 @@ pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
             _ = tick.tick() => {}
         }
         if let Some((_, fault)) = breaks_at.take_if(|(at, _)| Instant::now() >= *at) {
-            screen
-                .say(&format!(
-                    "{:6.2} s  now: {} {}",
-                    begun.elapsed().as_secs_f64(),
-                    fault.as_str(),
-                    NAMES[VICTIM]
-                ))
-                .map_err(RunError::Stdout)?;
+            let (seconds, victim) = (begun.elapsed().as_secs_f64(), NAMES[VICTIM]);
+            let line = format!("{seconds:6.2} s  now: {} {victim}", fault.as_str());
+            screen.say(&line).map_err(RunError::Stdout)?;
             match fault {
                 Fault::Kill if bots.len() > VICTIM => {
                     let Shown { bot, stop, .. } = bots.remove(VICTIM);
@@ -139,15 +134,8 @@ async fn start(
     };
     let name: NodeName = name.parse().expect("the names of a demonstration are valid");
     // There are two zones, so that the page can group the nodes.
-    let zone = if NAMES
-        .iter()
-        .position(|known| *known == name.as_str())
-        .is_some_and(|place| place % 2 == 0)
-    {
-        "north"
-    } else {
-        "south"
-    };
+    let is_north = NAMES.iter().step_by(2).any(|known| *known == name.as_str());
+    let zone = if is_north { "north" } else { "south" };
     let labels = Labels::new([("zone".to_owned(), zone.to_owned())])
         .expect("the labels of a demonstration are valid");
     let mut builder = Bot::builder(name).labels(labels);
@@ -174,14 +162,8 @@ async fn start(
     let url = format!("http://{}", api.local_addr().map_err(api_error)?);
     let stop = CancellationToken::new();
     let (explained, _) = explain(bot.reader(), stop.clone());
-    tokio::spawn(facade::serve(
-        bot.reader(),
-        explained.clone(),
-        api,
-        guard,
-        Content::default(),
-        stop.clone(),
-    ));
+    let (reader, content) = (bot.reader(), Content::default());
+    tokio::spawn(facade::serve(reader, explained.clone(), api, guard, content, stop.clone()));
     Ok(Shown { bot, url, explained, stop })
 }
 
@@ -252,21 +234,15 @@ impl<W: Write> Screen<W> {
         fault: Option<Fault>,
         token: &Token,
     ) -> io::Result<()> {
-        writeln!(
-            self.out,
-            "{} bots on this host; each serves what all of them measure:",
-            bots.len() + usize::from(one_hangs)
-        )?;
+        let count = bots.len() + usize::from(one_hangs);
+        writeln!(self.out, "{count} bots on this host; each serves what all of them measure:")?;
         for Shown { bot, url, .. } in bots {
             writeln!(self.out, "  {:<8} {url}", bot.snapshot().me.name.as_str())?;
         }
         // Show the first bot, because a fault affects another one.
         let url = bots.first().map(|shown| shown.url.as_str()).unwrap_or_default();
-        writeln!(
-            self.out,
-            "\nopen this in a browser:\n  {url}/#token={0}\n\nor try:\n  TOKEN={0}",
-            token.reveal()
-        )?;
+        writeln!(self.out, "\nopen this in a browser:\n  {url}/#token={}", token.reveal())?;
+        writeln!(self.out, "\nor try:\n  TOKEN={}", token.reveal())?;
         for path in ["/api/v2/verdict", "/api/v2/pairs", "/metrics"] {
             writeln!(self.out, "  curl -H \"Authorization: Bearer $TOKEN\" {url}{path}")?;
         }
@@ -277,13 +253,8 @@ impl<W: Write> Screen<W> {
             program.display()
         )?;
         if let Some(fault) = fault {
-            writeln!(
-                self.out,
-                "\nafter {} s: {} {}",
-                fault.after().as_secs(),
-                fault.as_str(),
-                NAMES[VICTIM]
-            )?;
+            let seconds = fault.after().as_secs();
+            writeln!(self.out, "\nafter {seconds} s: {} {}", fault.as_str(), NAMES[VICTIM])?;
         }
         writeln!(self.out, "\nCtrl-C ends it\n")
     }
@@ -343,12 +314,8 @@ impl<W: Write> Screen<W> {
         writeln!(self.out, "{progress}")?;
         // Report problems that still exist.
         for shown in bots.iter().take(1).filter(|shown| !shown.explained.report().open.is_empty()) {
-            writeln!(
-                self.out,
-                "{} says: {}",
-                shown.bot.snapshot().me.name,
-                shown.explained.report().verdict
-            )?;
+            let name = &shown.bot.snapshot().me.name;
+            writeln!(self.out, "{name} says: {}", shown.explained.report().verdict)?;
         }
         Ok(())
     }
@@ -360,7 +327,7 @@ struct Progress {
     bots: usize,
     /// Pairs known to the bot that knows the fewest.
     known: usize,
-    /// Pairs that fail, as the bot knows it that knows the most of them.
+    /// Failing pairs, at the bot that knows the most of them.
     failing: usize,
 }
 

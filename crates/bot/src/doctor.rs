@@ -7,7 +7,7 @@ mod seen;
 mod ways_back;
 
 use std::io::{self, ErrorKind, Write};
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -127,11 +127,10 @@ impl<'a, W: Write> FindingWriter<'a, W> {
 
     /// Reports mistakes in the configuration. They prevent all other checks, and each one contains
     /// its own advice.
-    pub(crate) fn refuse(mut self, problems: &[Problem]) -> io::Result<bool> {
-        for problem in problems {
-            self.add(Severity::Problem, "settings", problem.to_string(), None)?;
-        }
-        self.conclude()
+    pub(crate) fn refuse(mut self, problems: &[Problem]) -> Result<bool, RunError> {
+        let add =
+            |problem: &Problem| self.add(Severity::Problem, "settings", problem.to_string(), None);
+        problems.iter().try_for_each(add).and_then(|()| self.conclude()).map_err(RunError::Stdout)
     }
 
     /// Runs all checks. Returns whether a bot with these settings works.
@@ -206,21 +205,15 @@ impl<'a, W: Write> FindingWriter<'a, W> {
             (false, false) => "",
         };
         if needed.is_empty() {
-            self.warn(
-                "mesh port",
-                "with these settings anybody who reaches it can join",
-                "give --mesh-token-file, or a CA, a certificate and a key",
-            )?;
+            let remedy = "give --mesh-token-file, or a CA, a certificate and a key";
+            self.warn("mesh port", "with these settings anybody who reaches it can join", remedy)?;
         } else {
             self.ok("mesh port", format!("peers must present {needed}"))?;
         }
         if settings.api_tokens.load().is_ok_and(|tokens| tokens.is_empty()) && !here::keeps_token()
         {
-            self.warn(
-                "api token",
-                "none is given: each start makes another",
-                "canary-bot token new PATH, then --token-file PATH",
-            )?;
+            let remedy = "canary-bot token new PATH, then --token-file PATH";
+            self.warn("api token", "none is given: each start makes another", remedy)?;
         }
         let shut = [
             (has_token, "a mesh token is required (--mesh-token)"),
@@ -239,7 +232,10 @@ impl<'a, W: Write> FindingWriter<'a, W> {
             }
         }?;
         if settings.tls.mode == Mode::Mutual && settings.tls.client_auth != ClientAuth::Off {
-            self.note("migration", "the original Go program ran in plain text with these TLS settings; here all ports speak TLS")?;
+            self.note(
+                "migration",
+                "old (Go) bots ran in plain text with these TLS settings; here all ports speak TLS",
+            )?;
         }
         Ok(())
     }
@@ -258,27 +254,15 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         }
         let listen = settings.listen.ip();
         if !outbound::is_here(listen) {
-            self.problem(
-                "address",
-                format!("{listen} is no address of this host"),
-                "correct --listen-address",
-            )?;
+            let found = format!("{listen} is no address of this host");
+            self.problem("address", found, "correct --listen-address")?;
         } else if listen.is_loopback() && !outbound::any_on_loopback(&settings.seeds) {
             let found = format!("the mesh port listens on {listen}: other hosts cannot reach it");
-            match settings.derived.listen {
-                true => {
-                    self.warn(
-                        "address",
-                        found,
-                        "correct this host's route, or give --listen-address",
-                    )?;
-                }
-                false => self.warn(
-                    "address",
-                    found,
-                    "give another --listen-address, unless all bots are on this host",
-                )?,
-            }
+            let remedy = match settings.derived.listen {
+                true => "correct this host's route, or give --listen-address",
+                false => "give another --listen-address, unless all bots are on this host",
+            };
+            self.warn("address", found, remedy)?;
         } else {
             self.ok("address", format!("the mesh port listens on {}", settings.listen))?;
         }
@@ -306,99 +290,97 @@ impl<'a, W: Write> FindingWriter<'a, W> {
     }
 
     async fn about_ports(&mut self, settings: &Settings, guard: &Guard) -> io::Result<Runs> {
-        let mut runs = Runs::Nothing;
-        for (flag, check, address) in [
-            ("listen-port", "mesh port", settings.listen),
-            ("api-port", "api port", settings.api_listen),
-        ] {
-            let Err(error) = TcpListener::bind(address) else {
-                self.ok(check, format!("{address} is free"))?;
-                continue;
-            };
-            if check == "api port" && error.kind() == ErrorKind::AddrInUse {
-                match runs {
-                    Runs::Here => {
-                        self.ok(check, format!("{address} is served"))?;
-                        continue;
-                    }
-                    // This was already reported with the mesh port.
-                    Runs::Hangs => continue,
-                    Runs::Nothing | Runs::Another => {}
+        let is_taken = |error: &io::Error| error.kind() == ErrorKind::AddrInUse;
+        let (check, address) = ("mesh port", settings.listen);
+        let runs = match TcpListener::bind(address).map(drop) {
+            Ok(()) => self.ok(check, format!("{address} is free")).map(|()| Runs::Nothing)?,
+            Err(error) => {
+                let owner =
+                    if is_taken(&error) { self.about_owner(settings, guard).await? } else { None };
+                if owner.is_none() {
+                    self.cannot_listen(check, "listen-port", address, &error)?;
                 }
+                owner.unwrap_or(Runs::Another)
             }
-            if error.kind() == ErrorKind::AddrInUse && check == "mesh port" {
-                // The certificate is valid for the host to which others connect.
-                let itself = match settings.tls.mode {
-                    Mode::Mutual => Some(own_target(settings)),
-                    Mode::None | Mode::Edge => {
-                        Target::new(&local(address.ip()).to_string(), address.port()).ok()
-                    }
-                };
-                let plain = Guard { tokens: guard.tokens.clone(), ..Guard::default() };
-                let guard = if settings.tls.mode == Mode::Mutual { guard } else { &plain };
-                let answer = match &itself {
-                    Some(target) => {
-                        Some(Prober::new(TARGET_TIMEOUT, guard.clone()).measure(target).await)
-                    }
-                    None => None,
-                };
-                match answer {
-                    Some(Ok(once)) if once.name == settings.name => {
-                        self.ok(check, format!("{address}: {} runs here already", settings.name))?;
-                        runs = Runs::Here;
-                        continue;
-                    }
-                    Some(Ok(once)) => {
-                        let found = format!("{address}: another bot, {}, has it", once.name);
-                        self.problem(
-                            check,
-                            found,
-                            "stop that one, or choose another --listen-port",
-                        )?;
-                        runs = Runs::Another;
-                        continue;
-                    }
-                    Some(Err(_)) => match self.asked_as(settings).await {
-                        Runs::Here => {
-                            let found = format!(
-                                "{address}: {} runs here already, with another mesh token or TLS than given here",
-                                settings.name
-                            );
-                            let remedy = "give this command the flags and variables of that bot; without them no target can be judged";
-                            self.warn(check, found, remedy)?;
-                            runs = Runs::Here;
-                            continue;
-                        }
-                        Runs::Hangs => {
-                            let found = format!(
-                                "{address}: the bot that runs here accepts connections and does not answer: it hangs, or this host is overloaded"
-                            );
-                            self.problem(check, found, "restart it")?;
-                            runs = Runs::Hangs;
-                            continue;
-                        }
-                        Runs::Nothing | Runs::Another => {}
-                    },
-                    None => {}
-                }
+        };
+        let (check, address) = ("api port", settings.api_listen);
+        match (TcpListener::bind(address).map(drop), runs) {
+            (Ok(()), _) => self.ok(check, format!("{address} is free"))?,
+            (Err(error), Runs::Here) if is_taken(&error) => {
+                self.ok(check, format!("{address} is served"))?;
             }
-            runs = if check == "mesh port" || error.kind() != ErrorKind::AddrInUse {
-                Runs::Another
-            } else {
-                runs
-            };
-            let remedy = match error.kind() {
-                ErrorKind::AddrInUse => format!(
-                    "another process has it (ss -ltnp): stop it, or choose another --{flag}"
-                ),
-                ErrorKind::PermissionDenied => {
-                    format!("choose a --{flag} above 1023, or allow CAP_NET_BIND_SERVICE")
-                }
-                _ => "correct --listen-address or --api-address".to_owned(),
-            };
-            self.problem(check, format!("cannot listen on {address}: {error}"), &remedy)?;
+            // This was already reported with the mesh port.
+            (Err(error), Runs::Hangs) if is_taken(&error) => {}
+            (Err(error), _) => {
+                self.cannot_listen(check, "api-port", address, &error)?;
+                return Ok(if is_taken(&error) { runs } else { Runs::Another });
+            }
         }
         Ok(runs)
+    }
+
+    /// Reports the bot that has the mesh port. Returns `None` if no bot is found there.
+    async fn about_owner(
+        &mut self,
+        settings: &Settings,
+        guard: &Guard,
+    ) -> io::Result<Option<Runs>> {
+        let (check, address, name) = ("mesh port", settings.listen, &settings.name);
+        let (target, guard) = match settings.tls.mode {
+            // The certificate is valid for the host to which others connect.
+            Mode::Mutual => (Some(own_target(settings)), guard.clone()),
+            Mode::None | Mode::Edge => (
+                Target::new(&local(address.ip()).to_string(), address.port()).ok(),
+                Guard { tokens: guard.tokens.clone(), ..Guard::default() },
+            ),
+        };
+        let Some(target) = target else { return Ok(None) };
+        if let Ok(once) = Prober::new(TARGET_TIMEOUT, guard).measure(&target).await {
+            if once.name == *name {
+                self.ok(check, format!("{address}: {name} runs here already"))?;
+                return Ok(Some(Runs::Here));
+            }
+            let found = format!("{address}: another bot, {}, has it", once.name);
+            self.problem(check, found, "stop that one, or choose another --listen-port")?;
+            return Ok(Some(Runs::Another));
+        }
+        let runs = self.asked_as(settings).await;
+        match runs {
+            Runs::Here => {
+                let found = format!(
+                    "{address}: {name} runs here already, with another mesh token or TLS than given here"
+                );
+                let remedy = "give this command the flags and variables of that bot; without them no target can be judged";
+                self.warn(check, found, remedy)?;
+            }
+            Runs::Hangs => {
+                let found = format!(
+                    "{address}: the bot that runs here accepts connections and does not answer: it hangs, or this host is overloaded"
+                );
+                self.problem(check, found, "restart it")?;
+            }
+            Runs::Nothing | Runs::Another => return Ok(None),
+        }
+        Ok(Some(runs))
+    }
+
+    fn cannot_listen(
+        &mut self,
+        check: &str,
+        flag: &str,
+        address: SocketAddr,
+        error: &io::Error,
+    ) -> io::Result<()> {
+        let remedy = match error.kind() {
+            ErrorKind::AddrInUse => {
+                format!("another process has it (ss -ltnp): stop it, or choose another --{flag}")
+            }
+            ErrorKind::PermissionDenied => {
+                format!("choose a --{flag} above 1023, or allow CAP_NET_BIND_SERVICE")
+            }
+            _ => "correct --listen-address or --api-address".to_owned(),
+        };
+        self.problem(check, format!("cannot listen on {address}: {error}"), &remedy)
     }
 
     /// Returns the other nodes that answer.
@@ -414,28 +396,21 @@ impl<'a, W: Write> FindingWriter<'a, W> {
             let (Seed::Fixed(target) | Seed::Dns(target)) = seed;
             match (seed, resolved(target.host(), target.port()).await) {
                 (_, Err(why)) => {
-                    self.problem(
-                        "target",
-                        format!("{seed}: the name {why}"),
-                        "correct it, or this host's resolver (/etc/resolv.conf)",
-                    )?;
+                    let remedy = "correct it, or this host's resolver (/etc/resolv.conf)";
+                    self.problem("target", format!("{seed}: the name {why}"), remedy)?;
                 }
                 (Seed::Fixed(target), Ok(_)) => targets.push(target.clone()),
                 (Seed::Dns(_), Ok(addresses)) => {
                     self.ok("dns", format!("{}: {}", target.host(), joined(&addresses)))?;
-                    targets.extend(
-                        addresses
-                            .iter()
-                            .filter_map(|at| Target::new(&at.ip().to_string(), at.port()).ok()),
-                    );
+                    let target = |at: &SocketAddr| Target::new(&at.ip().to_string(), at.port());
+                    targets.extend(addresses.iter().flat_map(target));
                 }
             }
         }
         if targets.len() > ADDRESSES_MAX {
-            self.note(
-                "target",
-                format!("{} addresses; the first {ADDRESSES_MAX} are looked at", targets.len()),
-            )?;
+            let found =
+                format!("{} addresses; the first {ADDRESSES_MAX} are looked at", targets.len());
+            self.note("target", found)?;
             targets.truncate(ADDRESSES_MAX);
         }
         let mut answers = Vec::new();
@@ -457,13 +432,8 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                     self.ok("target", format!("{target} is this bot"))?;
                 }
                 Ok(Ok(Once { name, timing, .. })) => {
-                    self.ok(
-                        "target",
-                        format!(
-                            "{target} answers as {name} in {}",
-                            duration(timing.total().as_secs_f64())
-                        ),
-                    )?;
+                    let took = duration(timing.total().as_secs_f64());
+                    self.ok("target", format!("{target} answers as {name} in {took}"))?;
                     nodes.push((name.to_string(), target));
                 }
                 Ok(Err(Unmeasured { kind, .. }))
@@ -472,11 +442,8 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                     self.note("target", format!("{target} is this bot, which does not run"))?;
                 }
                 Ok(Err(Unmeasured { kind, detail, note })) => {
-                    self.problem(
-                        "target",
-                        format!("{target}: {} ({detail})", kind.as_str()),
-                        remedy(kind, note),
-                    )?;
+                    let found = format!("{target}: {} ({detail})", kind.as_str());
+                    self.problem("target", found, remedy(kind, note))?;
                 }
                 Err(_) => self.problem(
                     "target",
@@ -510,11 +477,8 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                 Ok(mut answer) => answer["pairs"].take(),
                 Err(error) => {
                     let remedy = "give the same settings as that bot has, with its --token-file";
-                    return self.warn(
-                        check,
-                        format!("the running bot cannot be asked: {error}"),
-                        remedy,
-                    );
+                    let found = format!("the running bot cannot be asked: {error}");
+                    return self.warn(check, found, remedy);
                 }
             };
             let other = if key == "source" { "target" } else { "source" };

@@ -45,7 +45,7 @@ fn days(left: Duration) -> String {
 pub(crate) struct Expiry(Option<SystemTime>);
 
 impl Expiry {
-    pub(crate) fn tell(&mut self, set: &Set, now: SystemTime) {
+    pub(crate) fn report(&mut self, set: &Set, now: SystemTime) {
         let Some(ends) = set.own.iter().chain(&set.authorities).map(|facts| facts.not_after).min()
         else {
             return;

@@ -50,7 +50,7 @@ pub async fn serve_api(
     } else {
         // No answer is better than an outdated one that looks current.
         tracing::error!(
-            "the API ends, for what explains the mesh failed by a fault of its own; please report it"
+            "the API stops, because the analysis of the mesh failed with an internal error; please report it"
         );
     }
 }

@@ -43,7 +43,7 @@ pub(crate) async fn with_labels_of(node: &str, labels: Labels) -> Labels {
             warn!(
                 node,
                 why,
-                "cannot read the labels of the Kubernetes node: this bot tells no zone; give --label zone=NAME instead"
+                "cannot read the labels of the Kubernetes node: this bot publishes no zone; give --label zone=NAME instead"
             );
             labels
         }

@@ -9,7 +9,7 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::ask::{AskError, Server, encoded, query};
 use crate::names::{self, Names, folded};
-use crate::status::{escaped, text};
+use crate::status::{array, escaped, printable, text};
 
 /// How to write a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,23 +65,16 @@ impl List {
                 .into_iter()
                 .flatten()
                 .map(|(key, label)| format!("{key}={}", label.as_str().unwrap_or_default()));
-            let reached = if is_self { "this bot".to_owned() } else { reached(&node["reached"]) };
-            let published = node["row_age_seconds"]
-                .as_f64()
-                .filter(|_| !is_self)
-                .map_or_else(|| "-".to_owned(), |age| format!("{} ago", ago(age)));
-            let labels = labels.collect::<Vec<_>>().join(",");
-            let release = node["version"].as_str().map_or_else(|| "-".to_owned(), clean);
-            [
+            let published = node["row_age_seconds"].as_f64().filter(|_| !is_self);
+            vec![
                 text(&node["name"]),
                 text(&node["state"]),
                 text(&node["target"]),
-                reached,
-                published,
-                release,
-                clean(&labels),
+                if is_self { "this bot".to_owned() } else { reached(&node["reached"]) },
+                or_dash(published.map(|age| format!("{} ago", ago(age)))),
+                or_dash(node["version"].as_str().map(printable)),
+                printable(&labels.collect::<Vec<_>>().join(",")),
             ]
-            .to_vec()
         };
         Ok(Self {
             columns: &["NAME", "STATE", "ADDRESS", "REACHED IN", "PUBLISHED", "RELEASE", "LABELS"],
@@ -110,23 +103,18 @@ impl List {
             }
         }
         let row = |pair: &Value| {
-            let time = |key: &str| pair[key].as_f64().map_or_else(|| "-".to_owned(), duration);
-            let loss = pair["loss_ratio"]
-                .as_f64()
-                .map_or_else(|| "-".to_owned(), |loss| format!("{:.1} %", loss * 100.0));
-            let age = pair["age_seconds"].as_f64().map_or_else(|| "-".to_owned(), ago);
-            let columns = [text(&pair["source"]), text(&pair["target"]), state(pair)];
-            columns
-                .into_iter()
-                .chain([
-                    time("rtt_seconds"),
-                    time("request_seconds"),
-                    time("jitter_seconds"),
-                    loss,
-                    age,
-                    by_direction(pair),
-                ])
-                .collect()
+            let time = |key: &str| or_dash(pair[key].as_f64().map(duration));
+            vec![
+                text(&pair["source"]),
+                text(&pair["target"]),
+                state(pair),
+                time("rtt_seconds"),
+                time("request_seconds"),
+                time("jitter_seconds"),
+                or_dash(pair["loss_ratio"].as_f64().map(|loss| format!("{:.1} %", loss * 100.0))),
+                or_dash(pair["age_seconds"].as_f64().map(ago)),
+                by_direction(pair),
+            ]
         };
         let columns =
             &["SOURCE", "TARGET", "STATE", "TOTAL", "REQUEST", "JITTER", "LOSS", "AGE", DIRECTION];
@@ -140,12 +128,9 @@ impl List {
         let row = |check: &Value| {
             let count = |key: &str| check[key].as_u64().unwrap_or_default();
             let (ok, failed) = (count("ok"), count("failed"));
-            let hosts = match (ok, failed) {
-                (0, 0) => "-".to_owned(),
-                _ => format!("{ok} of {}", ok + failed),
-            };
-            let results = check["results"].as_array().into_iter().flatten();
-            let failed = results.filter(|result| result["state"] == "failed");
+            let hosts = or_dash((ok + failed > 0).then(|| format!("{ok} of {}", ok + failed)));
+            let failed =
+                array(&check["results"]).iter().filter(|result| result["state"] == "failed");
             let failed: Vec<_> = failed
                 .map(|result| {
                     let how = match result["status"].as_u64() {
@@ -156,7 +141,7 @@ impl List {
                     format!("{} ({how})", text(&result["node"]))
                 })
                 .collect();
-            let total = check["rtt_seconds"].as_f64().map_or_else(|| "-".to_owned(), duration);
+            let total = or_dash(check["rtt_seconds"].as_f64().map(duration));
             let state = text(&check["state"]).replace('_', " ");
             vec![text(&check["check"]), state, hosts, total, failed.join(", ")]
         };
@@ -190,14 +175,8 @@ impl List {
             let what: Vec<_> = what.into_iter().filter(|part| part.is_string()).map(text).collect();
             vec![text(&event["at"]), text(&event["kind"]), what.join(": ")]
         };
-        Ok((
-            Self {
-                columns: &["AT", "KIND", "WHAT"],
-                rows: entries.iter().map(row).collect(),
-                entries,
-            },
-            next,
-        ))
+        let rows = entries.iter().map(row).collect();
+        Ok((Self { columns: &["AT", "KIND", "WHAT"], rows, entries }, next))
     }
 
     /// Writes the whole list. On a terminal, a table has at most `room` columns.
@@ -403,8 +382,8 @@ fn taken(list: &mut Value) -> Option<Vec<Value>> {
     }
 }
 
-fn clean(text: &str) -> String {
-    text.chars().filter(|c| !canary_core::is_invisible(*c)).collect()
+fn or_dash(cell: Option<String>) -> String {
+    cell.unwrap_or_else(|| "-".to_owned())
 }
 
 /// The state of a pair, with the kind of failure if it fails.
@@ -421,7 +400,7 @@ fn state(pair: &Value) -> String {
                 (Some("large_packets_lost"), None) => ", large packets".to_owned(),
                 _ => String::new(),
             };
-            format!("failed: {}{more}", clean(failure))
+            format!("failed: {}{more}", printable(failure))
         }
         None => text(&pair["state"]),
     }
@@ -474,33 +453,31 @@ fn ago(seconds: f64) -> String {
 mod tests {
     use super::*;
 
+    fn written(list: &List, form: Form, room: Option<usize>) -> String {
+        let mut out = Vec::new();
+        list.write(form, room, &mut out).unwrap();
+        String::from_utf8_lossy(&out).into_owned()
+    }
+
     #[test]
     fn a_list_is_written_in_three_forms() {
         let entries = vec![json!({ "name": "o\u{202e}wl" })];
-        let list = List {
-            columns: &["NAME", "LOSS"],
-            rows: vec![vec!["owl".to_owned(), "5 %".to_owned()]],
-            entries,
-        };
-        let written = |form| {
-            let mut out = Vec::new();
-            list.write(form, None, &mut out)
-                .map(|()| String::from_utf8_lossy(&out).into_owned())
-                .unwrap_or_default()
-        };
-        assert_eq!(written(Form::Table), "NAME  LOSS\nowl    5 %\n");
-        assert_eq!(written(Form::Plain), "owl\t5 %\n");
-        assert!(written(Form::Json).contains("o\\u202ewl"));
+        let rows = vec![vec!["owl".to_owned(), "5 %".to_owned()]];
+        let list = List { columns: &["NAME", "LOSS"], rows, entries };
+        assert_eq!(written(&list, Form::Table, None), "NAME  LOSS\nowl    5 %\n");
+        assert_eq!(written(&list, Form::Plain, None), "owl\t5 %\n");
+        assert!(written(&list, Form::Json, None).contains("o\\u202ewl"));
     }
 
     #[test]
     fn only_a_table_with_a_known_direction_has_a_column_for_it() {
         let written = |pair: Value, form| {
             let rows = vec![vec!["owl".to_owned(), by_direction(&pair)]];
-            let list = List { columns: &["SOURCE", DIRECTION], rows, entries: Vec::new() };
-            let mut out = Vec::new();
-            list.write(form, None, &mut out).unwrap();
-            String::from_utf8_lossy(&out).into_owned()
+            written(
+                &List { columns: &["SOURCE", DIRECTION], rows, entries: Vec::new() },
+                form,
+                None,
+            )
         };
         let pair = json!({
             "delay_to_target_seconds": 0.01, "delay_to_source_seconds": 0.0,
@@ -523,18 +500,14 @@ mod tests {
             ],
             entries: Vec::new(),
         };
-        let written = |room| {
-            let mut out = Vec::new();
-            list.table(room, &mut out).map(|()| String::from_utf8_lossy(&out).into_owned())
-        };
         let narrow = "\
 NAME          KIND  WHAT
 ip-10-0-1-34  mark  kernel 6.12 on all hosts
                     of rack 7
 ip-10-0-2-34  mark  short
 ";
-        assert_eq!(written(Some(46)).unwrap_or_default(), narrow);
-        assert!(written(None).unwrap_or_default().contains(&node(1)));
+        assert_eq!(written(&list, Form::Table, Some(46)), narrow);
+        assert!(written(&list, Form::Table, None).contains(&node(1)));
     }
 
     #[test]

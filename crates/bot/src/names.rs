@@ -19,7 +19,7 @@ pub(crate) struct Names {
 }
 
 /// Names with the same domain, which are shortened in the same way.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Family<'a> {
     domain: &'a str,
     /// The names without the domain.
@@ -50,15 +50,13 @@ impl Names {
                 .iter()
                 .map(|shown| shown.as_ref().is_some_and(|all| all.iter().all(is_own)))
                 .collect();
-            let (mut chosen, mut others) = (Vec::new(), Vec::new());
-            for ((family, shown), is_chosen) in waiting.into_iter().zip(labels).zip(is_chosen) {
-                match shown.filter(|_| is_chosen) {
-                    Some(shown) => chosen.push((family, shown)),
-                    None => others.push(family),
-                }
-            }
-            waiting = others;
-            for (family, shown) in chosen {
+            for ((family, shown), is_chosen) in
+                std::mem::take(&mut waiting).into_iter().zip(labels).zip(is_chosen)
+            {
+                let Some(shown) = shown.filter(|_| is_chosen) else {
+                    waiting.push(family);
+                    continue;
+                };
                 taken.extend(shown.iter().cloned());
                 // The other ways keep the domain, or a part of it.
                 let is_left_out = (1..=3).contains(&way) && !family.domain.is_empty();
@@ -136,12 +134,8 @@ fn families<'a>(names: &[&'a str]) -> Vec<Family<'a>> {
     let mut families: BTreeMap<&str, Family<'_>> = BTreeMap::new();
     for name in names {
         let domain = domain(name);
-        let family = families.entry(domain).or_insert_with(|| Family {
-            domain,
-            hosts: Vec::new(),
-            starts: Vec::new(),
-            cores: Vec::new(),
-        });
+        let family =
+            families.entry(domain).or_insert_with(|| Family { domain, ..Family::default() });
         family.hosts.push(name.strip_suffix(domain).unwrap_or(name));
         family.starts.push(between(name, 0, end));
         family.cores.push(between(name, start, end));
@@ -151,10 +145,8 @@ fn families<'a>(names: &[&'a str]) -> Vec<Family<'a>> {
 
 /// Whether a text is a name without its domain, or such a name with a part cut out.
 pub(crate) fn is_shown_as(name: &str, text: &str) -> bool {
-    let (start, end) = match text.trim_end_matches(CUT).split_once(CUT) {
-        Some((start, end)) => (start, end),
-        None => (text.trim_end_matches(CUT), ""),
-    };
+    let uncut = text.trim_end_matches(CUT);
+    let (start, end) = uncut.split_once(CUT).unwrap_or((uncut, ""));
     let is_end = |rest: &str| rest.starts_with('.') || text.ends_with(CUT);
     let Some(rest) = name.strip_prefix(start).filter(|_| !(start.is_empty() && end.is_empty()))
     else {

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::ask::{AskError, Server, query};
 use crate::list::{duration, meant, node_names};
 use crate::names::folded;
-use crate::status::{escaped, summary, text, time};
+use crate::status::{array, escaped, summary, text, time};
 
 /// The most changes that are listed. `--json` has all.
 const CHANGES_MAX: usize = 20;
@@ -115,22 +115,17 @@ impl PairPast {
         }
         if others.is_object() {
             let at = time(&others["at"]);
-            let mut add = |missed: &str, reached: &str, words: &dyn Fn(String) -> String| {
+            let mut add = |missed: &str, reached: &str, before: &str, after: &str| {
                 let reached = count(&others[reached]);
                 let all = reached + count(&others[missed]);
                 if all > 0 {
                     lines.push(format!(
-                        "others      {at}  {}",
-                        words(format!("{reached} of {all}"))
+                        "others      {at}  {before}{reached} of {all} other nodes{after}"
                     ));
                 }
             };
-            add("missed_target", "reached_target", &|share| {
-                format!("{share} other nodes reached {target}")
-            });
-            add("missed_by_source", "reached_by_source", &|share| {
-                format!("{source} reached {share} other nodes")
-            });
+            add("missed_target", "reached_target", "", &format!(" reached {target}"));
+            add("missed_by_source", "reached_by_source", &format!("{source} reached "), "");
         }
         let changes = array(&past["changes"]);
         for change in changes.iter().take(CHANGES_MAX) {
@@ -208,10 +203,6 @@ fn page(server: &str, past: &Value) -> String {
         ("target", past["target"].as_str()),
     ];
     query(&format!("{server}/"), &parameters)
-}
-
-fn array(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
 }
 
 #[cfg(test)]

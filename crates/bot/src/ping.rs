@@ -59,9 +59,9 @@ impl Ping {
                 tally.totals.extend(measured.as_ref().ok().map(|once| once.timing.total()));
                 tally.failure = measured.as_ref().err().map(|failed| (failed.kind, failed.note));
                 let line = if self.json {
-                    spelled(target, sequence, &measured)
+                    as_json(target, sequence, &measured)
                 } else {
-                    said(target, sequence, &measured)
+                    as_text(target, sequence, &measured)
                 };
                 writeln!(out, "{line}")?;
             }
@@ -116,7 +116,7 @@ fn seconds(time: Duration) -> String {
     duration(time.as_secs_f64())
 }
 
-fn said(target: &Target, sequence: u64, measured: &Result<Once, Unmeasured>) -> String {
+fn as_text(target: &Target, sequence: u64, measured: &Result<Once, Unmeasured>) -> String {
     let Once { name, timing, secured } = match measured {
         Ok(once) => once,
         Err(Unmeasured { kind, detail, .. }) => {
@@ -124,34 +124,31 @@ fn said(target: &Target, sequence: u64, measured: &Result<Once, Unmeasured>) -> 
         }
     };
     let Timing { resolve, connect, tls, first_request, request, kernel, .. } = timing;
-    let mut phases = vec![format!("connect {}", seconds(*connect))];
-    phases.extend(tls.map(|tls| format!("tls {}", seconds(tls))));
-    phases.push(format!("first request {}", seconds(*first_request)));
-    let mut line = format!(
-        "{name} at {target}: seq={sequence} total={} ({})",
-        seconds(timing.total()),
-        phases.join(", ")
-    );
-    line.push_str(&request.map_or_else(
-        || " request=none".to_owned(),
-        |request| format!(" request={}", seconds(request)),
-    ));
+    let phase =
+        |name: &str, time: Option<Duration>| time.map(|time| format!("{name} {}", seconds(time)));
+    let phases =
+        [("connect", Some(*connect)), ("tls", *tls), ("first request", Some(*first_request))];
+    let phases: Vec<_> = phases.into_iter().filter_map(|(name, time)| phase(name, time)).collect();
+    let (total, phases) = (seconds(timing.total()), phases.join(", "));
+    let request = request.map_or_else(|| "none".to_owned(), seconds);
+    let mut line =
+        format!("{name} at {target}: seq={sequence} total={total} ({phases}) request={request}");
     if !resolve.is_zero() {
-        line.push_str(&format!(" resolve={}", seconds(*resolve)));
+        line += &format!(" resolve={}", seconds(*resolve));
     }
     if let Some(kernel) = kernel {
-        line.push_str(&format!(" kernel={}", seconds(kernel.rtt)));
+        line += &format!(" kernel={}", seconds(kernel.rtt));
         if kernel.retransmissions > 0 {
-            line.push_str(&format!(" sent_again={}", kernel.retransmissions));
+            line += &format!(" sent_again={}", kernel.retransmissions);
         }
     }
     if let Some(secured) = secured {
-        line.push_str(&format!(" {} {}", secured.version_name(), secured.group_name()));
+        line += &format!(" {} {}", secured.version_name(), secured.group_name());
     }
     line
 }
 
-fn spelled(target: &Target, sequence: u64, measured: &Result<Once, Unmeasured>) -> String {
+fn as_json(target: &Target, sequence: u64, measured: &Result<Once, Unmeasured>) -> String {
     let seconds = |time: Duration| time.as_secs_f64();
     let value: Value = match measured {
         Ok(Once { name, timing, .. }) => json!({
@@ -176,12 +173,8 @@ fn summary(target: &Target, Tally { sent, totals, failure }: &Tally) -> String {
     if let (Some(least), Some(most)) = (totals.iter().min(), totals.iter().max()) {
         let mean =
             totals.iter().sum::<Duration>() / u32::try_from(totals.len()).unwrap_or(u32::MAX);
-        line.push_str(&format!(
-            "; total min {}, mean {}, max {}",
-            seconds(*least),
-            seconds(mean),
-            seconds(*most)
-        ));
+        let [least, mean, most] = [*least, mean, *most].map(seconds);
+        line += &format!("; total min {least}, mean {mean}, max {most}");
     } else if let Some((failure, note)) = failure {
         line.push_str(&format!("\n  -> {}", remedy(*failure, *note)));
     }

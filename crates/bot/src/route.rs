@@ -8,7 +8,7 @@ use unicode_width::UnicodeWidthStr as _;
 use crate::ask::{AskError, Server, query};
 use crate::list::{duration, meant, node_names};
 use crate::names::folded;
-use crate::status::{escaped, text, time};
+use crate::status::{array, escaped, text, time};
 
 /// The traces that are shown side by side: the heading, the direction and the trace.
 const COLUMNS: [(&str, &str, &str); 4] = [
@@ -111,11 +111,8 @@ impl PairRoute {
     fn columns(&self) -> Vec<Vec<String>> {
         let traces = COLUMNS.map(|(heading, way, when)| (heading, &self.answer[way][when]));
         let traces = traces.into_iter().filter(|(_, trace)| trace.is_object());
-        let traces: Vec<_> = traces
-            .map(|(heading, trace)| {
-                (heading, trace, trace["hops"].as_array().map_or(&[][..], Vec::as_slice))
-            })
-            .collect();
+        let traces: Vec<_> =
+            traces.map(|(heading, trace)| (heading, trace, array(&trace["hops"]))).collect();
         let Some(count) = traces.iter().map(|(.., hops)| hops.len()).max() else {
             return Vec::new();
         };

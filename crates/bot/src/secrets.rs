@@ -21,7 +21,7 @@ use tracing::{error, info, warn};
 use crate::error::RunError;
 use crate::expiry::Expiry;
 use crate::settings::{Destination, Settings};
-use crate::tokens::{Loaded, TokenSource};
+use crate::tokens::TokenSource;
 
 /// How often files are checked. A change takes effect within five seconds, and faster after a
 /// signal.
@@ -46,15 +46,18 @@ pub(crate) struct Receivers {
     pub(crate) checks_trusted: Live<Set>,
 }
 
+/// Puts into force what was read from files.
+type Apply = Box<dyn FnOnce() + Send>;
+
 /// The result of one read.
-struct Read<T> {
+struct Read {
     fingerprint: u64,
     /// `None` if nothing has changed.
-    loaded: Option<Result<T, String>>,
+    loaded: Option<Result<Apply, String>>,
 }
 
 /// A group of files that are read again, and that take effect together.
-struct Watched<T> {
+struct Watched {
     /// The name of this group, for the log.
     what: &'static str,
     /// Whether this group has any files.
@@ -63,50 +66,40 @@ struct Watched<T> {
     /// too many to be checked all the time.
     at_signal: bool,
     /// Reads the files, but only loads them if their fingerprint differs from the given one.
-    read: Arc<dyn Fn(Option<u64>) -> Read<T> + Send + Sync>,
-    put_in_force: Box<dyn Fn(T) + Send>,
+    read: Arc<dyn Fn(Option<u64>) -> Read + Send + Sync>,
     /// The fingerprint of the contents that were read last.
     seen: u64,
     /// The last error that was logged; `None` if the files are valid.
     broken: Option<String>,
     /// A read in progress, and when it began.
-    reading: Option<(Receiver<Read<T>>, Instant)>,
+    reading: Option<(Receiver<Read>, Instant)>,
 }
 
-impl<T: Send + 'static> Watched<T> {
+impl Watched {
+    /// Call this before the first read, so that a change in between is detected.
     fn new(
         what: &'static str,
         in_files: bool,
-        seen: u64,
         fingerprint: impl Fn() -> u64 + Send + Sync + 'static,
-        load: impl Fn() -> Result<T, String> + Send + Sync + 'static,
-        put_in_force: impl Fn(T) + Send + 'static,
+        load: impl Fn() -> Result<Apply, String> + Send + Sync + 'static,
     ) -> Self {
-        let read = move |seen| {
+        let seen = fingerprint();
+        let read = Arc::new(move |seen| {
             let fingerprint = fingerprint();
             Read { fingerprint, loaded: (seen != Some(fingerprint)).then(&load) }
-        };
-        Self {
-            what,
-            in_files,
-            at_signal: false,
-            read: Arc::new(read),
-            put_in_force: Box::new(put_in_force),
-            seen,
-            broken: None,
-            reading: None,
-        }
+        });
+        Self { what, in_files, at_signal: false, read, seen, broken: None, reading: None }
     }
 
-    /// Handles a finished read, and starts the next one. If `asked` is set, everything is loaded
+    /// Handles a finished read, and starts the next one. After a signal, everything is loaded
     /// again, even if it has not changed.
-    fn look(&mut self, asked: bool, reloads: &Reloads) {
-        self.take(reloads);
-        let is_asked = self.at_signal && (asked || self.broken.is_some());
+    fn check(&mut self, is_signal: bool, reloads: &Reloads) {
+        self.finish_read(reloads);
+        let is_asked = self.at_signal && (is_signal || self.broken.is_some());
         if self.reading.is_none() && (self.in_files || is_asked) {
             // Load invalid files again even if they have not changed: the host may have lacked time
             // or descriptors.
-            let seen = (!asked && self.broken.is_none()).then_some(self.seen);
+            let seen = (!is_signal && self.broken.is_none()).then_some(self.seen);
             let (done, reading) = sync_channel(1);
             let read = Arc::clone(&self.read);
             let began = std::thread::Builder::new().name("read".to_owned()).spawn(move || {
@@ -120,7 +113,7 @@ impl<T: Send + 'static> Watched<T> {
         }
     }
 
-    fn take(&mut self, reloads: &Reloads) {
+    fn finish_read(&mut self, reloads: &Reloads) {
         let Some((reading, since)) = &self.reading else {
             return;
         };
@@ -129,8 +122,8 @@ impl<T: Send + 'static> Watched<T> {
                 self.reading = None;
                 self.seen = read.fingerprint;
                 match read.loaded {
-                    Some(Ok(loaded)) => {
-                        (self.put_in_force)(loaded);
+                    Some(Ok(apply)) => {
+                        apply();
                         self.broken = None;
                         reloads.done.fetch_add(1, Relaxed);
                         info!(
@@ -143,11 +136,9 @@ impl<T: Send + 'static> Watched<T> {
                 }
             }
             Err(TryRecvError::Empty) if since.elapsed() > READ_TIMEOUT => {
+                let seconds = READ_TIMEOUT.as_secs();
                 self.fail(
-                    format!(
-                        "reading hangs for more than {} s: a lost mount?",
-                        READ_TIMEOUT.as_secs()
-                    ),
+                    format!("reading hangs for more than {seconds} s: a lost mount?"),
                     reloads,
                 );
             }
@@ -172,15 +163,9 @@ impl<T: Send + 'static> Watched<T> {
 }
 
 /// All secrets that are read again when they change.
+#[derive(Default)]
 pub(crate) struct Secrets {
-    tls: Watched<Set>,
-    mesh: Watched<Loaded>,
-    api: Watched<Loaded>,
-    operators: Watched<Loaded>,
-    /// Credentials for the receivers of metrics and alerts.
-    receivers: Vec<Watched<Loaded>>,
-    push_trust: Watched<Set>,
-    checks_trust: Watched<Set>,
+    groups: Vec<Watched>,
     in_force: Live<Set>,
     reloads: Arc<Reloads>,
     expiry: Expiry,
@@ -189,132 +174,92 @@ pub(crate) struct Secrets {
 impl Secrets {
     /// Reads everything for the first time.
     pub(crate) fn load(settings: &Settings) -> Result<(Self, Guards, Receivers), RunError> {
-        let (tls, mesh, api) =
-            (settings.tls.clone(), settings.mesh_tokens.clone(), settings.api_tokens.clone());
-        let (proxies, operators) = (settings.proxies.clone(), settings.operator_tokens.clone());
-        // Taken before the first read, so that a change in between is detected.
-        let operators_seen = operators.fingerprint();
-        let seen = (tls.fingerprint(), mesh.fingerprint(), api.fingerprint());
-        let guard = Guard {
+        let mut secrets = Self::default();
+        secrets.in_force = secrets.add_set("certificates", &settings.tls, Materials::load)?;
+        let mesh = Guard {
             failures: Arc::default(),
-            tls: Live::new(tls.load().map_err(|error| RunError::Secrets(error.to_string()))?),
-            tokens: Live::new(Tokens::new(mesh.load().map_err(RunError::Secrets)?)),
-            proxies: proxies.into(),
-            reloads: Arc::default(),
+            tls: secrets.in_force.clone(),
+            tokens: secrets.add_tokens("tokens of the mesh", &settings.mesh_tokens)?,
+            proxies: settings.proxies.clone().into(),
+            reloads: Arc::clone(&secrets.reloads),
         };
-        let api_tokens = Live::new(Tokens::new(api.load().map_err(RunError::Secrets)?));
-        let guards = Guards {
-            api: Guard { tokens: api_tokens.clone(), ..guard.clone() },
-            mesh: guard.clone(),
-            operators: Live::new(Tokens::new(operators.load().map_err(RunError::Secrets)?)),
+        let tokens = secrets.add_tokens("tokens of the API", &settings.api_tokens)?;
+        let operators = secrets.add_tokens("tokens of operators", &settings.operator_tokens)?;
+        let guards = Guards { api: Guard { tokens, ..mesh.clone() }, mesh, operators };
+
+        let what = "authorities for receivers of metrics and alerts";
+        let trusted = secrets.add_set(what, &settings.push_trust, Materials::load)?;
+        let checks_trust = match settings.checks.iter().any(Check::is_secure) {
+            true => &settings.push_trust,
+            false => &Materials::default(),
         };
-        let swap = |tokens: Live<Tokens>| {
-            move |read: Loaded| {
-                for odd in &read.warnings {
-                    warn!("{odd}");
-                }
-                tokens.swap(Tokens::new(read.tokens));
-            }
-        };
-        let watch_tokens = |what, source: TokenSource, seen, tokens| {
-            let again = source.clone();
-            Watched::new(
-                what,
-                source.file.is_some(),
-                seen,
-                move || source.fingerprint(),
-                move || again.read(),
-                swap(tokens),
-            )
-        };
-        type Load = fn(&Materials) -> Result<Set, TlsError>;
-        let watch_set = |what, materials: Materials, load: Load, seen, set: Live<Set>| {
-            let again = materials.clone();
-            let load = move || load(&again).map_err(|error| error.to_string());
-            let put_in_force = move |read: Set| {
-                for why in &read.left_out {
-                    warn!("a certificate is left out: {why}");
-                }
-                set.swap(read);
-            };
-            let (in_files, at_signal) = (materials.in_files(), materials.trusts_system());
-            let fingerprint = move || materials.fingerprint();
-            let watched = Watched::new(what, in_files, seen, fingerprint, load, put_in_force);
-            Watched { at_signal, ..watched }
-        };
-        let trust = settings.push_trust.clone();
-        let trust_seen = trust.fingerprint();
-        let trusted =
-            Live::new(trust.load().map_err(|error| RunError::Secrets(error.to_string()))?);
-        let checks_trust = if settings.checks.iter().any(Check::is_secure) {
-            trust.clone()
-        } else {
-            Materials::default()
-        };
-        let checks_seen = checks_trust.fingerprint();
         // Checked URLs may be public, even if the receivers have an authority of their own.
-        let load_checks_trust = Materials::load_with_system;
-        let checks_trusted = Live::new(
-            load_checks_trust(&checks_trust)
-                .map_err(|error| RunError::Secrets(error.to_string()))?,
-        );
-        let (mut pushes, mut receivers) = (Vec::new(), Vec::new());
-        for Destination { protocol, origin, interval, credentials } in settings.destinations.clone()
-        {
-            let seen = credentials.fingerprint();
-            let tokens = Live::new(Tokens::new(credentials.load().map_err(RunError::Secrets)?));
-            receivers.push(watch_tokens(
-                "tokens for a receiver of metrics",
-                credentials,
-                seen,
-                tokens.clone(),
-            ));
-            pushes.push(Push {
-                protocol,
-                receiver: origin,
-                interval,
-                credentials: tokens,
+        let what = "authorities for checked URLs";
+        let checks_trusted = secrets.add_set(what, checks_trust, Materials::load_with_system)?;
+
+        let mut receivers = Receivers { pushes: Vec::new(), alerts: None, checks_trusted };
+        for Destination { protocol, origin, interval, credentials } in &settings.destinations {
+            receivers.pushes.push(Push {
+                protocol: *protocol,
+                receiver: origin.clone(),
+                interval: *interval,
+                credentials: secrets.add_tokens("tokens for a receiver of metrics", credentials)?,
                 tls: trusted.clone(),
             });
         }
-        let mut alerts = None;
-        if let Some((receiver, credentials)) = settings.alerts.clone() {
-            let seen = credentials.fingerprint();
-            let tokens = Live::new(Tokens::new(credentials.load().map_err(RunError::Secrets)?));
-            let what = "tokens for the receiver of alerts";
-            receivers.push(watch_tokens(what, credentials, seen, tokens.clone()));
-            alerts = Some(receiver.secured(tokens, trusted.clone()));
+        if let Some((receiver, credentials)) = &settings.alerts {
+            let tokens = secrets.add_tokens("tokens for the receiver of alerts", credentials)?;
+            receivers.alerts = Some(receiver.clone().secured(tokens, trusted));
         }
-        let secrets = Self {
-            in_force: guard.tls.clone(),
-            tls: watch_set("certificates", tls, Materials::load, seen.0, guard.tls),
-            mesh: watch_tokens("tokens of the mesh", mesh, seen.1, guard.tokens),
-            api: watch_tokens("tokens of the API", api, seen.2, api_tokens),
-            operators: watch_tokens(
-                "tokens of operators",
-                operators,
-                operators_seen,
-                guards.operators.clone(),
-            ),
-            receivers,
-            push_trust: watch_set(
-                "authorities for receivers of metrics and alerts",
-                trust,
-                Materials::load,
-                trust_seen,
-                trusted.clone(),
-            ),
-            checks_trust: watch_set(
-                "authorities for checked URLs",
-                checks_trust,
-                load_checks_trust,
-                checks_seen,
-                checks_trusted.clone(),
-            ),
-            reloads: guard.reloads,
-            expiry: Expiry::default(),
+        Ok((secrets, guards, receivers))
+    }
+
+    /// Reads tokens, and keeps them up to date from now on.
+    fn add_tokens(
+        &mut self,
+        what: &'static str,
+        source: &TokenSource,
+    ) -> Result<Live<Tokens>, RunError> {
+        let live = Live::<Tokens>::default();
+        let (hashed, read, in_force) = (source.clone(), source.clone(), live.clone());
+        let load = move || {
+            let (loaded, in_force) = (read.read()?, in_force.clone());
+            Ok(Box::new(move || {
+                loaded.warnings.iter().for_each(|warning| warn!("{warning}"));
+                in_force.swap(Tokens::new(loaded.tokens));
+            }) as Apply)
         };
-        Ok((secrets, guards, Receivers { pushes, alerts, checks_trusted }))
+        self.groups.push(Watched::new(
+            what,
+            source.file.is_some(),
+            move || hashed.fingerprint(),
+            load,
+        ));
+        live.swap(Tokens::new(source.load().map_err(RunError::Secrets)?));
+        Ok(live)
+    }
+
+    /// Reads certificates, and keeps them up to date from now on.
+    fn add_set(
+        &mut self,
+        what: &'static str,
+        materials: &Materials,
+        load_set: fn(&Materials) -> Result<Set, TlsError>,
+    ) -> Result<Live<Set>, RunError> {
+        let live = Live::<Set>::default();
+        let (hashed, read, in_force) = (materials.clone(), materials.clone(), live.clone());
+        let load = move || {
+            let (set, in_force) =
+                (load_set(&read).map_err(|error| error.to_string())?, in_force.clone());
+            Ok(Box::new(move || {
+                set.left_out.iter().for_each(|why| warn!("a certificate is left out: {why}"));
+                in_force.swap(set);
+            }) as Apply)
+        };
+        let watched = Watched::new(what, materials.in_files(), move || hashed.fingerprint(), load);
+        self.groups.push(Watched { at_signal: materials.trusts_system(), ..watched });
+        live.swap(load_set(materials).map_err(|error| RunError::Secrets(error.to_string()))?);
+        Ok(live)
     }
 
     /// Checks the files until `stop`, and at once when `hangup` arrives.
@@ -325,50 +270,26 @@ impl Secrets {
         let mut again = tokio::time::interval(CHECK_INTERVAL / 10);
         again.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            let asked = tokio::select! {
+            let is_signal = tokio::select! {
                 () = stop.cancelled() => return,
-                _ = again.tick(), if self.is_reading() => {
-                    self.take();
+                _ = again.tick(), if self.groups.iter().any(|group| group.reading.is_some()) => {
+                    self.finish_reads();
                     continue;
                 }
                 () = alarm.wait(due) => false,
                 _ = hangup.recv() => true,
             };
             due = tokio::time::Instant::now() + CHECK_INTERVAL;
-            self.tls.look(asked, &self.reloads);
-            self.push_trust.look(asked, &self.reloads);
-            self.checks_trust.look(asked, &self.reloads);
-            let reloads = Arc::clone(&self.reloads);
-            self.tokens_mut().for_each(|tokens| tokens.look(asked, &reloads));
-            self.take();
-            self.expiry.tell(&self.in_force.get(), SystemTime::now());
+            self.groups.iter_mut().for_each(|group| group.check(is_signal, &self.reloads));
+            self.finish_reads();
+            self.expiry.report(&self.in_force.get(), SystemTime::now());
         }
     }
 
-    fn is_reading(&self) -> bool {
-        let sets = [&self.tls, &self.push_trust, &self.checks_trust];
-        sets.iter().any(|set| set.reading.is_some())
-            || self.tokens().any(|tokens| tokens.reading.is_some())
-    }
-
-    fn tokens(&self) -> impl Iterator<Item = &Watched<Loaded>> {
-        [&self.mesh, &self.api, &self.operators].into_iter().chain(&self.receivers)
-    }
-
-    fn tokens_mut(&mut self) -> impl Iterator<Item = &mut Watched<Loaded>> {
-        [&mut self.mesh, &mut self.api, &mut self.operators].into_iter().chain(&mut self.receivers)
-    }
-
-    fn take(&mut self) {
-        self.tls.take(&self.reloads);
-        self.push_trust.take(&self.reloads);
-        self.checks_trust.take(&self.reloads);
-        let reloads = Arc::clone(&self.reloads);
-        self.tokens_mut().for_each(|tokens| tokens.take(&reloads));
-        let sets = [&self.tls, &self.push_trust, &self.checks_trust];
-        let broken = sets.iter().any(|set| set.broken.is_some())
-            || self.tokens().any(|tokens| tokens.broken.is_some());
-        self.reloads.broken.store(broken, Relaxed);
+    fn finish_reads(&mut self) {
+        self.groups.iter_mut().for_each(|group| group.finish_read(&self.reloads));
+        let is_broken = self.groups.iter().any(|group| group.broken.is_some());
+        self.reloads.broken.store(is_broken, Relaxed);
     }
 }
 
@@ -383,31 +304,23 @@ mod tests {
 
     #[tokio::test]
     async fn a_file_that_hangs_does_not_delay_the_reload_of_others() {
-        let nothing = || Watched::new("nothing", false, 0, || 0, || Ok(Loaded::default()), |_| ());
         let (_never, hangs) = std::sync::mpsc::channel::<()>();
         let hangs = Mutex::new(hangs);
-        let hang = move || {
-            let _ = hangs.lock().unwrap().recv();
-            0
+        let hang = move || Err(format!("{:?}", hangs.lock().unwrap().recv()));
+        let changing = || {
+            let changes = AtomicU64::new(0);
+            move || changes.fetch_add(1, Relaxed)
         };
-        let changes = AtomicU64::new(0);
-        let change = move || changes.fetch_add(1, Relaxed) + 1;
         let (read, mut reads) = tokio::sync::mpsc::unbounded_channel();
-        let put_in_force = move |_| {
-            let _ = read.send(());
+        let load = move || {
+            let read = read.clone();
+            Ok(Box::new(move || _ = read.send(())) as Apply)
         };
-        let secrets = Secrets {
-            tls: Watched::new("hangs", true, 0, hang, || Ok(Set::default()), |_| ()),
-            mesh: Watched::new("changes", true, 0, change, || Ok(Loaded::default()), put_in_force),
-            api: nothing(),
-            operators: nothing(),
-            receivers: Vec::new(),
-            push_trust: Watched::new("nothing", false, 0, || 0, || Ok(Set::default()), |_| ()),
-            checks_trust: Watched::new("nothing", false, 0, || 0, || Ok(Set::default()), |_| ()),
-            in_force: Live::default(),
-            reloads: Arc::default(),
-            expiry: Expiry::default(),
-        };
+        let groups = vec![
+            Watched::new("hangs", true, changing(), hang),
+            Watched::new("changes", true, changing(), load),
+        ];
+        let secrets = Secrets { groups, ..Secrets::default() };
         let hangup = signal(SignalKind::hangup()).unwrap();
         tokio::spawn(secrets.watch(hangup, CancellationToken::new()));
         for _ in 0..2 {

@@ -42,6 +42,15 @@ pub(crate) enum Join {
     Host(String),
 }
 
+impl Join {
+    pub(crate) fn host(&self) -> String {
+        match self {
+            Self::Target(target) => target.host().to_owned(),
+            Self::Host(host) => host.clone(),
+        }
+    }
+}
+
 /// A complete and valid configuration.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
@@ -179,10 +188,8 @@ impl Settings {
         let content = parser.content();
         let (destinations, alerts) = (parser.destinations(), parser.alerts());
         let checks = parser.each("check", "write host, dns:NAME or tcp:HOST:PORT", read::check);
-        if let (Some(given), Err(error)) =
-            (sources.get("check").cloned(), Check::verify_all(&checks))
-        {
-            parser.problem(&given, error);
+        if let Err(error) = Check::verify_all(&checks) {
+            parser.problem_of("check", error);
         }
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
             || checks.iter().any(Check::is_secure)
@@ -193,7 +200,7 @@ impl Settings {
         let token_given =
             ["mesh-token", "mesh-token-file"].iter().any(|name| sources.get(name).is_some());
         if protocol == Protocol::V1 && token_given {
-            let words = "--mesh-protocol v1 is for a mesh of the original's bots, which cannot present a mesh token; remove one or the other";
+            let words = "--mesh-protocol v1 is for a mesh of old (Go) bots, which cannot present a mesh token; remove one or the other";
             parser.problems.push(Problem(words.to_owned()));
         }
         for accepted in ["cleanup-nodes", "cleanup-samples"] {
@@ -271,6 +278,13 @@ impl Parser<'_> {
 
     fn problem(&mut self, given: &Given, what: impl Display) {
         self.problems.push(Problem(format!("{}: {what}", given.origin)));
+    }
+
+    /// Reports a problem of a setting, if it is given.
+    fn problem_of(&mut self, name: &str, what: impl Display) {
+        if let Some(given) = self.sources.get(name) {
+            self.problem(given, what);
+        }
     }
 
     fn one<T, E: Display>(
@@ -394,19 +408,12 @@ impl Parser<'_> {
         let twice: BTreeSet<_> =
             pairs.iter().map(|(key, _)| key).filter(|key| !keys.insert(*key)).cloned().collect();
         for key in twice {
-            if let Some((given, _)) = self.given("label") {
-                self.problem(&given, format!("{key:?} is given more than once; give it one value"));
-            }
+            self.problem_of("label", format!("{key:?} is given more than once; give it one value"));
         }
-        match Labels::new(pairs) {
-            Ok(labels) => labels,
-            Err(error) => {
-                if let Some((given, _)) = self.given("label") {
-                    self.problem(&given, error);
-                }
-                Labels::default()
-            }
-        }
+        Labels::new(pairs).unwrap_or_else(|error| {
+            self.problem_of("label", error);
+            Labels::default()
+        })
     }
 
     fn config(&mut self) -> Config {

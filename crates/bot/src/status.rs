@@ -31,7 +31,7 @@ impl Status {
         let verdict = server.get(&query("/api/v2/verdict", &[("at", at)])).await?;
         let incidents = query("/api/v2/incidents", &[("state", Some("open")), ("at", at)]);
         let mut incidents = server.get(&incidents).await?;
-        let has_gap = incidents["gaps"].as_array().is_some_and(|gaps| !gaps.is_empty());
+        let has_gap = !array(&incidents["gaps"]).is_empty();
         let incidents = incidents.get_mut("incidents").map(Value::take).unwrap_or_default();
         if !verdict["verdict"].is_string() || !incidents.is_array() {
             return Err(AskError::Answer(server.url()));
@@ -79,11 +79,8 @@ impl Status {
             value.as_u64().map_or_else(|| "?".to_owned(), |number| number.to_string())
         };
         let (known, visible) = (number(&nodes["known"]), number(&nodes["visible"]));
-        writeln!(
-            out,
-            "nodes      {known} known, {visible} visible from {}",
-            text(&verdict["node"])
-        )?;
+        let node = text(&verdict["node"]);
+        writeln!(out, "nodes      {known} known, {visible} visible from {node}")?;
         let [ok, failed, unknown] = ["ok", "failed", "unknown"].map(|state| number(&pairs[state]));
         writeln!(out, "pairs      {ok} ok, {failed} failed, {unknown} unknown")?;
         // Older bots do not send this.
@@ -96,7 +93,7 @@ impl Status {
                 ["ok", "failed", "not_measured"].map(|state| number(&checks[state]));
             writeln!(out, "checks     {ok} ok, {failed} failed, {others} not measured")?;
         }
-        let left = verdict["left"].as_array().map_or(&[][..], Vec::as_slice);
+        let left = array(&verdict["left"]);
         if !left.is_empty() {
             let one =
                 |gone: &Value| format!("{} at {} UTC", text(&gone["name"]), time(&gone["at"]));
@@ -122,24 +119,17 @@ impl Status {
         if verdict["history_problem"].is_string() {
             writeln!(out, "history    not stored on disk: {}", text(&verdict["history_problem"]))?;
         }
-        let incidents = incidents.as_array().map_or(&[][..], Vec::as_slice);
+        let incidents = array(incidents);
         if incidents.is_empty() {
             return writeln!(out, "incidents  {}", if *has_gap { "no record" } else { "none" });
         }
         writeln!(out, "incidents  {}", incidents.len())?;
         for incident in incidents {
-            let (severity, kind, confidence) = (
-                text(&incident["severity"]),
-                text(&incident["kind"]),
-                text(&incident["confidence"]),
-            );
-            writeln!(
-                out,
-                "\n{severity}: {kind} ({confidence} confidence, {})",
-                text(&incident["id"])
-            )?;
+            let [severity, kind, confidence, id] =
+                ["severity", "kind", "confidence", "id"].map(|key| text(&incident[key]));
+            writeln!(out, "\n{severity}: {kind} ({confidence} confidence, {id})")?;
             writeln!(out, "  {}", summary(incident))?;
-            for evidence in incident["evidence"].as_array().into_iter().flatten() {
+            for evidence in array(&incident["evidence"]) {
                 writeln!(out, "  - {}", text(evidence))?;
             }
         }
@@ -171,7 +161,17 @@ pub(crate) fn time(value: &Value) -> String {
 
 /// A text from another bot, without characters that could disturb a terminal.
 pub(crate) fn text(value: &Value) -> String {
-    value.as_str().unwrap_or("?").chars().filter(|c| !canary_core::is_invisible(*c)).collect()
+    printable(value.as_str().unwrap_or("?"))
+}
+
+/// The entries of a list from another bot; none if it is no list.
+pub(crate) fn array(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// A text without characters that could disturb a terminal.
+pub(crate) fn printable(text: &str) -> String {
+    text.chars().filter(|c| !canary_core::is_invisible(*c)).collect()
 }
 
 /// The sentence of an incident. It was written while the incident was open, so its end follows.

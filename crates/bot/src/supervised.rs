@@ -12,12 +12,12 @@ const HANGS: Duration = Duration::from_secs(5);
 
 /// Reports that the bot listens on both ports.
 pub(crate) fn ready() {
-    tell(&[NotifyState::Ready]);
+    notify(&[NotifyState::Ready]);
 }
 
 /// Reports that the bot is leaving the mesh.
 pub(crate) fn stopping() {
-    tell(&[NotifyState::Stopping]);
+    notify(&[NotifyState::Stopping]);
 }
 
 /// Notifies the watchdog, if there is one, while the loop of the bot runs. If the bot hangs, the
@@ -34,13 +34,13 @@ pub(crate) async fn feed(reader: Reader, stop: CancellationToken) {
             _ = turn.tick() => {}
         }
         if reader.snapshot_age() < HANGS {
-            tell(&[NotifyState::Watchdog]);
+            notify(&[NotifyState::Watchdog]);
         }
     }
 }
 
-fn tell(state: &[NotifyState<'_>]) {
+fn notify(state: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(state) {
-        tracing::debug!(%error, "cannot tell the supervisor");
+        tracing::debug!(%error, "cannot notify the supervisor");
     }
 }

@@ -6,7 +6,6 @@
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 

@@ -193,6 +193,12 @@ pub struct CallError {
     pub detail: String,
 }
 
+impl From<Failure> for CallError {
+    fn from(failure: Failure) -> Self {
+        Self { failure, detail: failure.as_str().to_owned() }
+    }
+}
+
 /// Outputs that the driver has not taken yet, and the number of the latest order.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {

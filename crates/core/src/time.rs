@@ -68,6 +68,11 @@ impl Wall {
         self.0
     }
 
+    /// The time from `earlier` to this one; zero if that is later.
+    pub const fn since(self, earlier: Self) -> Duration {
+        Duration::from_millis(self.0.saturating_sub(earlier.0))
+    }
+
     /// The time `ago` before this one.
     pub fn back(self, ago: Duration) -> Self {
         Self(self.0.saturating_sub(u64::try_from(ago.as_millis()).unwrap_or(u64::MAX)))

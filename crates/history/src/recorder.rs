@@ -358,7 +358,7 @@ impl Recorder {
             let losses = new(counted.losses, before.losses);
             sample.losses = sample.losses.saturating_add(losses);
             let Some((attempt, wall)) = member.pair.latest() else { continue };
-            let begun = now.time.back(since(now, wall));
+            let begun = now.time.back(now.wall.since(wall));
             let pace =
                 Pace::of(snapshot, None, Some(member)).times(successes.saturating_add(failures));
             if let (Attempt::Ok(_), Some(failure)) = (attempt, counted.failure_since(&before))
@@ -547,10 +547,6 @@ fn read_row(
             changes.push(Change { at, source, target, failure, is_accepted, failed_before });
         }
     }
-}
-
-fn since(now: Now, wall: Wall) -> Duration {
-    Duration::from_millis(now.wall.unix_millis().saturating_sub(wall.unix_millis()))
 }
 
 fn wall_of(now: Now, at: Time) -> Wall {

@@ -570,14 +570,8 @@ impl Decoder<'_> {
                     && is_wanted(&self.wanted.source, &source)
                     && is_wanted(&self.wanted.target, &target)
                 {
-                    visit(Record::Change(Change {
-                        at,
-                        source,
-                        target,
-                        failure,
-                        is_accepted,
-                        failed_before,
-                    }));
+                    let change = Change { at, source, target, failure, is_accepted, failed_before };
+                    visit(Record::Change(change));
                 }
             }
             kind::NODES if self.wanted.nodes => {

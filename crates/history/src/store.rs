@@ -107,7 +107,7 @@ impl Place {
         Self { files, bytes_max, sizes, open: None, written: Minute::default(), steady: 0 }
     }
 
-    fn look(&mut self) -> io::Result<()> {
+    fn list_files(&mut self) -> io::Result<()> {
         self.sizes.clear();
         let files = self.files.list()?.into_iter();
         self.sizes = files.filter(|(name, _)| begun(name).is_some()).collect();
@@ -138,7 +138,7 @@ impl Place {
             }
         }
         // Files may have been removed or added by people.
-        self.look()?;
+        self.list_files()?;
         let (name, writer) = self.create(now, now, records)?;
         self.open = Some(Open { name, begun: minute, latest: minute, writer });
         Ok(())
@@ -276,7 +276,7 @@ impl Store {
     #[must_use]
     pub fn with_disk(mut self, files: Box<dyn Files>, bytes_max: u64) -> Self {
         let mut disk = Place::new(files, bytes_max);
-        let tested = disk.look().and_then(|()| disk.files.test());
+        let tested = disk.list_files().and_then(|()| disk.files.test());
         self.trouble = tested.err().map(|error| error.to_string());
         self.disk = Some(disk);
         self

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
+use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Wall};
@@ -75,13 +76,17 @@ fn restarted() -> History {
 }
 
 fn ask(there: &History, back: &History, incidents: &[Incident]) -> Finding {
-    let question = Question {
-        source: &name("payments-7"),
-        target: &name("db-1"),
-        period: at(0)..BEGIN.plus(MINUTES).start(),
-        usual: Some(code(300)),
-    };
-    judge(&question, there, back, incidents)
+    judge_period(at(0)..BEGIN.plus(MINUTES).start(), there, back, incidents)
+}
+
+fn judge_period(
+    period: Range<Wall>,
+    there: &History,
+    back: &History,
+    incidents: &[Incident],
+) -> Finding {
+    let (source, target) = (&name("payments-7"), &name("db-1"));
+    judge(&Question { source, target, period, usual: Some(code(300)) }, there, back, incidents)
 }
 
 fn incident(kind: &str, summary: &str) -> Incident {
@@ -90,8 +95,8 @@ fn incident(kind: &str, summary: &str) -> Incident {
 }
 
 #[test]
-fn the_first_line_ends_the_argument() {
-    let without = |minutes: std::ops::Range<i64>| {
+fn the_first_sentence_says_whether_it_was_the_network() {
+    let without = |minutes: Range<i64>| {
         let mut history = good();
         history.samples.retain(|minute, _| !minutes.contains(&i64::from(minute.0 - BEGIN.0)));
         history
@@ -111,143 +116,75 @@ fn the_first_line_ends_the_argument() {
     let partition = incident("partition", "zone=a and zone=b do not reach each other.");
     let unreachable = incident("node_unreachable", "db-1 has been unreachable.");
     let down = incident("bot_down", "The bot of db-1 does not run.");
-    for (there, back, incidents, cause, sentence) in [
-        (good(), good(), vec![], Cause::NotNetwork, "Not the network."),
-        (
-            without(4..11),
-            without(4..11),
-            vec![],
-            Cause::Unknown,
-            "Unknown: no record of payments-7 between 02:44 and 02:51.",
-        ),
-        // The source measured the whole time.
-        (
-            History { stops: vec![at(250)], ..without(5..11) },
-            without(4..11),
-            vec![],
-            Cause::Unknown,
-            "Unknown: payments-7 did not measure db-1 between 02:45 and 02:51, because the bot of db-1 was stopped at 02:44:10.",
-        ),
-        // After the stop, the target was measured again.
-        (
-            History { stops: vec![at(70)], ..without(5..11) },
-            good(),
-            vec![],
-            Cause::Unknown,
-            "Unknown: no record of payments-7 between 02:45 and 02:51.",
-        ),
-        // The other direction was measured, and may work while this one fails.
-        (
-            without(4..11),
-            good(),
-            vec![],
-            Cause::Unknown,
-            "Unknown: no record of payments-7 between 02:44 and 02:51.",
-        ),
-        // The restart of a bot does not hide a fault of the network.
-        (
-            with_breaks(&[(600, 606, Failure::Refused)]),
-            broken(Failure::Timeout),
-            vec![],
-            Cause::Network,
-            "It was the network: db-1 did not reach payments-7 (timeout) from 02:44:11 to 02:46:02, for 1 min 51 s.",
-        ),
-        // A source without resources has measured nothing.
-        (
-            broken(Failure::Local),
-            good(),
-            vec![],
-            Cause::Unknown,
-            "Unknown: no record of payments-7 between 02:44 and 02:46. payments-7 could not measure, because it lacked descriptors, ports, memory or CPU time, from 02:44:11 to 02:46:02, for 1 min 51 s.",
-        ),
-        (
-            broken(Failure::Timeout),
-            good(),
-            vec![],
-            Cause::Network,
-            "It was the network: payments-7 did not reach db-1 (timeout) from 02:44:11 to 02:46:02, for 1 min 51 s.",
-        ),
-        // A fault counts even if other parts are not known.
-        (
-            broken(Failure::Timeout),
-            good(),
-            vec![partition.clone()],
-            Cause::Network,
-            "It was the network: zone=a and zone=b do not reach each other. It ended at 02:46:02.",
-        ),
-        (
-            broken(Failure::Timeout),
-            good(),
-            vec![unreachable],
-            Cause::Network,
-            "It was the network or the host: db-1 has been unreachable. It ended at 02:46:02.",
-        ),
-        (
-            broken(Failure::Refused),
-            restarted(),
-            vec![down],
-            Cause::NotNetwork,
-            "Not the network: The bot of db-1 does not run. It ended at 02:46:02.",
-        ),
-        (
-            broken(Failure::Refused),
-            restarted(),
-            vec![],
-            Cause::NotNetwork,
-            "Not the network: db-1 refused the connection: its bot did not run, from 02:44:11 to 02:46:02, for 1 min 51 s.",
-        ),
-        (
-            hanging(),
-            good(),
-            vec![],
-            Cause::NotNetwork,
-            "Not the network: db-1 accepted connections, but its bot did not answer, from 02:44:11 to 02:46:02, for 1 min 51 s.",
-        ),
-        // Nothing is known about the rest of the time.
-        (
-            History { samples: hanging().samples.split_off(&BEGIN.plus(4)), ..hanging() },
-            History::default(),
-            vec![],
-            Cause::Unknown,
-            "Unknown: no record of payments-7 between 02:40 and 02:44. db-1 accepted connections, but its bot did not answer, from 02:44:11 to 02:46:02, for 1 min 51 s.",
-        ),
-        // A proxy answers like this if it does not reach the target.
-        (
-            broken(Failure::Protocol),
-            good(),
-            vec![],
-            Cause::Unknown,
-            "Unknown: db-1 did not answer, but another server or a proxy did (protocol), from 02:44:11 to 02:46:02, for 1 min 51 s.",
-        ),
-        // An incident without an effect on the pair is none of its problems.
-        (good(), good(), vec![partition], Cause::NotNetwork, "Not the network."),
-        (slow(1), good(), vec![], Cause::NotNetwork, "Not the network."),
-        (
-            slow(4),
-            good(),
-            vec![],
-            Cause::Network,
-            "It was the network: payments-7 → db-1 was slower than usual for 4 min.",
-        ),
-        (lossy(2), good(), vec![], Cause::NotNetwork, "Not the network."),
-        (
-            lossy(9),
-            good(),
-            vec![],
-            Cause::Network,
-            "It was the network: packets between payments-7 and db-1 were lost: 9 were sent again during 300 probes.",
-        ),
-        (
-            History::default(),
-            History::default(),
-            vec![],
-            Cause::Unknown,
-            "Unknown: no record of payments-7 between 02:40 and 02:55.",
-        ),
-    ] {
-        let finding = ask(&there, &back, &incidents);
+    let check = |there: History, back: History, incidents: &[Incident], sentence: &str| {
+        let cause = match sentence {
+            _ if sentence.starts_with("It was the network") => Cause::Network,
+            _ if sentence.starts_with("Not the network") => Cause::NotNetwork,
+            _ => Cause::Unknown,
+        };
+        let finding = ask(&there, &back, incidents);
         assert_eq!((finding.cause, &*finding.sentence), (cause, sentence));
-    }
+    };
+    let time = "from 02:44:11 to 02:46:02, for 1 min 51 s.";
+
+    check(good(), good(), &[], "Not the network.");
+    let sentence = "Unknown: no record of payments-7 between 02:44 and 02:51.";
+    check(without(4..11), without(4..11), &[], sentence);
+    // The other direction was measured, and may work while this one fails.
+    check(without(4..11), good(), &[], sentence);
+    // The source measured the whole time.
+    let sentence = "Unknown: payments-7 did not measure db-1 between 02:45 and 02:51, because the bot of db-1 was stopped at 02:44:10.";
+    check(History { stops: vec![at(250)], ..without(5..11) }, without(4..11), &[], sentence);
+    // After the stop, the target was measured again.
+    let sentence = "Unknown: no record of payments-7 between 02:45 and 02:51.";
+    check(History { stops: vec![at(70)], ..without(5..11) }, good(), &[], sentence);
+    let sentence = "Unknown: no record of payments-7 between 02:40 and 02:55.";
+    check(History::default(), History::default(), &[], sentence);
+
+    // The restart of a bot does not hide a fault of the network.
+    let sentence = format!("It was the network: db-1 did not reach payments-7 (timeout) {time}");
+    check(with_breaks(&[(600, 606, Failure::Refused)]), broken(Failure::Timeout), &[], &sentence);
+    // A source without resources has measured nothing.
+    let sentence = format!(
+        "Unknown: no record of payments-7 between 02:44 and 02:46. payments-7 could not measure, because it lacked descriptors, ports, memory or CPU time, {time}"
+    );
+    check(broken(Failure::Local), good(), &[], &sentence);
+    let sentence = format!("It was the network: payments-7 did not reach db-1 (timeout) {time}");
+    check(broken(Failure::Timeout), good(), &[], &sentence);
+
+    // A fault counts even if other parts are not known.
+    let sentence =
+        "It was the network: zone=a and zone=b do not reach each other. It ended at 02:46:02.";
+    check(broken(Failure::Timeout), good(), std::slice::from_ref(&partition), sentence);
+    let sentence =
+        "It was the network or the host: db-1 has been unreachable. It ended at 02:46:02.";
+    check(broken(Failure::Timeout), good(), &[unreachable], sentence);
+    let sentence = "Not the network: The bot of db-1 does not run. It ended at 02:46:02.";
+    check(broken(Failure::Refused), restarted(), &[down], sentence);
+    let sentence =
+        format!("Not the network: db-1 refused the connection: its bot did not run, {time}");
+    check(broken(Failure::Refused), restarted(), &[], &sentence);
+
+    let hangs = format!("db-1 accepted connections, but its bot did not answer, {time}");
+    check(hanging(), good(), &[], &format!("Not the network: {hangs}"));
+    // Nothing is known about the rest of the time.
+    let later = History { samples: hanging().samples.split_off(&BEGIN.plus(4)), ..hanging() };
+    let sentence = format!("Unknown: no record of payments-7 between 02:40 and 02:44. {hangs}");
+    check(later, History::default(), &[], &sentence);
+    // A proxy answers like this if it does not reach the target.
+    let sentence = format!(
+        "Unknown: db-1 did not answer, but another server or a proxy did (protocol), {time}"
+    );
+    check(broken(Failure::Protocol), good(), &[], &sentence);
+
+    // An incident without an effect on the pair is none of its problems.
+    check(good(), good(), &[partition], "Not the network.");
+    check(slow(1), good(), &[], "Not the network.");
+    let sentence = "It was the network: payments-7 → db-1 was slower than usual for 4 min.";
+    check(slow(4), good(), &[], sentence);
+    check(lossy(2), good(), &[], "Not the network.");
+    let sentence = "It was the network: packets between payments-7 and db-1 were lost: 9 were sent again during 300 probes.";
+    check(lossy(9), good(), &[], sentence);
 }
 
 #[test]
@@ -359,13 +296,7 @@ fn faults_of_the_size_that_is_called_noticeable_are_noticed() {
     const RUNS: usize = 1_000;
     let mut random = fastrand::Rng::with_seed(7);
     let ask = |history: &History, minutes: i64| {
-        let question = Question {
-            source: &name("payments-7"),
-            target: &name("db-1"),
-            period: at(0)..BEGIN.plus(minutes).start(),
-            usual: Some(code(300)),
-        };
-        judge(&question, history, &good(), &[])
+        judge_period(at(0)..BEGIN.plus(minutes).start(), history, &good(), &[])
     };
     // Around some of these lengths, one more loss is needed for a fault.
     for minutes in [1, 5, 7, 8, 10, 11, 15, 16, 60] {
@@ -421,26 +352,13 @@ fn with_breaks(breaks: &[(u64, u64, Failure)]) -> History {
 #[test]
 fn a_failure_that_began_before_the_period_counts_with_its_kind() {
     let restart = [(600, 606, Failure::Refused)];
+    let silent = "It was the network: payments-7 did not reach db-1 (timeout) since before 02:40 to 02:40:20.";
+    let refused = "Not the network: db-1 refused the connection: its bot did not run, since before 02:40 to 02:40:20.";
     for (failure, failures, later, sentence) in [
         // A dead node is probed rarely, so no probe of the period failed.
-        (
-            Failure::Timeout,
-            0,
-            &[][..],
-            "It was the network: payments-7 did not reach db-1 (timeout) since before 02:40 to 02:40:20.",
-        ),
-        (
-            Failure::Timeout,
-            6,
-            &restart,
-            "It was the network: payments-7 did not reach db-1 (timeout) since before 02:40 to 02:40:20.",
-        ),
-        (
-            Failure::Refused,
-            6,
-            &[],
-            "Not the network: db-1 refused the connection: its bot did not run, since before 02:40 to 02:40:20.",
-        ),
+        (Failure::Timeout, 0, &[][..], silent),
+        (Failure::Timeout, 6, &restart, silent),
+        (Failure::Refused, 6, &[], refused),
     ] {
         let mut there = with_breaks(later);
         let before = Sample { failures: 9, failure: Some(failure), ..healthy(300) };
@@ -498,13 +416,8 @@ fn a_longer_period_does_not_hide_lost_packets() {
         };
         let samples = (0..DAY).map(|minute| (BEGIN.plus(minute), sample(minute))).collect();
         let there = History { samples, ..History::default() };
-        let question = Question {
-            source: &name("payments-7"),
-            target: &name("db-1"),
-            period: at(0)..BEGIN.plus(DAY).start(),
-            usual: Some(code(300)),
-        };
-        assert_eq!(judge(&question, &there, &good(), &incidents).cause, cause, "{losses}");
+        let finding = judge_period(at(0)..BEGIN.plus(DAY).start(), &there, &good(), &incidents);
+        assert_eq!(finding.cause, cause, "{losses}");
     }
 }
 
@@ -552,9 +465,7 @@ fn a_failure_that_only_a_copy_has_ends_when_it_ended() {
 
 /// Asks about a period in seconds.
 fn ask_about(there: &History, from: u64, to: u64) -> Finding {
-    let (source, target) = (&name("payments-7"), &name("db-1"));
-    let question = Question { source, target, period: at(from)..at(to), usual: Some(code(300)) };
-    judge(&question, there, &good(), &[incident("partition", "The mesh is split.")])
+    judge_period(at(from)..at(to), there, &good(), &[incident("partition", "The mesh is split.")])
 }
 
 #[test]

@@ -24,6 +24,14 @@ fn of_pair(records: &[Record], source: usize, target: usize) -> History {
     History::of(records, &name(source), &name(target))
 }
 
+/// The records after they were packed and read again.
+fn repacked(written: &[Record]) -> Vec<Record> {
+    let mut records = Vec::new();
+    let all = Wanted::all(Minute(0)..=Minute(u32::MAX));
+    read(&packed(written, usize::MAX), &all, &mut |record| records.push(record)).unwrap();
+    records
+}
+
 #[test]
 fn the_rows_of_a_small_mesh_are_recorded_with_each_change() {
     let mut lab = Lab::new(5, 2);
@@ -147,10 +155,7 @@ fn a_failure_between_two_snapshots_is_recorded_with_its_kind() {
 fn a_pair_is_slow_by_what_its_source_knew_as_usual() {
     let mut lab = Lab::new(5, 0);
     lab.slow.insert((2, 3));
-    let written = record(&mut lab, &mut Recorder::default(), 300);
-    let mut records = Vec::new();
-    let all = Wanted::all(Minute(0)..=Minute(u32::MAX));
-    read(&packed(&written, usize::MAX), &all, &mut |record| records.push(record)).unwrap();
+    let records = repacked(&record(&mut lab, &mut Recorder::default(), 300));
     let last = Minute::of(lab.now().wall).plus(-1);
     for (target, cause) in [(3, Cause::Network), (4, Cause::NotNetwork)] {
         // The pair was slow in all of its record.
@@ -251,10 +256,7 @@ fn unrecorded(pause: Pause, during: std::ops::Range<u64>) -> Vec<u64> {
             written.extend(recorder.observe(&snapshot));
         }
     }
-    let mut records = Vec::new();
-    let all = Wanted::all(Minute(0)..=Minute(u32::MAX));
-    read(&packed(&written, usize::MAX), &all, &mut |record| records.push(record)).unwrap();
-    let samples = of_pair(&records, 0, 1).samples;
+    let samples = of_pair(&repacked(&written), 0, 1).samples;
     let wall = |second: u64| Wall::from_unix_millis(begun + second * 1_000);
     let gaps = gaps(&(wall(0)..wall(240)), |minute| {
         samples.get(&minute).map_or(Seconds::ALL, |sample| sample.unmeasured)

@@ -13,7 +13,7 @@ use canary_core::{
 };
 use canary_history::{
     Change, Files, FormatError, Latency, MAGIC, Members, Memory, Minute, Nodes, Note, Record, Row,
-    Sample, Seconds, Store, Wanted, Writer, latest_members, packed_latest, read,
+    Sample, Seconds, Store, Wanted, Writer, latest_members, packed, packed_latest, read,
 };
 use std::time::Duration;
 
@@ -73,35 +73,37 @@ fn stored(store: &Store, wanted: &Wanted) -> Vec<Record> {
     records
 }
 
+/// Writes the records of each minute at its end.
+fn write_minutes(store: &mut Store, first: u32, minutes: &[Vec<Record>]) {
+    (first..).zip(minutes).for_each(|(minute, records)| store.write(at(minute, 59), records));
+}
+
+/// The bytes of a file that an earlier release wrote. A new version gets its own file once, from
+/// `records`. An existing file is never written again.
+fn released_file(name: &str, records: &[Record]) -> Vec<u8> {
+    let path = format!("{}/tests/files/{name}.canary-history", env!("CARGO_MANIFEST_DIR"));
+    if !std::fs::exists(&path).unwrap() {
+        std::fs::write(&path, packed(records, usize::MAX)).unwrap();
+    }
+    std::fs::read(path).unwrap()
+}
+
 #[test]
 fn a_segment_returns_what_was_written() {
     let mut expected: Vec<_> = minutes(5, 3, 20, 1).concat();
+    let change = |seconds, failure, is_later| {
+        let (at, source, target) = (at(2, seconds), name(3), name(90));
+        let (failure, is_accepted, failed_before) = (Some(failure), is_later, is_later);
+        Record::Change(Change { at, source, target, failure, is_accepted, failed_before })
+    };
+    let nodes = vec![(name(1), Status::Alive), (name(2), Status::Dead)];
     expected.extend([
-        Record::Change(Change {
-            at: at(2, 13),
-            source: name(3),
-            target: name(90),
-            failure: Some(Failure::Refused),
-            is_accepted: false,
-            failed_before: false,
-        }),
-        Record::Change(Change {
-            at: at(2, 44),
-            source: name(3),
-            target: name(90),
-            failure: Some(Failure::Timeout),
-            is_accepted: true,
-            failed_before: true,
-        }),
-        Record::Nodes(Nodes {
-            at: at(3, 0),
-            nodes: vec![(name(1), Status::Alive), (name(2), Status::Dead)],
-        }),
+        change(13, Failure::Refused, false),
+        change(44, Failure::Timeout, true),
+        Record::Nodes(Nodes { at: at(3, 0), nodes }),
         Record::Note(Note { at: at(4, 1), text: r#"{"kind":"mark"}"#.to_owned() }),
     ]);
-    let mut writer = Writer::default();
-    expected.iter().for_each(|record| writer.put(record));
-    let bytes = writer.take();
+    let bytes = packed(&expected, usize::MAX);
     assert_eq!(records(&bytes, &all()), expected);
 
     let wanted = Wanted {
@@ -146,7 +148,7 @@ fn a_segment_that_ends_at_any_byte_loses_only_its_last_records() {
 #[test]
 fn an_event_that_is_too_long_costs_no_other_record() {
     let note = |len: usize| Record::Note(Note { at: at(0, 0), text: "x".repeat(len) });
-    let bytes = canary_history::packed(&[note(1 << 20), note(3)], usize::MAX);
+    let bytes = packed(&[note(1 << 20), note(3)], usize::MAX);
     assert_eq!(records(&bytes, &all()), [note(3)]);
 }
 
@@ -165,6 +167,11 @@ fn files_of_others_and_of_later_releases_are_refused() {
 struct Disk(Arc<Mutex<(Memory, Option<io::ErrorKind>)>>);
 
 impl Disk {
+    /// The store of a new run of the bot.
+    fn open(&self) -> Store {
+        Store::new(1 << 20).with_disk(Box::new(self.clone()), 1 << 20)
+    }
+
     fn fail(&self, how: Option<io::ErrorKind>) {
         self.0.lock().unwrap().1 = how;
     }
@@ -201,16 +208,10 @@ fn a_later_run_reads_the_records_of_earlier_ones() {
     let disk = Disk::default();
     let written = minutes(130, 1, 5, 3);
     for (minute, records) in written.iter().enumerate() {
-        // Each run lasts 50 minutes.
-        let is_restart = minute % 50 == 0;
-        let mut store = Store::new(1 << 20).with_disk(Box::new(disk.clone()), 1 << 20);
-        if !is_restart {
-            store.write(at(minute as u32, 30), records);
-        } else {
-            store.write(at(minute as u32, 59), records);
-        }
+        let second = if minute % 50 == 0 { 59 } else { 30 };
+        disk.open().write(at(minute as u32, second), records);
     }
-    let store = Store::new(1 << 20).with_disk(Box::new(disk), 1 << 20);
+    let store = disk.open();
     assert_eq!(stored(&store, &all()), written.concat());
     let one = Wanted::all(BEGIN.plus(77)..=BEGIN.plus(77));
     assert_eq!(stored(&store, &one), written[77]);
@@ -305,13 +306,11 @@ fn silences(list: &MemberList) -> Vec<u64> {
 fn the_next_run_of_a_bot_gets_the_members_back() {
     let disk = Disk::default();
     let written = minutes(5, 1, 5, 9);
-    let mut store = Store::new(1 << 20).with_disk(Box::new(disk.clone()), 1 << 20);
+    let mut store = disk.open();
     store.write(at(0, 59), &[Record::Members(members(1, at(0, 0)))]);
-    written.iter().enumerate().for_each(|(minute, records)| {
-        store.write(at(minute as u32, 59), records);
-    });
+    write_minutes(&mut store, 0, &written);
     // It ran until the end of minute 4, and starts again in minute 10.
-    let store = Store::new(1 << 20).with_disk(Box::new(disk), 1 << 20);
+    let store = disk.open();
     let found = store.members(&name(1), at(10, 0)).unwrap();
     assert_eq!(found.at, at(5, 0));
     assert_eq!(silences(&found.clone().aged(at(10, 0))), [300, 3600 + 600]);
@@ -325,13 +324,11 @@ fn the_next_run_of_a_bot_gets_the_members_back() {
 #[test]
 fn a_list_of_members_is_valid_until_the_last_measurement_in_a_later_file() {
     let disk = Disk::default();
-    let mut store = Store::new(1 << 20).with_disk(Box::new(disk.clone()), 1 << 20);
+    let mut store = disk.open();
     store.write(at(0, 59), &[Record::Members(members(1, at(0, 0)))]);
-    for (minute, records) in minutes(95, 1, 5, 9).iter().enumerate() {
-        store.write(at(minute as u32, 59), records);
-    }
+    write_minutes(&mut store, 0, &minutes(95, 1, 5, 9));
     assert_eq!(disk.list().unwrap().len(), 2);
-    let store = Store::new(1 << 20).with_disk(Box::new(disk), 1 << 20);
+    let store = disk.open();
     let found = store.members(&name(1), at(96, 0)).unwrap();
     assert_eq!(found.at, at(95, 0));
     assert_eq!(silences(&found.aged(at(96, 0))), [60, 3600 + 96 * 60]);
@@ -357,10 +354,10 @@ fn an_answer_that_is_too_long_has_the_latest_marks() {
 fn a_clock_that_ran_ahead_does_not_hide_later_members() {
     let disk = Disk::default();
     for (minute, second) in [(300, 1), (10, 2)] {
-        let mut store = Store::new(1 << 20).with_disk(Box::new(disk.clone()), 1 << 20);
+        let mut store = disk.open();
         store.write(at(minute, 59), &[Record::Members(members(1, at(minute, second)))]);
     }
-    let store = Store::new(1 << 20).with_disk(Box::new(disk), 1 << 20);
+    let store = disk.open();
     assert_eq!(store.members(&name(1), at(12, 0)).unwrap().at, at(10, 2));
     // At the start of a host, its clock may be behind all files.
     assert_eq!(store.members(&name(1), at(0, 0)).unwrap().at, at(300, 1));
@@ -370,7 +367,7 @@ fn a_clock_that_ran_ahead_does_not_hide_later_members() {
 fn a_full_disk_costs_no_record_while_memory_lasts() {
     let disk = Disk::default();
     let written = minutes(12, 1, 5, 4);
-    let mut store = Store::new(1 << 20).with_disk(Box::new(disk.clone()), 1 << 20);
+    let mut store = disk.open();
     for (minute, records) in written.iter().enumerate() {
         disk.fail((3..8).contains(&minute).then_some(io::ErrorKind::StorageFull));
         store.write(at(minute as u32, 59), records);
@@ -384,7 +381,7 @@ fn a_full_disk_costs_no_record_while_memory_lasts() {
     assert_eq!(found, written.concat());
     // Once the disk worked again, it got the records of the time between.
     assert_eq!(store.size().memory, 0);
-    let store = Store::new(1 << 20).with_disk(Box::new(disk), 1 << 20);
+    let store = disk.open();
     assert_eq!(stored(&store, &all()).len(), 12);
 }
 
@@ -425,14 +422,10 @@ fn files_of_a_clock_that_ran_ahead_go_first_at_the_limit() {
     let open = || Store::new(0).with_disk(Box::new(disk.clone()), 8_000);
     let mut store = open();
     let later = 100 * 24 * 60;
-    for (minute, records) in written.iter().enumerate() {
-        store.write(at(later + minute as u32, 59), records);
-    }
+    write_minutes(&mut store, later, &written);
     let mut store = open();
     let full = store.size().disk;
-    for (minute, records) in written.iter().enumerate() {
-        store.write(at(minute as u32, 59), records);
-    }
+    write_minutes(&mut store, 0, &written);
     let files = disk.list().unwrap();
     let name = |minute| format!("{:014}", at(minute, 0).unix_millis());
     assert!(full > 5_000 && files.iter().all(|(file, _)| *file < name(later)), "{files:?}");
@@ -490,22 +483,12 @@ fn first_version() -> Vec<Record> {
     let row = |minute: u32| {
         let targets = [(0, 0), (2, 4 * minute as u16), (7, minute as u16)];
         let samples = targets.map(|(target, failures)| (name(target), sample(minute, failures)));
-        Record::Row(Row {
-            source: name(1),
-            minute: BEGIN.plus(minute.into()),
-            samples: samples.to_vec(),
-        })
+        let minute = BEGIN.plus(minute.into());
+        Record::Row(Row { source: name(1), minute, samples: samples.to_vec() })
     };
     let change = |seconds, failure| {
-        let (source, target, is_accepted) = (name(1), name(2), seconds == 13);
-        Record::Change(Change {
-            at: at(1, seconds),
-            source,
-            target,
-            failure,
-            is_accepted,
-            failed_before: false,
-        })
+        let (at, source, target, is_accepted) = (at(1, seconds), name(1), name(2), seconds == 13);
+        Record::Change(Change { at, source, target, failure, is_accepted, failed_before: false })
     };
     let nodes = vec![
         (name(0), Status::Alive),
@@ -524,25 +507,15 @@ fn first_version() -> Vec<Record> {
 /// The codes of latencies are a part of the format, so a change of their scale fails here, too.
 #[test]
 fn files_of_every_version_are_read() {
-    let path =
-        std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files/1.canary-history");
-    if !path.exists() {
-        // A new version gets its own file once. An existing file is never written again.
-        let bytes = canary_history::packed(&first_version(), usize::MAX);
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(&path, bytes).unwrap();
-    }
-    let found = records(&std::fs::read(path).unwrap(), &all());
+    let found = records(&released_file("1", &first_version()), &all());
     // The worst latency is stored with 5 % of its distance from the median.
-    let rounded = records(&canary_history::packed(&first_version(), usize::MAX), &all());
+    let rounded = records(&packed(&first_version(), usize::MAX), &all());
     assert_eq!(found, rounded);
     assert_eq!(found.len(), first_version().len());
 }
 
 #[test]
 fn usual_latencies_of_every_version_are_read() {
-    let path =
-        std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files/1-usual.canary-history");
     let row = |minute: i64, usual: [u16; 3]| {
         let median = LatencyCode::from_raw(3_000).unwrap();
         let latency = Some(Latency { median, worst: median });
@@ -552,42 +525,29 @@ fn usual_latencies_of_every_version_are_read() {
         Record::Row(Row { source: name(1), minute: BEGIN.plus(minute), samples })
     };
     let written = [row(0, [40, 0, 700]), row(1, [0, 0, 0]), row(2, [0, 41, 0])];
-    if !path.exists() {
-        std::fs::write(&path, canary_history::packed(&written, usize::MAX)).unwrap();
-    }
-    assert_eq!(records(&std::fs::read(path).unwrap(), &all()), written);
+    assert_eq!(records(&released_file("1-usual", &written), &all()), written);
 }
 
 #[test]
 fn unmeasured_seconds_of_every_version_are_read() {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/files/1-unmeasured.canary-history");
     let until = |second| Seconds::of(BEGIN, &(at(0, 0)..at(0, second)));
     let row = |samples| Record::Row(Row { source: name(1), minute: BEGIN, samples });
     let sample = |unmeasured| Sample { unmeasured, ..Sample::default() };
     let slow = Sample { usual: LatencyCode::from_raw(40), ..sample(until(54)) };
     let written = [row(vec![(name(0), sample(until(20))), (name(7), slow)])];
-    if !path.exists() {
-        std::fs::write(&path, canary_history::packed(&written, usize::MAX)).unwrap();
-    }
-    let bytes = std::fs::read(path).unwrap();
+    let bytes = released_file("1-unmeasured", &written);
     assert_eq!(records(&bytes, &all()), written);
     // The seconds in which the source measured nothing reach another bot, too.
     let itself = Wanted { source: Some(name(1)), target: Some(name(1)), ..all() };
-    let answer = canary_history::packed(&records(&bytes, &itself), usize::MAX);
+    let answer = packed(&records(&bytes, &itself), usize::MAX);
     assert_eq!(records(&answer, &itself), [row(vec![(name(1), sample(until(20)))])]);
 }
 
 #[test]
 fn lists_of_members_of_every_version_are_read() {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/files/1-members.canary-history");
     let written = members(1, at(0, 0));
-    if !path.exists() {
-        let bytes = canary_history::packed(&[Record::Members(written.clone())], usize::MAX);
-        std::fs::write(&path, bytes).unwrap();
-    }
-    assert_eq!(latest_members(&std::fs::read(path).unwrap()), Ok(Some(written)));
+    let bytes = released_file("1-members", &[Record::Members(written.clone())]);
+    assert_eq!(latest_members(&bytes), Ok(Some(written)));
 }
 
 /// The promise for 200 hosts: a bot reads its part of any minute within a second. The other parts

@@ -82,13 +82,8 @@ impl FromStr for Origin {
         let rest = authority.as_str().strip_prefix(authority.host()).ok_or(OriginError::Form)?;
         let port = match rest.strip_prefix(':') {
             Some(port) => port.parse().ok().filter(|port| *port > 0).ok_or(OriginError::Form)?,
-            None if rest.is_empty() => {
-                if is_secure {
-                    443
-                } else {
-                    80
-                }
-            }
+            None if rest.is_empty() && is_secure => 443,
+            None if rest.is_empty() => 80,
             None => return Err(OriginError::Form),
         };
         Ok(Self { is_secure, host, port, uri, address: None, hides_path: false })

@@ -205,26 +205,18 @@ mod tests {
             time: rustls::pki_types::UnixTime::now(),
             not_after: rustls::pki_types::UnixTime::since_unix_epoch(Duration::from_secs(7)),
         };
-        let table = [
-            (
-                Error::InvalidCertificate(expired),
-                Some(RefusedFor::CertificateExpired(Wall::from_unix_millis(7000))),
-            ),
-            (
-                Error::InvalidCertificate(CertificateError::UnknownIssuer),
-                Some(RefusedFor::AuthorityUnknown),
-            ),
-            (
-                Error::InvalidCertificate(CertificateError::Revoked),
-                Some(RefusedFor::CertificateInvalid),
-            ),
+        let (invalid, alert) = (Error::InvalidCertificate, Error::AlertReceived);
+        let ended = Wall::from_unix_millis(7000);
+        for (error, expected) in [
+            (invalid(expired), Some(RefusedFor::CertificateExpired(ended))),
+            (invalid(CertificateError::UnknownIssuer), Some(RefusedFor::AuthorityUnknown)),
+            (invalid(CertificateError::Revoked), Some(RefusedFor::CertificateInvalid)),
             (Error::NoCertificatesPresented, Some(RefusedFor::CertificateMissing)),
-            (Error::AlertReceived(AlertDescription::UnknownCA), Some(RefusedFor::Distrusts)),
+            (alert(AlertDescription::UnknownCA), Some(RefusedFor::Distrusts)),
             (Error::InvalidMessage(InvalidMessage::InvalidContentType), Some(RefusedFor::Plain)),
             // A client of an old protocol, or one that hangs up.
-            (Error::AlertReceived(AlertDescription::HandshakeFailure), None),
-        ];
-        for (error, expected) in table {
+            (alert(AlertDescription::HandshakeFailure), None),
+        ] {
             let error = io::Error::new(io::ErrorKind::InvalidData, error);
             assert_eq!(why_refused(&error), expected);
         }

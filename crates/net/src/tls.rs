@@ -280,16 +280,10 @@ impl Materials {
         }
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let trusted = self.trusted(adds_system)?;
-        let chains = match &trusted.authorities {
-            Some(roots) => {
-                let builder = WebPkiServerVerifier::builder_with_provider(
-                    Arc::clone(roots),
-                    Arc::clone(&provider),
-                );
-                Some(builder.build().map_err(|_| TlsError::NoSystemRoots)?)
-            }
-            None => None,
-        };
+        let chains = trusted.authorities.clone().map(|roots| {
+            WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build()
+        });
+        let chains = chains.transpose().map_err(|_| TlsError::NoSystemRoots)?;
         let algorithms = provider.signature_verification_algorithms;
         let certificates = trusted.certificates.clone();
         let servers: Arc<dyn ServerCertVerifier> =
@@ -403,22 +397,13 @@ impl Materials {
         trusted: &Trusted,
         provider: &Arc<CryptoProvider>,
     ) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-        let chains = match &trusted.authorities {
-            Some(roots) => {
-                let builder = WebPkiClientVerifier::builder_with_provider(
-                    Arc::clone(roots),
-                    Arc::clone(provider),
-                );
-                Some(builder.build().map_err(|_| TlsError::NoSystemRoots)?)
-            }
-            None => None,
-        };
-        let (certificates, algorithms) =
-            (trusted.certificates.clone(), provider.signature_verification_algorithms);
+        let chains = trusted.authorities.clone().map(|roots| {
+            WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(provider)).build()
+        });
         Ok(Arc::new(Configured {
-            chains,
-            certificates,
-            algorithms,
+            chains: chains.transpose().map_err(|_| TlsError::NoSystemRoots)?,
+            certificates: trusted.certificates.clone(),
+            algorithms: provider.signature_verification_algorithms,
             mandatory: self.client_auth == ClientAuth::Required,
         }))
     }
@@ -547,15 +532,14 @@ impl Own {
         let Some(host) = &materials.host else {
             return Ok(());
         };
-        let name =
-            ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(|_| {
-                TlsError::Name {
-                    file: self.file.clone(),
-                    subject: self.facts.subject.clone(),
-                    host: host.clone(),
-                    names: self.names(host),
-                }
-            })?;
+        let Ok(name) = ServerName::try_from(host.trim_matches(['[', ']'])) else {
+            return Err(self.judged(
+                &CertificateError::NotValidForName.into(),
+                "server",
+                materials,
+                trusted,
+            ));
+        };
         servers
             .verify_server_cert(own, intermediates, &name, &[], now)
             .map_err(|error| self.judged(&error, "server", materials, trusted))?;

@@ -150,13 +150,9 @@ impl Tokens {
     /// The header with the first token for basic authentication (RFC 7617), if it has the form
     /// `USER:PASSWORD`. A bearer token never contains a colon (RFC 6750 section 2.1).
     pub fn basic(&self) -> Option<http::HeaderValue> {
-        let text = &self.0.first()?.0;
-        text.contains(':').then_some(())?;
-        let mut header = http::HeaderValue::try_from(format!(
-            "Basic {}",
-            base64::engine::general_purpose::STANDARD.encode(&**text)
-        ))
-        .ok()?;
+        let text = self.0.first().map(Token::reveal).filter(|text| text.contains(':'))?;
+        let encoded = base64::engine::general_purpose::STANDARD.encode(text);
+        let mut header = http::HeaderValue::try_from(format!("Basic {encoded}")).ok()?;
         header.set_sensitive(true);
         Some(header)
     }

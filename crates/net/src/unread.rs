@@ -145,21 +145,13 @@ impl Body for Watched {
         // A poll for the next piece means that the one before was taken.
         self.note(false);
         let next = if self.rest.is_empty() {
-            match Pin::new(&mut self.body).poll_frame(cx) {
-                Poll::Ready(Some(Ok(frame))) => match frame.into_data() {
-                    Ok(data) => {
-                        self.rest = data;
-                        Poll::Ready(Some(Ok(self.piece())))
-                    }
-                    Err(frame) => match frame.into_trailers() {
-                        Ok(trailers) => Poll::Ready(Some(Ok(Frame::trailers(trailers)))),
-                        Err(_) => Poll::Ready(None),
-                    },
-                },
-                Poll::Ready(Some(Err(error))) => Poll::Ready(Some(Err(error))),
-                Poll::Ready(None) => Poll::Ready(None),
-                Poll::Pending => Poll::Pending,
-            }
+            Pin::new(&mut self.body).poll_frame(cx).map_ok(|frame| match frame.into_data() {
+                Ok(data) => {
+                    self.rest = data;
+                    self.piece()
+                }
+                Err(trailers) => trailers,
+            })
         } else {
             Poll::Ready(Some(Ok(self.piece())))
         };

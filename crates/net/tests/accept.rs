@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use canary_net::Live;
 use canary_net::accept::{Limits, PortTls, Stats, serve};
 use canary_net::arrival::Arrival;
 use canary_net::tls::{ClientAuth, Material, Materials, Mode, Set};
-use http_body_util::Empty;
+use canary_net::{Live, Shortcut};
+use http_body_util::Full;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
@@ -35,6 +35,37 @@ fn limits() -> Limits {
         handshakes_per_address: 16,
         handshake_time: Duration::from_secs(5),
         proxies: Arc::default(),
+    }
+}
+
+/// A port that answers every request with the text "http".
+struct Port {
+    address: std::net::SocketAddr,
+    stats: Arc<Stats>,
+    stop: CancellationToken,
+    serving: tokio::task::JoinHandle<()>,
+}
+
+impl Port {
+    async fn open(tls: PortTls, limits: Limits, shortcut: Option<Shortcut>) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let (stats, stop) = (Arc::new(Stats::default()), CancellationToken::new());
+        let answer = |_| async { http::Response::new(Full::<bytes::Bytes>::from("http")) };
+        let (counted, service) = (Arc::clone(&stats), canary_net::service(answer));
+        let serving = serve(listener, tls, limits, counted, stop.clone(), shortcut, service);
+        Self { address, stats, stop, serving: tokio::spawn(serving) }
+    }
+
+    fn idle(&self) -> u64 {
+        self.stats.idle.load(Ordering::Relaxed)
+    }
+
+    /// Stops the port, and returns its counters.
+    async fn close(self) -> Arc<Stats> {
+        self.stop.cancel();
+        self.serving.await.unwrap();
+        self.stats
     }
 }
 
@@ -63,51 +94,24 @@ async fn ask(address: std::net::SocketAddr, times: usize) -> Result<(), h2::Erro
 
 #[tokio::test]
 async fn a_connection_that_asks_nothing_more_is_closed_and_one_that_asks_is_not() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    let (stats, stop) = (Arc::new(Stats::default()), CancellationToken::new());
-    let service = |_| async { http::Response::new(Empty::<bytes::Bytes>::new()) };
-    let serving = tokio::spawn(serve(
-        listener,
-        PortTls::Plain,
-        limits(),
-        Arc::clone(&stats),
-        stop.clone(),
-        None,
-        canary_net::service(service),
-    ));
+    let port = Port::open(PortTls::Plain, limits(), None).await;
     // The requests take five times as long as a connection may be idle. A pause of this process
     // must be long to look like an idle connection.
     let begun = tokio::time::Instant::now();
-    let ended = tokio::time::timeout(Duration::from_secs(10), ask(address, 26)).await;
+    let ended = tokio::time::timeout(Duration::from_secs(10), ask(port.address, 26)).await;
     assert!(ended.is_ok(), "an idle connection is kept");
     assert!(begun.elapsed() >= IDLE * 5, "a connection that is used was closed: {ended:?}");
-    assert_eq!(stats.idle.load(Ordering::Relaxed), 1);
-    stop.cancel();
-    serving.await.unwrap();
+    assert_eq!(port.idle(), 1);
+    port.close().await;
 }
 
 #[tokio::test]
 async fn an_answer_that_is_not_read_ends_its_connection() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, stats, stop) =
-        (listener.local_addr().unwrap(), Arc::new(Stats::default()), CancellationToken::new());
     let limits =
         Limits { write_timeout: IDLE, header_time: IDLE * 5, idle_time: IDLE * 5, ..limits() };
-    let answer = |_| async {
-        hyper::Response::new(http_body_util::Full::new(bytes::Bytes::from_static(b"some words")))
-    };
-    let serving = tokio::spawn(serve(
-        listener,
-        PortTls::Plain,
-        limits,
-        Arc::clone(&stats),
-        stop.clone(),
-        None,
-        canary_net::service(answer),
-    ));
+    let port = Port::open(PortTls::Plain, limits, None).await;
     for window in [0, 1] {
-        let stream = TcpStream::connect(address).await.unwrap();
+        let stream = TcpStream::connect(port.address).await.unwrap();
         let mut builder = h2::client::Builder::new();
         let (mut sender, connection) =
             builder.initial_window_size(window).handshake::<_, bytes::Bytes>(stream).await.unwrap();
@@ -124,13 +128,12 @@ async fn an_answer_that_is_not_read_ends_its_connection() {
     }
     // HTTP/2 buffers the last part of a response itself, so this connection ends because it is
     // idle, and not because the response is unread.
-    assert_eq!((stats.unread.load(Ordering::Relaxed), stats.idle.load(Ordering::Relaxed)), (1, 1));
-    stop.cancel();
-    serving.await.unwrap();
+    assert_eq!((port.stats.unread.load(Ordering::Relaxed), port.idle()), (1, 1));
+    port.close().await;
 }
 
 /// Sends a request, and reads until the server closes the connection.
-async fn said(address: std::net::SocketAddr, request: &str) -> String {
+async fn answer_to(address: std::net::SocketAddr, request: &str) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut answer = String::new();
@@ -141,44 +144,28 @@ async fn said(address: std::net::SocketAddr, request: &str) -> String {
 
 #[tokio::test]
 async fn known_requests_are_answered_without_http() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, stats, stop) =
-        (listener.local_addr().unwrap(), Arc::new(Stats::default()), CancellationToken::new());
     let is_dated = Arc::new(AtomicBool::new(cfg!(not(target_os = "linux"))));
     let dated = Arc::clone(&is_dated);
     let shortcut = move |read: &[u8], arrival: Arrival, _: &TcpStream| {
         dated.fetch_or(!arrival.elapsed().is_zero(), Ordering::Relaxed);
         (read == b"known").then(|| b"answer".to_vec())
     };
-    let service =
-        |_| async { http::Response::new(http_body_util::Full::<bytes::Bytes>::from("http")) };
-    let (port_tls, stopped) = (PortTls::Plain, stop.clone());
-    let counted = Arc::clone(&stats);
-    let serving = tokio::spawn(serve(
-        listener,
-        port_tls,
-        limits(),
-        counted,
-        stopped,
-        Some(Arc::new(shortcut)),
-        canary_net::service(service),
-    ));
-    let idle = || stats.idle.load(Ordering::Relaxed);
-    assert_eq!(said(address, "known").await, "answer");
+    let port = Port::open(PortTls::Plain, limits(), Some(Arc::new(shortcut))).await;
+    let address = port.address;
+    assert_eq!(answer_to(address, "known").await, "answer");
     // The kernel may need a moment before it adds timestamps.
     for _ in 0..1000 {
-        said(address, "known").await;
+        answer_to(address, "known").await;
     }
     assert!(is_dated.load(Ordering::Relaxed), "it is not known when requests arrived");
-    assert_eq!(idle(), 0, "it ended by itself");
-    let answer = said(address, "GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
+    assert_eq!(port.idle(), 0, "it ended by itself");
+    let answer = answer_to(address, "GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
     assert!(answer.starts_with("HTTP/1.1 200 OK") && answer.ends_with("http"), "{answer}");
-    assert_eq!(said(address, "known\r\n\r\n").await.find("answer"), None);
-    let before = idle();
-    assert_eq!(said(address, "").await, "");
-    assert_eq!(idle() - before, 1, "who says nothing has the time of a header");
-    stop.cancel();
-    serving.await.unwrap();
+    assert_eq!(answer_to(address, "known\r\n\r\n").await.find("answer"), None);
+    let before = port.idle();
+    assert_eq!(answer_to(address, "").await, "");
+    assert_eq!(port.idle() - before, 1, "a silent client has the time limit of a header");
+    port.close().await;
 }
 
 /// TLS settings for both ports with a self-signed certificate.
@@ -205,14 +192,8 @@ async fn plain_http_to_an_api_port_with_tls_gets_a_hint() {
     let request = "GET / HTTP/1.1\r\nhost: a\r\n\r\n";
     for (port_tls, is_answered) in [(PortTls::Api(set.clone()), true), (PortTls::Mesh(set), false)]
     {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, stats, stop) =
-            (listener.local_addr().unwrap(), Arc::new(Stats::default()), CancellationToken::new());
-        let service = canary_net::service(|_| async { http::Response::new(Empty::new()) });
-        let (counted, stopped) = (Arc::clone(&stats), stop.clone());
-        let serving =
-            tokio::spawn(serve(listener, port_tls, limits(), counted, stopped, None, service));
-        let mut stream = TcpStream::connect(address).await.unwrap();
+        let port = Port::open(port_tls, limits(), None).await;
+        let mut stream = TcpStream::connect(port.address).await.unwrap();
         stream.write_all(request.as_bytes()).await.unwrap();
         let mut answer = Vec::new();
         // A port that does not answer HTTP may reset the connection.
@@ -224,8 +205,6 @@ async fn plain_http_to_an_api_port_with_tls_gets_a_hint() {
             assert!(head.contains(&format!("Content-Length: {}\r\n", body.len())), "{answer}");
             assert!(body.contains("https://"), "{answer}");
         }
-        stop.cancel();
-        serving.await.unwrap();
-        assert_eq!(stats.handshakes_failed.load(Ordering::Relaxed), 1);
+        assert_eq!(port.close().await.handshakes_failed.load(Ordering::Relaxed), 1);
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use canary_net::tls::{ClientAuth, Material, Materials, Mode, Set, check_resumed};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustls::pki_types::UnixTime;
-use rustls::{ClientConfig, ClientConnection, HandshakeKind, ServerConnection};
+use rustls::{ClientConfig, ClientConnection, ConnectionCommon, HandshakeKind, ServerConnection};
 
 /// A self-signed certificate with its key, which could also sign other certificates.
 struct Host {
@@ -27,6 +27,12 @@ fn host(name: &str, is_ca: IsCa) -> Host {
 }
 
 impl Host {
+    /// The settings of a bot with a certificate of this authority.
+    fn issue(&self, name: &str) -> Set {
+        let (certificate, key) = self.sign(name);
+        set(&self.pem, &certificate, &key, Some(name)).unwrap()
+    }
+
     fn sign(&self, name: &str) -> (String, String) {
         let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -58,7 +64,7 @@ fn set(
 }
 
 /// Runs a handshake in memory. Returns an error of either side.
-fn shake(client: &Set, server: &Set, name: &str) -> Result<(), rustls::Error> {
+fn handshake(client: &Set, server: &Set, name: &str) -> Result<(), rustls::Error> {
     connect(client.client.clone().unwrap(), server, name).map(drop)
 }
 
@@ -71,38 +77,35 @@ fn connect(
     let mut client = ClientConnection::new(client, name.to_owned().try_into().unwrap())?;
     let mut server = ServerConnection::new(Arc::clone(server.mesh.as_ref().unwrap()))?;
     for _ in 0..8 {
-        let mut bytes = Vec::new();
-        while client.wants_write() {
-            client.write_tls(&mut bytes).unwrap();
-        }
-        let mut bytes = bytes.as_slice();
-        while !bytes.is_empty() {
-            server.read_tls(&mut bytes).unwrap();
-            server.process_new_packets()?;
-        }
-        let mut bytes = Vec::new();
-        while server.wants_write() {
-            server.write_tls(&mut bytes).unwrap();
-        }
-        let mut bytes = bytes.as_slice();
-        while !bytes.is_empty() {
-            client.read_tls(&mut bytes).unwrap();
-            client.process_new_packets()?;
-        }
+        transfer(&mut client, &mut server)?;
+        transfer(&mut server, &mut client)?;
     }
     assert!(!client.is_handshaking() && !server.is_handshaking());
     Ok((client, server))
+}
+
+/// Passes all bytes that one end has to send to the other end.
+fn transfer<A, B>(
+    from: &mut ConnectionCommon<A>,
+    to: &mut ConnectionCommon<B>,
+) -> Result<(), rustls::Error> {
+    let mut bytes = Vec::new();
+    while from.wants_write() {
+        from.write_tls(&mut bytes).unwrap();
+    }
+    let mut bytes = bytes.as_slice();
+    while !bytes.is_empty() {
+        to.read_tls(&mut bytes).unwrap();
+        to.process_new_packets()?;
+    }
+    Ok(())
 }
 
 #[test]
 fn a_target_that_is_dialled_again_resumes_its_session_until_something_changes() {
     use HandshakeKind::{Full, Resumed};
     let authority = host("authority", IsCa::Ca(BasicConstraints::Unconstrained));
-    let issue = |name: &str| {
-        let (certificate, key) = authority.sign(name);
-        set(&authority.pem, &certificate, &key, Some(name)).unwrap()
-    };
-    let (a, b, other) = (issue("a.example"), issue("b.example"), issue("b.example"));
+    let [a, b, other] = ["a.example", "b.example", "b.example"].map(|name| authority.issue(name));
     let dial = |client: &Set, server: &Set, port| {
         let client = client.resuming("b.example", port).unwrap();
         let (client, server) = connect(client, server, "b.example").unwrap();
@@ -115,7 +118,7 @@ fn a_target_that_is_dialled_again_resumes_its_session_until_something_changes() 
     assert_eq!([dial(&a, &other, 1), dial(&a, &other, 1)], [Full, Resumed], "it was replaced");
     a.forget_session("b.example", 1);
     assert_eq!([dial(&a, &other, 1), dial(&a, &other, 1)], [Full, Resumed], "a probe failed");
-    let renewed = issue("a.example");
+    let renewed = authority.issue("a.example");
     assert_eq!([dial(&renewed, &other, 1), dial(&renewed, &other, 1)], [Full, Resumed]);
 }
 
@@ -182,31 +185,21 @@ fn hosts_with_each_others_certificates_trust_these_and_none_that_they_signed() {
     let own =
         |host: &Host, name| set(&bundle, &host.pem, &host.key.serialize_pem(), Some(name)).unwrap();
     let (at_a, at_b) = (own(&a, "a.example"), own(&b, "b.example"));
-    shake(&at_a, &at_b, "b.example").unwrap();
-    shake(&at_b, &at_a, "a.example").unwrap();
-    assert!(shake(&at_b, &at_a, "c.example").is_err(), "the name is not looked at");
+    handshake(&at_a, &at_b, "b.example").unwrap();
+    handshake(&at_b, &at_a, "a.example").unwrap();
+    assert!(handshake(&at_b, &at_a, "c.example").is_err(), "the name is not looked at");
     // The key of b signs a certificate for a.
     let (certificate, key) = b.sign("a.example");
     let forged = set(&format!("{bundle}{certificate}"), &certificate, &key, None).unwrap();
-    assert!(
-        shake(&forged, &at_b, "b.example").is_err(),
-        "b takes a client whom it signed itself for another"
-    );
-    assert!(shake(&forged, &at_a, "a.example").is_err(), "a takes a client whom b signed");
-    assert!(
-        shake(&at_b, &forged, "a.example").is_err(),
-        "b takes a server whom it signed itself for another"
-    );
+    assert!(handshake(&forged, &at_b, "b.example").is_err(), "b accepts a client that it signed");
+    assert!(handshake(&forged, &at_a, "a.example").is_err(), "a accepts a client that b signed");
+    assert!(handshake(&at_b, &forged, "a.example").is_err(), "b accepts a server that it signed");
 }
 
 #[test]
 fn hosts_with_certificates_of_one_authority_trust_each_other() {
     let authority = host("authority", IsCa::Ca(BasicConstraints::Unconstrained));
-    let issue = |name: &str| {
-        let (certificate, key) = authority.sign(name);
-        set(&authority.pem, &certificate, &key, Some(name)).unwrap()
-    };
-    shake(&issue("a.example"), &issue("b.example"), "b.example").unwrap();
+    handshake(&authority.issue("a.example"), &authority.issue("b.example"), "b.example").unwrap();
 }
 
 #[test]
@@ -267,5 +260,5 @@ fn a_bundle_of_many_authorities_with_long_names_works() {
     }
     let (certificate, key) = authority.sign("a.example");
     let many = set(&bundle, &certificate, &key, Some("a.example")).unwrap();
-    shake(&many, &many, "a.example").unwrap();
+    handshake(&many, &many, "a.example").unwrap();
 }

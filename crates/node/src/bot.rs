@@ -166,7 +166,7 @@ impl Builder {
         self
     }
 
-    /// The protocols that this bot speaks. Default: our own, and the Go program's with peers that
+    /// The protocols that this bot speaks. Default: `mesh.v2`, and the Go program's with peers that
     /// support nothing else.
     #[must_use]
     pub fn protocol(mut self, protocol: Protocol) -> Self {
@@ -221,12 +221,13 @@ impl Builder {
         let stalls = Arc::new(StallWatch::new());
         let stop = CancellationToken::new();
 
-        let links = Arc::new(Links::new(
+        let links = Links::new(
             resolver.clone(),
             self.guard.clone(),
             Arc::clone(&traffic),
             snapshot.clone(),
-        ));
+        );
+        let links = Arc::new(links);
         let service = MeshService::new(
             me_seen,
             snapshot.clone(),
@@ -269,14 +270,10 @@ impl Builder {
             describer: Describer::new(Arc::clone(&links), tokio::runtime::Handle::current()),
             recaller: Recaller::new(Arc::clone(&links), tokio::runtime::Handle::current()),
         };
+        let prober = Prober::of_bot(self.config.probe_timeout, self.guard, resolver, stalls);
         let driver = Driver::new(Parts {
             core,
-            prober: Arc::new(Prober::of_bot(
-                self.config.probe_timeout,
-                self.guard,
-                resolver,
-                stalls,
-            )),
+            prober: Arc::new(prober),
             links,
             old_bots: host_of_old_bots,
             checker,
@@ -559,11 +556,8 @@ impl Bot {
     /// Waits for a snapshot for which `done` returns true. Returns `None` if the bot ends first.
     pub async fn wait_for(&self, mut done: impl FnMut(&Snapshot) -> bool) -> Option<Arc<Snapshot>> {
         let mut snapshot = self.watch();
-        snapshot
-            .wait_for(|snapshot| done(snapshot))
-            .await
-            .ok()
-            .map(|snapshot| Arc::clone(&snapshot))
+        let found = snapshot.wait_for(|snapshot| done(snapshot)).await.ok()?;
+        Some(Arc::clone(&found))
     }
 
     /// A reader for other parts of this process.

@@ -35,8 +35,8 @@ pub struct Described {
 /// Why the details of a pair are not available.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DescribeError {
-    /// The source does not speak our protocol.
-    #[error("{0} is an old (Go) bot, which tells no details")]
+    /// The source does not speak `mesh.v2`.
+    #[error("{0} is an old (Go) bot, which has no details")]
     OldBot(NodeName),
     /// Too many requests are under way.
     #[error("too many details are being asked for; try again in a second")]
@@ -60,12 +60,8 @@ pub(crate) struct Describer {
 
 impl Describer {
     pub(crate) fn new(links: Arc<Links>, runtime: Handle) -> Self {
-        Self {
-            links,
-            runtime,
-            under_way: Arc::new(Semaphore::new(UNDER_WAY_MAX)),
-            kept: Arc::default(),
-        }
+        let under_way = Arc::new(Semaphore::new(UNDER_WAY_MAX));
+        Self { links, runtime, under_way, kept: Arc::default() }
     }
 
     /// Requests the details of the pair from `source` to `target`. `from` is this bot's own

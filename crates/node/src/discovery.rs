@@ -30,11 +30,8 @@ impl FromStr for Seed {
     type Err = TargetError;
 
     fn from_str(text: &str) -> Result<Self, TargetError> {
-        let Some(name) = text
-            .get(..4)
-            .filter(|scheme| scheme.eq_ignore_ascii_case("dns:"))
-            .and_then(|_| text.get(4..))
-        else {
+        let is_dns = |(scheme, _): &(&str, &str)| scheme.eq_ignore_ascii_case("dns");
+        let Some((_, name)) = text.split_once(':').filter(is_dns) else {
             return Ok(Self::Fixed(text.parse()?));
         };
         // `dns:80` is a host with the name `dns`.

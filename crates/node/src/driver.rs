@@ -382,7 +382,7 @@ impl Driver {
                     // Pinned here, because a future that is passed by value is stored in the task
                     // twice.
                     let asked = pin!(async {
-                        links.ask_ours(&target, request).await.map_err(|error| error.call)
+                        links.ask_v2(&target, request).await.map_err(|error| error.call)
                     });
                     Done::Call(id, links.within(&target, timeout, asked).await)
                 });

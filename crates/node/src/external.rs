@@ -9,7 +9,6 @@ pub(crate) mod guard;
 mod host;
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::str::FromStr;
@@ -147,14 +146,9 @@ impl Check {
     pub fn verify_all(checks: &[Self]) -> Result<(), ChecksError> {
         let mut texts = BTreeMap::new();
         for check in checks {
-            match texts.entry(Service::Given(check.clone()).text()) {
-                Entry::Vacant(entry) => {
-                    entry.insert(check);
-                }
-                Entry::Occupied(entry) if *entry.get() != check => {
-                    return Err(ChecksError::Alike(entry.key().clone()));
-                }
-                Entry::Occupied(_) => {}
+            let text = Service::Given(check.clone()).text();
+            if *texts.entry(text.clone()).or_insert(check) != check {
+                return Err(ChecksError::Alike(text));
             }
         }
         let of_host = if checks.contains(&Self::Host) { HOST_CHECKS_MAX - 1 } else { 0 };

@@ -26,16 +26,8 @@ pub(crate) fn connect_error_source(error: &io::Error) -> ErrorSource {
 
 /// Finds the cause of an error of a connection.
 pub(crate) fn error_source(error: &io::Error) -> ErrorSource {
-    if let Some(code) = error.raw_os_error()
-        && matches!(
-            code,
-            libc::EMFILE
-                | libc::ENFILE
-                | libc::ENOBUFS
-                | libc::ENOMEM
-                | libc::EADDRNOTAVAIL
-                | libc::EAGAIN
-        )
+    use libc::{EADDRNOTAVAIL, EAGAIN, EMFILE, ENFILE, ENOBUFS, ENOMEM};
+    if let Some(EMFILE | ENFILE | ENOBUFS | ENOMEM | EADDRNOTAVAIL | EAGAIN) = error.raw_os_error()
     {
         return ErrorSource::ThisHost;
     }
@@ -122,12 +114,8 @@ mod tests {
         }
         // All other error codes describe the path to the target.
         for code in 1..134 {
-            let error_source = connect_error_source(&io::Error::from_raw_os_error(code));
-            assert!(
-                error_source != ErrorSource::Network(Failure::Protocol),
-                "{}",
-                io::Error::from_raw_os_error(code)
-            );
+            let error = io::Error::from_raw_os_error(code);
+            assert_ne!(connect_error_source(&error), NETWORK(Failure::Protocol), "{error}");
         }
     }
 

@@ -35,7 +35,7 @@ pub(crate) enum Command {
     Leave,
 }
 
-/// Our own record, and the record that we identify with. While another node holds our name, the
+/// This bot's record, and the one that it identifies with. While another node holds its name, the
 /// second one is the record of that node.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {

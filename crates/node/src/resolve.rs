@@ -122,7 +122,7 @@ pub(crate) struct Resolver {
     shared: Arc<Shared>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Shared {
     /// The configured name by which each address was found.
     found: Mutex<BTreeMap<Target, String>>,
@@ -170,14 +170,7 @@ impl Resolver {
     }
 
     fn with(is_local: bool) -> Self {
-        let shared = Shared {
-            found: Mutex::default(),
-            configured: Mutex::default(),
-            is_local,
-            own: OnceLock::new(),
-            stale: AtomicU64::new(0),
-            unresolved: Mutex::default(),
-        };
+        let shared = Shared { is_local, ..Shared::default() };
         Self { lane: Lane::new(QUICK_MAX, true), shared: Arc::new(shared) }
     }
 
@@ -435,21 +428,12 @@ fn failed(host: &str, why: &str) -> LookupError {
 /// Whether an address is loopback, link-local or not that of a single host. If a peer reports such
 /// an address, it has no meaning here.
 fn is_local(address: IpAddr) -> bool {
-    match address.to_canonical() {
-        IpAddr::V4(v4) => {
-            v4.is_loopback()
-                || v4.is_link_local()
-                || v4.is_unspecified()
-                || v4.is_multicast()
-                || v4.is_broadcast()
-        }
-        IpAddr::V6(v6) => {
-            v6.is_loopback()
-                || v6.is_unicast_link_local()
-                || v6.is_unspecified()
-                || v6.is_multicast()
-        }
-    }
+    let address = address.to_canonical();
+    let is_special = match address {
+        IpAddr::V4(v4) => v4.is_link_local() || v4.is_broadcast(),
+        IpAddr::V6(v6) => v6.is_unicast_link_local(),
+    };
+    is_special || address.is_loopback() || address.is_unspecified() || address.is_multicast()
 }
 
 #[cfg(test)]
@@ -578,11 +562,7 @@ mod tests {
         resolver.configure(&[target("127.0.0.1:22")]);
         assert!(resolver.resolve(&target("127.0.0.1:22"), timeout).await.is_ok());
         assert!(resolver.resolve(&target("127.0.0.1:23"), timeout).await.is_err());
-        assert!(
-            Resolver::new(&target("a.test:1"), IpAddr::from([127, 0, 0, 5]))
-                .resolve(&target("127.0.0.1:23"), timeout)
-                .await
-                .is_ok()
-        );
+        let on_loopback = Resolver::new(&target("a.test:1"), IpAddr::from([127, 0, 0, 5]));
+        assert!(on_loopback.resolve(&target("127.0.0.1:23"), timeout).await.is_ok());
     }
 }

@@ -26,9 +26,9 @@ pub enum Kind {
 /// The direction of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
-    /// From a peer to us.
+    /// From a peer to this bot.
     In,
-    /// From us to a peer.
+    /// From this bot to a peer.
     Out,
 }
 

@@ -44,12 +44,12 @@ pub(crate) async fn probe(
 /// The protocols that a bot uses with its peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
-    /// Our own protocol, and the Go program's with peers that support no other.
+    /// `mesh.v2`, and the Go program's with peers that support no other.
     #[default]
     Auto,
     /// Only the Go program's. Every peer is treated as an old bot.
     V1,
-    /// Only our own. Old bots cannot join.
+    /// Only `mesh.v2`. Old bots cannot join.
     V2,
 }
 

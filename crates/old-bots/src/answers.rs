@@ -19,9 +19,9 @@ pub(crate) const STUCK: JoinAnswer = JoinAnswer::Deferred {
     why: "it answers, but its own loops are stuck: it measures nothing and admits no node; restart it",
     pause: Some(Duration::from_secs(15)),
 };
-/// The answer if this bot asks the old bot later, in its turn, or if another bot of ours asks it.
+/// The answer if this bot asks the old bot later, in its turn, or if another new bot asks it.
 pub(crate) const IN_TURN: JoinAnswer = JoinAnswer::Deferred {
-    why: "an old (Go) bot is there, and ours ask it one after the other",
+    why: "an old (Go) bot is there, and new bots ask it one after the other",
     pause: None,
 };
 

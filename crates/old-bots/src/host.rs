@@ -61,8 +61,8 @@ pub trait Network: Clone + Send + Sync + 'static {
     /// Sends a request to the own core as if it came from a peer. `None` if the core is overloaded.
     fn ask_core(&self, request: Request) -> impl Future<Output = Option<Response>> + Send;
 
-    /// Sends a request to a peer in our own protocol.
-    fn ask_ours(
+    /// Sends a request to a peer in `mesh.v2`.
+    fn ask_v2(
         &self,
         target: &Target,
         request: Request,
@@ -98,7 +98,7 @@ pub trait Network: Clone + Send + Sync + 'static {
         member: &Record,
     ) -> impl Future<Output = Result<(), CallError>> + Send;
 
-    /// Calls `PushSamples` of an old bot or of one of our bots, as many times as necessary. Each
+    /// Calls `PushSamples` of an old bot or of a new bot, as many times as necessary. Each
     /// call takes at most [`CALL_TIMEOUT`].
     fn push(
         &self,
@@ -107,10 +107,10 @@ pub trait Network: Clone + Send + Sync + 'static {
     ) -> impl Future<Output = Result<(), CallError>> + Send;
 }
 
-/// Why a peer gave no answer in our own protocol.
+/// Why a peer gave no answer in `mesh.v2`.
 #[derive(Debug)]
 pub struct Unanswered {
-    /// Whether the peer answered that it does not support our protocol.
+    /// Whether the peer answered that it does not support `mesh.v2`.
     pub unimplemented: bool,
     /// The error of the call.
     pub call: CallError,
@@ -125,7 +125,7 @@ impl From<CallError> for Unanswered {
 /// The answer of an old bot to `JoinMesh`.
 #[derive(Clone, Debug)]
 pub struct Admission {
-    /// Whether the old bot knows no other node with our name.
+    /// Whether the old bot knows no other node with this bot's name.
     pub is_unique: bool,
     /// The name that the old bot reports as its own. Empty if it reports none.
     pub name: String,
@@ -135,16 +135,16 @@ pub struct Admission {
 
 /// The node that answers at an address.
 enum IdentifiedNode {
-    /// A bot of ours.
-    Ours(Arc<Record>),
-    /// An old bot with this name. `None` if it knows another node with our name, and does not
+    /// A new bot.
+    NewBot(Arc<Record>),
+    /// An old bot with this name. `None` if it knows another node with this bot's name, and does not
     /// report its own.
     OldBot(Option<NodeName>),
-    /// A bot of ours that is too busy to identify itself.
+    /// A new bot that is too busy to identify itself.
     Busy,
 }
 
-/// One of our bots, as old bots and its own core see it. Clones share all state.
+/// A new bot, as old bots and its own core see it. Clones share all state.
 #[derive(Clone, Debug)]
 pub struct Host<N> {
     network: N,
@@ -152,7 +152,7 @@ pub struct Host<N> {
     /// Notifies the waiting tasks when a call of `JoinMesh` has ended.
     ended: Arc<Notify>,
     asking: Arc<Semaphore>,
-    /// Whether to call peers in our own protocol first.
+    /// Whether to call peers in `mesh.v2` first.
     tries_v2_first: bool,
 }
 
@@ -237,7 +237,7 @@ impl<N: Network> Host<N> {
             (Request::IndirectProbe(_), Some(_)) => Ok(Response::IndirectProbe(Answer::Unknown)),
             (Request::Route { .. }, Some(_)) => Ok(Response::Route(Err(NoTrace::Unsupported))),
             (request, None) => {
-                self.network.ask_ours(target, request).await.map_err(|error| error.call)
+                self.network.ask_v2(target, request).await.map_err(|error| error.call)
             }
         }
     }
@@ -245,7 +245,7 @@ impl<N: Network> Host<N> {
     /// Whether another node than this old bot is now known to be at its address.
     pub fn is_another(&self, old_bot: &Record) -> bool {
         match self.at(old_bot) {
-            Some(Responder::Ours(_)) => true,
+            Some(Responder::NewBot(_)) => true,
             Some(Responder::OldBot(name)) => name != old_bot.name,
             None => false,
         }
@@ -254,8 +254,8 @@ impl<N: Network> Host<N> {
 
 /// Finds out which node answers at an address, and whether it admits this bot.
 impl<N: Network> Host<N> {
-    /// Finds out which node answers at an address. It tries our own protocol first, because a bot
-    /// of ours may have replaced an old bot. A stuck old bot does not report its name, so
+    /// Finds out which node answers at an address. It tries `mesh.v2` first, because a new
+    /// bot may have replaced an old bot. A stuck old bot does not report its name, so
     /// `expected` is the name that other nodes report.
     async fn find(
         &self,
@@ -263,10 +263,10 @@ impl<N: Network> Host<N> {
         expected: Option<&NodeName>,
     ) -> Result<IdentifiedNode, CallError> {
         if self.tries_v2_first {
-            match self.network.ask_ours(target, Request::Identify).await {
+            match self.network.ask_v2(target, Request::Identify).await {
                 Ok(Response::Identify(record)) => {
-                    self.joins.found_ours(target, Arc::clone(&record), self.network.now());
-                    return Ok(IdentifiedNode::Ours(record));
+                    self.joins.found_new_bot(target, Arc::clone(&record), self.network.now());
+                    return Ok(IdentifiedNode::NewBot(record));
                 }
                 Ok(Response::Busy) => return Ok(IdentifiedNode::Busy),
                 Ok(_) => return Err(failed(target, "its answer does not fit the request")),
@@ -384,7 +384,7 @@ impl<N: Network> Host<N> {
     }
 
     /// The last known node at the address of an old bot. If no bot suspects the old bot, the last
-    /// result is still valid, because two of our bots call the old bot all the time. Otherwise,
+    /// result is still valid, because two new bots call the old bot all the time. Otherwise,
     /// this checks the address in the background: a node that is slow to answer this check may
     /// answer everything else.
     fn at(&self, old_bot: &Record) -> Option<Responder> {
@@ -411,10 +411,10 @@ impl<N: Network> Host<N> {
             });
         } else if !is_suspect && self.tries_v2_first && self.joins.is_rare_check_due(target, now) {
             self.network.spawn(async move {
-                let asked = host.network.ask_ours(&at, Request::Identify);
+                let asked = host.network.ask_v2(&at, Request::Identify);
                 if let Some(Ok(Response::Identify(record))) = host.within(CALL_TIMEOUT, asked).await
                 {
-                    host.joins.found_ours(&at, record, host.network.now());
+                    host.joins.found_new_bot(&at, record, host.network.now());
                 }
             });
         }
@@ -426,7 +426,7 @@ impl<N: Network> Host<N> {
 impl<N: Network> Host<N> {
     async fn join(&self, target: &Target, request: Request) -> Result<Response, CallError> {
         if self.tries_v2_first {
-            match self.network.ask_ours(target, request).await {
+            match self.network.ask_v2(target, request).await {
                 Err(error) if error.unimplemented => {}
                 Err(error) => {
                     self.joins.missed(target, error.call.failure);
@@ -453,7 +453,7 @@ impl<N: Network> Host<N> {
             self.is_there(target).await?;
             return answer(JoinAnswer::Admitted(Arc::clone(&old_bot.record)));
         }
-        // If another of our bots waits at this address, continue, so that the answer can contain
+        // If another new bot waits at this address, continue, so that the answer can contain
         // the reason.
         if self.joins.elsewhere(&snapshot, target, now).is_none()
             && !self.joins.is_turn(target, rank(&snapshot, target), now)
@@ -473,7 +473,7 @@ impl<N: Network> Host<N> {
                 _ => return answer(answers::IN_TURN),
             },
             Joined::Unnamed => {
-                let holds = "an old (Go) bot there has our name with another target; it forgets that some time after no bot answers there";
+                let holds = "an old (Go) bot there has this bot's name with another target; it forgets that some time after no bot answers there";
                 return answer(JoinAnswer::Unreachable(holds.to_owned()));
             }
         };
@@ -487,7 +487,7 @@ impl<N: Network> Host<N> {
     ) -> Result<Response, CallError> {
         let expected = old_bot.as_ref().map(|old_bot| &old_bot.name);
         let name = match self.find(target, expected).await? {
-            IdentifiedNode::Ours(record) => return Ok(Response::Identify(record)),
+            IdentifiedNode::NewBot(record) => return Ok(Response::Identify(record)),
             IdentifiedNode::Busy => return Ok(Response::Busy),
             IdentifiedNode::OldBot(name) => {
                 name.ok_or_else(|| failed(target, "it does not tell its name"))?
@@ -506,7 +506,7 @@ impl<N: Network> Host<N> {
     ) -> Result<Response, CallError> {
         let target = &old_bot.target;
         match self.at(old_bot) {
-            Some(Responder::Ours(record)) => return Ok(Response::NotMe(record)),
+            Some(Responder::NewBot(record)) => return Ok(Response::NotMe(record)),
             Some(Responder::OldBot(name)) if name != old_bot.name => {
                 return Err(CallError {
                     failure: Failure::Identity,
@@ -529,9 +529,11 @@ impl<N: Network> Host<N> {
     /// Finds out which protocol a reported node speaks, and lets the core admit it.
     async fn check(&self, name: &NodeName, target: &Target) -> CheckResult {
         let answer = match self.find(target, Some(name)).await {
-            // A bot of ours. Gossip would bring it anyway, unless it belongs to a separate part of
+            // A new bot. Gossip would bring it anyway, unless it belongs to a separate part of
             // the mesh. In that case, this connects both parts.
-            Ok(IdentifiedNode::Ours(record)) => self.network.ask_core(Request::Join(record)).await,
+            Ok(IdentifiedNode::NewBot(record)) => {
+                self.network.ask_core(Request::Join(record)).await
+            }
             Ok(IdentifiedNode::OldBot(Some(other))) if other != *name => {
                 return CheckResult::Another(other);
             }

@@ -97,7 +97,7 @@ pub enum Order {
     /// Pass this gossip to the own core, as if the old bot had sent it.
     Gossip(Box<Exchange>),
     /// Pass this record to the own core, as if the old bot joined with it. The record has a new
-    /// incarnation, because false reports about the present one cannot be refuted. A bot of ours
+    /// incarnation, because false reports about the present one cannot be refuted. A new bot
     /// does this by itself.
     Renew(Arc<Record>),
     /// Report members and samples to an old bot. The result is [`Done::Pushed`], with the data that
@@ -113,7 +113,7 @@ pub enum Order {
         /// The data that the old bot has so far.
         informed: Informed,
     },
-    /// Forward samples of old bots to another bot of ours that hosts them. The result is
+    /// Forward samples of old bots to another new bot that hosts them. The result is
     /// [`Done::Forwarded`].
     Forward {
         /// The target of that bot.
@@ -251,9 +251,9 @@ impl OldBotState {
     }
 }
 
-/// Decides what one of our bots does for old bots. The documentation of the crate describes how to
+/// Decides what a new bot does for old bots. The documentation of the crate describes how to
 /// drive it.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Hosting {
     joins: Arc<JoinAttempts>,
     /// Upper limit of a reported latency.
@@ -282,20 +282,7 @@ impl Hosting {
     /// Creates the state of a bot without old bots. `joins` is shared with the code that calls
     /// old bots.
     pub fn new(joins: Arc<JoinAttempts>, probe_timeout: Duration, now: Time) -> Self {
-        Self {
-            joins,
-            probe_timeout,
-            candidates: BTreeMap::new(),
-            measured: Measured::default(),
-            passed: Measured::default(),
-            old_bots: BTreeMap::new(),
-            dirty: BTreeSet::new(),
-            forward: Vec::new(),
-            forwarding: BTreeSet::new(),
-            pending: Some(Vec::new()),
-            forgot_at: now,
-            orders: VecDeque::new(),
-        }
+        Self { joins, probe_timeout, pending: Some(Vec::new()), forgot_at: now, ..Self::default() }
     }
 
     /// Handles information from old bots or about them.
@@ -356,12 +343,8 @@ impl Hosting {
                 .retain(|name| old_bot_in(snapshot, name) && is_host_of(snapshot, name), known);
             self.passed.forget_before(fresh_since(snapshot.now.wall));
         }
-        let instance = |name: &NodeName| {
-            snapshot
-                .member(name)
-                .filter(|member| member.status.is_present())
-                .map(|member| member.record.instance)
-        };
+        let instance =
+            |name: &NodeName| present(snapshot, name).map(|member| member.record.instance);
         self.old_bots.retain(|name, state| instance(name) == Some(state.instance));
         self.dirty.retain(|name| old_bot_in(snapshot, name));
         for old_bot in snapshot.membership().filter(|member| is_old_bot(&member.record)) {
@@ -409,7 +392,7 @@ impl Hosting {
         reporter: Arc<str>,
         now: Time,
     ) {
-        let held = snapshot.member(&name).filter(|member| member.status.is_present());
+        let held = present(snapshot, &name);
         let joins = discovered_by == DiscoveredBy::Join;
         if discovered_by != DiscoveredBy::Report {
             self.joins.old_bot_called(&target, now);
@@ -453,22 +436,15 @@ impl Hosting {
         }
         if self.candidates.len() >= CANDIDATES_MAX {
             // Drop the candidate that failed most often.
-            let failed = self
-                .candidates
-                .iter()
-                .filter(|(_, candidate)| !candidate.checking && candidate.tries > 0);
-            let Some(name) =
-                failed.max_by_key(|(_, candidate)| candidate.tries).map(|(name, _)| name.clone())
-            else {
-                return;
-            };
-            self.candidates.remove(&name);
+            let failed =
+                self.candidates.iter().filter(|(_, other)| !other.checking && other.tries > 0);
+            let Some((worst, _)) = failed.max_by_key(|(_, other)| other.tries) else { return };
+            self.candidates.remove(&worst.clone());
         }
         let not_before = if discovered_by == DiscoveredBy::Ping { now } else { now + JOINING };
-        self.candidates.insert(
-            name,
-            Candidate { target, reporter, joins, not_before, tries: 0, checking: false },
-        );
+        let candidate =
+            Candidate { target, reporter, joins, not_before, tries: 0, checking: false };
+        self.candidates.insert(name, candidate);
     }
 
     /// Records that the check of a candidate failed. The pause before the next check doubles.
@@ -576,10 +552,8 @@ impl Hosting {
         if discover {
             state.discovered_at = Some(now);
         }
-        if due(
-            state.all_sent_at,
-            if state.rejoined { DISCOVERY_INTERVAL } else { SEND_ALL_INTERVAL },
-        ) {
+        let send_all_interval = if state.rejoined { DISCOVERY_INTERVAL } else { SEND_ALL_INTERVAL };
+        if due(state.all_sent_at, send_all_interval) {
             (state.all_sent_at, state.rejoined) = (Some(now), false);
             state.informed.progress.clear();
         }
@@ -643,17 +617,19 @@ pub fn gossip_of(
     ]
 }
 
+fn present<'a>(snapshot: &'a Snapshot, name: &NodeName) -> Option<&'a MemberView> {
+    snapshot.member(name).filter(|member| member.status.is_present())
+}
+
 fn is_present(snapshot: &Snapshot, name: &NodeName) -> bool {
-    snapshot.member(name).is_some_and(|member| member.status.is_present())
+    present(snapshot, name).is_some()
 }
 
 fn old_bot_in(snapshot: &Snapshot, name: &NodeName) -> bool {
-    snapshot
-        .member(name)
-        .is_some_and(|member| member.status.is_present() && is_old_bot(&member.record))
+    present(snapshot, name).is_some_and(|member| is_old_bot(&member.record))
 }
 
-/// The bots of ours that host an old bot.
+/// The new bots that host an old bot.
 fn present_hosts_of<'a>(snapshot: &'a Snapshot, old_bot: &NodeName) -> Vec<&'a NodeName> {
     let hosts = snapshot
         .membership()

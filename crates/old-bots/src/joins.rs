@@ -2,7 +2,7 @@
 //!
 //! An old bot reports its name only in the answer to this call. But a stuck old bot never answers,
 //! and each call permanently uses some of its resources. So an old bot that other bots know is not
-//! asked at all. A stuck old bot is asked rarely, and by only one of our bots. The rows of our bots
+//! asked at all. A stuck old bot is asked rarely, and by only one new bot. The rows of new bots
 //! contain which bot asks at which address.
 
 use std::collections::BTreeMap;
@@ -36,25 +36,25 @@ pub(crate) const JOIN_WAIT_MAX: Duration = Duration::from_secs(1);
 /// After this many failed calls in a row, the address counts as unused.
 const MISSES: u8 = 2;
 /// A call that has been under way for this long is published. A healthy old bot answers at once.
-const TELL_AFTER: Duration = Duration::from_millis(500);
+const PUBLISH_AFTER: Duration = Duration::from_millis(500);
 /// How long a bot waits for other bots to report an old bot, before it asks at an address without a
 /// known name.
 const LISTEN: Duration = Duration::from_secs(1);
-/// Our bots take turns at such an address. This is the time between the first turns, and their
+/// New bots take turns at such an address. This is the time between the first turns, and their
 /// number. The time is long enough for the next bot to receive the result before its turn.
 const TURNS: (Duration, u32) = (Duration::from_secs(3), 10);
 /// All other bots follow within this time, because any of them may be the one that was given this
 /// address.
 const LATE_TURNS: Duration = Duration::from_secs(30);
-/// How often to check whether one of our bots has replaced an old bot that is not suspected. An old
+/// How often to check whether a new bot has replaced an old bot that is not suspected. An old
 /// bot rejects this request at once.
 const RARE_CHECK_INTERVAL: Duration = Duration::from_secs(300);
 
 /// The node that answered at an address.
 #[derive(Clone, Debug)]
 pub(crate) enum Responder {
-    /// A bot of ours.
-    Ours(Arc<Record>),
+    /// A new bot.
+    NewBot(Arc<Record>),
     /// An old bot of this name.
     OldBot(NodeName),
 }
@@ -64,7 +64,7 @@ pub(crate) enum Responder {
 pub(crate) enum Joined {
     /// The old bot admitted this bot, and has this name.
     As(NodeName),
-    /// The old bot knows another node with our name, and does not report its own.
+    /// The old bot knows another node with this bot's name, and does not report its own.
     Unnamed,
     /// The old bot answers other calls, but not this one.
     Stuck,
@@ -79,10 +79,10 @@ pub(crate) enum MayCall {
     Ask,
     /// A call of this bot is already under way.
     UnderWay,
-    /// It may not: the last call was not answered, whether it came from this bot or from another of
-    /// ours.
+    /// It may not: the last call was not answered, whether it came from this bot or from another
+    /// new bot.
     Stuck,
-    /// It may not: another of our bots is calling.
+    /// It may not: another new bot is calling.
     Elsewhere,
 }
 
@@ -95,7 +95,7 @@ struct AddressState {
     outcome: Option<Result<Joined, CallError>>,
     /// Number of calls in a row without an answer, while the old bot answered other calls.
     unanswered: u32,
-    /// Number of attempts in a row in which no node answered in our own protocol.
+    /// Number of attempts in a row in which no node answered in `mesh.v2`.
     misses: u8,
     not_before: Time,
     /// When a check in the background was last planned.
@@ -108,7 +108,7 @@ struct AddressState {
 }
 
 /// Whether a failure means that no node is at the address.
-fn says_gone(failure: Failure) -> bool {
+fn means_gone(failure: Failure) -> bool {
     matches!(failure, Failure::Refused | Failure::Unreachable | Failure::Dns)
 }
 
@@ -126,7 +126,8 @@ impl AddressState {
     /// Whether this bot has to publish this address.
     fn pending(&self, now: Time) -> bool {
         self.unanswered > 0
-            || (self.is_asking() && self.began.is_some_and(|began| now.since(began) >= TELL_AFTER))
+            || (self.is_asking()
+                && self.began.is_some_and(|began| now.since(began) >= PUBLISH_AFTER))
     }
 }
 
@@ -159,7 +160,7 @@ impl JoinAttempts {
         change(state)
     }
 
-    /// Whether this bot may call `target`. `elsewhere` is the entry of another of our bots for that
+    /// Whether this bot may call `target`. `elsewhere` is the entry of another new bot for that
     /// address, if this bot has to give way to it.
     pub(crate) fn may_call(
         &self,
@@ -171,7 +172,7 @@ impl JoinAttempts {
             if state.is_asking() {
                 return MayCall::UnderWay;
             }
-            // The target has just refused our protocol, so it is reachable.
+            // The target has just refused `mesh.v2`, so it is reachable.
             state.misses = 0;
             if let Some(pending) = elsewhere {
                 // If the other bot leaves, the turns are assigned again.
@@ -207,7 +208,7 @@ impl JoinAttempts {
                 // If no node is at the address, none is stuck. A call that exceeded its time limit
                 // may still use resources of a stuck old bot, whatever the error was. A call that
                 // was answered does not.
-                Err(error) if says_gone(error.failure) => state.forget(),
+                Err(error) if means_gone(error.failure) => state.forget(),
                 Err(error) => {
                     if error.failure == Failure::Protocol {
                         state.unanswered = 0;
@@ -230,7 +231,7 @@ impl JoinAttempts {
         self.all().get(target)?.outcome.clone()
     }
 
-    /// Records that the old bot at `target` called one of our bots. So its loops run, and the pause
+    /// Records that the old bot at `target` called a new bot. So its loops run, and the pause
     /// before the next call can be shorter than for a stuck old bot.
     pub(crate) fn old_bot_called(&self, target: &Target, now: Time) {
         if let Some(state) = self.all().get_mut(target).filter(|state| state.unanswered > 0) {
@@ -241,20 +242,20 @@ impl JoinAttempts {
         }
     }
 
-    /// Records that one of our bots has just answered at `target`.
-    pub(crate) fn found_ours(&self, target: &Target, record: Arc<Record>, now: Time) {
+    /// Records that a new bot has just answered at `target`.
+    pub(crate) fn found_new_bot(&self, target: &Target, record: Arc<Record>, now: Time) {
         self.update(target, now, |state| {
-            state.found = Some((Responder::Ours(record), now));
+            state.found = Some((Responder::NewBot(record), now));
             state.forget();
         });
     }
 
-    /// Records that no node at `target` answered in our own protocol. One lost packet does not
+    /// Records that no node at `target` answered in `mesh.v2`. One lost packet does not
     /// prove that no node uses the address.
     pub(crate) fn missed(&self, target: &Target, failure: Failure) {
         if let Some(state) = self.all().get_mut(target).filter(|state| !state.is_asking()) {
             state.misses += 1;
-            if says_gone(failure) || state.misses >= MISSES {
+            if means_gone(failure) || state.misses >= MISSES {
                 state.forget();
             }
         }
@@ -265,7 +266,7 @@ impl JoinAttempts {
         self.all().get(target)?.began
     }
 
-    /// Resets the waiting state of an address that belongs to one of our bots, or to an old bot
+    /// Resets the waiting state of an address that belongs to a new bot, or to an old bot
     /// that others know.
     pub(crate) fn forget(&self, target: &Target) {
         if let Some(state) = self.all().get_mut(target).filter(|state| !state.is_asking()) {
@@ -289,7 +290,7 @@ impl JoinAttempts {
         }
     }
 
-    /// Whether it is time to check if one of our bots has replaced an old bot that is not
+    /// Whether it is time to check if a new bot has replaced an old bot that is not
     /// suspected.
     pub(crate) fn is_rare_check_due(&self, target: &Target, now: Time) -> bool {
         self.update(target, now, |state| {
@@ -315,20 +316,25 @@ impl JoinAttempts {
     }
 
     /// Whether it is this bot's turn to call an address without a known name. `rank` is how many of
-    /// all `ours` come before it. Some of those may not need to call.
-    pub(crate) fn is_turn(&self, target: &Target, (rank, ours): (usize, usize), now: Time) -> bool {
+    /// all `new_bots` come before it. Some of those may not need to call.
+    pub(crate) fn is_turn(
+        &self,
+        target: &Target,
+        (rank, new_bots): (usize, usize),
+        now: Time,
+    ) -> bool {
         self.update(target, now, |state| {
             if now < *state.wanted_at.get_or_insert(now) + LISTEN {
                 return false;
             }
-            let (rank, ours) = (rank.try_into().unwrap_or(u32::MAX), ours.max(1) as f64);
+            let (rank, new_bots) = (rank.try_into().unwrap_or(u32::MAX), new_bots.max(1) as f64);
             let first = TURNS.0 * rank.min(TURNS.1);
-            let late = LATE_TURNS.mul_f64(f64::from(rank.saturating_sub(TURNS.1)) / ours);
+            let late = LATE_TURNS.mul_f64(f64::from(rank.saturating_sub(TURNS.1)) / new_bots);
             now >= *state.turn.get_or_insert(now + first + late)
         })
     }
 
-    /// The entry of another of our bots for an address, if this bot has to leave the address to it.
+    /// The entry of another new bot for an address, if this bot has to leave the address to it.
     /// If two bots began at the same time, the first by name continues.
     pub(crate) fn elsewhere<'a>(
         &self,
@@ -411,7 +417,7 @@ mod tests {
     /// How long the data that a bot publishes takes to reach the others.
     const WAY: Duration = Duration::from_secs(1);
 
-    /// Bots of ours that share an address with a stuck old bot, and receive each other's rows a
+    /// New bots that share an address with a stuck old bot, and receive each other's rows a
     /// moment later.
     struct Mesh {
         bots: Vec<JoinAttempts>,
@@ -433,21 +439,18 @@ mod tests {
         /// The entry that `bot` has received from the bot to which it gives way.
         fn elsewhere(&self, bot: usize, target: &Target, now: Time) -> Option<PendingJoin> {
             let own = self.bots[bot].is_pending(target, now);
-            let heard = |other: usize| {
-                let latest = self.published[other].iter().rev().find(|(at, _)| *at + WAY <= now);
-                latest
-                    .and_then(|(_, pending)| {
-                        pending.iter().find(|pending| pending.target == *target)
-                    })
-                    .cloned()
+            let received = |other: usize| {
+                let (_, pending) =
+                    self.published[other].iter().rfind(|(at, _)| *at + WAY <= now)?;
+                pending.iter().find(|pending| pending.target == *target).cloned()
             };
-            (0..self.bots.len())
-                .filter(|other| *other != bot && (!own || *other < bot))
-                .find_map(heard)
+            let mut others =
+                (0..self.bots.len()).filter(|other| *other != bot && (!own || *other < bot));
+            others.find_map(received)
         }
 
         /// One step of one bot, with targets that never answer.
-        fn look(&mut self, bot: usize, targets: &[Target], wants: bool, now: Time) {
+        fn step(&mut self, bot: usize, targets: &[Target], wants: bool, now: Time) {
             for target in targets {
                 // A call is given up after three seconds.
                 if self.bots[bot].all().get(target).is_some_and(|state| {
@@ -480,9 +483,9 @@ mod tests {
         // All bots were given these targets, or only the one whose turn comes last.
         for wanting in [0..30, 29..30] {
             let mut mesh = Mesh::new(30);
-            for look in 0..20 * 60 {
-                let now = Time::ZERO + Duration::from_millis(500) * look;
-                (0..30).for_each(|bot| mesh.look(bot, &targets(), wanting.contains(&bot), now));
+            for step in 0..20 * 60 {
+                let now = Time::ZERO + Duration::from_millis(500) * step;
+                (0..30).for_each(|bot| mesh.step(bot, &targets(), wanting.contains(&bot), now));
             }
             let held: usize = mesh.held.values().sum();
             assert!((8..=10).contains(&held), "{wanting:?}: {:?}", mesh.held);
@@ -493,35 +496,26 @@ mod tests {
     fn a_stuck_one_is_asked_again_ever_later_and_soon_after_it_became_known() {
         let (joins, [old, _]) = (JoinAttempts::default(), targets());
         let second = |second: u64| Time::ZERO + Duration::from_secs(second);
+        let may_call = |now| joins.may_call(&old, None, second(now));
         let mut asked = Vec::new();
         for now in 0..3600 {
-            if joins.may_call(&old, None, second(now)) == MayCall::Ask {
+            if may_call(now) == MayCall::Ask {
                 asked.push(now);
-                assert_eq!(
-                    joins.ended(&old, Ok(Joined::Stuck), second(now + 3)),
-                    asked.len() == 1,
-                    "it is said once"
-                );
+                let is_news = joins.ended(&old, Ok(Joined::Stuck), second(now + 3));
+                assert_eq!(is_news, asked.len() == 1, "it is logged once");
             }
         }
         assert_eq!(asked[..7], [0, 63, 186, 429, 912, 1515, 2118]);
-        assert_eq!(joins.may_call(&old, None, second(3600)), MayCall::Stuck);
+
+        assert_eq!(may_call(3600), MayCall::Stuck);
         joins.old_bot_called(&old, second(3600));
-        assert_eq!(
-            joins.may_call(&old, None, second(3600)),
-            MayCall::Stuck,
-            "anybody can say that it pings"
-        );
+        assert_eq!(may_call(3600), MayCall::Stuck, "any client can claim that it pings");
         joins.forget(&old);
-        assert_eq!(joins.may_call(&old, None, second(3600)), MayCall::Ask, "it measures");
+        assert_eq!(may_call(3600), MayCall::Ask, "it measures");
         joins.ended(&old, Ok(Joined::Stuck), second(3603));
         joins.old_bot_called(&old, second(3610));
-        assert_eq!(joins.may_call(&old, None, second(3614)), MayCall::Stuck);
-        assert_eq!(
-            joins.may_call(&old, None, second(3615)),
-            MayCall::Ask,
-            "it became known soon after the first call"
-        );
+        assert_eq!(may_call(3614), MayCall::Stuck);
+        assert_eq!(may_call(3615), MayCall::Ask, "it became known soon after the first call");
         assert!(joins.ended(&old, Ok(Joined::As("old-1".parse().unwrap())), second(3600)));
         assert_eq!(joins.pending(|_| false, second(3600)), []);
     }
@@ -531,30 +525,20 @@ mod tests {
         let (first, second, [old, _]) =
             (JoinAttempts::default(), JoinAttempts::default(), targets());
         let at = |millis: u64| Time::ZERO + Duration::from_millis(millis);
-        assert_eq!(
-            (first.may_call(&old, None, at(0)), second.may_call(&old, None, at(0))),
-            (MayCall::Ask, MayCall::Ask)
-        );
-        assert_eq!(
-            first.pending(|_| false, at(499)),
-            [],
-            "an old bot that is well has answered by then"
-        );
-        let waits = first.pending(|_| false, at(500));
-        assert_eq!(waits, [PendingJoin { target: old.clone(), unanswered: 0 }]);
+        let published = |joins: &JoinAttempts, millis| joins.pending(|_| false, at(millis));
+        for joins in [&first, &second] {
+            assert_eq!(joins.may_call(&old, None, at(0)), MayCall::Ask);
+        }
+        assert_eq!(published(&first, 499), [], "a healthy old bot has answered by then");
+        assert_eq!(published(&first, 500), [PendingJoin { target: old.clone(), unanswered: 0 }]);
+
         for joins in [&first, &second] {
             joins.ended(&old, Ok(Joined::Stuck), at(3000));
         }
         assert_eq!(second.pending(|_| true, at(3000)), [], "it gives way");
-        assert_eq!(
-            second.may_call(&old, first.pending(|_| false, at(3000)).first(), at(200_000)),
-            MayCall::Stuck
-        );
-        assert_eq!(
-            second.pending(|_| false, at(200_000)),
-            [],
-            "what the other found out since is for that one to tell"
-        );
+        let of_first = published(&first, 3000);
+        assert_eq!(second.may_call(&old, of_first.first(), at(200_000)), MayCall::Stuck);
+        assert_eq!(published(&second, 200_000), [], "the other bot publishes this address");
         assert_eq!(second.may_call(&old, None, at(200_000)), MayCall::Ask, "the other is gone");
     }
 }

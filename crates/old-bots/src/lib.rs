@@ -1,9 +1,9 @@
-//! Support for old bots: those of the original Go program.
+//! Support for old bots: those of the Go program.
 //!
 //! # The model
 //!
-//! To the mesh, an old bot is a member like any other. It does not speak our protocol, so two of
-//! our bots, its *hosts*, act for it. They admit it, publish its row, and send it the members and
+//! To the mesh, an old bot is a member like any other. It does not speak `mesh.v2`, so two of
+//! new bots, its *hosts*, act for it. They admit it, publish its row, and send it the members and
 //! samples that it is missing. Every bot chooses the same two hosts ([`hosts_of`]) and makes the
 //! same record of an old bot ([`record_for`]), so the bots do not have to coordinate. The core
 //! knows only the facts of [`outside_gossip`].
@@ -18,7 +18,7 @@
 //!
 //! A [`Host`] makes the calls for an order, and the calls of the core to an old bot, one after the
 //! other. A [`Network`] sends these calls: over sockets in a bot, and as events in the simulator.
-//! [`JoinAttempts`] remembers at which addresses a bot of ours asked an old bot to admit it.
+//! [`JoinAttempts`] remembers at which addresses a new bot asked an old bot to admit it.
 
 mod answers;
 mod host;

@@ -22,7 +22,7 @@ pub fn record(name: &NodeName, target: &Target, incarnation: Incarnation) -> Rec
 }
 
 /// The last 16 bits of the instance of every old bot. So [`is_old_bot`] computes a hash for only
-/// one in 65,536 of our own nodes.
+/// one in 65,536 of the new bots.
 const MARK: u64 = 0xca11;
 
 /// 64-bit FNV-1a with a final mix. The last 16 bits are those of [`MARK`].
@@ -83,7 +83,7 @@ pub fn old_bot_at<'a>(snapshot: &'a Snapshot, target: &Target) -> Option<&'a Mem
         .find(|member| member.record.target == *target && is_old_bot(&member.record))
 }
 
-/// How many of our bots come before this one at an address, and how many there are. All bots agree
+/// How many of new bots come before this one at an address, and how many there are. All bots agree
 /// on the order.
 pub fn rank(snapshot: &Snapshot, target: &Target) -> (usize, usize) {
     let target = target.to_string();
@@ -137,7 +137,7 @@ mod tests {
         assert!(is_old_bot(&first));
         assert_eq!(record_for(&owl, &target, Some(&held(&first, Status::Dead))), first);
         assert!(!is_old_bot(&Record { instance: Instance(7), ..first.clone() }));
-        // The old bot moves, takes over a name from one of our bots, or returns after another node
+        // The old bot moves, takes over a name from a new bot, or returns after another node
         // reported that it left. In each case, it gets a larger incarnation.
         let moved =
             record_for(&owl, &"elsewhere:1".parse().unwrap(), Some(&held(&first, Status::Dead)));
@@ -147,10 +147,10 @@ mod tests {
                 .iter()
                 .all(|record| is_old_bot(record) && record.incarnation > first.incarnation)
         );
-        let ours = Record { instance: Instance(7), incarnation: Incarnation(1 << 40), ..first };
+        let new_bot = Record { instance: Instance(7), incarnation: Incarnation(1 << 40), ..first };
         assert_eq!(
-            record_for(&owl, &target, Some(&held(&ours, Status::Dead))).incarnation,
-            ours.incarnation.next()
+            record_for(&owl, &target, Some(&held(&new_bot, Status::Dead))).incarnation,
+            new_bot.incarnation.next()
         );
     }
 

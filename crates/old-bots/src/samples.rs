@@ -1,4 +1,4 @@
-//! Samples of old bots. They are decoded, stored by their own time, and converted to our rows and
+//! Samples of old bots. They are decoded, stored by their own time, and converted to rows and
 //! back.
 
 use std::collections::BTreeMap;
@@ -148,7 +148,7 @@ impl Sample {
     }
 
     /// The same sample, with names shared with the snapshot. `None` unless an old bot measured it,
-    /// and the target is a known node. Our bots publish their own rows, and samples of unknown
+    /// and the target is a known node. New bots publish their own rows, and samples of unknown
     /// nodes are not kept.
     pub fn of(self, snapshot: &Snapshot) -> Option<Self> {
         let from = snapshot
@@ -302,7 +302,7 @@ pub type Progress = BTreeMap<NodeName, (u64, Version)>;
 /// Samples of old bots reach a host on several paths, and so can be this much out of order.
 const OLD_BOTS_ORDER: Duration = Duration::from_secs(15);
 
-/// Returns the changes of one row since `progress`, and updates `progress`. Row 0 is our own, and
+/// Returns the changes of one row since `progress`, and updates `progress`. Row 0 is this bot's, and
 /// the others follow by name. Only one row is read at once, because a whole matrix could take
 /// hundreds of megabytes.
 pub fn news_of(

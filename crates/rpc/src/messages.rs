@@ -24,8 +24,8 @@ pub mod mesh {
     include!("messages/mesh.v2.rs");
 }
 
-/// How old bots program speak to each other.
-pub mod original {
+/// How old (Go) bots speak to each other.
+pub mod mesh_v1 {
     include!("messages/mesh.v1.rs");
 }
 

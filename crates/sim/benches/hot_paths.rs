@@ -75,14 +75,8 @@ fn news(version: u64, roster: &Roster, numbers: impl Iterator<Item = u64>) -> Ve
 fn member_of_all(roster: &Arc<Roster>) -> (Core, Arc<Record>) {
     let peer = record(0);
     let me: NodeName = "me".parse().unwrap();
-    let mut core = Core::new(
-        Config::default(),
-        me,
-        Target::new("me", 8081).unwrap(),
-        Labels::default(),
-        1,
-        now(),
-    );
+    let target = Target::new("me", 8081).unwrap();
+    let mut core = Core::new(Config::default(), me, target, Labels::default(), 1, now());
     core.handle_request(RequestId(1), Request::Join(Arc::clone(&peer)), now());
     let mut dialled = None;
     while let Some(output) = core.poll_output() {
@@ -100,10 +94,10 @@ fn member_of_all(roster: &Arc<Roster>) -> (Core, Arc<Record>) {
     };
     for from in (0..HOSTS).step_by(250) {
         let records = (from..from + 250).map(heard).collect();
-        tell(&mut core, &peer, Exchange { records, ..Exchange::default() });
+        deliver(&mut core, &peer, Exchange { records, ..Exchange::default() });
     }
-    tell(&mut core, &peer, Exchange { rows: news(1, roster, 0..HOSTS), ..Exchange::default() });
-    tell(&mut core, &peer, Exchange { rosters: vec![roster.pack()], ..Exchange::default() });
+    deliver(&mut core, &peer, Exchange { rows: news(1, roster, 0..HOSTS), ..Exchange::default() });
+    deliver(&mut core, &peer, Exchange { rosters: vec![roster.pack()], ..Exchange::default() });
     assert_eq!(
         core.snapshot(now()).members.iter().filter(|member| member.row.is_some()).count() as u64,
         HOSTS
@@ -112,7 +106,7 @@ fn member_of_all(roster: &Arc<Roster>) -> (Core, Arc<Record>) {
 }
 
 /// Passes an exchange from the peer to the core, and returns the answer.
-fn tell(core: &mut Core, peer: &Record, exchange: Exchange) -> Option<Exchange> {
+fn deliver(core: &mut Core, peer: &Record, exchange: Exchange) -> Option<Exchange> {
     let exchange = Exchange { from: Some(peer.instance), ..exchange };
     core.handle_request(RequestId(2), Request::Exchange(Box::new(exchange)), now());
     let mut answer = None;
@@ -177,15 +171,9 @@ fn digests(criterion: &mut Criterion) {
     criterion.bench_function("digest take in and answer, 1,000 entries", |bench| {
         bench.iter(|| {
             heartbeat += 1;
-            tell(
-                &mut core,
-                &peer,
-                Exchange {
-                    range: Some(canary_core::InstanceRange::ALL),
-                    entries: digest(heartbeat),
-                    ..Exchange::default()
-                },
-            )
+            let range = Some(canary_core::InstanceRange::ALL);
+            let entries = digest(heartbeat);
+            deliver(&mut core, &peer, Exchange { range, entries, ..Exchange::default() })
         });
     });
 }
@@ -200,17 +188,12 @@ fn merge(criterion: &mut Criterion) {
                 version += 1;
                 news(version, &roster, (0..HOSTS).step_by(HOSTS as usize / ROWS_PER_EXCHANGE))
             },
-            |rows| tell(&mut core, &peer, Exchange { rows, ..Exchange::default() }),
+            |rows| deliver(&mut core, &peer, Exchange { rows, ..Exchange::default() }),
             criterion::BatchSize::SmallInput,
         );
     });
-    let held = core
-        .snapshot(now())
-        .members
-        .iter()
-        .filter_map(|member| member.row.as_ref())
-        .map(|row| row.version())
-        .max();
+    let members = core.snapshot(now()).members;
+    let held = members.iter().filter_map(|member| Some(member.row.as_ref()?.version())).max();
     assert_eq!(held, Some(version), "the rows were not taken");
     criterion.bench_function("snapshot, 1,000 members with rows", |bench| {
         bench.iter(|| core.snapshot(now()).members.len());

@@ -33,7 +33,7 @@ impl Mesh {
         let mut world = World::new(1, Config::default(), Link::default());
         for index in 0..nodes {
             let zone = ("zone".to_owned(), (index % ZONES).to_string());
-            let seeds: Vec<_> = (0..index.min(3)).map(HostId).collect();
+            let seeds = world.seeds_of(HostId(index));
             let labels = Labels::new([zone]).expect("the label is valid");
             world.add_labelled(&format!("bot-{index:03}"), labels, &seeds);
         }

@@ -3,7 +3,7 @@
 
 use std::process::ExitCode;
 
-use canary_sim::direction::{CASES, Named, play};
+use canary_sim::direction::{CASES, Named, run};
 
 #[expect(clippy::print_stdout, reason = "the result")]
 fn main() -> ExitCode {
@@ -18,7 +18,7 @@ fn main() -> ExitCode {
     {
         let (mut right, mut unnamed, mut missed, mut wrong) = (Vec::new(), 0, 0, 0);
         for seed in 1..=seeds {
-            match play(case, nodes as usize, seed) {
+            match run(case, nodes as usize, seed) {
                 Named::Right(seconds) => right.push(seconds),
                 Named::Nothing => unnamed += 1,
                 Named::NoIncident => missed += 1,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::{Attempt, NodeName, Row, Snapshot, State, Status, Version};
+use canary_core::{Attempt, MemberView, NodeName, Row, Snapshot, State, Status, Version};
 
 use crate::world::{HostId, World};
 
@@ -34,8 +34,8 @@ pub fn incomplete_view(world: &World, before: Option<HostId>) -> Option<HostId> 
 /// run.
 pub fn gap(world: &World, of: HostId) -> String {
     const NAMES: usize = 8;
-    let running: BTreeSet<_> =
-        world.running().filter(|id| *id != of).map(|id| world.name(id).clone()).collect();
+    let mut running = world.running_names();
+    running.remove(world.name(of));
     let known: BTreeSet<_> = world.snapshot(of).map_or_else(BTreeSet::new, |snapshot| {
         snapshot.membership().map(|member| member.record.name.clone()).collect()
     });
@@ -71,14 +71,12 @@ impl Matrix {
 
     /// Whether every running bot has a successful sample of every pair of running bots.
     pub fn full(&mut self, world: &World) -> bool {
-        let running: BTreeSet<_> = world.running().map(|id| world.name(id).clone()).collect();
+        let running = world.running_names();
         if running != self.running {
             self.running = running;
             self.whole.clear();
         }
-        world
-            .running()
-            .all(|id| world.snapshot(id).is_some_and(|snapshot| self.holds_all(&snapshot)))
+        world.snapshots().all(|snapshot| self.holds_all(&snapshot))
     }
 
     fn holds_all(&mut self, snapshot: &Snapshot) -> bool {
@@ -116,28 +114,21 @@ impl Matrix {
 
 /// How many running bots are suspected, counted once for each running bot that suspects them.
 pub fn false_suspicions(world: &World) -> usize {
-    let running: BTreeSet<_> = world.running().map(|id| world.name(id).clone()).collect();
-    let members =
-        world.running().filter_map(|id| world.snapshot(id)).flat_map(|snapshot| snapshot.members);
-    members
-        .filter(|member| member.status == Status::Suspect && running.contains(&member.record.name))
-        .count()
+    let running = world.running_names();
+    let members = world.snapshots().flat_map(|snapshot| snapshot.members);
+    let suspected = members.filter(|member| member.status == Status::Suspect);
+    suspected.filter(|member| running.contains(&member.record.name)).count()
 }
 
 /// Describes for a person why the mesh is incomplete: the first few missing parts.
 pub fn lacks(world: &World) -> String {
-    let running: BTreeSet<_> = world.running().map(|id| world.name(id).clone()).collect();
+    let running = world.running_names();
     let mut lacks = Vec::new();
     // The bot that lacks most comes first.
-    let mut ids: Vec<_> = world.running().collect();
-    ids.sort_by_key(|id| {
-        std::cmp::Reverse(
-            world.snapshot(*id).map_or(0, |snapshot| running.len() - snapshot.membership().count()),
-        )
-    });
-    for id in ids {
-        let Some(snapshot) = world.snapshot(id) else { continue };
-        let me = world.name(id);
+    let mut snapshots: Vec<_> = world.snapshots().collect();
+    snapshots.sort_by_key(|snapshot| snapshot.membership().count());
+    for snapshot in &snapshots {
+        let me = &snapshot.me.name;
         if snapshot.members.is_empty() || !snapshot.join_problems.is_empty() {
             lacks.push(format!(
                 "{me} is {:?}, {} members, problems {:?}",
@@ -161,40 +152,26 @@ pub fn lacks(world: &World) -> String {
                 lacks.push(format!("{me} has no row of {name}"));
                 continue;
             };
-            let measured: BTreeSet<_> = row
-                .cells()
-                .iter()
-                .filter(|view| matches!(view.cell.state, State::Ok { .. }))
-                .map(|view| view.target.clone())
-                .collect();
+            let cells = row.cells();
+            let measured = cells.iter().filter(|view| matches!(view.cell.state, State::Ok { .. }));
+            let measured: BTreeSet<_> = measured.map(|view| view.target).collect();
             if let Some(target) =
                 running.iter().find(|target| *target != name && !measured.contains(*target))
             {
-                let source = world
-                    .running()
-                    .find(|id| world.name(*id) == name)
-                    .and_then(|id| world.snapshot(id));
-                let own = source.as_ref().and_then(|source| source.member(target));
-                let why = own.map(|own| {
-                    (
-                        own.status.as_str(),
-                        own.proven,
-                        own.pair.main().latest().map(|(_, wall)| wall),
-                    )
+                let source = snapshots.iter().find(|source| source.me.name == *name);
+                let why = source.and_then(|source| source.member(target)).map(|own| {
+                    let measured_at = own.pair.main().latest().map(|(_, wall)| wall);
+                    (own.status.as_str(), own.proven, measured_at)
                 });
-                let interval = source.as_ref().map(|source| source.pair_interval);
+                let interval = source.map(|source| source.pair_interval);
                 lacks.push(format!(
                     "{me} has no {name} -> {target}, where it is {why:?}, measured every {interval:.1?}, now {}",
                     world.wall()
                 ));
             }
         }
-        lacks.extend(
-            snapshot
-                .membership()
-                .filter(|member| !running.contains(&member.record.name))
-                .map(|member| format!("{me} still lists {}", member.record.name)),
-        );
+        let ended = snapshot.membership().filter(|member| !running.contains(&member.record.name));
+        lacks.extend(ended.map(|member| format!("{me} still lists {}", member.record.name)));
     }
     let count = lacks.len();
     lacks.truncate(4);
@@ -203,12 +180,22 @@ pub fn lacks(world: &World) -> String {
 
 /// Whether no running bot, except for `name` itself, lists `name` as present.
 pub fn dropped_by_all(world: &World, name: &NodeName) -> bool {
-    world.running().filter(|id| world.name(*id) != name).all(|id| {
-        let status = world
-            .snapshot(id)
-            .and_then(|snapshot| snapshot.member(name).map(|member| member.status));
-        !status.is_some_and(Status::is_present)
-    })
+    let mut members = world.running().filter_map(|id| world.member(id, name));
+    members.all(|member| !member.status.is_present())
+}
+
+/// Whether all running bots consider another running bot alive, at its present target.
+pub fn alive_to_all(world: &World, of: HostId) -> bool {
+    let is_alive = |member: MemberView| {
+        member.status == Status::Alive && member.record.target == *world.target(of)
+    };
+    let mut others = world.running().filter(|id| *id != of);
+    others.all(|id| world.member(id, world.name(of)).is_some_and(is_alive))
+}
+
+/// Whether every running bot knows all others, and has a successful sample of every pair.
+pub fn is_settled(world: &World) -> bool {
+    all_know_all(world) && full_matrix(world)
 }
 
 /// Checks that a bot misses exactly the nodes that crashed. Otherwise, the error names both.
@@ -257,7 +244,7 @@ pub fn false_deaths(
 pub fn no_bogus_latency(world: &World, probe_timeout: Duration) -> bool {
     // A code is exact to 0.05 %, so a latency at the timeout may read as slightly above it.
     let longest = probe_timeout.mul_f64(1.0005);
-    world.running().filter_map(|id| world.snapshot(id)).all(|snapshot| {
+    world.snapshots().all(|snapshot| {
         let own = snapshot.members.iter().all(|member| match member.pair.main().latest() {
             Some((Attempt::Ok(timing), _)) => timing.total() <= longest,
             Some((Attempt::Failed(_), _)) | None => true,
@@ -273,10 +260,9 @@ pub fn no_bogus_latency(world: &World, probe_timeout: Duration) -> bool {
 
 /// The age of the oldest row of a running node at any running bot; `None` while a row is missing.
 pub fn oldest_row(world: &World) -> Option<Duration> {
-    let running: BTreeSet<_> = world.running().map(|id| world.name(id)).collect();
+    let running = world.running_names();
     let mut oldest = Duration::ZERO;
-    for id in world.running() {
-        let snapshot = world.snapshot(id)?;
+    for snapshot in world.snapshots() {
         for member in snapshot.members.iter().filter(|member| running.contains(&member.record.name))
         {
             oldest = oldest.max(member.row.as_ref()?.age(snapshot.now.time));
@@ -290,12 +276,10 @@ pub fn oldest_row(world: &World) -> Option<Duration> {
 /// rarely dial them.
 pub fn longest_unmeasured(world: &World) -> Option<Duration> {
     let mut longest = Duration::ZERO;
-    for snapshot in world.running().filter_map(|id| world.snapshot(id)) {
+    for snapshot in world.snapshots() {
         for member in snapshot.present().filter(|member| member.proven) {
             let (_, begun) = member.pair.main().latest()?;
-            longest = longest.max(Duration::from_millis(
-                snapshot.now.wall.unix_millis().saturating_sub(begun.unix_millis()),
-            ));
+            longest = longest.max(snapshot.now.wall.since(begun));
         }
     }
     Some(longest)
@@ -304,13 +288,8 @@ pub fn longest_unmeasured(world: &World) -> Option<Duration> {
 /// How many probes each running bot has finished. This shows which bots hang.
 pub fn probes_ended(world: &World) -> BTreeMap<HostId, u64> {
     let ended = |snapshot: Snapshot| {
-        snapshot
-            .members
-            .iter()
-            .map(|member| {
-                member.pair.main().successes + member.pair.main().failures.iter().sum::<u64>()
-            })
-            .sum()
+        let pairs = snapshot.members.iter().map(|member| member.pair.main());
+        pairs.map(|pair| pair.successes + pair.failures.iter().sum::<u64>()).sum()
     };
     world.running().filter_map(|id| Some((id, ended(world.snapshot(id)?)))).collect()
 }

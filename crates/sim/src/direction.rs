@@ -66,7 +66,7 @@ fn mesh(nodes: usize, seed: u64, rng: &mut Rng) -> World {
         let zone = if index < nodes / ZONE_PARTS { "b" } else { "a" };
         let labels =
             Labels::new([("zone".to_owned(), zone.to_owned())]).expect("the label is valid");
-        let seeds: Vec<_> = (0..index.min(3)).map(HostId).collect();
+        let seeds = world.seeds_of(HostId(index));
         let id = world.add_labelled(&format!("bot-{index:03}"), labels, &seeds);
         world.set_clock(id, Clock { ahead_micros: rng.u32(..), drift_ppm: rng.i32(-100..=100) });
     }
@@ -94,7 +94,7 @@ fn is_from_first(summary: &str, first: &[String]) -> Option<bool> {
 /// # Panics
 ///
 /// If there are fewer than four nodes.
-pub fn play(Case { fault, place, seconds, .. }: Case, nodes: usize, seed: u64) -> Named {
+pub fn run(Case { fault, place, seconds, .. }: Case, nodes: usize, seed: u64) -> Named {
     let mut rng = Rng::with_seed(seed);
     let mut world = mesh(nodes, seed, &mut rng);
     let (one, zone) = (rng.usize(..nodes), nodes / ZONE_PARTS);
@@ -144,7 +144,7 @@ mod tests {
     #[test]
     fn the_direction_of_delay_and_of_loss_is_named_although_clocks_drift() {
         for (case, seed) in CASES.into_iter().flat_map(|case| [(case, 1), (case, 2)]) {
-            let named = play(case, 8, seed);
+            let named = run(case, 8, seed);
             assert!(matches!(named, Named::Right(_)), "{}, seed {seed}: {named:?}", case.name);
         }
     }

@@ -18,7 +18,7 @@ const LARGE: usize = 150;
 /// Runs many kinds of short simulations. Prints the fingerprint of each one, and that of all.
 pub fn print(out: &mut impl Write) -> io::Result<()> {
     let mut all = Fingerprint::default();
-    let mut tell = |what: &str, nodes: usize, seed: usize, world: &World| {
+    let mut print_run = |what: &str, nodes: usize, seed: usize, world: &World| {
         let mut fingerprint = world.outputs();
         for id in world.running() {
             world.snapshot(id).into_iter().for_each(|snapshot| fingerprint.add_snapshot(snapshot));
@@ -40,22 +40,22 @@ pub fn print(out: &mut impl Write) -> io::Result<()> {
             ..Setup::default()
         };
         let mut stage = Stage::new(setup);
-        scenario.play_on(&mut stage);
-        tell(scenario.name, nodes, run, &stage.world)?;
+        scenario.run_on(&mut stage);
+        print_run(scenario.name, nodes, run, &stage.world)?;
     }
     for run in 0..MIXED_RUNS {
         let mut world = World::new(run as u64, Config::default(), Link::default()).with_old_bots();
         world.hash_outputs();
-        let (ours, old_bots) = (2 + run, 1 + run % 4);
-        let ours: Vec<_> =
-            (0..ours).map(|bot| world.add(&format!("ours-{bot}"), &[HostId(0)])).collect();
+        let (new_bots, old_bots) = (2 + run, 1 + run % 4);
+        let new_bots: Vec<_> =
+            (0..new_bots).map(|bot| world.add(&format!("ours-{bot}"), &[HostId(0)])).collect();
         for old_bot in 0..old_bots {
-            world.add_old_bot(&format!("old-{old_bot}"), &ours);
+            world.add_old_bot(&format!("old-{old_bot}"), &new_bots);
         }
         world.run(Duration::from_secs(40));
-        world.crash(ours[1]);
+        world.crash(new_bots[1]);
         world.run(Duration::from_secs(20));
-        tell("mixed", world.len(), run, &world)?;
+        print_run("mixed", world.len(), run, &world)?;
     }
     writeln!(out, "{:<34} {:016x}", "all", all.value())
 }

@@ -18,7 +18,7 @@ pub fn hunt(
     out: &mut impl Write,
 ) -> io::Result<bool> {
     let mut rng = Rng::with_seed(seed);
-    let (mut played, mut broken) = (0u64, 0u64);
+    let (mut runs, mut broken) = (0u64, 0u64);
     while clock() < time {
         // Chaos finds more than the scripts do, so it gets a third of the time.
         let scenario =
@@ -35,8 +35,8 @@ pub fn hunt(
             ..Setup::default()
         };
         let started = clock();
-        let stage = scenario.play(setup);
-        played += 1;
+        let stage = scenario.run(setup);
+        runs += 1;
         if stage.findings.iter().any(|finding| !finding.held) {
             broken += 1;
             table::print(&scenario, &stage, clock() - started, out)?;
@@ -45,7 +45,7 @@ pub fn hunt(
     }
     writeln!(
         out,
-        "hunted for {:.0} s from seed {seed}: {played} scenarios played, {broken} with a broken promise",
+        "hunted for {:.0} s from seed {seed}: {runs} scenarios run, {broken} with a broken promise",
         clock().as_secs_f64()
     )?;
     Ok(broken == 0)

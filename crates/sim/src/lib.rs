@@ -24,6 +24,6 @@ pub mod stage;
 pub mod table;
 
 pub use world::{
-    Clock, HostId, Link, OneWay, PARALLEL_LINKS, REORDERED_BY, Release, Router, Routers,
+    Clock, HostId, Link, OldBot, OneWay, PARALLEL_LINKS, REORDERED_BY, Release, Router, Routers,
     Starvation, Wire, World, target_of,
 };

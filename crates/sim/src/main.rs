@@ -11,7 +11,7 @@ use canary_sim::table::{self, LOSSES, detector};
 use canary_sim::{fingerprint, judge};
 use clap::Parser;
 
-/// Plays scenarios on simulated meshes of the real cores, and exits with 1 when a promise is
+/// Runs scenarios on simulated meshes of the real cores, and exits with 1 when a promise is
 /// broken.
 #[derive(Debug, Parser)]
 #[command(version)]
@@ -22,7 +22,7 @@ struct Args {
     /// Everything random follows from it
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Plays this many seeds, from --seed on
+    /// Runs this many seeds, from --seed on
     #[arg(long, default_value_t = 1)]
     seeds: u64,
     /// Which scenario; may be repeated. All of them if not given
@@ -149,7 +149,7 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
     for scenario in scenarios {
         for seed in seeds.clone() {
             let started = clock();
-            let stage: Stage = scenario.play(Setup { seed, ..setup });
+            let stage: Stage = scenario.run(Setup { seed, ..setup });
             held &= table::print(&scenario, &stage, clock() - started, &mut out)?;
         }
     }

@@ -8,7 +8,7 @@ mod pairs;
 
 use std::time::Duration;
 
-use canary_core::{Config, Status, Target};
+use canary_core::{Config, Target};
 
 use self::chaos::{chaos, peace};
 use self::detection::{detect, detected_bound};
@@ -34,163 +34,112 @@ pub struct Scenario {
     pub about: &'static str,
     /// The fewest bots with which it makes sense.
     pub nodes_min: usize,
-    play: fn(&mut Stage),
+    script: fn(&mut Stage),
 }
 
 /// All scenarios.
 pub const ALL: &[Scenario] = &[
-    Scenario {
-        name: "join",
-        about: "all start at one instant and find each other",
-        nodes_min: 2,
-        play: join,
-    },
-    Scenario {
-        name: "start",
-        about: "all start at one instant, and rest",
-        nodes_min: 2,
-        play: start,
-    },
-    Scenario {
-        name: "detect",
-        about: "crash, silence and pause of one bot after another",
-        nodes_min: 2,
-        play: detect,
-    },
-    Scenario { name: "partition", about: "two sides for 300 s", nodes_min: 2, play: partition },
-    Scenario {
-        name: "bridge",
-        about: "two sides that a third still reaches, both",
-        nodes_min: 3,
-        play: bridge,
-    },
-    Scenario {
-        name: "cut-off",
-        about: "one host, or 20 of 1,000 and more, is cut off for 20 to 60 s, and back",
-        nodes_min: 3,
-        play: cut_off,
-    },
-    Scenario { name: "pause", about: "one stands still for 60 s", nodes_min: 2, play: pause },
-    Scenario {
-        name: "cut-one-way",
-        about: "packets of one direction vanish",
-        nodes_min: 3,
-        play: pairs::cut_one_way,
-    },
-    Scenario {
-        name: "refuse-one-way",
-        about: "connections of one direction are refused",
-        nodes_min: 3,
-        play: pairs::refuse_one_way,
-    },
-    Scenario {
-        name: "restart",
-        about: "restarts in place, elsewhere, and another at the old address",
-        nodes_min: 4,
-        play: restart,
-    },
-    Scenario {
-        name: "clocks",
-        about: "wall clocks step, hosts are suspended",
-        nodes_min: 3,
-        play: clocks,
-    },
-    Scenario {
-        name: "starved",
-        about: "one gets to run 20 ms out of 200",
-        nodes_min: 3,
-        play: starved,
-    },
-    Scenario {
-        name: "twins",
-        about: "islands with one living name on both sides",
-        nodes_min: 4,
-        play: twins,
-    },
-    Scenario {
-        name: "churn",
-        about: "bots come, crash, restart and leave",
-        nodes_min: 4,
-        play: churn,
-    },
-    Scenario {
-        name: "noisy",
-        about: "packets are lost, doubled and reordered",
-        nodes_min: 2,
-        play: noisy,
-    },
-    Scenario {
-        name: "upgrade",
-        about: "one after another becomes a later release, and back",
-        nodes_min: 3,
-        play: upgrade,
-    },
-    Scenario {
-        name: "outage",
-        about: "one is dead, and all others are restarted one after the other",
-        nodes_min: 3,
-        play: membership::outage,
-    },
-    Scenario {
-        name: "removed",
-        about: "an operator removes nodes during a partition, and a dead one",
-        nodes_min: 4,
-        play: membership::removed,
-    },
-    Scenario {
-        name: "listed",
-        about: "a name lists an address without a bot, and a dead node no more",
-        nodes_min: 4,
-        play: membership::listed,
-    },
-    Scenario {
-        name: "refused",
-        about: "one that left comes back and is refused by two others",
-        nodes_min: 4,
-        play: membership::refused,
-    },
-    Scenario {
-        name: "start-on-little-cpu",
-        about: "all start at one instant, with 5 % of a core each",
-        nodes_min: 2,
-        play: overload::start,
-    },
-    Scenario {
-        name: "switch-on-little-cpu",
-        about: "all packets are lost for 60 s, and then each host gets 5 % of a core",
-        nodes_min: 2,
-        play: overload::switch,
-    },
-    Scenario {
-        name: "pause-on-little-cpu",
-        about: "all stand still for 20 s, and then each host gets 5 % of a core",
-        nodes_min: 2,
-        play: overload::pause,
-    },
-    Scenario {
-        name: "chaos",
-        about: "faults of all kinds, drawn from the seed, then peace",
-        nodes_min: 3,
-        play: chaos,
-    },
+    Scenario::new("join", 2, join, "all start at one instant and find each other"),
+    Scenario::new("start", 2, start, "all start at one instant, and rest"),
+    Scenario::new("detect", 2, detect, "crash, silence and pause of one bot after another"),
+    Scenario::new("partition", 2, partition, "two sides for 300 s"),
+    Scenario::new("bridge", 3, bridge, "two sides that a third still reaches, both"),
+    Scenario::new(
+        "cut-off",
+        3,
+        cut_off,
+        "one host, or 20 of 1,000 and more, is cut off for 20 to 60 s, and back",
+    ),
+    Scenario::new("pause", 2, pause, "one stands still for 60 s"),
+    Scenario::new("cut-one-way", 3, pairs::cut_one_way, "packets of one direction vanish"),
+    Scenario::new(
+        "refuse-one-way",
+        3,
+        pairs::refuse_one_way,
+        "connections of one direction are refused",
+    ),
+    Scenario::new(
+        "restart",
+        4,
+        restart,
+        "restarts in place, elsewhere, and another at the old address",
+    ),
+    Scenario::new("clocks", 3, clocks, "wall clocks step, hosts are suspended"),
+    Scenario::new("starved", 3, starved, "one gets to run 20 ms out of 200"),
+    Scenario::new("twins", 4, twins, "islands with one living name on both sides"),
+    Scenario::new("churn", 4, churn, "bots come, crash, restart and leave"),
+    Scenario::new("noisy", 2, noisy, "packets are lost, doubled and reordered"),
+    Scenario::new("upgrade", 3, upgrade, "one after another becomes a later release, and back"),
+    Scenario::new(
+        "outage",
+        3,
+        membership::outage,
+        "one is dead, and all others are restarted one after the other",
+    ),
+    Scenario::new(
+        "removed",
+        4,
+        membership::removed,
+        "an operator removes nodes during a partition, and a dead one",
+    ),
+    Scenario::new(
+        "listed",
+        4,
+        membership::listed,
+        "a name lists an address without a bot, and a dead node no more",
+    ),
+    Scenario::new(
+        "refused",
+        4,
+        membership::refused,
+        "one that left comes back and is refused by two others",
+    ),
+    Scenario::new(
+        "start-on-little-cpu",
+        2,
+        overload::start,
+        "all start at one instant, with 5 % of a core each",
+    ),
+    Scenario::new(
+        "switch-on-little-cpu",
+        2,
+        overload::switch,
+        "all packets are lost for 60 s, and then each host gets 5 % of a core",
+    ),
+    Scenario::new(
+        "pause-on-little-cpu",
+        2,
+        overload::pause,
+        "all stand still for 20 s, and then each host gets 5 % of a core",
+    ),
+    Scenario::new("chaos", 3, chaos, "faults of all kinds, drawn from the seed, then peace"),
 ];
 
 impl Scenario {
+    const fn new(
+        name: &'static str,
+        nodes_min: usize,
+        script: fn(&mut Stage),
+        about: &'static str,
+    ) -> Self {
+        Self { name, about, nodes_min, script }
+    }
+
     /// The scenario with this name.
     pub fn named(name: &str) -> Option<Self> {
         ALL.iter().find(|scenario| scenario.name == name).copied()
     }
 
     /// Runs the scenario, and returns the stage with its findings.
-    pub fn play(&self, setup: Setup) -> Stage {
+    pub fn run(&self, setup: Setup) -> Stage {
         let mut stage = Stage::new(Setup { nodes: setup.nodes.max(self.nodes_min), ..setup });
-        self.play_on(&mut stage);
+        self.run_on(&mut stage);
         stage
     }
 
     /// Runs the scenario on a prepared stage.
-    pub fn play_on(&self, stage: &mut Stage) {
-        (self.play)(stage);
+    pub fn run_on(&self, stage: &mut Stage) {
+        (self.script)(stage);
         stage.conclude();
     }
 }
@@ -264,19 +213,11 @@ fn rest(stage: &mut Stage) {
         stage.found_number("gossip sent per bot at 200", mean, 15.0, "kB/s");
     }
     if nodes >= 200 {
-        stage.found_number(
-            "gossip against pairs x packed cell / publish interval",
-            mean,
-            2.0 * ideal,
-            "kB/s",
-        );
+        let promise = "gossip against pairs x packed cell / publish interval";
+        stage.found_number(promise, mean, 2.0 * ideal, "kB/s");
     }
-    stage.found_number(
-        "gossip of the busiest bot against the rate limit",
-        highest,
-        Config::default().gossip_rate_max as f64 / 1000.0,
-        "kB/s",
-    );
+    let limit = Config::default().gossip_rate_max as f64 / 1000.0;
+    stage.found_number("gossip of the busiest bot against the rate limit", highest, limit, "kB/s");
     let oldest = check::oldest_row(&stage.world);
     stage.found("age of the oldest row anywhere", oldest, publish * 2 + Duration::from_secs(5));
 }
@@ -311,11 +252,8 @@ fn partition(stage: &mut Stage) {
     stage.run(Duration::from_secs(300));
     let across = |a: HostId, b: HostId| island.contains(&a) == island.contains(&b);
     let within = check::false_deaths(&stage.world, across).len();
-    stage.found_that(
-        "no node is dead on its own side",
-        within == 0,
-        format!("{within} deaths on a side of {}", island.len()),
-    );
+    let what = format!("deaths on a side of {}", island.len());
+    stage.found_none("no node is dead on its own side", within, &what);
     stage.unite();
     whole_again(stage);
 }
@@ -340,34 +278,12 @@ fn bridge(stage: &mut Stage) {
     }
     // An attempt takes until its timeout, and a turn in this time is left to the next one. Turns
     // have a random offset. Probes that follow a suspicion take no turns of the schedule.
-    stage.found(
-        "every pair is still measured",
-        longest,
-        stage.pair_interval() * 3 + Config::default().probe_timeout,
-    );
-    let in_between = stage.deaths() - before;
-    stage.found_that(
-        "how many are considered dead in between is reported",
-        true,
-        format!("{in_between} deaths among {} pairs", nodes * (nodes - 1)),
-    );
-    let still_from = stage.world.elapsed() - Duration::from_secs(40);
-    let settled = stage.last_status_change() <= still_from;
-    stage.found_that(
-        "a partial partition settles",
-        settled,
-        format!(
-            "last change of a status at {:.1} s of {:.1} s",
-            stage.last_status_change().as_secs_f64(),
-            stage.world.elapsed().as_secs_f64()
-        ),
-    );
-    let deaths = check::false_deaths(&stage.world, |_, _| true).len();
-    stage.found_that(
-        "who is reached by a bridge is alive to all",
-        deaths == 0,
-        format!("{deaths} deaths with {bridges} bridges"),
-    );
+    let bound = stage.pair_interval() * 3 + Config::default().probe_timeout;
+    stage.found("every pair is still measured", longest, bound);
+    let detail = format!("{} deaths among {} pairs", stage.deaths() - before, nodes * (nodes - 1));
+    stage.found_that("how many are considered dead in between is reported", true, detail);
+    stage.found_quiet("a partial partition settles", Duration::from_secs(40));
+    stage.found_no_death("a node that a bridge reaches is alive to all");
     left.iter().for_each(|a| right.iter().for_each(|b| stage.repair(*a, *b)));
     whole_again(stage);
 }
@@ -432,16 +348,13 @@ fn upgrade(stage: &mut Stage) {
                 let suspected = check::false_suspicions(&stage.world);
                 // A lost packet can also cause a suspicion.
                 let held = suspected == 0 || stage.setup.loss > 0.0;
-                stage.found_that(
-                    "no node is suspected because of its messages",
-                    held,
-                    format!("{suspected} suspicions"),
-                );
+                let detail = format!("{suspected} suspicions");
+                stage.found_that("no node is suspected because of its messages", held, detail);
                 let cut_short = stage.world.rows_cut_short();
-                stage.found_that(
+                stage.found_none(
                     "what a later release adds travels on",
-                    cut_short == 0,
-                    format!("{cut_short} rows without it"),
+                    cut_short,
+                    "rows without it",
                 );
             }
         }
@@ -466,11 +379,8 @@ fn pause(stage: &mut Stage) {
         observers.filter_map(|id| stage.world.snapshot(id)).map(failures).collect();
     let (some, all) = (counted.iter().filter(|failures| **failures > 0).count(), counted.len());
     let most = some * 2 > all || all == 0;
-    stage.found_that(
-        "failures of a stopped peer are counted by most who run",
-        most,
-        format!("by {some} of {all}"),
-    );
+    let detail = format!("by {some} of {all}");
+    stage.found_that("failures of a stopped peer are counted by most who run", most, detail);
     stage.resume(victim);
     // A probe that spans the pause must not be recorded, not even until the next probe.
     let (mut looks, mut bogus) = (0, 0);
@@ -488,7 +398,6 @@ fn pause(stage: &mut Stage) {
 fn restart(stage: &mut Stage) {
     stage.settle();
     let last = HostId(stage.world.len() - 1);
-    let name = stage.world.name(last).clone();
     let gone = Duration::from_secs(stage.rng.u64(..20));
     stage.crash(last);
     stage.run(gone);
@@ -497,19 +406,9 @@ fn restart(stage: &mut Stage) {
     stage.found("a restart in place is back", back, HEALED);
     // The same name appears at another target. The old address must be dropped.
     stage.crash(last);
-    let elsewhere = Target::new("elsewhere", 9000).expect("a valid target");
-    stage.move_to(last, elsewhere.clone());
+    stage.world.move_to(last, Target::new("elsewhere", 9000).expect("a valid target"));
     stage.start(last);
-    let moved = stage.wait(HEALED, |world| {
-        world.running().filter(|id| *id != last).all(|id| {
-            let snapshot = world.snapshot(id);
-            snapshot.is_some_and(|snapshot| {
-                snapshot.member(&name).is_some_and(|member| {
-                    member.record.target == elsewhere && member.status == Status::Alive
-                })
-            })
-        })
-    });
+    let moved = stage.wait(HEALED, |world| check::alive_to_all(world, last));
     stage.found("a restart elsewhere is followed", moved, HEALED);
     let measured = stage.wait_whole(HEALED);
     stage.found("and measured there", measured, HEALED);
@@ -519,30 +418,20 @@ fn restart(stage: &mut Stage) {
     let address = stage.world.target(dead).clone();
     stage.run(Duration::from_secs(5));
     stage.crash(dead);
-    stage.move_to(dead, Target::new("nowhere", 1).expect("a valid target"));
-    let seeds = stage.seeds(dead);
+    stage.world.move_to(dead, Target::new("nowhere", 1).expect("a valid target"));
+    let seeds = stage.world.seeds_of(dead);
     let heir = stage.world.add_at("heir", address, &seeds);
     // Most bots learn at once that it was replaced.
     let dropped = stage.wait(HEALED, |world| check::dropped_by_all(world, &name));
-    stage.found(
-        "a dead one is dropped though another has its address",
-        dropped,
-        detected_bound(stage),
-    );
-    let heir_name = stage.world.name(heir).clone();
-    let known = stage.wait(HEALED, |world| {
-        world.running().filter(|id| *id != heir).all(|id| {
-            world.snapshot(id).is_some_and(|snapshot| {
-                snapshot.member(&heir_name).is_some_and(|member| member.status == Status::Alive)
-            })
-        })
-    });
+    let bound = detected_bound(stage);
+    stage.found("a dead one is dropped though another has its address", dropped, bound);
+    let known = stage.wait(HEALED, |world| check::alive_to_all(world, heir));
     stage.found("the heir of the address is known to all", known, HEALED);
     // The heir replaced it, so no bot expects it any more.
     stage.ambiguous.insert(name.clone());
     stage.run(Duration::from_secs(60));
     let missed = stage.world.running().filter(|id| stage.world.misses(*id).contains(&name)).count();
-    stage.found_that("no bot misses a replaced node", missed == 0, format!("by {missed}"));
+    stage.found_none("no bot misses a replaced node", missed, "bots miss it");
     let still = check::dropped_by_all(&stage.world, &name);
     stage.found_that("the dead do not come back", still, "60 s later");
 }
@@ -554,23 +443,14 @@ fn clocks(stage: &mut Stage) {
         stage.world.step_wall_clock(id, hours * 3_600_000);
         stage.run(Duration::from_secs(15));
     }
-    let deaths = check::false_deaths(&stage.world, |_, _| true).len();
-    stage.found_that(
-        "a stepped wall clock causes no death",
-        deaths == 0,
-        format!("{deaths} deaths"),
-    );
+    stage.found_no_death("a stepped wall clock causes no death");
     let suspended = HostId(stage.rng.usize(..stage.world.len()));
     stage.pause(suspended);
     stage.run(Duration::from_secs(600));
     stage.resume(suspended);
     stage.run(Duration::from_millis(100));
     let deaths = check::false_deaths(&stage.world, |observer, _| observer == suspended).len();
-    stage.found_that(
-        "the suspended host considers no node dead",
-        deaths == 0,
-        format!("{deaths} deaths"),
-    );
+    stage.found_none("the suspended host considers no node dead", deaths, "deaths");
     whole_again(stage);
 }
 
@@ -655,8 +535,7 @@ fn noisy(stage: &mut Stage) {
     });
     let lasting = stage.setup.lasting;
     stage.run(lasting);
-    let deaths = check::false_deaths(&stage.world, |_, _| true).len();
-    stage.found_that("a noisy network causes no death", deaths == 0, format!("{deaths} deaths"));
+    stage.found_no_death("a noisy network causes no death");
     stage.world.set_link(Link { loss: stage.setup.loss, ..Link::default() });
     whole_again(stage);
 }

@@ -138,15 +138,9 @@ impl Stage {
             stage.world.hash_outputs();
         }
         for index in 0..setup.nodes {
-            let seeds = stage.seeds(HostId(index));
-            stage.world.add(&format!("bot-{index:04}"), &seeds);
+            stage.world.add(&format!("bot-{index:04}"), &stage.world.seeds_of(HostId(index)));
         }
         stage
-    }
-
-    /// Those of the first three hosts that exist already.
-    pub fn seeds(&self, of: HostId) -> Vec<HostId> {
-        (0..3).map(HostId).filter(|seed| *seed != of && seed.0 < self.world.len()).collect()
     }
 
     /// How often a state is checked while waiting for it. To check a thousand bots costs more than
@@ -192,14 +186,9 @@ impl Stage {
             for event in events.since(*next) {
                 *next = event.sequence + 1;
                 // If the wall clock was changed, use the time of reading instead.
-                let behind = Duration::from_millis(
-                    now.wall.unix_millis().saturating_sub(event.wall.unix_millis()),
-                );
-                let at = elapsed.saturating_sub(if self.world.wall_clock_is_true(id) {
-                    behind
-                } else {
-                    Duration::ZERO
-                });
+                let is_true = self.world.wall_clock_is_true(id);
+                let behind = if is_true { now.wall.since(event.wall) } else { Duration::ZERO };
+                let at = elapsed.saturating_sub(behind);
                 match &event.kind {
                     EventKind::Died(name) => {
                         self.deaths.push(Death { observer: id, name: name.clone(), at });
@@ -230,17 +219,12 @@ impl Stage {
                     let Some((Attempt::Ok(timing), wall)) = member.pair.main().latest() else {
                         continue;
                     };
-                    let begun = elapsed.saturating_sub(Duration::from_millis(
-                        now.wall.unix_millis().saturating_sub(wall.unix_millis()),
-                    ));
+                    let begun = elapsed.saturating_sub(now.wall.since(wall));
                     let answered = begun + timing.total();
                     let end = outage.end.unwrap_or(elapsed);
                     if begun > outage.begin + EDGE && answered + EDGE < end {
-                        self.lies.insert(format!(
-                            "{} measured {} at {begun:?}",
-                            self.world.name(id),
-                            member.record.name
-                        ));
+                        let (source, target) = (self.world.name(id), &member.record.name);
+                        self.lies.insert(format!("{source} measured {target} at {begun:?}"));
                     }
                 }
             }
@@ -323,11 +307,7 @@ impl Stage {
             Observers::Healthy => {}
             Observers::Pausing => self.pausing = chosen,
             Observers::Starved => {
-                let starvation = Starvation {
-                    run: Duration::from_millis(20),
-                    every: Duration::from_millis(200),
-                };
-                chosen.into_iter().for_each(|id| self.world.starve(id, Some(starvation)));
+                chosen.into_iter().for_each(|id| self.world.starve(id, Some(Starvation::TENTH)));
             }
         }
     }
@@ -338,20 +318,16 @@ impl Stage {
             self.world.resume(id);
         }
         self.standing = false;
-        self.world
-            .running()
-            .collect::<Vec<_>>()
-            .into_iter()
-            .for_each(|id| self.world.starve(id, None));
+        self.world.ids().for_each(|id| self.world.starve(id, None));
     }
 
     /// Records an action or an observation.
     pub fn write(&mut self, what: String) {
-        self.tell(&what);
+        self.print_progress(&what);
         self.script.push((self.world.elapsed(), what));
     }
 
-    fn tell(&self, what: &str) {
+    fn print_progress(&self, what: &str) {
         if self.setup.prints_progress {
             // This output is only informative, so errors are ignored.
             let _ = writeln!(io::stderr(), "{:8.2} s  {what}", self.world.elapsed().as_secs_f64());
@@ -359,34 +335,27 @@ impl Stage {
     }
 
     fn disturb(&mut self, kind: Kind, id: HostId, may_be_dead: bool, may_be_wrong: bool) {
-        let from = self.world.elapsed();
-        self.disturbances.entry(id).or_default().push(Disturbance {
-            kind,
-            from,
-            to: None,
-            may_be_dead,
-            may_be_wrong,
-        });
+        let disturbance =
+            Disturbance { kind, from: self.world.elapsed(), to: None, may_be_dead, may_be_wrong };
+        self.disturbances.entry(id).or_default().push(disturbance);
     }
 
     /// Ends a disturbance of a host.
     fn undisturb(&mut self, kind: Kind, id: HostId) {
         let now = self.world.elapsed();
-        for disturbance in self
-            .disturbances
-            .entry(id)
-            .or_default()
-            .iter_mut()
-            .filter(|disturbance| disturbance.kind == kind)
-        {
-            disturbance.to = disturbance.to.or(Some(now));
+        let disturbances = self.disturbances.entry(id).or_default().iter_mut();
+        for disturbance in disturbances.filter(|disturbance| disturbance.kind == kind) {
+            disturbance.to.get_or_insert(now);
         }
-        for outage in self
-            .outages
-            .iter_mut()
-            .filter(|outage| outage.kind == kind && (outage.from == id || outage.to == Some(id)))
-        {
-            outage.end = outage.end.or(Some(now));
+        self.end_outages(kind, |from, to| from == id || to == Some(id));
+    }
+
+    /// Ends the outages of a kind between the hosts that match.
+    fn end_outages(&mut self, kind: Kind, matches: impl Fn(HostId, Option<HostId>) -> bool) {
+        for outage in &mut self.outages {
+            if outage.kind == kind && matches(outage.from, outage.to) {
+                outage.end.get_or_insert(self.world.elapsed());
+            }
         }
     }
 
@@ -403,7 +372,7 @@ impl Stage {
     /// From now on and for a while, any bot may wrongly consider any other one dead.
     pub fn excuse_all(&mut self) {
         let now = self.world.elapsed();
-        for id in (0..self.world.len()).map(HostId) {
+        for id in self.world.ids() {
             self.disturbances.entry(id).or_default().push(Disturbance {
                 kind: Kind::Pair,
                 from: now,
@@ -442,7 +411,7 @@ impl Stage {
     /// Starts a process on a host whose process has ended.
     pub fn start(&mut self, id: HostId) {
         self.write(format!("start {}", id.0));
-        let seeds = self.seeds(id);
+        let seeds = self.world.seeds_of(id);
         self.world.start(id, &seeds);
         self.undisturb(Kind::Process, id);
         self.undisturb(Kind::Pause, id);
@@ -497,7 +466,7 @@ impl Stage {
     /// Ends the separation of hosts.
     pub fn unite(&mut self) {
         self.write("unite".to_owned());
-        for id in (0..self.world.len()).map(HostId) {
+        for id in self.world.ids() {
             self.world.put_on_island(id, 0);
             self.undisturb(Kind::Island, id);
         }
@@ -521,23 +490,9 @@ impl Stage {
     /// Ends [`Stage::cut`] and [`Stage::refuse`] of a pair.
     pub fn repair(&mut self, from: HostId, to: HostId) {
         self.write(format!("repair {} -> {}", from.0, to.0));
-        let now = self.world.elapsed();
         self.world.cut(from, to, false);
         self.world.refuse(from, to, false);
-        let ended = |outage: &&mut Outage| {
-            outage.kind == Kind::Pair
-                && ((outage.from, outage.to) == (from, Some(to))
-                    || (outage.from, outage.to) == (to, Some(from)))
-        };
-        self.outages
-            .iter_mut()
-            .filter(ended)
-            .for_each(|outage| outage.end = outage.end.or(Some(now)));
-    }
-
-    /// Moves a host without a process to another address.
-    pub fn move_to(&mut self, id: HostId, target: canary_core::Target) {
-        self.world.move_to(id, target);
+        self.end_outages(Kind::Pair, |a, b| [(from, Some(to)), (to, Some(from))].contains(&(a, b)));
     }
 
     /// How long after `since` each of `observers` first considered `name` dead.
@@ -584,9 +539,7 @@ impl Stage {
 
     /// Deaths that no recorded disturbance explains.
     pub fn false_deaths(&self) -> Vec<Death> {
-        let hosts: BTreeMap<_, _> = (0..self.world.len())
-            .map(|index| (self.world.name(HostId(index)).clone(), HostId(index)))
-            .collect();
+        let hosts: BTreeMap<_, _> = self.world.ids().map(|id| (self.world.name(id), id)).collect();
         let explained = |id: HostId, at: Duration, which: fn(&Disturbance) -> bool| {
             let all = self.disturbances.get(&id).map_or(&[][..], Vec::as_slice);
             // Time in which a host is paused does not count, because its state does not change.
@@ -614,39 +567,31 @@ impl Stage {
         self.deaths.iter().filter(unexplained).cloned().collect()
     }
 
-    /// The time of the latest change of any node's status at any bot.
-    pub fn last_status_change(&self) -> Duration {
-        self.status_changes.iter().max().copied().unwrap_or_default()
+    /// Records whether no status of any node has changed at any bot for this long.
+    pub fn found_quiet(&mut self, promise: &str, quiet_min: Duration) {
+        let last = self.status_changes.iter().max().copied().unwrap_or_default();
+        let quiet = self.world.elapsed().saturating_sub(last);
+        let detail = format!("last change of a status {:.1} s ago", quiet.as_secs_f64());
+        self.found_that(promise, quiet >= quiet_min, detail);
     }
 
     /// Checks the promises that hold at the end of every scenario.
     pub fn conclude(&mut self) {
         let before = check::probes_ended(&self.world);
         // A bot that lacked time measures less often for a while, and publishes this.
-        let slowest = self
-            .world
-            .running()
-            .filter_map(|id| self.world.snapshot(id))
-            .map(|snapshot| snapshot.pair_interval)
-            .max();
+        let slowest = self.world.snapshots().map(|snapshot| snapshot.pair_interval).max();
         self.run(Duration::from_secs(10).max(slowest.unwrap_or_default() * 2));
         let after = check::probes_ended(&self.world);
         let free = before.iter().filter(|(id, _)| self.world.runs_freely(**id));
-        let wedged = free
-            .filter(|(id, ended)| {
-                self.world.len() > 1 && after.get(id).is_some_and(|now| now <= ended)
-            })
-            .count();
-        self.found_that("no bot is stuck", wedged == 0, format!("{wedged} bots are stuck"));
+        let stuck = free.filter(|(id, ended)| {
+            self.world.len() > 1 && after.get(id).is_some_and(|now| now <= ended)
+        });
+        self.found_none("no bot is stuck", stuck.count(), "bots are stuck");
         // All bots must agree on which hosts are missing.
         let ambiguous = self.ambiguous.clone();
         let agreed = self.wait(AGREED, |world| check::wrongly_missing(world, &ambiguous).is_none());
-        let example = check::wrongly_missing(&self.world, &self.ambiguous);
-        self.found_that(
-            "all bots miss exactly the crashed nodes",
-            agreed.is_some(),
-            example.unwrap_or_default(),
-        );
+        let example = check::wrongly_missing(&self.world, &self.ambiguous).unwrap_or_default();
+        self.found_that("all bots miss exactly the crashed nodes", agreed.is_some(), example);
         self.read();
         let false_deaths = self.false_deaths();
         let example = false_deaths.first().map_or_else(String::new, |death| {
@@ -657,18 +602,15 @@ impl Stage {
                 (&death.name, death.at.as_secs_f64(), self.world.name(death.observer));
             format!(", first {name} at {at:.2} s by {by} after {}", script.join(", "))
         });
-        self.found_that(
-            "no living node is considered dead",
-            false_deaths.is_empty(),
-            format!("{} false deaths{example}", false_deaths.len()),
-        );
-        let lies = self.verdicts.lies();
-        let example = lies.first().cloned().unwrap_or_default();
-        let (is_true, figure) = (lies.is_empty(), format!("{} lies {example}", lies.len()));
-        self.found_that("a green verdict is true", is_true, figure);
-        let lies = self.lies.len();
-        let example = self.lies.first().cloned().unwrap_or_default();
-        self.found_that("an outage is no latency", lies == 0, format!("{lies} lies {example}"));
+        let what = format!("false deaths{example}");
+        self.found_none("no living node is considered dead", false_deaths.len(), &what);
+        for (promise, lies) in [
+            ("a green verdict is true", self.verdicts.lies().clone()),
+            ("an outage is no latency", self.lies.clone()),
+        ] {
+            let example = lies.first().cloned().unwrap_or_default();
+            self.found_none(promise, lies.len(), &format!("lies {example}"));
+        }
         if self.world.len() <= 200 {
             let sane = check::no_bogus_latency(&self.world, Config::default().probe_timeout);
             self.found_that("no latency is above the probe timeout", sane, "all rows read");

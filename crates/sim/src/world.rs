@@ -27,6 +27,7 @@ pub use direction::{Clock, OneWay};
 pub(crate) use fingerprint::Fingerprint;
 pub use host::Starvation;
 use host::{Host, Input};
+pub use old_bots::OldBot;
 pub use release::Release;
 pub use routers::{PARALLEL_LINKS, Router, Routers, Wire};
 
@@ -112,7 +113,7 @@ pub struct World {
     routers: Option<Routers>,
     /// Faults of one direction, and the clocks with which bots find it.
     directions: direction::Directions,
-    /// Whether our bots host old bots.
+    /// Whether new bots host old bots.
     hosts_old_bots: bool,
     services: services::Services,
     fingerprint: Fingerprint,
@@ -155,6 +156,18 @@ impl World {
     pub fn add(&mut self, name: &str, seeds: &[HostId]) -> HostId {
         let target = target_of(HostId(self.hosts.len()));
         self.add_at(name, target, seeds)
+    }
+
+    /// Adds `count` bots that join at the first three hosts.
+    pub fn add_bots(&mut self, count: usize) {
+        for index in self.len()..self.len() + count {
+            self.add(&format!("bot-{index}"), &self.seeds_of(HostId(index)));
+        }
+    }
+
+    /// The join targets of a host: those of the first three hosts that exist already.
+    pub fn seeds_of(&self, of: HostId) -> Vec<HostId> {
+        self.ids().take(3).filter(|seed| *seed != of).collect()
     }
 
     /// The same on an island.
@@ -224,16 +237,10 @@ impl World {
     /// How many rows from hosts of the next release have reached a running bot without the
     /// additions of that release.
     pub fn rows_cut_short(&self) -> usize {
-        let next: BTreeSet<_> = self
-            .hosts
-            .iter()
-            .filter(|host| host.release == Release::Next)
-            .map(|host| &host.name)
-            .collect();
-        let snapshots = self.running().filter_map(|id| self.snapshot(id));
-        let rows = snapshots
-            .flat_map(|snapshot| snapshot.members)
-            .filter(|member| next.contains(&member.record.name));
+        let next = self.hosts.iter().filter(|host| host.release == Release::Next);
+        let next: BTreeSet<_> = next.map(|host| &host.name).collect();
+        let members = self.snapshots().flat_map(|snapshot| snapshot.members);
+        let rows = members.filter(|member| next.contains(&member.record.name));
         let frames = rows.filter_map(|member| member.row).map(|row| Arc::clone(row.frame()));
         frames.filter(|frame| !frame.sections().any(|(kind, _)| kind == release::FUTURE)).count()
     }
@@ -243,13 +250,24 @@ impl World {
         self.now.since(Time::ZERO + EPOCH)
     }
 
+    /// All hosts, with or without a running bot.
+    pub fn ids(&self) -> impl Iterator<Item = HostId> + use<> {
+        (0..self.hosts.len()).map(HostId)
+    }
+
     /// All hosts with a running bot, paused ones included.
     pub fn running(&self) -> impl Iterator<Item = HostId> + '_ {
-        self.hosts
-            .iter()
-            .enumerate()
-            .filter(|(_, host)| host.core.is_some())
-            .map(|(index, _)| HostId(index))
+        self.ids().filter(|id| self.hosts[id.0].core.is_some())
+    }
+
+    /// The snapshots of all running bots.
+    pub fn snapshots(&self) -> impl Iterator<Item = Snapshot> + '_ {
+        self.ids().filter_map(|id| self.snapshot(id))
+    }
+
+    /// The names of all running bots.
+    pub fn running_names(&self) -> BTreeSet<NodeName> {
+        self.running().map(|id| self.name(id).clone()).collect()
     }
 
     /// The name of a host.
@@ -296,8 +314,7 @@ impl World {
 
     /// The longest interval between two whole rows of any bot.
     pub fn publish_interval(&self) -> Duration {
-        let snapshots = self.running().filter_map(|id| self.snapshot(id));
-        snapshots.map(|snapshot| snapshot.publish_interval).max().unwrap_or_default()
+        self.snapshots().map(|snapshot| snapshot.publish_interval).max().unwrap_or_default()
     }
 
     /// Recent events of the bot on a host, and the host's clocks; `None` if no bot runs.
@@ -353,16 +370,13 @@ impl World {
 
     /// The clocks of a host.
     fn now_of(&self, id: HostId) -> Now {
-        let wall = Duration::from_secs(1_700_000_000) + self.elapsed();
-        let wall = (wall.as_millis() as u64).saturating_add_signed(self.hosts[id.0].wall_ahead);
+        let wall = self.wall().unix_millis().saturating_add_signed(self.hosts[id.0].wall_ahead);
         Now { time: self.now, wall: Wall::from_unix_millis(wall) }
     }
 
     /// The wall-clock time of a host whose clock was not changed.
     pub fn wall(&self) -> Wall {
-        Wall::from_unix_millis(
-            (Duration::from_secs(1_700_000_000) + self.elapsed()).as_millis() as u64
-        )
+        Wall::from_unix_millis(1_700_000_000_000 + self.elapsed().as_millis() as u64)
     }
 
     /// Runs the simulation for `duration`.
@@ -451,6 +465,13 @@ impl World {
         };
         self.queue.push(Reverse((at, self.next_event, place)));
     }
+}
+
+fn set_or_remove<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
 }
 
 /// The target of host number `id`.

@@ -84,7 +84,7 @@ impl Run {
         for index in 0..nodes {
             let zone = usize::from(index + 3 >= nodes);
             let label = is_labelled.then(|| ("zone".to_owned(), zone.to_string()));
-            let seeds: Vec<_> = (0..index.min(3)).map(HostId).collect();
+            let seeds = world.seeds_of(HostId(index));
             let id =
                 world.add_labelled(&format!("bot-{index}"), Labels::new(label).unwrap(), &seeds);
             world.set_checks(id, ten_checks(zone));

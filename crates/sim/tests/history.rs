@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use canary_core::{Config, NodeName};
 use canary_history::{Cause, Finding, History, Minute, Question, Record, Recorder, judge};
-use canary_sim::check::{all_know_all, full_matrix};
+use canary_sim::check::is_settled;
 use canary_sim::{HostId, Link, World};
 
 /// So many hosts have more than a hundred pairs. Each fault gets a pair of its own.
@@ -28,13 +28,8 @@ impl Mesh {
     fn start(seed: u64, probe_interval: Duration, link: Link) -> Self {
         let config = Config { probe_interval, ..Config::default() };
         let mut world = World::new(seed, config, link);
-        for index in 0..HOSTS {
-            let seeds: Vec<_> = (0..index.min(3)).map(HostId).collect();
-            world.add(&format!("bot-{index}"), &seeds);
-        }
-        world
-            .run_until(Duration::from_secs(60), |world| all_know_all(world) && full_matrix(world))
-            .expect("a healthy mesh settles");
+        world.add_bots(HOSTS);
+        world.run_until(Duration::from_secs(60), is_settled).expect("a healthy mesh settles");
         let recorders = (0..HOSTS).map(|_| Recorder::default()).collect();
         Self { world, recorders, records: Vec::new() }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::{Config, Status};
 use canary_sim::check::{
-    all_know_all, dropped_by_all, false_deaths, full_matrix, no_bogus_latency,
+    all_know_all, dropped_by_all, false_deaths, full_matrix, is_settled, no_bogus_latency,
 };
 use canary_sim::{HostId, Link, World};
 
@@ -20,19 +20,12 @@ fn secs(secs: u64) -> Duration {
 /// targets.
 fn start(seed: u64, count: usize, link: Link) -> World {
     let mut world = World::new(seed, Config::default(), link);
-    let seeds: Vec<_> = (0..count.min(3)).map(HostId).collect();
-    for index in 0..count {
-        // Only hosts that already exist can be used as targets.
-        let known: Vec<_> = seeds.iter().copied().filter(|id| id.0 < index).collect();
-        world.add(&format!("bot-{index}"), &known);
-    }
+    world.add_bots(count);
     world
 }
 
 fn settle(world: &mut World) {
-    world
-        .run_until(secs(30), |world| all_know_all(world) && full_matrix(world))
-        .expect("a healthy mesh settles");
+    world.run_until(secs(30), is_settled).expect("a healthy mesh settles");
 }
 
 #[test]
@@ -78,7 +71,7 @@ fn all_but_one_restarted_are_one_mesh_again() {
         for index in 0..9 {
             world.start(HostId(index), &[HostId(0), HostId(1), HostId(2)]);
         }
-        let healed = world.run_until(secs(30), |world| all_know_all(world) && full_matrix(world));
+        let healed = world.run_until(secs(30), is_settled);
         assert!(healed.is_some(), "seed {seed}: not one mesh within 30 s");
     }
 }
@@ -91,13 +84,8 @@ fn a_goodbye_is_no_alarm() {
         let name = world.name(HostId(9)).clone();
         world.leave(HostId(9));
         let left = world.run_until(secs(3), |world| {
-            world.running().all(|id| {
-                world
-                    .snapshot(id)
-                    .unwrap()
-                    .member(&name)
-                    .is_some_and(|member| member.status == Status::Left)
-            })
+            let status = |id| world.member(id, &name).map(|member| member.status);
+            world.running().all(|id| status(id) == Some(Status::Left))
         });
         assert!(left.is_some(), "seed {seed}");
     }
@@ -119,16 +107,10 @@ fn a_settled_mesh_of_forty_gossips_little() {
 #[test]
 fn every_checker_fails_on_its_planted_fault() {
     let mut world = start(1, 5, Link::default());
-    assert!(
-        !all_know_all(&world) && !full_matrix(&world),
-        "bots that have just started know nothing"
-    );
+    assert!(!all_know_all(&world) && !full_matrix(&world), "new bots know nothing");
     settle(&mut world);
     assert!(all_know_all(&world) && full_matrix(&world));
-    assert!(
-        !no_bogus_latency(&world, Duration::ZERO),
-        "every latency is above a timeout of nothing"
-    );
+    assert!(!no_bogus_latency(&world, Duration::ZERO), "every latency is above zero");
     let name = world.name(HostId(4)).clone();
     assert!(!dropped_by_all(&world, &name), "all bots dropped a living node");
     // The checker has no information about this partition. It must report false deaths, and missing
@@ -150,10 +132,7 @@ fn every_checker_fails_on_its_planted_fault() {
 fn many_dead_do_not_keep_the_living_from_being_measured() {
     let config = Config { probe_rate_max: 5.0, ..Config::default() };
     let mut world = World::new(1, config, Link::default());
-    for index in 0..40 {
-        let known: Vec<_> = (0..index.min(3)).map(HostId).collect();
-        world.add(&format!("bot-{index}"), &known);
-    }
+    world.add_bots(40);
     world.run_until(secs(60), full_matrix).expect("a healthy mesh settles");
     (2..40).for_each(|index| world.crash(HostId(index)));
     world.run(secs(120));

@@ -8,14 +8,14 @@ use canary_core::Config;
 use canary_sim::check;
 use canary_sim::scenario::{ALL, Fault, Scenario, detections};
 use canary_sim::stage::{Observers, Setup, Stage};
-use canary_sim::{HostId, Link, Release, table};
+use canary_sim::{HostId, Link, Release, World, table};
 
 fn setup(nodes: usize, seed: u64) -> Setup {
     Setup { nodes, seed, ..Setup::default() }
 }
 
 fn keeps_its_promises(scenario: &Scenario, setup: Setup) {
-    let stage = scenario.play(setup);
+    let stage = scenario.run(setup);
     let broken: Vec<_> = stage.findings.iter().filter(|finding| !finding.held).collect();
     assert!(broken.is_empty(), "{broken:#?}\nreplay: {}", table::replay(scenario, &stage.setup));
 }
@@ -153,9 +153,11 @@ fn a_thousand_know_each_other_from_three_seeds() {
     assert!(known.is_some(), "not known to all within 10 s");
 }
 
-/// Whether a promise with this prefix was broken.
-fn broken(stage: &Stage, promise: &str) -> bool {
-    stage.findings.iter().any(|finding| finding.promise.starts_with(promise) && !finding.held)
+/// Checks that a promise with this prefix was broken.
+#[track_caller]
+fn assert_broken(stage: &Stage, promise: &str) {
+    let mut broken = stage.findings.iter().filter(|finding| !finding.held);
+    assert!(broken.any(|finding| finding.promise.starts_with(promise)), "{:#?}", stage.findings);
 }
 
 fn settled(nodes: usize) -> Stage {
@@ -172,7 +174,7 @@ fn the_checker_of_false_deaths_fails_on_a_death_that_the_script_does_not_know() 
     stage.run(Duration::from_secs(10));
     stage.world.silence(HostId(3), false);
     stage.conclude();
-    assert!(broken(&stage, "no living node is considered dead"));
+    assert_broken(&stage, "no living node is considered dead");
 }
 
 #[test]
@@ -183,7 +185,7 @@ fn the_checker_of_lies_fails_on_a_latency_in_an_outage() {
     stage.world.cut(HostId(1), HostId(2), false);
     stage.run(Duration::from_secs(10));
     stage.conclude();
-    assert!(broken(&stage, "an outage is no latency"));
+    assert_broken(&stage, "an outage is no latency");
 }
 
 #[test]
@@ -194,7 +196,7 @@ fn the_checker_of_the_timeout_fails_on_a_latency_above_it() {
     stage.world.set_link(Link { delay: Duration::from_secs(2), ..Link::default() });
     stage.run(Duration::from_secs(60));
     stage.conclude();
-    assert!(broken(&stage, "no latency is above"));
+    assert_broken(&stage, "no latency is above");
 }
 
 #[test]
@@ -204,7 +206,7 @@ fn the_checker_of_green_verdicts_fails_on_bots_that_hardly_measure() {
     stage.settle();
     stage.run(Duration::from_secs(120));
     stage.conclude();
-    assert!(broken(&stage, "a green verdict is true"));
+    assert_broken(&stage, "a green verdict is true");
 }
 
 #[test]
@@ -228,7 +230,7 @@ fn the_checkers_of_the_whole_mesh_fail_while_one_is_lacking() {
     assert!(stage.wait_whole(Duration::from_secs(5)).is_none());
     assert!(check::lacks(&stage.world).contains("bot-0003"));
     stage.found("whole", None, Duration::from_secs(5));
-    assert!(broken(&stage, "whole"));
+    assert_broken(&stage, "whole");
 }
 
 #[test]
@@ -244,98 +246,81 @@ fn the_checker_of_detection_fails_when_nothing_is_detected() {
     assert!(crashed.quantile(1.0).is_some_and(|taken| taken < Duration::from_secs(6)));
 }
 
-/// Runs a scenario with a wrong configuration or with faults that the script does not include, and
-/// checks which promises it reports as broken.
-fn breaks(
-    scenario: &str,
-    nodes: usize,
-    config: Config,
-    harm: impl FnOnce(&mut Stage),
-    promises: &[&str],
-) {
-    let mut stage =
-        Stage::with_config(Setup { lasting: Duration::from_secs(10), ..setup(nodes, 1) }, config);
-    harm(&mut stage);
-    Scenario::named(scenario).unwrap().play_on(&mut stage);
-    for promise in promises {
-        assert!(
-            broken(&stage, promise),
-            "{scenario} did not notice: {promise}; {:#?}",
-            stage.findings
-        );
-    }
+/// Runs a scenario with a wrong configuration, and returns the stage with its findings.
+fn with_config(scenario: &str, nodes: usize, config: Config) -> Stage {
+    let mut stage = Stage::with_config(short(nodes), config);
+    Scenario::named(scenario).unwrap().run_on(&mut stage);
+    stage
+}
+
+/// The same with a fault that the script does not include.
+fn with_fault(scenario: &str, fault: impl FnOnce(&mut World)) -> Stage {
+    let mut stage = Stage::new(short(6));
+    fault(&mut stage.world);
+    Scenario::named(scenario).unwrap().run_on(&mut stage);
+    stage
+}
+
+fn short(nodes: usize) -> Setup {
+    Setup { lasting: Duration::from_secs(10), ..setup(nodes, 1) }
 }
 
 #[test]
 fn the_checkers_of_a_start_fail_when_one_is_cut_off() {
-    let harm = |stage: &mut Stage| stage.world.silence(HostId(3), true);
-    breaks(
-        "start",
-        6,
-        Config::default(),
-        harm,
-        &["every bot knows", "every bot holds", "no bot is stuck"],
-    );
+    let stage = with_fault("start", |world| world.silence(HostId(3), true));
+    assert_broken(&stage, "every bot knows");
+    assert_broken(&stage, "every bot holds");
+    assert_broken(&stage, "no bot is stuck");
 }
 
 #[test]
 fn the_checker_of_calm_fails_on_bots_that_talk_all_the_time() {
     let config = Config { gossip_interval: Duration::from_millis(100), ..Config::default() };
-    breaks("join", 6, config, |_| {}, &["requests per bot"]);
+    assert_broken(&with_config("join", 6, config), "requests per bot");
 }
 
 #[test]
 fn the_checker_of_a_start_on_little_cpu_fails_when_there_is_none() {
-    let config = Config::default();
-    let mut stage = Stage::with_config(Setup { cpu: Some(0.001), ..setup(20, 1) }, config);
-    Scenario::named("start-on-little-cpu").unwrap().play_on(&mut stage);
-    assert!(broken(&stage, "every bot knows every bot"));
+    let mut stage = Stage::new(Setup { cpu: Some(0.001), ..setup(20, 1) });
+    Scenario::named("start-on-little-cpu").unwrap().run_on(&mut stage);
+    assert_broken(&stage, "every bot knows every bot");
 }
 
 #[test]
 fn the_checker_of_settling_fails_when_one_is_cut_off() {
-    breaks(
-        "detect",
-        6,
-        Config::default(),
-        |stage| stage.world.silence(HostId(3), true),
-        &["the mesh settles"],
-    );
+    let stage = with_fault("detect", |world| world.silence(HostId(3), true));
+    assert_broken(&stage, "the mesh settles");
 }
 
 #[test]
 fn the_checker_of_healing_fails_when_a_pair_stays_cut() {
-    let harm = |stage: &mut Stage| stage.world.cut(HostId(1), HostId(2), true);
-    breaks("partition", 6, Config::default(), harm, &["one mesh again"]);
+    let stage = with_fault("partition", |world| world.cut(HostId(1), HostId(2), true));
+    assert_broken(&stage, "one mesh again");
 }
 
 #[test]
 fn the_checker_of_a_stopped_peer_fails_on_bots_that_wait_too_long_for_answers() {
     let config = Config { probe_timeout: Duration::from_secs(3600), ..Config::default() };
-    breaks("pause", 6, config, |_| {}, &["failures of a stopped peer"]);
+    assert_broken(&with_config("pause", 6, config), "failures of a stopped peer");
 }
 
 #[test]
 fn the_checkers_of_bridges_fail_on_bots_that_hardly_gossip() {
     let config = Config { gossip_interval: Duration::from_secs(120), ..Config::default() };
-    breaks("bridge", 20, config, |_| {}, &["a partial partition settles"]);
+    assert_broken(&with_config("bridge", 20, config), "a partial partition settles");
 }
 
 #[test]
 fn the_checker_of_measuring_on_fails_on_bots_that_hardly_measure() {
     let config = Config { probe_interval: Duration::from_secs(3600), ..Config::default() };
-    breaks("bridge", 20, config, |_| {}, &["every pair is still measured"]);
+    assert_broken(&with_config("bridge", 20, config), "every pair is still measured");
 }
 
 #[test]
 fn the_checkers_of_twins_fail_when_there_is_only_one() {
-    breaks(
-        "twins",
-        6,
-        Config::default(),
-        |stage| stage.world.crash(HostId(1)),
-        &["a newcomer with a living name", "of two that live one yields"],
-    );
+    let stage = with_fault("twins", |world| world.crash(HostId(1)));
+    assert_broken(&stage, "a newcomer with a living name");
+    assert_broken(&stage, "of two that live one yields");
 }
 
 #[test]
@@ -346,7 +331,9 @@ fn the_checkers_of_gossip_fail_on_bots_that_talk_all_the_time() {
         gossip_rate_max: 100_000_000,
         ..Config::default()
     };
-    breaks("start", 200, config, |_| {}, &["gossip sent per bot", "gossip against"]);
+    let stage = with_config("start", 200, config);
+    assert_broken(&stage, "gossip sent per bot");
+    assert_broken(&stage, "gossip against");
 }
 
 #[test]

@@ -387,78 +387,54 @@ fn metric(
         attributes: attributes(series),
         flags: 0,
     };
+
     let data = match Kind::try_from(family.kind) {
-        Ok(Kind::Counter) => Data::Sum(Sum {
-            points: series
-                .iter()
-                .filter_map(|series| {
-                    let count = series.counter.as_ref()?.value;
-                    Some(number(series, since(series, count), Some(count)))
+        Ok(Kind::Counter) => {
+            let points = series.iter().filter_map(|series| {
+                let count = series.counter.as_ref()?.value;
+                Some(number(series, since(series, count), Some(count)))
+            });
+            Data::Sum(Sum { points: points.collect(), temporality: CUMULATIVE, is_monotonic: true })
+        }
+        Ok(Kind::Histogram) => {
+            let points = series.iter().filter_map(|series| {
+                let histogram = series.histogram.as_ref()?;
+                let finite =
+                    || histogram.buckets.iter().filter(|bucket| bucket.upper_bound.is_finite());
+                let cumulative = || finite().map(|bucket| bucket.cumulative_count);
+                let counts =
+                    cumulative().chain([histogram.count]).zip([0].into_iter().chain(cumulative()));
+                Some(Buckets {
+                    start_unix_nanos: since(series, histogram.count as f64),
+                    unix_nanos,
+                    count: histogram.count,
+                    sum: Some(histogram.sum),
+                    counts: counts.map(|(count, before)| count.saturating_sub(before)).collect(),
+                    bounds: finite().map(|bucket| bucket.upper_bound).collect(),
+                    attributes: attributes(series),
+                    flags: 0,
                 })
-                .collect(),
-            temporality: CUMULATIVE,
-            is_monotonic: true,
-        }),
-        Ok(Kind::Histogram) => Data::Histogram(Histogram {
-            points: series
-                .iter()
-                .filter_map(|series| {
-                    let histogram = series.histogram.as_ref()?;
-                    let finite =
-                        histogram.buckets.iter().filter(|bucket| bucket.upper_bound.is_finite());
-                    let cumulative: Vec<_> = finite
-                        .clone()
-                        .map(|bucket| bucket.cumulative_count)
-                        .chain([histogram.count])
-                        .collect();
-                    let before = std::iter::once(0).chain(cumulative.iter().copied());
-                    Some(Buckets {
-                        start_unix_nanos: since(series, histogram.count as f64),
-                        unix_nanos,
-                        count: histogram.count,
-                        sum: Some(histogram.sum),
-                        counts: cumulative
-                            .iter()
-                            .zip(before)
-                            .map(|(count, before)| count.saturating_sub(before))
-                            .collect(),
-                        bounds: finite.map(|bucket| bucket.upper_bound).collect(),
-                        attributes: attributes(series),
-                        flags: 0,
-                    })
-                })
-                .collect(),
-            temporality: CUMULATIVE,
-        }),
-        Ok(Kind::Summary) => Data::Summary(Summary {
-            points: series
-                .iter()
-                .filter_map(|series| {
-                    let (summary, attributes) = (series.summary.as_ref()?, attributes(series));
-                    let (count, sum) = (summary.count, summary.sum);
-                    let start_unix_nanos = since(series, count as f64);
-                    Some(SumAndCount {
-                        start_unix_nanos,
-                        unix_nanos,
-                        count,
-                        sum,
-                        attributes,
-                        flags: 0,
-                    })
-                })
-                .collect(),
-        }),
-        _ => Data::Gauge(Gauge {
-            points: series
-                .iter()
-                .map(|series| {
-                    // A gauge has no start time. The call records the point, so that its end is
-                    // also sent.
-                    since(series, 0.0);
-                    number(series, 0, series.gauge.as_ref().map(|gauge| gauge.value))
-                })
-                .collect(),
-        }),
+            });
+            Data::Histogram(Histogram { points: points.collect(), temporality: CUMULATIVE })
+        }
+        Ok(Kind::Summary) => {
+            let points = series.iter().filter_map(|series| {
+                let (summary, attributes) = (series.summary.as_ref()?, attributes(series));
+                let (count, sum) = (summary.count, summary.sum);
+                let start_unix_nanos = since(series, count as f64);
+                Some(SumAndCount { start_unix_nanos, unix_nanos, count, sum, attributes, flags: 0 })
+            });
+            Data::Summary(Summary { points: points.collect() })
+        }
+        _ => {
+            let points = series.iter().map(|series| {
+                // A gauge has no start time. The call records the point, so that its end is also
+                // sent.
+                since(series, 0.0);
+                number(series, 0, series.gauge.as_ref().map(|gauge| gauge.value))
+            });
+            Data::Gauge(Gauge { points: points.collect() })
+        }
     };
     // UCUM units.
     let unit = match family.unit.as_str() {

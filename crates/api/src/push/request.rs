@@ -38,14 +38,14 @@ pub(crate) struct Problem {
     pub(crate) kind: String,
     pub(crate) why: String,
     /// Whether a retry can succeed.
-    pub(crate) is_passing: bool,
+    pub(crate) is_temporary: bool,
     /// The delay that the receiver requested.
     pub(crate) wait: Option<Duration>,
 }
 
 impl Problem {
     pub(crate) fn later(kind: &str, why: String) -> Self {
-        Self { kind: kind.to_owned(), why, is_passing: true, wait: None }
+        Self { kind: kind.to_owned(), why, is_temporary: true, wait: None }
     }
 }
 
@@ -77,11 +77,11 @@ pub(crate) struct Delivered {
 
 impl Post<'_> {
     /// Sends the request, and reuses the previous connection if it is still open. `describe` adds
-    /// headers. `is_passing` returns whether a request that got this status may be retried.
+    /// headers. `is_temporary` returns whether a request that got this status may be retried.
     pub(crate) async fn send(
         self,
         describe: impl FnOnce(&mut HeaderMap),
-        is_passing: impl FnOnce(StatusCode) -> bool,
+        is_temporary: impl FnOnce(StatusCode) -> bool,
         connection: &mut Option<Connection>,
     ) -> Result<Delivered, Problem> {
         let Self { receiver, credentials: tokens, tls, version, body } = self;
@@ -99,10 +99,8 @@ impl Post<'_> {
         if let Some(headers) = request.headers_mut() {
             describe(headers);
             headers.extend(credentials(&tokens.get()).map(|value| (header::AUTHORIZATION, value)));
-            headers.extend(
-                HeaderValue::try_from(format!("canary-bot/{version}"))
-                    .map(|agent| (header::USER_AGENT, agent)),
-            );
+            let agent = HeaderValue::try_from(format!("canary-bot/{version}"));
+            headers.extend(agent.map(|agent| (header::USER_AGENT, agent)));
         }
         let broken = |error: &dyn std::error::Error| {
             Problem::later("broken", canary_net::with_causes(error))
@@ -113,12 +111,8 @@ impl Post<'_> {
         let wait = retry_after(response.headers());
         let moved = moved_to(receiver, response.headers()).filter(|_| status.is_redirection());
         // The status decides the result, even if the body cannot be read.
-        let body = tokio::time::timeout(
-            ANSWER_TIMEOUT,
-            Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect(),
-        )
-        .await;
-        let body = match body {
+        let reading = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect();
+        let body = match tokio::time::timeout(ANSWER_TIMEOUT, reading).await {
             Ok(Ok(body)) => {
                 *connection = Some(sender);
                 body.to_bytes()
@@ -138,7 +132,7 @@ impl Post<'_> {
             }
             _ => status.to_string(),
         };
-        Err(Problem { kind: status.to_string(), why, is_passing: is_passing(status), wait })
+        Err(Problem { kind: status.to_string(), why, is_temporary: is_temporary(status), wait })
     }
 }
 

@@ -120,12 +120,12 @@ fn rejected_points_in_an_answer_are_read() {
 async fn receiver(answers: &'static [&'static str]) -> (Push, mpsc::Receiver<Vec<u8>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/write?tenant=1", listener.local_addr().unwrap());
-    let (told, got) = mpsc::channel(8);
+    let (sender, got) = mpsc::channel(8);
     tokio::spawn(async move {
         for answer in answers {
             let (mut stream, _) = listener.accept().await.unwrap();
             let service = |request: Request<hyper::body::Incoming>| {
-                let told = told.clone();
+                let sender = sender.clone();
                 async move {
                     assert_eq!(
                         (
@@ -135,7 +135,8 @@ async fn receiver(answers: &'static [&'static str]) -> (Push, mpsc::Receiver<Vec
                         ("/write?tenant=1", "POST")
                     );
                     assert_eq!(request.headers()[header::AUTHORIZATION], "Basic b3dsOnNlY3JldA==");
-                    told.send(request.into_body().collect().await.unwrap().to_bytes().to_vec())
+                    sender
+                        .send(request.into_body().collect().await.unwrap().to_bytes().to_vec())
                         .await
                         .unwrap();
                     let (status, words) = answer.split_once(' ').unwrap();
@@ -223,21 +224,21 @@ fn a_counter_that_begins_again_has_a_new_start() {
         let families = vec![family("done_total", Kind::Counter, counts)];
         otlp::counters(&otlp.batches(&round, std::iter::once(families)))
     };
-    let told = |target: &str, since, count| (target.to_owned(), since, count);
-    assert_eq!(send(10_000, &[("fox", 5.0)]), [told("fox", 1_000, 5.0)]);
+    let series = |target: &str, since, count| (target.to_owned(), since, count);
+    assert_eq!(send(10_000, &[("fox", 5.0)]), [series("fox", 1_000, 5.0)]);
     // A new counter starts at the previous round. A continued counter keeps its start time.
     assert_eq!(
         send(20_000, &[("fox", 5.0), ("hen", 1.0)]),
-        [told("fox", 1_000, 5.0), told("hen", 10_001, 1.0)]
+        [series("fox", 1_000, 5.0), series("hen", 10_001, 1.0)]
     );
     // The fox left and came back between two rounds. The hen is missing for one round.
-    assert_eq!(send(30_000, &[("fox", 2.0)]), [told("fox", 20_001, 2.0)]);
+    assert_eq!(send(30_000, &[("fox", 2.0)]), [series("fox", 20_001, 2.0)]);
     assert_eq!(
         send(40_000, &[("fox", 3.0), ("hen", 4.0)]),
-        [told("fox", 20_001, 3.0), told("hen", 30_001, 4.0)]
+        [series("fox", 20_001, 3.0), series("hen", 30_001, 4.0)]
     );
     // The clock was set back by a long time. No counter starts in the future.
-    assert_eq!(send(15_000, &[("fox", 3.0)]), [told("fox", 15_000, 3.0)]);
+    assert_eq!(send(15_000, &[("fox", 3.0)]), [series("fox", 15_000, 3.0)]);
 }
 
 /// When a bot restarts in the same process, its counters restart from zero. The counters of the
@@ -248,8 +249,8 @@ fn counters_of_the_process_keep_its_start() {
         let counter = Metric { counter: Some(Value { value: 3.0 }), ..Metric::default() };
         family(name, Kind::Counter, vec![counter])
     });
-    let told = otlp::counters(&otlp().batches(&ROUND, std::iter::once(families.into())));
-    assert_eq!(told.iter().map(|(_, since, _)| *since).collect::<Vec<_>>(), [0, 1_000]);
+    let series = otlp::counters(&otlp().batches(&ROUND, std::iter::once(families.into())));
+    assert_eq!(series.iter().map(|(_, since, _)| *since).collect::<Vec<_>>(), [0, 1_000]);
 }
 
 #[test]

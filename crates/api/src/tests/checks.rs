@@ -41,8 +41,7 @@ async fn each_check_has_its_results_and_one_without_any_is_not_ok() {
     golden("checks.json", &api.get("/api/v2/checks").await);
     let counts = serde_json::json!({ "ok": 1, "failed": 1, "not_measured": 1 });
     assert_eq!(api.get("/api/v2/verdict").await["checks"], counts);
-    let response = api.ask(request("/metrics").body(Body::empty()).unwrap()).await;
-    let text = String::from_utf8(bytes(response).await).unwrap();
+    let text = api.text("/metrics").await;
     let series: Vec<_> = text.lines().filter(|line| line.starts_with("canary_check_")).collect();
     assert_eq!(
         series,
@@ -52,8 +51,7 @@ async fn each_check_has_its_results_and_one_without_any_is_not_ok() {
             "canary_check_duration_seconds{check=\"name-server:10.0.0.2\"} 0.0008",
         ]
     );
-    let response = api.ask(request("/metrics/mesh").body(Body::empty()).unwrap()).await;
-    let text = String::from_utf8(bytes(response).await).unwrap();
+    let text = api.text("/metrics/mesh").await;
     for series in [
         "canary_mesh_check_nodes{check=\"tcp:db.example:5432\",state=\"not_measuring\"} 1.0",
         "canary_mesh_check_nodes{check=\"tcp:db.example:5432\",state=\"ok\"} 0.0",

@@ -99,7 +99,7 @@ async fn answers_about_the_past_have_the_reviewed_shape() {
     };
     let healthy = answer("/api/v2/history?source=duck&target=owl&from=-20m").await;
     assert_eq!(healthy, "Not the network.");
-    // Without a begin, there is no question about the time before the first record.
+    // Without a begin, the request is not about the time before the first record.
     let new = answer("/api/v2/history?source=duck&target=owl").await;
     assert_eq!(new, "Not the network since 21:34. There is no earlier record.");
     let early = answer("/api/v2/history?source=duck&target=owl&from=21:30&to=21:40").await;
@@ -255,9 +255,7 @@ async fn pages_of_recorded_events_have_each_event_once() {
 async fn the_packed_matrix_of_the_past_is_the_same_as_the_other_form() {
     let api = api();
     let json = api.get("/api/v2/matrix?at=22:04:10").await;
-    let packed =
-        request("/api/v2/matrix?at=22:04:10").header(header::ACCEPT, "application/octet-stream");
-    let packed = bytes(api.ask(packed.body(Body::empty()).unwrap()).await).await;
+    let packed = api.packed("/api/v2/matrix?at=22:04:10").await;
     let length = u32::from_le_bytes(packed[4..8].try_into().unwrap()) as usize;
     let head: Value = serde_json::from_slice(&packed[8..8 + length]).unwrap();
     assert_eq!(head["nodes"], json["nodes"]);
@@ -268,7 +266,7 @@ async fn the_packed_matrix_of_the_past_is_the_same_as_the_other_form() {
 }
 
 #[tokio::test]
-async fn a_wrong_question_about_the_past_is_refused_with_the_remedy() {
+async fn a_wrong_request_about_the_past_is_refused_with_the_remedy() {
     let api = api();
     for (path, status, words) in [
         ("matrix?at=soon", 400, "yesterday 10:42"),
@@ -283,12 +281,7 @@ async fn a_wrong_question_about_the_past_is_refused_with_the_remedy() {
         ("history?source=duck&target=owl&from=-90d", 400, "31 days"),
         ("history?source=duck&target=owl&step=x", 400, "1m, 15m or 1h"),
     ] {
-        let response = api.ask(request(&format!("/api/v2/{path}")).body(Body::empty()).unwrap());
-        let response = response.await;
-        assert_eq!(response.status().as_u16(), status, "{path}");
-        let problem: Value = serde_json::from_slice(&bytes(response).await).unwrap();
-        let detail = problem["detail"].as_str().unwrap();
-        assert!(detail.contains(words), "{path}: {detail}");
+        api.refuses(&format!("/api/v2/{path}"), status, words).await;
     }
 }
 
@@ -367,9 +360,7 @@ async fn an_earlier_matrix_has_the_pairs_that_were_slower_than_usual_then() {
         let matrix = api.get(&format!("/api/v2/matrix?at={at}")).await;
         assert_eq!(matrix["rows"][2]["slower"], Value::Array(expected), "{at}");
     }
-    let packed =
-        request("/api/v2/matrix?at=-20m").header(header::ACCEPT, "application/octet-stream");
-    let packed = bytes(api.ask(packed.body(Body::empty()).unwrap()).await).await;
+    let packed = api.packed("/api/v2/matrix?at=-20m").await;
     assert_eq!(packed[packed.len() - 10..][..8], [2, 0, 0, 0, 1, 0, 0, 0]);
 }
 

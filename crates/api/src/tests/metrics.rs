@@ -6,35 +6,20 @@ use super::*;
 
 #[tokio::test]
 async fn metrics_of_the_mesh_show_all_pairs_or_the_worst_and_zones_always() {
-    let ask = async |api: &Api| {
-        String::from_utf8(
-            bytes(api.ask(request("/metrics/mesh").body(Body::empty()).unwrap()).await).await,
-        )
-        .unwrap()
-    };
+    let ask = async |api: &Api| api.text("/metrics/mesh").await;
     let whole = ask(&Api::new()).await;
     golden_text("metrics-mesh.txt", whole.clone());
     let with = |pairs_max| Content {
         metrics: crate::Metrics { pairs_max, ..crate::Metrics::default() },
         ..Content::default()
     };
-    let of_pairs = |text: &str| {
-        text.lines()
-            .filter(|line| line.starts_with("canary_mesh_pair_"))
-            .map(str::to_owned)
-            .collect::<Vec<_>>()
+    let starting = |text: &str, start: &str| -> Vec<_> {
+        text.lines().filter(|line| line.starts_with(start)).map(str::to_owned).collect()
     };
-    let zones = |text: &str| {
-        text.lines()
-            .filter(|line| line.starts_with("canary_mesh_zone_"))
-            .map(str::to_owned)
-            .collect::<Vec<_>>()
-    };
+    let of_pairs = |text: &str| starting(text, "canary_mesh_pair_");
+    let zones = |text: &str| starting(text, "canary_mesh_zone_");
     let worst = ask(&Api::showing(with(1))).await;
-    let ups: Vec<_> = of_pairs(&worst)
-        .into_iter()
-        .filter(|line| line.starts_with("canary_mesh_pair_up"))
-        .collect();
+    let ups = starting(&worst, "canary_mesh_pair_up");
     assert_eq!(ups, ["canary_mesh_pair_up{source=\"duck\",target=\"goose\"} 0.0"]);
     assert_eq!(zones(&worst), zones(&whole));
     let pins = vec![("duck".parse().unwrap(), "owl".parse().unwrap())];
@@ -56,7 +41,7 @@ async fn metrics_of_the_bot_have_the_reviewed_text() {
     let api = Api::new();
     let accept = "text/plain;version=0.0.4";
     let asked = request("/metrics").header(header::ACCEPT, accept).body(Body::empty()).unwrap();
-    let text = String::from_utf8(bytes(api.ask(asked).await).await).unwrap();
+    let text = text_of(api.ask(asked).await).await;
     // The values of the process metrics differ in every run.
     let line = |line: &str| match line.rsplit_once(' ') {
         Some((series, _)) if series.starts_with("process_") => format!("{series} …\n"),
@@ -69,8 +54,7 @@ async fn metrics_of_the_bot_have_the_reviewed_text() {
 async fn lines(mesh: Snapshot, family: &str) -> Vec<String> {
     let api = Api::new();
     api.mesh.show(mesh);
-    let text = bytes(api.ask(request("/metrics").body(Body::empty()).unwrap()).await).await;
-    let text = String::from_utf8(text).unwrap();
+    let text = api.text("/metrics").await;
     text.lines().filter_map(|line| line.strip_prefix(family)).map(str::to_owned).collect()
 }
 
@@ -117,8 +101,7 @@ async fn reporters(count: usize, is_present: fn(usize, usize) -> bool) -> Vec<us
         };
         let api = Api::showing(Content { metrics, ..Content::default() });
         api.mesh.show(mesh);
-        let text = bytes(api.ask(request("/metrics").body(Body::empty()).unwrap()).await).await;
-        let text = String::from_utf8(text).unwrap();
+        let text = api.text("/metrics").await;
         assert!(
             text.lines().filter(|line| line.starts_with("canary_mesh_target_up{")).count() < 20
         );
@@ -149,8 +132,8 @@ async fn a_pair_is_measured_no_more_often_than_it_answers() {
     for (millis, interval) in [(10, "0.2"), (500, "0.6")] {
         let attempt = (took(Duration::from_millis(millis)), mesh.now);
         duck(&mut mesh).pair = Arc::new(Pair::measured([attempt]));
-        let told = lines(mesh.clone(), "canary_probe_interval_seconds ").await;
-        assert_eq!(told, [interval], "{millis} ms");
+        let shown = lines(mesh.clone(), "canary_probe_interval_seconds ").await;
+        assert_eq!(shown, [interval], "{millis} ms");
     }
 }
 
@@ -173,10 +156,10 @@ async fn only_a_slow_pair_has_a_delay_for_each_direction() {
     let mut mesh = snapshot(1, REFUSED);
     assert_eq!(lines(mesh.clone(), "canary_probe_delay_seconds{").await, [""; 0]);
     duck(&mut mesh).pair = Arc::new(Pair::measured(slow_to_target().map(|one| (one, mesh.now))));
-    let told = lines(mesh, "canary_probe_delay_seconds{target=\"duck\",direction=").await;
-    let there: f64 = told[0].strip_prefix("\"to_target\"} ").unwrap().parse().unwrap();
-    assert!((there - 0.01).abs() < 1e-4, "{told:?}");
-    assert_eq!(told[1..], ["\"to_source\"} 0.0"]);
+    let shown = lines(mesh, "canary_probe_delay_seconds{target=\"duck\",direction=").await;
+    let there: f64 = shown[0].strip_prefix("\"to_target\"} ").unwrap().parse().unwrap();
+    assert!((there - 0.01).abs() < 1e-4, "{shown:?}");
+    assert_eq!(shown[1..], ["\"to_source\"} 0.0"]);
 }
 
 /// Generates the reference of metrics from the served metrics: each family with its type, labels
@@ -219,11 +202,7 @@ async fn the_reference_of_metrics_is_what_is_served() {
     );
     let at_level = async |level| {
         let metrics = crate::Metrics { level, ..crate::Metrics::default() };
-        let api = Api::showing(Content { metrics, ..Content::default() });
-        String::from_utf8(
-            bytes(api.ask(request("/metrics").body(Body::empty()).unwrap()).await).await,
-        )
-        .unwrap()
+        Api::showing(Content { metrics, ..Content::default() }).text("/metrics").await
     };
     let all = at_level(crate::MetricsLevel::Histograms).await;
     let pairs = at_level(crate::MetricsLevel::Pairs).await;
@@ -243,10 +222,7 @@ async fn the_reference_of_metrics_is_what_is_served() {
         ),
         ("/metrics/mesh", "the last values of all pairs. Scrape one bot."),
     ] {
-        let served = String::from_utf8(
-            bytes(api.ask(request(path).body(Body::empty()).unwrap()).await).await,
-        )
-        .unwrap();
+        let served = api.text(path).await;
         text.push_str(&format!(
             "\n## `{path}`: {about}\n\n| family | type | labels | level | what |\n|---|---|---|---|---|\n"
         ));
@@ -279,13 +255,5 @@ async fn the_reference_of_metrics_is_what_is_served() {
             ));
         }
     }
-    let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/metrics.md");
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(&file, &text).unwrap();
-    }
-    assert_eq!(
-        std::fs::read_to_string(&file).unwrap_or_default(),
-        text,
-        "docs/metrics.md; UPDATE_GOLDEN=1 writes it again"
-    );
+    golden_text("../../../../docs/metrics.md", text);
 }

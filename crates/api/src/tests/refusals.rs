@@ -11,15 +11,6 @@ async fn invalid_requests_are_refused_with_a_problem() {
     };
     let mut posted = plain("/api/v2/nodes");
     *posted.method_mut() = Method::POST;
-    let mark = |text: &str| {
-        let body = serde_json::json!({ "text": text }).to_string();
-        let mut request = request("/api/v2/marks")
-            .header(header::CONTENT_TYPE, "application/json")
-            .body(Body::from(body))
-            .unwrap();
-        *request.method_mut() = Method::POST;
-        request
-    };
     for (asked, status) in [
         (plain("/api/v2/nodes?limit=0"), 400),
         (plain("/api/v2/nodes?limit=10001"), 400),
@@ -59,7 +50,7 @@ async fn invalid_requests_are_refused_with_a_problem() {
             "{what}"
         );
         assert_eq!(response.headers().contains_key(header::ALLOW), status == 405, "{what}");
-        let problem: Value = serde_json::from_slice(&bytes(response).await).unwrap();
+        let problem = json_of(response).await;
         assert_eq!(problem["status"], status, "{what}");
         assert!(problem["detail"].as_str().is_some_and(|detail| !detail.is_empty()), "{what}");
     }
@@ -113,10 +104,7 @@ async fn every_group_of_paths_refuses_in_its_own_format() {
                     lines.push_str(&format!("{name}: {}\n", value.to_str().unwrap()));
                 }
             }
-            (
-                response.status(),
-                lines + String::from_utf8(bytes(response).await).unwrap().trim_end(),
-            )
+            (response.status(), lines + text_of(response).await.trim_end())
         };
         let ask = async |authorization| send(Method::GET, authorization).await;
         text.push_str(&format!("## without a token\n{}\n", ask(None).await.1));

@@ -38,10 +38,6 @@ async fn a_route_has_both_directions_and_the_reason_if_one_is_missing() {
         ("source=owl&target=owl", 400, "the same node"),
         ("source=owl", 400, "target"),
     ] {
-        let path = format!("/api/v2/route?{query}");
-        let response = api.ask(request(&path).body(Body::empty()).unwrap()).await;
-        assert_eq!(response.status().as_u16(), status, "{query}");
-        let problem: Value = serde_json::from_slice(&bytes(response).await).unwrap();
-        assert!(problem["detail"].as_str().unwrap().contains(words), "{query}: {problem}");
+        api.refuses(&format!("/api/v2/route?{query}"), status, words).await;
     }
 }

@@ -49,9 +49,7 @@ async fn the_packed_matrix_says_what_the_other_form_says() {
     let api = Api::new();
     for metric in ["total", "request", "jitter", "loss"] {
         let json = api.get(&format!("/api/v2/matrix?metric={metric}")).await;
-        let packed = request(&format!("/api/v2/matrix?metric={metric}"))
-            .header(header::ACCEPT, "application/octet-stream");
-        let packed = bytes(api.ask(packed.body(Body::empty()).unwrap()).await).await;
+        let packed = api.packed(&format!("/api/v2/matrix?metric={metric}")).await;
         let (magic, rest) = packed.split_at(4);
         let (length, rest) = rest.split_at(4);
         let (head, mut rows) =
@@ -66,13 +64,8 @@ async fn the_packed_matrix_says_what_the_other_form_says() {
             let (this, after) = rows.split_at(4 + 3 * nodes);
             rows = after;
             for target in 0..nodes {
-                let (state, code) = (
-                    this[4 + target],
-                    u16::from_le_bytes([
-                        this[4 + nodes + 2 * target],
-                        this[5 + nodes + 2 * target],
-                    ]),
-                );
+                let state = this[4 + target];
+                let code: [u8; 2] = this[4 + nodes + 2 * target..][..2].try_into().unwrap();
                 let word = match state {
                     0x40 => "self",
                     0 => "unknown",
@@ -83,15 +76,12 @@ async fn the_packed_matrix_says_what_the_other_form_says() {
                 };
                 assert_eq!(row["states"][target], word);
                 if let Some(value) = row["values"][target].as_f64() {
-                    let steps = f64::from(code) - 1.0;
-                    let read = if metric == "loss" {
-                        steps / 10_000.0
-                    } else {
-                        1e-9 * (steps * 27.631_021 / 16_383.0).exp()
+                    let (read, error) = match metric {
+                        "loss" => ((f64::from(u16::from_le_bytes(code)) - 1.0) / 10_000.0, 1e-4),
+                        _ => (packed_latency(code), 4.2e-6),
                     };
                     assert!(
-                        (read - value).abs()
-                            <= value * 0.007 + if metric == "loss" { 1e-4 } else { 4.2e-6 },
+                        (read - value).abs() <= value * 0.007 + error,
                         "{metric}: {read} {value}"
                     );
                 }
@@ -109,17 +99,14 @@ async fn the_packed_matrix_says_what_the_other_form_says() {
 #[tokio::test]
 async fn an_unchanged_answer_is_not_sent_again() {
     let api = Api::new();
-    let first = api.ask(request("/api/v2/nodes").body(Body::empty()).unwrap()).await;
+    let first = api.send(request("/api/v2/nodes")).await;
     let tag = first.headers()[header::ETAG].clone();
-    let again =
-        request("/api/v2/nodes").header(header::IF_NONE_MATCH, &tag).body(Body::empty()).unwrap();
-    let again = api.ask(again).await;
+    let ask_again = || api.send(request("/api/v2/nodes").header(header::IF_NONE_MATCH, &tag));
+    let again = ask_again().await;
     assert_eq!((again.status(), &again.headers()[header::ETAG]), (StatusCode::NOT_MODIFIED, &tag));
     assert!(bytes(again).await.is_empty());
     api.mesh.show(snapshot(5, REFUSED));
-    let changed =
-        request("/api/v2/nodes").header(header::IF_NONE_MATCH, &tag).body(Body::empty()).unwrap();
-    assert_eq!(api.ask(changed).await.status(), StatusCode::OK);
+    assert_eq!(ask_again().await.status(), StatusCode::OK);
 }
 
 #[tokio::test]
@@ -127,10 +114,10 @@ async fn an_answer_is_compressed_if_the_client_accepts_it() {
     let api = Api::new();
     for path in ["/api/v2/matrix", "/api/v1/samples", "/metrics", "/metrics/mesh", "/openapi.json"]
     {
-        let plain = api.ask(request(path).body(Body::empty()).unwrap()).await;
+        let plain = api.send(request(path)).await;
         assert!(!plain.headers().contains_key(header::CONTENT_ENCODING), "{path}");
         let asked = request(path).header(header::ACCEPT_ENCODING, "gzip");
-        let packed = api.ask(asked.body(Body::empty()).unwrap()).await;
+        let packed = api.send(asked).await;
         assert_eq!(packed.headers()[header::CONTENT_ENCODING], "gzip", "{path}");
         let (plain, packed) = (bytes(plain).await, bytes(packed).await);
         assert!(packed.len() * 2 < plain.len() && packed.starts_with(&[0x1f, 0x8b]), "{path}");
@@ -141,12 +128,12 @@ async fn an_answer_is_compressed_if_the_client_accepts_it() {
 async fn documents_are_not_sent_twice() {
     let api = Api::new();
     for path in ["/openapi.json", "/v1/api.swagger.json", "/ui/app.js"] {
-        let first = api.ask(Request::get(path).body(Body::empty()).unwrap()).await;
+        let first = api.send(Request::get(path)).await;
         let tag = first.headers()[header::ETAG].to_str().unwrap();
         // A proxy cache may have replaced the weak tag by a strong one.
         for known in [tag, tag.trim_start_matches("W/")] {
             let again = Request::get(path).header(header::IF_NONE_MATCH, known);
-            let again = api.ask(again.body(Body::empty()).unwrap()).await;
+            let again = api.send(again).await;
             assert_eq!(again.status(), StatusCode::NOT_MODIFIED, "{path}");
             assert_eq!(again.headers()[header::VARY], "accept-encoding", "{path}");
         }
@@ -156,16 +143,11 @@ async fn documents_are_not_sent_twice() {
 #[tokio::test]
 async fn marks_are_events_and_do_not_displace_others() {
     let api = Api::new();
-    let mark = |text: String| {
-        let body = serde_json::json!({ "text": text }).to_string();
-        let request = request("/api/v2/marks").header(header::CONTENT_TYPE, "application/json");
-        request.method(Method::POST).body(Body::from(body)).unwrap()
-    };
     for count in 0..30 {
-        let response = api.ask(mark(format!("kernel on rack {count}"))).await;
+        let response = api.ask(mark(&format!("kernel on rack {count}"))).await;
         assert_eq!(response.status(), StatusCode::CREATED);
     }
-    assert_eq!(api.ask(mark("one more".to_owned())).await.status(), StatusCode::TOO_MANY_REQUESTS);
+    assert_eq!(api.ask(mark("one more")).await.status(), StatusCode::TOO_MANY_REQUESTS);
     let events = api.get("/api/v2/events").await;
     let texts: Vec<_> = events["events"]
         .as_array()
@@ -185,23 +167,19 @@ async fn marks_are_events_and_do_not_displace_others() {
     );
     // One minute later, the next mark is accepted.
     api.mesh.show(snapshot(61, REFUSED));
-    let response = api.ask(mark("⚠\u{fe0f} later".to_owned())).await;
+    let response = api.ask(mark("⚠\u{fe0f} later")).await;
     assert_eq!(response.status(), StatusCode::CREATED);
-    let marked: Value = serde_json::from_slice(&bytes(response).await).unwrap();
+    let marked = json_of(response).await;
     assert_eq!(marked["text"], "⚠ later");
 }
 
 /// Reads a stream until it has sent this text.
 async fn read_until(body: &mut Body, text: &str) -> String {
-    use axum::body::HttpBody as _;
+    use http_body_util::BodyExt as _;
     let mut read = String::new();
     let reading = async {
         while !read.contains(text) {
-            let frame =
-                std::future::poll_fn(|context| std::pin::Pin::new(&mut *body).poll_frame(context))
-                    .await
-                    .unwrap()
-                    .unwrap();
+            let frame = body.frame().await.unwrap().unwrap();
             read.push_str(std::str::from_utf8(&frame.into_data().unwrap()).unwrap());
         }
     };
@@ -224,19 +202,13 @@ async fn a_watcher_gets_each_change_once() {
     let mut marks = api.ask(watch("/api/v2/stream?topics=mark")).await.into_body();
     let first = read_until(&mut body, "\n\n").await;
     assert!(first.starts_with("retry: 2000\nevent: verdict\ndata: {"), "{first}");
-    api.look();
+    api.update();
     api.mesh.show(snapshot(1, ok));
-    api.look();
+    api.update();
     let changed = read_until(&mut body, "event: pair").await;
     assert!(changed.contains(r#""source":"duck","target":"goose","state":"stale""#), "{changed}");
     assert_eq!(changed.matches("event: pair").count(), 1, "{changed}");
-    let body = Body::from(r#"{"text":"a mark"}"#);
-    let mark = request("/api/v2/marks")
-        .method(Method::POST)
-        .header(header::CONTENT_TYPE, "application/json")
-        .body(body)
-        .unwrap();
-    assert_eq!(api.ask(mark).await.status(), StatusCode::CREATED);
+    assert_eq!(api.ask(mark("a mark")).await.status(), StatusCode::CREATED);
     let marked = read_until(&mut marks, "a mark").await;
     assert!(!marked.contains("event: pair"), "{marked}");
     // A later watcher first has to read everything, because changes of pairs are not stored.
@@ -253,7 +225,7 @@ async fn a_slow_watcher_is_informed_and_the_number_of_watchers_is_limited() {
     let watch = || request("/api/v2/stream").body(Body::empty()).unwrap();
     let mut stalled = api.ask(watch()).await.into_body();
     for _ in 0..200 {
-        api.look();
+        api.update();
     }
     read_until(&mut stalled, "messages_missed").await;
     let mut held = vec![stalled];
@@ -286,13 +258,13 @@ async fn only_an_operator_removes_a_node() {
         let request = Request::delete(format!("/api/v2/nodes/{node}"))
             .header(header::AUTHORIZATION, format!("Bearer {token}"))
             .extension(axum::extract::ConnectInfo(SocketAddr::from(([192, 0, 2, 1], 1))));
-        let response = api.ask(request.body(Body::empty()).unwrap()).await;
+        let response = api.send(request).await;
         assert_eq!(response.status(), status, "{node} with {token}");
-        let said = String::from_utf8(bytes(response).await).unwrap();
+        let said = text_of(response).await;
         assert!(said.contains(why), "{said}");
     }
     let request =
         Request::get("/api/v2/verdict").header(header::AUTHORIZATION, format!("Bearer {OPERATOR}"));
-    let response = open.ask(request.body(Body::empty()).unwrap()).await;
+    let response = open.send(request).await;
     assert_eq!(response.status(), StatusCode::OK, "an operator may read, too");
 }

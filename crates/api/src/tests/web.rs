@@ -10,7 +10,7 @@ async fn the_page_is_for_browsers_and_can_be_left_out() {
     let page = api.ask(html()).await;
     let policy = page.headers()[header::CONTENT_SECURITY_POLICY].to_str().unwrap().to_owned();
     assert!(policy.starts_with("default-src 'none'") && !policy.contains("unsafe"), "{policy}");
-    let page = String::from_utf8(bytes(page).await).unwrap();
+    let page = text_of(page).await;
     assert!(page.starts_with("<!doctype html>"));
     // All files that the page and its modules refer to exist, and their total size is small. The
     // page names every module, so that a browser requests all of them at once.
@@ -19,14 +19,13 @@ async fn the_page_is_for_browsers_and_can_be_left_out() {
     let folder = parts[0].rsplit_once('/').unwrap().0;
     for part in parts.iter().copied().chain([&*format!("{folder}/uplot.js")]) {
         let compressed = Request::get(format!("/{part}")).header(header::ACCEPT_ENCODING, "gzip");
-        let compressed = api.ask(compressed.body(Body::empty()).unwrap()).await;
+        let compressed = api.send(compressed).await;
         assert_eq!(compressed.status(), StatusCode::OK, "{part}");
         // Browsers keep the files until their path changes.
         let cached = compressed.headers()[header::CACHE_CONTROL].to_str().unwrap();
         assert!(cached.ends_with("immutable"), "{part}: {cached}");
         size += bytes(compressed).await.len();
-        let plain = Request::get(format!("/{part}")).body(Body::empty()).unwrap();
-        let text = String::from_utf8(bytes(api.ask(plain).await).await).unwrap();
+        let text = text_of(api.send(Request::get(format!("/{part}"))).await).await;
         for import in text.split(" from \"./").skip(1) {
             let module = import.split('"').next().unwrap();
             let path = format!("{folder}/{module}");
@@ -38,15 +37,11 @@ async fn the_page_is_for_browsers_and_can_be_left_out() {
     assert_eq!(api.ask(other).await.headers()[header::CACHE_CONTROL], "no-cache");
     let words = Request::get("/").header(header::ACCEPT, "*/*").body(Body::empty()).unwrap();
     assert!(bytes(api.ask(words).await).await.starts_with(b"canary-bot measures"));
-    let docs = bytes(api.ask(Request::get("/docs").body(Body::empty()).unwrap()).await).await;
-    assert!(String::from_utf8(docs).unwrap().contains("/api/v2/matrix"));
+    assert!(text_of(api.send(Request::get("/docs")).await).await.contains("/api/v2/matrix"));
 
     let bare = Api::showing(Content { page: false, ..Content::default() });
     assert!(bytes(bare.ask(html()).await).await.starts_with(b"canary-bot measures"));
-    assert_ne!(
-        bare.ask(Request::get("/ui/app.js").body(Body::empty()).unwrap()).await.status(),
-        StatusCode::OK
-    );
+    assert_ne!(bare.send(Request::get("/ui/app.js")).await.status(), StatusCode::OK);
 }
 
 /// The packed matrix has codes of failures, so the page needs their names.
@@ -65,8 +60,8 @@ fn the_page_knows_every_kind_of_failure() {
 #[tokio::test]
 async fn the_lists_for_readers_name_every_endpoint() {
     let api = Api::new();
-    let open = |path: &str| Request::get(path).body(Body::empty()).unwrap();
-    let words = String::from_utf8(bytes(api.ask(open("/")).await).await).unwrap();
+    let open = async |path: &str| text_of(api.send(Request::get(path)).await).await;
+    let words = open("/").await;
     for (_, path, _) in crate::v2::index() {
         assert!(words.contains(&path), "{path} is missing in\n{words}");
     }
@@ -74,23 +69,21 @@ async fn the_lists_for_readers_name_every_endpoint() {
     golden_text("words.txt", words);
     // The documentation has the same content at its own path and at the path of old (Go) bots. The
     // links lead to the same root.
-    let docs =
-        async |path: &str| String::from_utf8(bytes(api.ask(open(path)).await).await).unwrap();
-    let (ours, originals) = (docs("/docs").await, docs("/v1/").await);
-    assert!(ours.contains("href=\"openapi.json\"") && ours.contains("GET /metrics/mesh"), "{ours}");
-    assert_eq!(ours, originals.replace("=\"../", "=\""));
+    let (docs, old_docs) = (open("/docs").await, open("/v1/").await);
+    assert!(docs.contains("href=\"openapi.json\"") && docs.contains("GET /metrics/mesh"), "{docs}");
+    assert_eq!(docs, old_docs.replace("=\"../", "=\""));
 }
 
 #[tokio::test]
 async fn a_bot_is_alive_while_its_loop_runs() {
     let api = Api::new();
     for path in ["/livez", "/readyz"] {
-        let ask = async || api.ask(Request::get(path).body(Body::empty()).unwrap()).await;
+        let ask = async || api.send(Request::get(path)).await;
         assert_eq!(bytes(ask().await).await, b"ok\n");
     }
     api.mesh.wedge();
     for path in ["/livez", "/readyz"] {
-        let response = api.ask(Request::get(path).body(Body::empty()).unwrap()).await;
+        let response = api.send(Request::get(path)).await;
         assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
         assert_eq!(bytes(response).await, b"the bot's loop has not run for 60 s\n");
     }
@@ -139,6 +132,6 @@ async fn a_token_has_a_header_of_its_own_beside_the_password_of_a_proxy() {
 #[tokio::test]
 async fn a_stream_is_not_held_back_by_nginx() {
     let api = Api::new();
-    let stream = api.ask(request("/api/v2/stream").body(Body::empty()).unwrap()).await;
+    let stream = api.send(request("/api/v2/stream")).await;
     assert_eq!(stream.headers()["x-accel-buffering"], "no");
 }

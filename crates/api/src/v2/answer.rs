@@ -43,6 +43,15 @@ impl Problem {
     pub(crate) fn not_found(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, detail)
     }
+
+    pub(crate) fn bad_request(detail: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, detail)
+    }
+
+    /// A fault of the bot itself.
+    pub(crate) fn internal(what: &str) -> Self {
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("{what}; please report it"))
+    }
 }
 
 impl IntoResponse for Problem {
@@ -57,16 +66,13 @@ impl From<QueryRejection> for Problem {
     fn from(rejection: QueryRejection) -> Self {
         let text = rejection.body_text();
         let why = text.strip_prefix("Failed to deserialize query string: ").unwrap_or(&text);
-        Self::new(
-            StatusCode::BAD_REQUEST,
-            format!("the query does not work: {why}; /docs lists the parameters"),
-        )
+        Self::bad_request(format!("the query does not work: {why}; /docs lists the parameters"))
     }
 }
 
 impl From<PathRejection> for Problem {
     fn from(rejection: PathRejection) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, rejection.body_text())
+        Self::bad_request(rejection.body_text())
     }
 }
 
@@ -94,56 +100,43 @@ pub(crate) fn answer(headers: &HeaderMap, view: &impl Serialize) -> Response {
     tagged(headers, JSON, body)
 }
 
+/// The media ranges of the `Accept` headers (RFC 9110 section 12.5.1), in lower case and with their
+/// weights.
+fn accepted(headers: &HeaderMap) -> impl Iterator<Item = (String, f64)> {
+    let values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).map(|range| {
+        let mut parts = range.split(';').map(str::trim);
+        let kind = parts.next().unwrap_or_default().to_ascii_lowercase();
+        let mut parameters = parts.filter_map(|part| part.split_once('='));
+        let weight = parameters.find(|(key, _)| key.eq_ignore_ascii_case("q"));
+        (kind, weight.and_then(|(_, weight)| weight.parse().ok()).unwrap_or(1.0))
+    })
+}
+
 /// Whether an `Accept` header prefers the packed form to JSON. The larger weight wins, and of equal
 /// weights the first one. A wildcard does not select the packed form. Generated clients list every
 /// type of the document.
 pub(crate) fn prefers_packed(headers: &HeaderMap) -> bool {
-    let accepted = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    let mut best = (0.0, "");
-    for range in accepted.flat_map(|value| value.split(',')) {
-        let mut parts = range.split(';').map(str::trim);
-        let name = parts.next().unwrap_or_default();
-        let known = [PACKED, "application/json"];
-        let Some(kind) = known.into_iter().find(|kind| name.eq_ignore_ascii_case(kind)) else {
-            continue;
-        };
-        let mut parameters = parts.filter_map(|part| part.split_once('='));
-        let weight = parameters.find(|(key, _)| key.eq_ignore_ascii_case("q"));
-        let weight = weight.and_then(|(_, weight)| weight.parse().ok()).unwrap_or(1.0);
-        if weight > best.0 {
-            best = (weight, kind);
+    let (mut weight_max, mut is_packed) = (0.0, false);
+    for (kind, weight) in accepted(headers) {
+        if weight > weight_max && [PACKED, "application/json"].contains(&&*kind) {
+            (weight_max, is_packed) = (weight, kind == PACKED);
         }
     }
-    best.1 == PACKED
+    is_packed
 }
 
-/// Whether an `Accept` header (RFC 9110 section 12.5.1) allows one of these types. Without the
-/// header, every type is allowed.
+/// Whether an `Accept` header allows one of these types. Without the header, every type is allowed.
 pub(crate) fn is_acceptable(headers: &HeaderMap, types: &[&str]) -> bool {
-    let mut ranges = headers
-        .get_all(header::ACCEPT)
-        .iter()
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|value| value.split(','))
-        .peekable();
-    if ranges.peek().is_none() {
-        return true;
-    }
-    ranges.any(|range| {
-        let mut parts = range.split(';').map(str::trim);
-        let kind = parts.next().unwrap_or_default().to_ascii_lowercase();
-        let refused = parts
-            .filter_map(|part| part.split_once('='))
-            .any(|(key, value)| key.eq_ignore_ascii_case("q") && value.parse() == Ok(0.0));
-        let allows = |offered: &str| {
-            kind == "*/*"
-                || kind == offered
-                || kind
-                    .strip_suffix("/*")
-                    .is_some_and(|family| offered.starts_with(&format!("{family}/")))
-        };
-        !refused && types.iter().any(|offered| allows(offered))
-    })
+    let allows = |range: &str, offered: &str| {
+        let is_of_family = |family| offered.starts_with(&format!("{family}/"));
+        range == "*/*" || range == offered || range.strip_suffix("/*").is_some_and(is_of_family)
+    };
+    let mut ranges = accepted(headers).peekable();
+    ranges.peek().is_none()
+        || ranges.any(|(range, weight)| {
+            weight != 0.0 && types.iter().any(|offered| allows(&range, offered))
+        })
 }
 
 /// Refuses a request that accepts none of the types of its path.

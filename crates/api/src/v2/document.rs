@@ -82,12 +82,8 @@ impl utoipa::Modify for Form {
 /// `UPDATE_GOLDEN=1` updates the file.
 #[test]
 fn the_committed_document_is_that_of_the_handlers() {
-    let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/openapi.json");
     let text = Document::openapi().to_pretty_json().unwrap() + "\n";
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        std::fs::write(&file, &text).unwrap();
-    }
-    assert_eq!(std::fs::read_to_string(file).unwrap_or_default(), text);
+    crate::tests::golden_text("../../../../docs/openapi.json", text);
 }
 
 #[test]

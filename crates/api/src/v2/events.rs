@@ -8,19 +8,19 @@ use axum::extract::rejection::{JsonRejection, QueryRejection};
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::{Wall, is_invisible};
-use canary_history::{Record, when};
+use canary_history::when;
 use http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
-use super::Problem;
 use super::answer::answer;
 use super::live::{Marked, Topic};
 use super::paging::Limit;
 use super::past::{notes_of, period_of};
 use super::views::Event;
+use super::{Problem, notes};
 use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -78,7 +78,7 @@ pub(super) async fn events(
     let Query(Filter { after, topics, limit: Limit(limit), from, to }) = filter?;
     let topics = Topic::list(topics.as_deref())?;
     if after > AFTER_MAX {
-        return Err(Problem::new(StatusCode::BAD_REQUEST, format!("after is at most {AFTER_MAX}")));
+        return Err(Problem::bad_request(format!("after is at most {AFTER_MAX}")));
     }
     if from.is_some() || to.is_some() {
         let now = api.source.snapshot().now.wall;
@@ -101,15 +101,9 @@ async fn recorded(
     limit: usize,
 ) -> Value {
     let me = api.source.snapshot().me.name.clone();
-    let notes = notes_of(api, &me, (from, to), 0).await.into_iter();
-    let notes = notes.filter_map(|record| match record {
-        Record::Note(note) if (from..=to).contains(&note.at) => Some(note),
-        _ => None,
-    });
-    let events = notes.filter_map(|note| {
-        let event: Value = serde_json::from_str(&note.text).ok()?;
-        Some((event["sequence"].as_u64()?, note.at, event))
-    });
+    let notes = notes_of(api, &me, (from, to), 0).await;
+    let events = notes::events(&notes).filter(|(at, _)| (from..=to).contains(at));
+    let events = events.filter_map(|(at, event)| Some((event["sequence"].as_u64()?, at, event)));
     // The history has no events of paths, because it has their changes with the measurements.
     let paths = api.live.after(after).into_iter().filter(|event| Topic::of(event) == Topic::Pair);
     let events = events.chain(paths.filter_map(|event| {

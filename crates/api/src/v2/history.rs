@@ -12,16 +12,16 @@ use canary_history::{
     Finding, History, Incident as Known, Minute, Question, Sample, USUAL_MINUTES, Wanted,
     first_record, judge, when,
 };
-use http::{HeaderMap, StatusCode};
+use http::HeaderMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
-use super::Problem;
 use super::answer::answer;
 use super::past::{Episode, Past, episodes, minutes, period_of};
 use super::views::{Gap, time};
+use super::{Problem, notes};
 use crate::Recalled;
 use crate::state::Api;
 
@@ -207,7 +207,7 @@ pub(super) async fn history(
     let (source, target) = (name(&source)?, name(&target)?);
     if source == target {
         let detail = "source and target are the same node; a node does not measure itself";
-        return Err(Problem::new(StatusCode::BAD_REQUEST, detail));
+        return Err(Problem::bad_request(detail));
     }
     let wanted = |source: &NodeName, target: &NodeName| Wanted {
         minutes: span.start().plus(-USUAL_MINUTES)..=*span.end(),
@@ -242,10 +242,13 @@ pub(super) async fn history(
         Some(first) => ((first, period.1), minutes((first, period.1))),
         None => (period, span),
     };
-    let notes: Vec<_> = there.records.iter().chain(&back.records).cloned().collect();
-    histories.0.stops = stops_of(&notes, &target);
+    let records: Vec<_> = there.records.iter().chain(&back.records).cloned().collect();
+    let events = || notes::events(&records);
+    let stops = events()
+        .filter(|(_, event)| event["kind"] == "node_left" && event["node"] == target.as_str());
+    histories.0.stops = stops.map(|(at, _)| at).collect();
     histories.0.running = Some(Minute::of(now));
-    let mut incidents = episodes(&notes, &api.source.report(), now);
+    let mut incidents = episodes(&records, &api.source.report(), now);
     incidents.retain(|incident| {
         incident.overlaps(period) && incident.concerns(source.as_str(), target.as_str())
     });
@@ -258,7 +261,8 @@ pub(super) async fn history(
         Some(at) => Some(Others::of(&Past::measured(&api, at.min(now)).await, &source, &target)),
         None => None,
     };
-    let marks = notes.iter().filter_map(|record| mark_of(record, period));
+    let marks = events()
+        .filter(|(at, event)| event["kind"] == "mark" && (period.0..=period.1).contains(at));
     let mut marks: Vec<_> = marks.collect();
     marks.sort_by_key(|(at, _)| *at);
     // Other bots have the same mark with a time by their own clocks.
@@ -307,15 +311,15 @@ pub(super) async fn history(
 }
 
 fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
-    let refused = |why: String| Problem::new(StatusCode::BAD_REQUEST, why);
     let step = when::period(text).ok_or_else(|| {
-        refused(format!("{text:?} is no length of time; write a step such as 1m, 15m or 1h"))
+        Problem::bad_request(format!(
+            "{text:?} is no length of time; write a step such as 1m, 15m or 1h"
+        ))
     })?;
     let step = u32::try_from(step.as_secs() / 60).unwrap_or(u32::MAX).max(1);
     if minutes.div_ceil(step) > POINTS_MAX {
-        return Err(refused(format!(
-            "that are more than {POINTS_MAX} points; choose a longer step"
-        )));
+        let detail = format!("that is more than {POINTS_MAX} points; choose a longer step");
+        return Err(Problem::bad_request(detail));
     }
     Ok(step)
 }
@@ -327,25 +331,6 @@ fn known(episode: &Episode) -> Known {
         until: episode.until,
         summary: episode.text("summary").to_owned(),
     }
-}
-
-fn mark_of(record: &canary_history::Record, (from, to): (Wall, Wall)) -> Option<(Wall, Value)> {
-    let canary_history::Record::Note(note) = record else { return None };
-    if !(from..=to).contains(&note.at) {
-        return None;
-    }
-    let event: Value = serde_json::from_str(&note.text).ok()?;
-    (event["kind"] == "mark").then_some((note.at, event))
-}
-
-/// When the bot of a node said that it stops.
-fn stops_of(notes: &[canary_history::Record], node: &NodeName) -> Vec<Wall> {
-    let stop = |record: &canary_history::Record| {
-        let canary_history::Record::Note(note) = record else { return None };
-        let event: Value = serde_json::from_str(&note.text).ok()?;
-        (event["kind"] == "node_left" && event["node"] == node.as_str()).then_some(note.at)
-    };
-    notes.iter().filter_map(stop).collect()
 }
 
 fn seconds(time: Option<Duration>) -> Option<f64> {
@@ -379,13 +364,10 @@ fn points(history: &History, span: &std::ops::RangeInclusive<Minute>, step: u32)
             (_, true) => "mixed",
             _ => "ok",
         };
-        let mut medians: Vec<_> = samples
-            .iter()
-            .filter_map(|sample| sample.latency)
-            .map(|latency| latency.median)
-            .collect();
+        let latencies = || samples.iter().filter_map(|sample| sample.latency);
+        let mut medians: Vec<_> = latencies().map(|latency| latency.median).collect();
         medians.sort_unstable();
-        let worst = samples.iter().filter_map(|sample| sample.latency).map(|latency| latency.worst);
+        let worst = latencies().map(|latency| latency.worst);
         let sum = |part: fn(&Sample) -> u16| samples.iter().map(part).fold(0, u16::saturating_add);
         Point {
             at: time(span.start().plus(i64::from(number * step)).start()),

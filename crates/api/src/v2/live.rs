@@ -11,7 +11,6 @@ use std::time::Duration;
 use canary_core::{Events, RowState, Snapshot, Version, Wall};
 use canary_history::{Note, when};
 use canary_insight::Report;
-use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, broadcast};
 
@@ -66,8 +65,7 @@ impl Topic {
         let Some(topics) = topics else { return Ok(Self::ALL.to_vec()) };
         let named = |name: &str| Self::ALL.into_iter().find(|topic| topic.as_str() == name);
         let unknown = || {
-            Problem::new(
-                StatusCode::BAD_REQUEST,
+            Problem::bad_request(
                 "topics must be some of verdict, incident, node, pair and mark, separated by commas",
             )
         };
@@ -107,8 +105,12 @@ impl Message {
         Self { topic: Some(topic), id, text: spell(topic.as_str(), id, data) }
     }
 
-    fn for_all(event: &str, data: &impl Serialize) -> Self {
-        Self { topic: None, id: None, text: spell(event, None, data) }
+    fn for_all(event: &str, field: &str, value: impl Serialize) -> Self {
+        Self {
+            topic: None,
+            id: None,
+            text: spell(event, None, &serde_json::json!({ field: value })),
+        }
     }
 }
 
@@ -135,7 +137,7 @@ struct Journal {
     read: (u64, u64),
     verdict: String,
     history_problem: Option<String>,
-    looks: u64,
+    updates: u64,
     marks: VecDeque<Wall>,
     /// `None` while there is no watcher.
     sent: Option<Sent>,
@@ -190,10 +192,10 @@ impl Live {
     }
 
     /// Reads new events and changes, and sends them to the watchers.
-    pub(crate) fn look(&self, snapshot: &Arc<Snapshot>, report: &Report, history: HistoryState) {
+    pub(crate) fn update(&self, snapshot: &Arc<Snapshot>, report: &Report, history: HistoryState) {
         let mut journal = self.journal();
         let watched = self.messages.receiver_count() > 0;
-        let messages = journal.look(snapshot, report, history, watched);
+        let messages = journal.update(snapshot, report, history, watched);
         if watched && !messages.is_empty() {
             // An error means that the last watcher has just disconnected.
             let _ = self.messages.send(Arc::new(messages));
@@ -265,7 +267,7 @@ impl Journal {
         Arc::clone(self.events.push(|sequence| Arc::new(event(sequence))))
     }
 
-    fn look(
+    fn update(
         &mut self,
         snapshot: &Arc<Snapshot>,
         report: &Report,
@@ -273,7 +275,7 @@ impl Journal {
         watched: bool,
     ) -> Vec<Message> {
         self.begin(snapshot.now.wall);
-        self.looks += 1;
+        self.updates += 1;
         let mut messages = Vec::new();
         let (mesh_from, incidents_after) = self.read;
         for event in snapshot.events.since(mesh_from) {
@@ -300,11 +302,8 @@ impl Journal {
         } else {
             self.sent = None;
         }
-        if self.looks.is_multiple_of(QUIET_CHECKS) {
-            messages.push(Message::for_all(
-                "tick",
-                &serde_json::json!({ "as_of": time(snapshot.now.wall) }),
-            ));
+        if self.updates.is_multiple_of(QUIET_CHECKS) {
+            messages.push(Message::for_all("tick", "as_of", time(snapshot.now.wall)));
         }
         messages
     }
@@ -325,10 +324,7 @@ impl Journal {
             // If the nodes changed, the rows cannot be compared. Without watchers, no earlier state
             // was recorded.
             Some(_) | None => {
-                messages.push(Message::for_all(
-                    "reload",
-                    &serde_json::json!({ "nodes_changed": true }),
-                ));
+                messages.push(Message::for_all("reload", "nodes_changed", true));
                 Vec::new()
             }
         };
@@ -362,10 +358,7 @@ impl Journal {
         if changes.len() <= PAIRS_MAX {
             messages.extend(changes.iter().map(|change| pair_message(&matrix, *change)));
         } else {
-            messages.push(Message::for_all(
-                "reload",
-                &serde_json::json!({ "pairs_changed": changes.len() }),
-            ));
+            messages.push(Message::for_all("reload", "pairs_changed", changes.len()));
         }
     }
 }

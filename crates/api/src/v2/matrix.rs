@@ -9,7 +9,7 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use canary_core::{Failure, LatencyCode, NodeName, Snapshot, Status};
-use http::{HeaderMap, StatusCode, header};
+use http::{HeaderMap, header};
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
@@ -17,7 +17,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::Problem;
 use super::answer::{PACKED, prefers_packed};
 use super::past::{Past, PastCell, time_of};
-use super::views::{state_code, time};
+use super::views::{labels_of, state_code, time};
 use crate::pair_matrix::{Cell, MeasuredTime, PairMatrix};
 use crate::state::Api;
 
@@ -198,11 +198,7 @@ impl Head {
                 name: record.name.as_str().to_owned(),
                 state: member.map_or("alive", |member| member.status.as_str()),
                 visible: matrix.nodes().get(place).is_some_and(|node| node.is_visible()),
-                labels: record
-                    .labels
-                    .iter()
-                    .map(|(key, value)| (key.to_owned(), value.to_owned()))
-                    .collect(),
+                labels: labels_of(record),
             }
         };
         Self {
@@ -220,12 +216,11 @@ impl Head {
                 Some(member) => Some(&member.record),
                 None => Some(&snapshot.me).filter(|me| me.name == *name),
             };
-            let labels = record.into_iter().flat_map(|record| record.labels.iter());
             Column {
                 name: name.as_str().to_owned(),
                 state: status.as_str(),
                 visible: row.is_some(),
-                labels: labels.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+                labels: record.map(|record| labels_of(record)).unwrap_or_default(),
             }
         };
         Self {
@@ -312,7 +307,7 @@ pub(super) async fn matrix(
                     "the history has no {}; choose total or loss for an earlier time",
                     metric.as_str()
                 );
-                return Err(Problem::new(StatusCode::BAD_REQUEST, detail));
+                return Err(Problem::bad_request(detail));
             }
             let past = Past::at(&api, time_of(&at, snapshot.now.wall)?).await;
             let head = Head::of_past(&past, &snapshot, metric).json();

@@ -16,7 +16,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::Problem;
 use super::answer::answer;
 use super::paging::{self, Limit};
-use super::views::{Measured, time};
+use super::views::{Measured, labels_of, time};
 use crate::pair_matrix::{self, PairMatrix};
 use crate::state::Api;
 
@@ -33,6 +33,17 @@ enum Wanted {
     Dead,
     /// The node announced that it leaves, or was removed.
     Left,
+}
+
+impl From<Wanted> for Status {
+    fn from(wanted: Wanted) -> Self {
+        match wanted {
+            Wanted::Alive => Self::Alive,
+            Wanted::Suspect => Self::Suspect,
+            Wanted::Dead => Self::Dead,
+            Wanted::Left => Self::Left,
+        }
+    }
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -177,11 +188,7 @@ impl From<&Record> for Node {
             state: Status::Alive.as_str(),
             since: None,
             target: record.target.to_string(),
-            labels: record
-                .labels
-                .iter()
-                .map(|(key, value)| (key.to_owned(), value.to_owned()))
-                .collect(),
+            labels: labels_of(record),
             version: None,
             incarnation: record.incarnation.0,
             last_evidence_at: None,
@@ -221,15 +228,7 @@ pub(super) async fn nodes(
     known.sort_unstable_by_key(|(name, _)| *name);
     let is_wanted = |member: Option<&MemberView>| {
         let status = member.map_or(Status::Alive, |member| member.status);
-        state.is_none_or(|state| {
-            matches!(
-                (state, status),
-                (Wanted::Alive, Status::Alive)
-                    | (Wanted::Suspect, Status::Suspect)
-                    | (Wanted::Dead, Status::Dead)
-                    | (Wanted::Left, Status::Left)
-            )
-        })
+        state.is_none_or(|state| status == state.into())
     };
     let mut wanted = known
         .into_iter()
@@ -285,12 +284,7 @@ pub(super) async fn node(
         }
         (outbound, inbound)
     });
-    let failed = |_| {
-        Problem::new(
-            http::StatusCode::INTERNAL_SERVER_ERROR,
-            "the pairs could not be counted; please report it",
-        )
-    };
+    let failed = |_| Problem::internal("the pairs could not be counted");
     let (outbound, inbound) = counting.await.map_err(failed)?;
     Ok(answer(&headers, &NodeDetail { node, outbound, inbound }))
 }

@@ -21,7 +21,7 @@ const RUN_SEQUENCES: u64 = 1_000_000;
 const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(60);
 
 /// The recorded events with their times.
-fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Value)> {
+pub(super) fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Value)> {
     records.iter().filter_map(|record| match record {
         Record::Note(note) => Some((note.at, serde_json::from_str(&note.text).ok()?)),
         _ => None,

@@ -3,7 +3,6 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use http::StatusCode;
 use serde::{Deserialize, Deserializer, de};
 
 use super::Problem;
@@ -55,10 +54,7 @@ pub(crate) fn key_of<const PARTS: usize>(
         parts.try_into().ok()
     };
     let refused = || {
-        Problem::new(
-            StatusCode::BAD_REQUEST,
-            "page_token is none that this path gave; leave it out to begin again",
-        )
+        Problem::bad_request("page_token is not a token of this path; leave it out to begin again")
     };
     read().map(Some).ok_or_else(refused)
 }

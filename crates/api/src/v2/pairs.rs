@@ -202,12 +202,7 @@ pub(super) async fn pairs(
     let list = tokio::task::spawn_blocking(move || {
         list(&PairMatrix::of(snapshot), &filter, after.as_ref())
     });
-    let pairs = list.await.map_err(|_| {
-        Problem::new(
-            http::StatusCode::INTERNAL_SERVER_ERROR,
-            "the list could not be made; please report it",
-        )
-    })?;
+    let pairs = list.await.map_err(|_| Problem::internal("the list could not be made"))?;
     Ok(answer(&headers, &pairs))
 }
 

@@ -12,7 +12,6 @@ use canary_history::{
 };
 use canary_insight::Report;
 use futures_util::{StreamExt as _, stream};
-use http::StatusCode;
 use serde_json::Value;
 
 use super::Problem;
@@ -48,7 +47,7 @@ const FAILING: [&str; 8] = [
 
 /// A time or a period from the query, which must not be in the future.
 pub(super) fn time_of(text: &str, now: Wall) -> Result<Wall, Problem> {
-    let refused = |why: String| Problem::new(StatusCode::BAD_REQUEST, why);
+    let refused = |why: String| Problem::bad_request(why);
     let at = when::parse(text, now).map_err(|error| refused(error.to_string()))?;
     if Minute::of(at) > Minute::of(now) {
         return Err(refused(format!("{} UTC is in the future", when::date_time(at))));
@@ -65,7 +64,7 @@ pub(super) fn period_of(
     usual: Duration,
     now: Wall,
 ) -> Result<(Wall, Wall), Problem> {
-    let refused = |why: String| Problem::new(StatusCode::BAD_REQUEST, why);
+    let refused = |why: String| Problem::bad_request(why);
     let to = match to {
         Some(text) if when::is_soon(text, now) => now,
         Some(text) => time_of(text, now)?,

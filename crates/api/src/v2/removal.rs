@@ -55,7 +55,7 @@ pub(super) async fn remove(
     let by = by.unwrap_or_else(|| peer.ip().to_canonical().to_string());
     if !(1..=BY_CHARS_MAX).contains(&by.chars().count()) || by.chars().any(is_invisible) {
         let detail = format!("by must have 1 to {BY_CHARS_MAX} characters that can be seen");
-        return Err(Problem::new(StatusCode::BAD_REQUEST, detail));
+        return Err(Problem::bad_request(detail));
     }
     if !is_operator(&api, &headers) {
         let detail = if api.operators.get().is_empty() {

@@ -7,7 +7,7 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use canary_core::{DatedTrace, NoTrace, NodeName, Route, Snapshot, TraceEnd, Wall};
 use canary_insight::route_text;
-use http::{HeaderMap, StatusCode};
+use http::HeaderMap;
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
@@ -163,7 +163,7 @@ pub(super) async fn route(
     let target = known(&target).ok_or_else(|| unknown(&target))?;
     if source == target {
         let detail = "source and target are the same node";
-        return Err(Problem::new(StatusCode::BAD_REQUEST, detail));
+        return Err(Problem::bad_request(detail));
     }
     let (there, back) = tokio::join!(
         api.source.route(source.clone(), target.clone()),

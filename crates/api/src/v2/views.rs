@@ -638,3 +638,8 @@ pub(super) fn state_code(cell: &Cell) -> u8 {
     };
     if cell.is_stale() { state | STALE } else { state }
 }
+
+/// The labels of a node.
+pub(super) fn labels_of(record: &canary_core::Record) -> BTreeMap<String, String> {
+    record.labels.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+}

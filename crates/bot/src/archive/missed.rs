@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use canary_api::PeerMark;
 use canary_core::{Instance, MemberView, NodeName, Snapshot, Time, rendezvous};
-use canary_history::{Minute, Wanted};
+use canary_history::Minute;
 use canary_node::RecallError;
 
-use super::Archive;
+use super::{Archive, events_of};
 
 /// How often to look for members that are back.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
@@ -98,13 +98,7 @@ impl Archive {
         let snapshot = self.reader.snapshot();
         let (me, now) = (&snapshot.me.name, snapshot.now.wall);
         let first = Minute::of(now.back(missed + LOOK_INTERVAL + SAME_MARK));
-        // A pair of a node with itself has no measurements, so the answer has only notes.
-        let notes = |node: &NodeName| Wanted {
-            source: Some(node.clone()),
-            target: Some(node.clone()),
-            nodes: false,
-            ..Wanted::all(first..=Minute::of(now))
-        };
+        let notes = |node| events_of(node, first..=Minute::of(now));
         let source = &member.record.name;
         let theirs = self.request(member, source, &notes(source)).await?;
         let busy = || RecallError::Unanswered(me.clone(), "it has too many requests".to_owned());

@@ -81,16 +81,10 @@ pub(super) fn joined(addresses: &[SocketAddr]) -> String {
 }
 
 /// By how many milliseconds the clocks of other nodes are ahead, from a response of a bot's API.
-pub(super) fn offsets(mut answer: Value) -> Vec<i64> {
-    let nodes = answer["nodes"].take();
+pub(super) fn offsets(answer: Value) -> Vec<i64> {
+    let nodes = answer["nodes"].as_array().into_iter().flatten();
     let offset = |node: &Value| Some((node["clock_offset_seconds"].as_f64()? * 1000.0) as i64);
-    nodes
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|node| node["is_self"] != true)
-        .filter_map(offset)
-        .collect()
+    nodes.filter(|node| node["is_self"] != true).filter_map(offset).collect()
 }
 
 /// Advice for a failure, based on its kind and its note.

@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use canary_net::Token;
 use canary_net::tls::{Material, Mode};
 
-use super::{Join, Parser, Settings};
+use super::{Parser, Settings};
 use crate::outbound;
 use crate::sources::{Problem, Sources};
 use crate::tokens::TokenSource;
@@ -42,7 +42,7 @@ impl Api {
             let reachable = listen_ip.filter(|ip| !ip.is_unspecified()).unwrap_or(ip);
             parser.join(reachable)
         };
-        let certified = (mode == Mode::Mutual).then(join).map(host);
+        let certified = (mode == Mode::Mutual).then(join).map(|join| join.host());
         let paths = sources.get("ca-cert-path").into_iter().flat_map(|given| &given.values);
         let files = paths.map(|path| Material::File(path.into()));
         let ca = match certified {
@@ -60,7 +60,7 @@ impl Api {
         Self {
             listen: settings.api_listen,
             is_derived: settings.derived.api,
-            certified: is_secure.then(|| host(settings.join.clone())),
+            certified: is_secure.then(|| settings.join.host()),
             ca: if is_secure { settings.tls.ca.clone() } else { Vec::new() },
         }
     }
@@ -73,13 +73,6 @@ impl Api {
         };
         let host = if host.contains(':') { format!("[{host}]") } else { host };
         format!("{scheme}://{host}:{}", self.listen.port())
-    }
-}
-
-fn host(join: Join) -> String {
-    match join {
-        Join::Target(target) => target.host().to_owned(),
-        Join::Host(host) => host,
     }
 }
 

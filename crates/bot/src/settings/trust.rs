@@ -44,10 +44,8 @@ impl Parser<'_> {
         let reading = api.load().unwrap_or_default();
         let is_both =
             |token: &Token| reading.iter().any(|reading| reading.reveal() == token.reveal());
-        if source.load().is_ok_and(|tokens| tokens.iter().any(is_both))
-            && let Some((given, _)) = self.given("operator-token-file")
-        {
-            self.problem(&given, "it has a token of the API, whose holders may only read; make another by canary-bot token new");
+        if source.load().is_ok_and(|tokens| tokens.iter().any(is_both)) {
+            self.problem_of("operator-token-file", "it has a token of the API, whose holders may only read; make another by canary-bot token new");
         }
         source
     }
@@ -195,23 +193,17 @@ impl Parser<'_> {
         }
         let (authority, pair) = (!ca.is_empty(), certificate.is_some() || key.is_some());
         match (pinned, authority, pair) {
-            (None, false, false)
-            | (None, true, false)
-            | (None | Some(Mode::Mutual), true, true) => {}
+            (None, _, false) | (None | Some(Mode::Mutual), true, true) => {}
             (Some(Mode::None), false, false) | (Some(Mode::Edge), _, false) => {}
-            (None, false, true) => {
-                say(
-                    "a certificate is given and no CA, so no peer could be verified; add --ca-cert-path, a self-signed certificate may be its own",
-                );
-            }
+            (None, false, true) => say(
+                "a certificate is given and no CA, so no peer could be verified; add --ca-cert-path, a self-signed certificate may be its own",
+            ),
             (Some(Mode::None), ..) => say(
                 "--tls none contradicts the certificates that are given; remove one or the other",
             ),
-            (Some(Mode::Edge), _, true) => {
-                say(
-                    "with --tls edge the ports are plain and no certificate is presented; remove it, or use --tls mutual",
-                );
-            }
+            (Some(Mode::Edge), _, true) => say(
+                "with --tls edge the ports are plain and no certificate is presented; remove it, or use --tls mutual",
+            ),
             (Some(Mode::Mutual), ..) => {
                 let needed = [
                     (authority, "--ca-cert-path"),
@@ -228,11 +220,8 @@ impl Parser<'_> {
                 "--client-auth sets which clients of the mesh port need a certificate, and only --tls mutual has TLS there; remove it, or add a CA, a certificate and a key",
             );
         }
-        let host = join.map(|join| match join {
-            Join::Target(target) => target.host().to_owned(),
-            Join::Host(host) => host.clone(),
-        });
-        let materials = Materials { mode, client_auth, ca, certificate, key, host };
+        let materials =
+            Materials { mode, client_auth, ca, certificate, key, host: join.map(Join::host) };
         if self.problems.len() == before {
             match materials.load() {
                 Ok(set) => self.warnings.extend(expiry::warnings(&set)),

@@ -78,7 +78,7 @@ impl Loaded {
         Self {
             verdict: clean(&verdict["verdict"]),
             severity: verdict["severity"].as_str().map(str::to_owned),
-            // A bot of the first release does not tell.
+            // A bot of the first release does not send this.
             is_green: verdict["green"].as_bool().unwrap_or(verdict["severity"].is_null()),
             counts: format!(
                 "{} sees {} of {} nodes; pairs: {} ok, {} failed, {} unknown{checks}",
@@ -289,13 +289,11 @@ impl Screen {
 
     fn step(&mut self, down: isize, right: isize) {
         let order = self.order();
-        let place = |name: Option<&String>| {
-            name.and_then(|name| {
-                order.iter().position(|node| self.loaded.grid.names.get(*node) == Some(name))
-            })
+        let place = |name: &String| {
+            order.iter().position(|node| self.loaded.grid.names.get(*node) == Some(name))
         };
         let (row, column) = match &self.cursor {
-            Some((source, target)) => (place(Some(source)), place(Some(target))),
+            Some((source, target)) => (place(source), place(target)),
             None => (None, None),
         };
         let moved = |at: Option<usize>, by: isize| match at {
@@ -535,26 +533,16 @@ mod tests {
     use super::*;
 
     fn loaded(failing: bool) -> Loaded {
-        let states = |at: usize| {
-            (0..3)
-                .map(|to| {
-                    if to == at {
-                        "self"
-                    } else if failing && to == 1 {
-                        "refused"
-                    } else {
-                        "ok"
-                    }
-                })
-                .collect::<Vec<_>>()
+        let state = |from: usize, to: usize| match to {
+            _ if to == from => "self",
+            1 if failing => "refused",
+            _ => "ok",
         };
-        let values = |at: usize| {
-            (0..3)
-                .map(|to| (to != at && !(failing && to == 1)).then_some(0.0003 * (at + to) as f64))
-                .collect::<Vec<_>>()
-        };
-        let rows: Vec<_> =
-            (0..3).map(|at| json!({ "states": states(at), "values": values(at) })).collect();
+        let value = |from, to| (state(from, to) == "ok").then_some(0.0003 * (from + to) as f64);
+        let rows = [0, 1, 2].map(|from| {
+            let states = [0, 1, 2].map(|to| state(from, to));
+            json!({ "states": states, "values": ([0, 1, 2].map(|to| value(from, to))) })
+        });
         let nodes =
             [json!({ "name": "duck" }), json!({ "name": "goose" }), json!({ "name": "owl" })];
         let grid = Grid::read(&json!({ "metric": "total", "nodes": nodes, "rows": rows })).unwrap();
@@ -582,6 +570,11 @@ mod tests {
         (0..24).map(line).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
     }
 
+    #[track_caller]
+    fn assert_drawn(screen: &Screen, text: &str) {
+        assert!(drawn(screen).contains(text), "{}", drawn(screen));
+    }
+
     fn press(screen: &mut Screen, keys: &[KeyCode]) -> KeyAction {
         keys.iter().map(|key| screen.press(KeyEvent::from(*key))).last().unwrap()
     }
@@ -603,7 +596,7 @@ mod tests {
         let earlier = Loaded { as_of: "2023-11-14T22:13:20.000Z".to_owned(), ..loaded(false) };
         let mut screen = Screen::new(earlier.of_past(true), false);
         let status = "total; as it was at 2023-11-14 22:13:20 UTC; pairs: 6 ok";
-        assert!(drawn(&screen).contains(status), "{}", drawn(&screen));
+        assert_drawn(&screen, status);
         assert!(screen.is_paused());
         assert_eq!(press(&mut screen, &['[', '.', 'm'].map(KeyCode::Char)), KeyAction::Load);
         assert_eq!((screen.at().unwrap().as_str(), screen.metric()), ("1699999945000", "loss"));
@@ -617,14 +610,10 @@ mod tests {
             KeyAction::Nothing
         );
         screen.load(loaded(true));
-        assert!(drawn(&screen).contains("goose -> goose: itself"), "{}", drawn(&screen));
+        assert_drawn(&screen, "goose -> goose: itself");
         press(&mut screen, &[KeyCode::Up]);
         screen.load(loaded(true));
-        assert!(
-            drawn(&screen).contains("duck -> goose: failed (refused); back: 0.30 ms\nx"),
-            "{}",
-            drawn(&screen)
-        );
+        assert_drawn(&screen, "duck -> goose: failed (refused); back: 0.30 ms\nx");
         press(&mut screen, &[KeyCode::Char('s'), KeyCode::Char('f')]);
         assert!(drawn(&screen).contains("worst first, failing only"));
         screen.load(loaded(false));
@@ -638,24 +627,22 @@ mod tests {
     fn a_key_shows_the_checks_as_columns_if_there_are_any() {
         let mut screen = Screen::new(loaded(false), false);
         press(&mut screen, &[KeyCode::Char('c')]);
-        assert!(drawn(&screen).contains("from \\ to"), "{}", drawn(&screen));
+        assert_drawn(&screen, "from \\ to");
         screen.load(Loaded { services: crate::services::tests::services(), ..loaded(false) });
         assert!(drawn(&screen).ends_with(HELP_WITH_CHECKS), "{}", drawn(&screen));
         press(&mut screen, &[KeyCode::Char('c')]);
-        assert!(drawn(&screen).contains("swan            open HTTP503"), "{}", drawn(&screen));
+        assert_drawn(&screen, "swan            open HTTP503");
         press(&mut screen, &[KeyCode::Char('c')]);
-        assert!(drawn(&screen).contains("from \\ to"), "{}", drawn(&screen));
+        assert_drawn(&screen, "from \\ to");
     }
 
     #[test]
     fn a_bot_that_does_not_answer_is_shown_as_such() {
         let mut screen = Screen::new(loaded(false), true);
         screen.fail(&AskError::Late { url: "http://owl:8080".to_owned() });
-        assert!(
-            drawn(&screen)
-                .contains("BROKEN, shown is what it knew 0 s ago: http://owl:8080 did not answer"),
-            "{}",
-            drawn(&screen)
+        assert_drawn(
+            &screen,
+            "BROKEN, shown is what it knew 0 s ago: http://owl:8080 did not answer",
         );
         screen.load(loaded(false));
         assert!(!drawn(&screen).contains("BROKEN"));

@@ -461,7 +461,6 @@ pub fn node(name: &str, target: &str) -> Message {
 
 /// Sends one call on a new connection. Returns the response, and the duration of the request
 /// without the connection setup.
-
 async fn call_by(
     tls: Option<&Tls>,
     target: &str,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::WebPkiSupportedAlgorithms;
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -59,12 +59,7 @@ macro_rules! signatures {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            rustls::crypto::verify_tls12_signature(
-                message,
-                certificate,
-                signature,
-                &self.algorithms,
-            )
+            verify_tls12_signature(message, certificate, signature, &self.algorithms)
         }
 
         fn verify_tls13_signature(
@@ -73,12 +68,7 @@ macro_rules! signatures {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            rustls::crypto::verify_tls13_signature(
-                message,
-                certificate,
-                signature,
-                &self.algorithms,
-            )
+            verify_tls13_signature(message, certificate, signature, &self.algorithms)
         }
 
         fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -97,19 +87,12 @@ impl<V: ServerCertVerifier + ?Sized> ServerCertVerifier for Configured<V> {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         if self.is_configured(end_entity, now, |facts| facts.purposes.0)? {
-            rustls::client::verify_server_name(
-                &ParsedCertificate::try_from(end_entity)?,
-                server_name,
-            )?;
+            let certificate = ParsedCertificate::try_from(end_entity)?;
+            rustls::client::verify_server_name(&certificate, server_name)?;
             return Ok(ServerCertVerified::assertion());
         }
-        self.chains()?.verify_server_cert(
-            end_entity,
-            intermediates,
-            server_name,
-            ocsp_response,
-            now,
-        )
+        let chains = self.chains()?;
+        chains.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
     }
 
     signatures!();

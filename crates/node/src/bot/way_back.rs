@@ -80,7 +80,7 @@ impl Builder {
         for target in targets {
             let identified = || traffic.messages(Kind::Identify, Direction::In);
             let before = identified();
-            let asked = links.ask_ours(target, Request::Join(Arc::clone(core.record())));
+            let asked = links.ask_v2(target, Request::Join(Arc::clone(core.record())));
             let asked = async { asked.await.map_err(|error| error.call) };
             let answer = links.within(target, JOIN_TIMEOUT, asked).await;
             let way = match answer {

@@ -152,7 +152,7 @@ impl Links {
     }
 
     /// Sends a request to a peer in our own protocol.
-    pub(crate) async fn ask_ours(
+    pub(crate) async fn ask_v2(
         &self,
         target: &Target,
         request: Request,
@@ -490,7 +490,7 @@ mod tests {
         let target: Target = bot.address().to_string().parse().unwrap();
         let resolver = Resolver::new(&target, bot.address().ip());
         let links = Links::new(resolver, Guard::default(), Arc::default(), bot.watch());
-        assert!(links.ask_ours(&target, Request::Identify).await.is_ok());
+        assert!(links.ask_v2(&target, Request::Identify).await.is_ok());
         assert!(links.warm_since(&target).is_some());
         bot.leave().await;
         let forgotten = async {

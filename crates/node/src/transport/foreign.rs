@@ -9,7 +9,7 @@ use canary_core::{
     RequestId, Response, Time, Wall,
 };
 
-use super::{original, pb, wire};
+use super::{mesh_v1, pb, wire};
 use crate::v1;
 
 const MEMBER: Instance = Instance(2);
@@ -73,58 +73,39 @@ pub(crate) fn mesh_message(bytes: &[u8]) {
     let now = at(6000);
     match kind % 8 {
         0 => {
-            let Some(gossip) = pb::ExchangeRequest::decode_from_slice(body)
-                .ok()
-                .and_then(|request| request.gossip.into_option())
-            else {
-                return;
-            };
+            let Ok(request) = pb::ExchangeRequest::decode_from_slice(body) else { return };
+            let Some(gossip) = request.gossip.into_option() else { return };
             let mut exchange = wire::exchange(gossip);
-            // The core ignores gossip of strangers. Set the sender to a member, so that the fuzzer
+            // The core ignores gossip of unknown nodes. Set the sender to a member, so that the fuzzer
             // does not have to guess its instance.
             (exchange.from, exchange.to) = (Some(MEMBER), None);
             core.handle_request(RequestId(9), Request::Exchange(Box::new(exchange)), now);
         }
         1 => {
-            let Some(response) = pb::ExchangeResponse::decode_from_slice(body)
-                .ok()
-                .and_then(|answer| wire::exchange_answer(answer).ok())
-            else {
-                return;
-            };
+            let Ok(answer) = pb::ExchangeResponse::decode_from_slice(body) else { return };
+            let Ok(response) = wire::exchange_answer(answer) else { return };
             core.handle_response(call, Ok(response), now);
         }
         2 => {
-            let Some(node) = pb::JoinRequest::decode_from_slice(body)
-                .ok()
-                .and_then(|request| request.node.into_option())
-            else {
-                return;
-            };
-            let Ok(record) = wire::record(node) else { return };
+            let Ok(request) = pb::JoinRequest::decode_from_slice(body) else { return };
+            let Some(Ok(record)) = request.node.into_option().map(wire::record) else { return };
             core.handle_request(RequestId(9), Request::Join(record), now);
         }
-        3 => {
-            let _ = pb::JoinResponse::decode_from_slice(body).ok().map(wire::join_answer);
-        }
-        4 => {
-            let _ = pb::IndirectProbeResponse::decode_from_slice(body)
-                .ok()
-                .map(|response| wire::answer(&response));
-        }
+        3 => _ = pb::JoinResponse::decode_from_slice(body).map(wire::join_answer),
+        4 => _ = pb::IndirectProbeResponse::decode_from_slice(body).map(|it| wire::answer(&it)),
         5 => {
             let _ = wire::decode_probe_response(body);
             return;
         }
         6 => {
             let Some(old_bot) = core.record_of(MEMBER).map(Arc::clone) else { return };
-            let Ok(samples) = original::SamplesView::decode_view(body) else { return };
+            let Ok(samples) = mesh_v1::SamplesView::decode_view(body) else { return };
             for request in v1::foreign::pushed(&samples, &old_bot, core.record(), now.wall) {
                 core.handle_request(RequestId(9), request, now);
             }
         }
         _ => {
-            let Ok(answer) = original::JoinMeshResponse::decode_from_slice(body) else {
+            let Ok(answer) = mesh_v1::JoinMeshResponse::decode_from_slice(body) else {
                 return;
             };
             for request in v1::foreign::joined(answer, &core) {
@@ -137,24 +118,18 @@ pub(crate) fn mesh_message(bytes: &[u8]) {
 
 /// Runs the core for ten seconds without any answers. Checks that another bot could decode every
 /// message that it sends.
-fn live_on(core: &mut Core, now: Now) {
-    let mut now = now;
+fn live_on(core: &mut Core, mut now: Now) {
     for _ in 0..200 {
         while let Some(output) = core.poll_output() {
-            let said = match output {
-                Output::Call { request: Request::Exchange(exchange), .. } => exchange,
-                Output::Reply { response: Response::Exchange(exchange), .. } => exchange,
+            let gossip = match output {
+                Output::Call { request: Request::Exchange(exchange), .. }
+                | Output::Reply { response: Response::Exchange(exchange), .. } => {
+                    wire::gossip(&exchange)
+                }
                 _ => continue,
             };
-            assert!(
-                wire::gossip(&said).encoded_len() as usize <= super::MESSAGE_BYTES_MAX,
-                "a message of ours is too long"
-            );
-            assert_eq!(
-                wire::exchange(wire::gossip(&said)).unread,
-                0,
-                "a message of ours cannot be read"
-            );
+            assert!(gossip.encoded_len() as usize <= super::MESSAGE_BYTES_MAX, "it is too long");
+            assert_eq!(wire::exchange(gossip).unread, 0, "it cannot be read");
         }
         now.time = now.time + Duration::from_millis(50);
         if core.poll_timeout().is_some_and(|due| due <= now.time) {

@@ -57,7 +57,7 @@ fn limits(proxies: Arc<[IpNet]>) -> canary_net::Limits {
     limits.fit(canary_net::accept::descriptors_max(), MESH_PORT_SHARE)
 }
 
-/// Serves the mesh port until `stop`: our own protocol and, with `old_bots`, the Go program's.
+/// Serves the mesh port until `stop`: `mesh.v2` and, with `old_bots`, the Go program's.
 pub(crate) async fn serve(
     listener: TcpListener,
     service: Arc<MeshService>,

@@ -51,7 +51,7 @@ impl Links {
         let request = pb::MarkRequest {
             from: from.0,
             to: member.instance.0,
-            age_ms: u64::try_from(mark.age.as_millis()).unwrap_or(u64::MAX),
+            age_ms: super::wire::millis(mark.age),
             text: mark.text.clone(),
             node: mark.node.as_str().to_owned(),
         };
@@ -86,8 +86,7 @@ impl MeshService {
     pub(super) async fn recall(&self, call: &Call) -> Result<Bytes, ConnectError> {
         let request: pb::RecallRequest = call.request()?;
         self.asked_by_member(&call.context, request.from, request.to)?;
-        let name =
-            |text: &str| text.parse::<NodeName>().map_err(|error| malformed(&error.to_string()));
+        let name = |text: &str| text.parse::<NodeName>().map_err(malformed);
         let minute = |minute: u64| u32::try_from(minute).map_err(|_| malformed("no such minute"));
         let recall = Recall {
             source: name(&request.source)?,

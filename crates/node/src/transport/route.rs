@@ -21,7 +21,7 @@ type TraceResult = Result<Box<Route>, NoTrace>;
 fn dated(trace: &DatedTrace) -> pb::Trace {
     pb::Trace {
         target: trace.target.as_str().to_owned(),
-        age_ms: u64::try_from(trace.age.as_millis()).unwrap_or(u64::MAX),
+        age_ms: wire::millis(trace.age),
         packed: trace.trace.pack(),
     }
 }
@@ -92,8 +92,7 @@ impl MeshService {
     pub(super) async fn trace(&self, call: &Call) -> Result<Bytes, ConnectError> {
         let request: pb::TraceRequest = call.request()?;
         self.sent_by_member(&call.context, request.from)?;
-        let target = request.target.parse::<NodeName>();
-        let target = target.map_err(|error| malformed(&error.to_string()))?;
+        let target = request.target.parse().map_err(malformed)?;
         let request = Request::Route { source: Instance(request.source), target };
         let Response::Route(route) = self.ask_driver(&call.context, request).await? else {
             return Err(unexpected());

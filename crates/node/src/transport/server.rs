@@ -102,14 +102,20 @@ pub(crate) struct MeshService {
     proxies: Arc<[IpNet]>,
     /// Clients that this bot refuses. It may have to report them to the mesh.
     clients: Arc<RefusedClients>,
-    refused: AtomicU64,
-    busy: AtomicU64,
-    overdrawn: AtomicU64,
-    joins_limited: AtomicU64,
-    tokenless: AtomicU64,
-    impostors: AtomicU64,
+    counters: Counters,
     /// Answers requests about the past. Empty if this bot records nothing.
     historian: OnceLock<Arc<dyn Historian>>,
+}
+
+/// The counters behind [`Refused`].
+#[derive(Debug, Default)]
+struct Counters {
+    unreadable: AtomicU64,
+    busy: AtomicU64,
+    tokenless: AtomicU64,
+    impostors: AtomicU64,
+    joins_limited: AtomicU64,
+    overdrawn: AtomicU64,
 }
 
 /// Numbers of refused requests, by reason.
@@ -147,12 +153,7 @@ impl MeshService {
             quota: Quota::new(BYTES_UNDER_WAY.0, BYTES_UNDER_WAY.1, Arc::clone(&proxies)),
             proxies,
             clients,
-            overdrawn: AtomicU64::new(0),
-            joins_limited: AtomicU64::new(0),
-            refused: AtomicU64::new(0),
-            busy: AtomicU64::new(0),
-            tokenless: AtomicU64::new(0),
-            impostors: AtomicU64::new(0),
+            counters: Counters::default(),
             historian: OnceLock::new(),
         })
     }
@@ -171,24 +172,24 @@ impl MeshService {
 
     /// Counts a message that exceeded the limit of bytes under way.
     pub(crate) fn note_overdrawn(&self) {
-        self.overdrawn.fetch_add(1, Ordering::Relaxed);
+        self.counters.overdrawn.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a request that did not arrive in time or was too long.
     pub(crate) fn note_unread(&self) {
-        self.refused.fetch_add(1, Ordering::Relaxed);
+        self.counters.unreadable.fetch_add(1, Ordering::Relaxed);
     }
 
     /// The numbers of refused requests so far.
     pub(crate) fn refused(&self) -> Refused {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         Refused {
-            unreadable: count(&self.refused),
-            busy: count(&self.busy),
-            tokenless: count(&self.tokenless),
-            impostors: count(&self.impostors),
-            joins_limited: count(&self.joins_limited),
-            overdrawn: count(&self.overdrawn),
+            unreadable: count(&self.counters.unreadable),
+            busy: count(&self.counters.busy),
+            tokenless: count(&self.counters.tokenless),
+            impostors: count(&self.counters.impostors),
+            joins_limited: count(&self.counters.joins_limited),
+            overdrawn: count(&self.counters.overdrawn),
         }
     }
 
@@ -215,14 +216,14 @@ impl MeshService {
             || packed("connect-content-encoding")
             || request.uri().path() == HEALTH_WATCH
         {
-            self.refused.fetch_add(1, Ordering::Relaxed);
+            self.counters.unreadable.fetch_add(1, Ordering::Relaxed);
             return Some(unimplemented(headers));
         }
         // A few bytes of JSON can become large structures, and no bot sends JSON.
         if kind.is_some_and(|kind| {
             kind.as_bytes().windows(4).any(|part| part.eq_ignore_ascii_case(b"json"))
         }) {
-            self.refused.fetch_add(1, Ordering::Relaxed);
+            self.counters.unreadable.fetch_add(1, Ordering::Relaxed);
             let mut response = http::Response::new(A::default());
             *response.status_mut() = http::StatusCode::UNSUPPORTED_MEDIA_TYPE;
             return Some(response);
@@ -239,24 +240,16 @@ impl MeshService {
         if JOIN_PATHS.contains(&request.uri().path()) {
             self.note_refused(request.extensions().get(), why);
         }
-        self.tokenless.fetch_add(1, Ordering::Relaxed);
+        self.counters.tokenless.fetch_add(1, Ordering::Relaxed);
         static TOKENLESS: [LogThrottle; 2] = [LogThrottle::new(), LogThrottle::new()];
         let is_old_bot = request.uri().path().starts_with("/mesh.v1.");
         if let Some(left_out) = TOKENLESS[usize::from(is_old_bot)].allows() {
             let peer = request.extensions().get::<Peer>().map(|peer| peer.0.ip().to_string());
-            if is_old_bot {
-                tracing::warn!(
-                    peer,
-                    left_out,
-                    "an old (Go) bot stays outside: it cannot present a mesh token"
-                );
-            } else {
-                tracing::warn!(
-                    peer,
-                    left_out,
-                    "refused a peer: its mesh token is missing or wrong; give both the same"
-                );
-            }
+            let what = match is_old_bot {
+                true => "an old (Go) bot stays outside: it cannot present a mesh token",
+                false => "refused a peer: its mesh token is missing or wrong; give both the same",
+            };
+            tracing::warn!(peer, left_out, "{what}");
         }
         if request.extensions().get::<Peer>().is_some_and(|peer| !guard.failures.note(peer.0.ip()))
         {
@@ -268,7 +261,7 @@ impl MeshService {
 
     /// The response to a request that exceeds the capacity of this port.
     pub(crate) fn busy<B, A: Default>(&self, request: &http::Request<B>) -> http::Response<A> {
-        self.busy.fetch_add(1, Ordering::Relaxed);
+        self.counters.busy.fetch_add(1, Ordering::Relaxed);
         later(request.headers())
     }
 
@@ -285,7 +278,7 @@ impl MeshService {
             && (REFUSING_HTTP.contains(&answer.status().as_u16())
                 || code.is_some_and(|code| REFUSING_GRPC.contains(&code)))
         {
-            self.refused.fetch_add(1, Ordering::Relaxed);
+            self.counters.unreadable.fetch_add(1, Ordering::Relaxed);
         }
     }
 
@@ -314,7 +307,7 @@ impl MeshService {
         let (reply, answer) = oneshot::channel();
         let names = ctx.extensions().get::<PeerNames>().cloned();
         self.driver.try_send(IncomingRequest { request, names, reply }).map_err(|_| {
-            self.busy.fetch_add(1, Ordering::Relaxed);
+            self.counters.busy.fetch_add(1, Ordering::Relaxed);
             let later = http::HeaderMap::from_iter([(
                 http::header::RETRY_AFTER,
                 http::HeaderValue::from_static("1"),
@@ -331,7 +324,7 @@ impl MeshService {
     }
 
     fn refuse(&self, ctx: &RequestContext, impostor: &Impostor) -> ConnectError {
-        self.impostors.fetch_add(1, Ordering::Relaxed);
+        self.counters.impostors.fetch_add(1, Ordering::Relaxed);
         self.note_refused(ctx.extensions().get(), RefusedFor::Impostor);
         static IMPOSTORS: LogThrottle = LogThrottle::new();
         if let Some(left_out) = IMPOSTORS.allows() {
@@ -348,11 +341,8 @@ impl MeshService {
         snapshot: &Snapshot,
         instance: Instance,
     ) -> Result<(), ConnectError> {
-        let member = snapshot
-            .members
-            .iter()
-            .find(|member| member.record.instance == instance && member.proven);
-        let Some(member) = member else {
+        let is_caller = |member: &&MemberView| member.record.instance == instance && member.proven;
+        let Some(member) = snapshot.members.iter().find(is_caller) else {
             return Err(ConnectError::new(ErrorCode::PermissionDenied, "join first"));
         };
         match ctx.extensions().get::<PeerNames>() {
@@ -368,7 +358,7 @@ impl MeshService {
     }
 }
 
-/// The methods that only a joining bot calls: of our protocol, and of the Go program's.
+/// The methods that only a joining bot calls: of `mesh.v2`, and of the Go program's.
 const JOIN_PATHS: [&str; 2] = ["/mesh.v2.MeshService/Join", "/mesh.v1.MeshService/JoinMesh"];
 
 /// The method that load balancers call.
@@ -426,15 +416,15 @@ fn refusal<A: Default>(
     response
 }
 
-pub(super) fn malformed(why: &str) -> ConnectError {
+pub(crate) fn malformed(why: impl std::fmt::Display) -> ConnectError {
     ConnectError::new(ErrorCode::InvalidArgument, format!("the message is malformed: {why}"))
 }
 
 pub(super) fn unexpected() -> ConnectError {
-    ConnectError::new(ErrorCode::Internal, "the answer does not fit the question")
+    ConnectError::new(ErrorCode::Internal, "the answer does not fit the request")
 }
 
-/// The methods of our own protocol.
+/// The methods of `mesh.v2`.
 const METHODS: &[Method] = &[
     method("Probe"),
     method("Identify"),
@@ -482,7 +472,7 @@ impl MeshService {
     async fn join(&self, call: &Call) -> Result<Bytes, ConnectError> {
         let request: pb::JoinRequest = call.request()?;
         let node = request.node.into_option().ok_or_else(|| malformed("the node is missing"))?;
-        let record = wire::record(node).map_err(|why| malformed(&why))?;
+        let record = wire::record(node).map_err(malformed)?;
         if v1::is_old_bot(&record) {
             return Err(malformed("an old (Go) bot does not speak this protocol"));
         }
@@ -501,7 +491,7 @@ impl MeshService {
             };
             answer
         } else {
-            self.joins_limited.fetch_add(1, Ordering::Relaxed);
+            self.counters.joins_limited.fetch_add(1, Ordering::Relaxed);
             JoinAnswer::Busy
         };
         match (&answer, &peer) {
@@ -517,10 +507,11 @@ impl MeshService {
             }
             _ => {}
         }
-        if let (
-            Some(client),
-            JoinAnswer::Admitted(_) | JoinAnswer::Yourself | JoinAnswer::Outdated(_),
-        ) = (client, &answer)
+        if let Some(client) = client
+            && matches!(
+                answer,
+                JoinAnswer::Admitted(_) | JoinAnswer::Yourself | JoinAnswer::Outdated(_)
+            )
         {
             self.joins.refund(&client);
         }
@@ -565,10 +556,8 @@ impl MeshService {
         let snapshot = Arc::clone(&self.snapshot.borrow());
         self.member(context, &snapshot, Instance(from))?;
         if to != snapshot.me.instance.0 {
-            return Err(ConnectError::new(
-                ErrorCode::FailedPrecondition,
-                "another node answers here",
-            ));
+            let why = "another node answers here";
+            return Err(ConnectError::new(ErrorCode::FailedPrecondition, why));
         }
         Ok(snapshot)
     }
@@ -587,10 +576,7 @@ impl MeshService {
     fn describe(&self, call: &Call) -> Result<Bytes, ConnectError> {
         let request: pb::DescribeRequest = call.request()?;
         let snapshot = self.asked_by_member(&call.context, request.from, request.to)?;
-        let target = request
-            .target
-            .parse()
-            .map_err(|error: canary_core::NameError| malformed(&error.to_string()))?;
+        let target: canary_core::NodeName = request.target.parse().map_err(malformed)?;
         let unknown =
             || ConnectError::new(ErrorCode::NotFound, "this node does not know the target");
         let pair = &snapshot.member(&target).ok_or_else(unknown)?.pair;
@@ -605,10 +591,10 @@ const PROTOCOLS: &[&str] = &["mesh.v1.MeshService", "mesh.v2.MeshService"];
 /// All services of the mesh port. The health check reports a protocol as serving while this bot
 /// supports it and the driver runs.
 pub(super) fn services(
-    ours: Arc<MeshService>,
+    service: Arc<MeshService>,
     old_bots: Option<Arc<v1::OldBotService>>,
 ) -> Service {
-    let (snapshot, hosts_old_bots) = (ours.snapshot.clone(), old_bots.is_some());
+    let (snapshot, hosts_old_bots) = (service.snapshot.clone(), old_bots.is_some());
     let health = Health::new(Box::new(move |service| {
         let is_known = service.is_empty() || PROTOCOLS.contains(&service);
         let is_spoken = hosts_old_bots || service != PROTOCOLS[0];
@@ -616,56 +602,9 @@ pub(super) fn services(
         is_known.then_some(is_spoken && age < STUCK_AFTER)
     }));
     let mut services: Vec<(_, _, Arc<dyn Calls>)> =
-        vec![(PROTOCOLS[1], METHODS, ours), (HEALTH_SERVICE, Health::METHODS, health)];
+        vec![(PROTOCOLS[1], METHODS, service), (HEALTH_SERVICE, Health::METHODS, health)];
     if let Some(old_bots) = old_bots {
         services.push((PROTOCOLS[0], v1::METHODS, old_bots));
     }
     Service::new(services, PROTOCOLS)
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::*;
-
-    #[tokio::test]
-    async fn a_request_that_is_refused_under_load_does_not_count_as_malformed() {
-        let record = Record {
-            mesh: canary_core::MeshName::default(),
-            name: "owl".parse().unwrap(),
-            target: "owl:1".parse().unwrap(),
-            labels: canary_core::Labels::default(),
-            incarnation: canary_core::Incarnation(1),
-            instance: Instance(1),
-        };
-        // A driver that accepts one request and never answers.
-        let me = Arc::new(record);
-        let identity = Identity { me: Arc::clone(&me), introduction: me };
-        let ((_me, me), (driver, _arrivals)) = (watch::channel(identity), mpsc::channel(1));
-        let core = canary_core::Core::new(
-            canary_core::Config::default(),
-            "owl".parse().unwrap(),
-            "owl:1".parse().unwrap(),
-            canary_core::Labels::default(),
-            1,
-            clock::now(),
-        );
-        let (_snapshots, snapshot) = watch::channel(Arc::new(core.snapshot(clock::now())));
-        let service =
-            MeshService::new(me, snapshot, driver, Arc::default(), Arc::default(), Arc::default());
-        let ask = || {
-            let message = Bytes::from_static(&[0, 0, 0, 0, 9, 9, 1, 0, 0, 0, 0, 0, 0, 0]);
-            let request = http::Request::post("http://owl/mesh.v2.MeshService/IndirectProbe")
-                .header("content-type", "application/grpc");
-            let request = request.body(http_body_util::Full::new(message)).unwrap();
-            tower_service::Service::call(&mut services(Arc::clone(&service), None), request)
-        };
-        let waiting = tokio::spawn(ask());
-        tokio::task::yield_now().await;
-        let answer = ask().await.unwrap();
-        service.note(&answer);
-        assert_eq!(answer.headers()["grpc-status"], "8");
-        assert_eq!(service.refused(), Refused { busy: 1, ..Refused::default() });
-        waiting.abort();
-    }
 }

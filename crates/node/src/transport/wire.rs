@@ -102,14 +102,11 @@ pub(super) fn probe_response(record: &Record) -> pb::ProbeResponse {
 }
 
 pub(super) fn node(record: &Record) -> pb::Node {
+    let labels = record.labels.iter().map(|(key, value)| (key.to_owned(), value.to_owned()));
     pb::Node {
         name: record.name.as_str().to_owned(),
         target: record.target.to_string(),
-        labels: record
-            .labels
-            .iter()
-            .map(|(key, value)| (key.to_owned(), value.to_owned()))
-            .collect(),
+        labels: labels.collect(),
         incarnation: record.incarnation.0,
         instance: record.instance.0,
         mesh: record.mesh.as_str().to_owned(),
@@ -130,55 +127,41 @@ pub(super) fn record(node: pb::Node) -> Result<Arc<Record>, Malformed> {
     }))
 }
 
-fn millis(duration: Duration) -> u64 {
+pub(super) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 pub(super) fn gossip(exchange: &Exchange) -> pb::Gossip {
+    let range = |range: InstanceRange| pb::Range { low: range.low().0, high: range.high().0 };
+    let record = |heard: &Heard| pb::Heard {
+        node: Some(node(&heard.record)).into(),
+        changed: heard.changed,
+        heartbeat: heard.heartbeat,
+        age_ms: millis(heard.age),
+        left: heard.left,
+    };
+    let suspicion = |suspicion: &Suspicion| pb::Suspicion {
+        instance: suspicion.instance.0,
+        age_ms: millis(suspicion.age),
+        refused: suspicion.refused,
+    };
+    let wanted = |&(Instance(source), version): &_| pb::WantedRow { source, version };
+    let roster = |id: &RosterId| id.0.to_le_bytes().to_vec();
     pb::Gossip {
         from: exchange.from.map_or(0, |instance| instance.0),
         to: exchange.to.map_or(0, |instance| instance.0),
-        range: exchange
-            .range
-            .map(|range| pb::Range { low: range.low().0, high: range.high().0 })
-            .into(),
+        range: exchange.range.map(range).into(),
         entries: pack_entries(&exchange.entries),
         lines: exchange.lines.as_ref().map(Lines::pack).unwrap_or_default(),
-        records: exchange
-            .records
-            .iter()
-            .map(|heard| pb::Heard {
-                node: Some(node(&heard.record)).into(),
-                changed: heard.changed,
-                heartbeat: heard.heartbeat,
-                age_ms: millis(heard.age),
-                left: heard.left,
-            })
-            .collect(),
+        records: exchange.records.iter().map(record).collect(),
         rows: exchange.rows.iter().map(row_news).collect(),
         rosters: exchange.rosters.iter().map(|roster| roster.as_bytes().to_vec()).collect(),
-        suspicions: exchange
-            .suspicions
-            .iter()
-            .map(|suspicion| pb::Suspicion {
-                instance: suspicion.instance.0,
-                age_ms: millis(suspicion.age),
-                refused: suspicion.refused,
-            })
-            .collect(),
+        suspicions: exchange.suspicions.iter().map(suspicion).collect(),
         missing_digest: exchange.missing_digest,
         missing: exchange.missing.iter().map(|instance| instance.0).collect(),
         wants_records: exchange.wants_records.iter().map(|instance| instance.0).collect(),
-        wants_rows: exchange
-            .wants_rows
-            .iter()
-            .map(|(source, version)| pb::WantedRow { source: source.0, version: *version })
-            .collect(),
-        wants_rosters: exchange
-            .wants_rosters
-            .iter()
-            .map(|id| id.0.to_le_bytes().to_vec())
-            .collect(),
+        wants_rows: exchange.wants_rows.iter().map(wanted).collect(),
+        wants_rosters: exchange.wants_rosters.iter().map(roster).collect(),
     }
 }
 
@@ -191,28 +174,22 @@ fn raw_sections(sections: &[pb::Section]) -> impl Iterator<Item = (u32, &[u8])> 
 }
 
 fn row_news(news: &RowNews) -> pb::RowNews {
+    let frame = news.frame.as_ref().map(|(frame, age)| pb::Frame {
+        version: frame.version(),
+        roster: frame.roster().0.to_le_bytes().to_vec(),
+        unix_ms: frame.wall().unix_millis(),
+        age_ms: millis(*age),
+        sections: sections(frame.sections()),
+    });
+    let patches = news.patches.iter().map(|patch| pb::Patch {
+        version: patch.version(),
+        unix_ms: patch.wall().unix_millis(),
+        sections: sections(patch.sections()),
+    });
     pb::RowNews {
         source: news.source.0,
-        frame: news
-            .frame
-            .as_ref()
-            .map(|(frame, age)| pb::Frame {
-                version: frame.version(),
-                roster: frame.roster().0.to_le_bytes().to_vec(),
-                unix_ms: frame.wall().unix_millis(),
-                age_ms: millis(*age),
-                sections: sections(frame.sections()),
-            })
-            .into(),
-        patches: news
-            .patches
-            .iter()
-            .map(|patch| pb::Patch {
-                version: patch.version(),
-                unix_ms: patch.wall().unix_millis(),
-                sections: sections(patch.sections()),
-            })
-            .collect(),
+        frame: frame.into(),
+        patches: patches.collect(),
         age_ms: millis(news.age),
     }
 }
@@ -322,12 +299,8 @@ fn news(news: pb::RowNews, cells_left: &Cell<usize>) -> Result<RowNews, Malforme
     let frame = match news.frame.into_option() {
         Some(frame) => {
             let wall = Wall::from_unix_millis(frame.unix_ms);
-            let read = Frame::from_sections(
-                frame.version,
-                roster_id(&frame.roster)?,
-                wall,
-                raw_sections(&frame.sections),
-            );
+            let (roster, sections) = (roster_id(&frame.roster)?, raw_sections(&frame.sections));
+            let read = Frame::from_sections(frame.version, roster, wall, sections);
             spend(read.as_ref().ok().map(Frame::cells_len));
             let read = read.map_err(malformed)?;
             Some((Arc::new(read), Duration::from_millis(frame.age_ms)))
@@ -384,11 +357,8 @@ const DETAIL_BYTES_MAX: usize = 256;
 /// could corrupt a terminal or a log.
 pub(super) fn detail(text: &str) -> String {
     let shown: String = text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
-    let end = (0..=shown.len().min(DETAIL_BYTES_MAX))
-        .rev()
-        .find(|end| shown.is_char_boundary(*end))
-        .unwrap_or(0);
-    shown[..end].to_owned()
+    let end = (0..=DETAIL_BYTES_MAX).rfind(|end| shown.is_char_boundary(*end));
+    shown[..end.unwrap_or(0)].to_owned()
 }
 
 pub(super) fn join_answer(response: pb::JoinResponse) -> Result<JoinAnswer, Malformed> {
@@ -517,17 +487,12 @@ mod tests {
         let request = pb::ExchangeRequest { gossip: Some(gossip).into() };
         let read = pb::ExchangeRequest::decode_from_slice(&with_unknown_field(&request)).unwrap();
         let exchange = exchange(read.gossip.into_option().unwrap());
-        assert_eq!(
-            exchange.records.iter().map(|heard| heard.record.name.as_str()).collect::<Vec<_>>(),
-            ["duck"]
-        );
+        let names: Vec<_> =
+            exchange.records.iter().map(|heard| heard.record.name.as_str()).collect();
+        assert_eq!(names, ["duck"]);
         assert_eq!(exchange.rows.iter().map(|news| news.source.0).collect::<Vec<_>>(), [8]);
         assert_eq!((exchange.rosters.len(), exchange.wants_rosters.len()), (1, 1));
-        assert_eq!(
-            exchange.range,
-            Some(InstanceRange::NOBODY),
-            "a digest whose entries cannot be read is complete of nobody"
-        );
+        assert_eq!(exchange.range, Some(InstanceRange::NOBODY), "its entries cannot be read");
         assert_eq!(exchange.unread, 6);
     }
 
@@ -565,14 +530,9 @@ mod tests {
 
     #[test]
     fn patches_of_a_few_bytes_that_stand_for_very_many_cells_are_bounded() {
-        let patch = |version| pb::Patch {
-            version,
-            sections: row_of(7, &cells_of(3, ROSTER_NAMES_MAX as u16))
-                .frame
-                .into_option()
-                .map_or_else(Vec::new, |frame| frame.sections),
-            ..Default::default()
-        };
+        let section = pb::Section { kind: 5, packed: cells_of(3, ROSTER_NAMES_MAX as u16) };
+        let patch =
+            |version| pb::Patch { version, sections: vec![section.clone()], ..Default::default() };
         let patches = (1..=PATCHES_MAX as u64).map(patch).collect();
         let row = pb::RowNews { source: 7, patches, ..Default::default() };
         let gossip = pb::Gossip { rows: vec![row; 3], ..Default::default() };
@@ -583,10 +543,8 @@ mod tests {
 
     #[test]
     fn unknown_answers_of_a_later_release_are_still_answers() {
-        assert!(matches!(
-            exchange_answer(pb::ExchangeResponse::default()).unwrap(),
-            Response::Unknown
-        ));
+        let answered = exchange_answer(pb::ExchangeResponse::default()).unwrap();
+        assert!(matches!(answered, Response::Unknown));
         let joined = pb::JoinResponse { result: buffa::EnumValue::from(99), ..Default::default() };
         assert!(matches!(join_answer(joined).unwrap(), JoinAnswer::Unknown(99)));
         let failed = pb::IndirectProbeResponse {

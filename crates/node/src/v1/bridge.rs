@@ -27,7 +27,7 @@ pub(crate) struct Bridge {
 
 impl Bridge {
     /// `events` receives the messages that `network` sends. With `tries_v2_first`, this bot first
-    /// calls peers in our own protocol.
+    /// calls peers in `mesh.v2`.
     pub(crate) fn new(
         network: Network,
         events: mpsc::Receiver<QueuedEvent>,

@@ -10,7 +10,7 @@ use canary_old_bots::{Measured, gossip_of, is_old_bot, record_for};
 
 use super::network::valid_nodes;
 use super::samples::{pages, read};
-use crate::transport::original as pb;
+use crate::transport::mesh_v1 as pb;
 
 /// The requests that a push of `old_bot` causes.
 pub(crate) fn pushed(

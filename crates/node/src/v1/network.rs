@@ -18,7 +18,7 @@ use super::events::QueuedEvent;
 use super::samples::pages;
 use crate::clock;
 use crate::parts::Command;
-use crate::transport::{IncomingRequest, Link, Links, original as pb};
+use crate::transport::{IncomingRequest, Link, Links, mesh_v1 as pb};
 
 /// A host on real sockets.
 pub(crate) type Host = canary_old_bots::Host<Network>;
@@ -99,8 +99,8 @@ impl canary_old_bots::Network for Network {
         answer.await.ok()?.ok()
     }
 
-    async fn ask_ours(&self, target: &Target, request: Request) -> Result<Response, Unanswered> {
-        self.links.ask_ours(target, request).await
+    async fn ask_v2(&self, target: &Target, request: Request) -> Result<Response, Unanswered> {
+        self.links.ask_v2(target, request).await
     }
 
     async fn connect(&self, target: &Target) -> Result<Link, CallError> {

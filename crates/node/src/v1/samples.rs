@@ -6,7 +6,7 @@ use buffa::Message as _;
 use canary_core::Wall;
 use canary_old_bots::{PAGE_SAMPLES_MAX, Sample};
 
-use crate::transport::original as pb;
+use crate::transport::mesh_v1 as pb;
 
 /// Largest page that is pushed to an old bot, in bytes. This is far below the old bot's limit.
 const PAGE_BYTES_MAX: usize = 512 * 1024;

@@ -17,7 +17,7 @@ use super::events::{Place, QueuedEvent};
 use super::network::{Network, node};
 use super::samples;
 use crate::clock;
-use crate::transport::{address_of, original as pb};
+use crate::transport::{address_of, malformed, mesh_v1 as pb};
 
 /// Time limit for the answer of the node that holds a joiner's name. The Go program gives up its
 /// own call after three seconds.
@@ -67,27 +67,20 @@ impl OldBotService {
         discovered_by: DiscoveredBy,
     ) -> Result<(), ConnectError> {
         // A peer with a certificate may only speak as the node that the certificate names, as in
-        // our own protocol.
-        if ctx
-            .extensions()
-            .get::<PeerNames>()
-            .is_some_and(|names| !names.cover(name.as_str()) && !names.cover(target.host()))
-        {
-            return Err(ConnectError::new(
-                ErrorCode::PermissionDenied,
-                "the certificate names neither the node nor the host of its target",
-            ));
+        // `mesh.v2`.
+        let is_named = |names: &PeerNames| names.cover(name.as_str()) || names.cover(target.host());
+        if !ctx.extensions().get().is_none_or(is_named) {
+            let why = "the certificate names neither the node nor the host of its target";
+            return Err(ConnectError::new(ErrorCode::PermissionDenied, why));
         }
-        self.send_event((
-            OldBotEvent::Node { name, target, discovered_by, reporter: reporter(ctx) },
-            None,
-        ))
+        let event = OldBotEvent::Node { name, target, discovered_by, reporter: reporter(ctx) };
+        self.send_event((event, None))
     }
 
-    /// Whether this bot of ours still answers at its target.
+    /// Whether this new bot still answers at its target.
     async fn lives(&self, incumbent: &Record) -> Result<bool, ConnectError> {
         let _turn = self.incumbents.try_acquire().map_err(|_| busy())?;
-        let asking = self.network.links.ask_ours(&incumbent.target, Request::Identify);
+        let asking = self.network.links.ask_v2(&incumbent.target, Request::Identify);
         let answer = tokio::time::timeout(JOIN_TIME, asking).await;
         Ok(matches!(answer, Ok(Ok(Response::Identify(record))) if record.name == incumbent.name))
     }
@@ -105,16 +98,7 @@ fn reporter(ctx: &RequestContext) -> Arc<str> {
 }
 
 fn read(node: &pb::Node) -> Result<(NodeName, Target), ConnectError> {
-    let malformed = |why: String| {
-        ConnectError::new(ErrorCode::InvalidArgument, format!("the message is malformed: {why}"))
-    };
-    let name =
-        node.name.parse().map_err(|error: canary_core::NameError| malformed(error.to_string()))?;
-    let target = node
-        .target
-        .parse()
-        .map_err(|error: canary_core::TargetError| malformed(error.to_string()))?;
-    Ok((name, target))
+    Ok((node.name.parse().map_err(malformed)?, node.target.parse().map_err(malformed)?))
 }
 
 /// The Go program's methods.
@@ -199,11 +183,8 @@ impl OldBotService {
             match samples::read(sample, self.network.probe_timeout, now) {
                 Ok(sample) => {
                     good = true;
-                    read.extend(
-                        sample
-                            .filter(|_| read.len() < most)
-                            .and_then(|sample| sample.of(&snapshot)),
-                    );
+                    let sample = sample.filter(|_| read.len() < most);
+                    read.extend(sample.and_then(|sample| sample.of(&snapshot)));
                 }
                 Err(why) => refused = Some(why),
             }

@@ -81,10 +81,8 @@ impl Verdicts {
     /// Records since when pairs of known nodes have not worked, or have not been measured.
     fn find_broken(&mut self, world: &World, pair_interval: Duration) {
         let now = world.elapsed();
-        let all = || (0..world.len()).map(HostId);
-        let snapshots: BTreeMap<_, _> =
-            world.running().filter_map(|id| Some((id, world.snapshot(id)?))).collect();
-        let pairs = all().flat_map(|source| all().map(move |target| (source, target)));
+        let snapshots: BTreeMap<_, _> = world.running().zip(world.snapshots()).collect();
+        let pairs = world.ids().flat_map(|source| world.ids().map(move |target| (source, target)));
         for (source, target) in pairs.filter(|(source, target)| source != target) {
             let works = snapshots
                 .get(&source)
@@ -111,8 +109,7 @@ fn expected(snapshot: &Snapshot) -> BTreeSet<NodeName> {
 fn was_reached(source: &Snapshot, target: &NodeName, pair_interval: Duration) -> bool {
     let latest = source.member(target).and_then(|member| member.pair.main().latest());
     latest.is_some_and(|(attempt, begun)| {
-        let age = source.now.wall.unix_millis().saturating_sub(begun.unix_millis());
         matches!(attempt, Attempt::Ok(_))
-            && Duration::from_millis(age) <= pair_interval * TURNS + LATE
+            && source.now.wall.since(begun) <= pair_interval * TURNS + LATE
     })
 }

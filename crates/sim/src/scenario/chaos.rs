@@ -44,12 +44,8 @@ pub(super) fn chaos(stage: &mut Stage) {
                 cuts.push((a, b));
             }
             8 => {
-                let starvation = Starvation {
-                    run: Duration::from_millis(20),
-                    every: Duration::from_millis(200),
-                };
                 stage.write(format!("starve {}", a.0));
-                stage.world.starve(a, Some(starvation));
+                stage.world.starve(a, Some(Starvation::TENTH));
             }
             9 => {
                 let step = 1000 * (stage.rng.i64(0..20_000) - 10_000);
@@ -90,7 +86,7 @@ pub(super) fn chaos(stage: &mut Stage) {
 pub(super) fn peace(stage: &mut Stage) {
     let link = Link { loss: stage.setup.loss, ..Link::default() };
     stage.world.set_link(link);
-    for id in (0..stage.world.len()).map(HostId) {
+    for id in stage.world.ids() {
         stage.unsilence(id);
         stage.world.starve(id, None);
         if !stage.world.running().any(|running| running == id) {
@@ -99,16 +95,7 @@ pub(super) fn peace(stage: &mut Stage) {
     }
     whole_again(stage);
     stage.run(Duration::from_secs(40));
-    let still_from = stage.world.elapsed() - Duration::from_secs(15);
-    let last = stage.last_status_change();
-    stage.found_that(
-        "peace is quiet",
-        last <= still_from,
-        format!(
-            "last change of a status {:.1} s ago",
-            (stage.world.elapsed() - last).as_secs_f64()
-        ),
-    );
+    stage.found_quiet("peace is quiet", Duration::from_secs(15));
     let whole = stage.wait_whole(
         Duration::from_secs(5) + stage.pair_interval() * if stage.setup.loss > 0.0 { 3 } else { 1 },
     );

@@ -25,14 +25,10 @@ pub(super) fn detect(stage: &mut Stage) {
         // With few observers, the 99th percentile is the slowest observer, which may itself have
         // been paused.
         if p99.is_none_or(|p99| p99 > DETECTED_P99) {
-            let detail = format!("{:.1?}", figures.0);
-            stage.write(detail);
+            stage.write(format!("{:.1?}", figures.0));
         }
-        stage.found(
-            &format!("{} is known to all others, p99", kind.as_str()),
-            p99,
-            detected_bound(stage),
-        );
+        let promise = format!("{} is known to all others, p99", kind.as_str());
+        stage.found(&promise, p99, detected_bound(stage));
     }
     stage.relieve_observers();
 }

@@ -33,13 +33,8 @@ pub(super) fn outage(stage: &mut Stage) {
     }
     stage.run(Duration::from_secs(60));
     for id in others {
-        let missed = check::misses(&stage.world, id);
-        let held = missed.is_ok();
-        stage.found_that(
-            "no bot forgets a dead node during restarts",
-            held,
-            missed.err().unwrap_or_default(),
-        );
+        let wrong = check::misses(&stage.world, id).err().unwrap_or_default();
+        stage.found_that("no bot forgets a dead node during restarts", wrong.is_empty(), wrong);
     }
     stage.start(dead);
     whole_again(stage);
@@ -74,17 +69,8 @@ pub(super) fn removed(stage: &mut Stage) {
     stage.wait_known(HEALED * 2);
     stage.run(Duration::from_secs(60));
     let name = stage.world.name(dead).clone();
-    let missed: Vec<_> = stage
-        .world
-        .running()
-        .filter(|id| stage.world.misses(*id).contains(&name))
-        .map(|id| stage.world.name(id).as_str().to_owned())
-        .collect();
-    stage.found_that(
-        "a bot that was away brings no removed node back",
-        missed.is_empty(),
-        missed.join(", "),
-    );
+    let missed = stage.world.running().filter(|id| stage.world.misses(*id).contains(&name)).count();
+    stage.found_none("a bot that was away brings no removed node back", missed, "bots miss it");
     stage.start(dead);
     whole_again(stage);
 }
@@ -96,7 +82,7 @@ pub(super) fn listed(stage: &mut Stage) {
     let gone = HostId(stage.world.len() - 1);
     let nowhere = Target::new("nowhere", 8081).expect("a valid target");
     let answer = |stage: &mut Stage, is_listed: bool| {
-        let hosts = (0..stage.world.len()).map(HostId).filter(|id| is_listed || *id != gone);
+        let hosts = stage.world.ids().filter(|id| is_listed || *id != gone);
         let mut addresses: Vec<_> = hosts.map(|id| stage.world.target(id).clone()).collect();
         addresses.push(nowhere.clone());
         let source = Target::new("peers", 8081).expect("a valid target");
@@ -112,18 +98,13 @@ pub(super) fn listed(stage: &mut Stage) {
         snapshot.is_some_and(|seen| seen.silent_addresses.iter().any(|one| one.address == nowhere))
     };
     let unaware = stage.world.running().filter(|id| !is_known(*id)).count();
-    let held = unaware == 0;
-    stage.found_that("all know a listed address without a bot", held, format!("{unaware} do not"));
+    stage.found_none("all know a listed address without a bot", unaware, "do not");
     stage.crash(gone);
     stage.run(Duration::from_secs(20));
     (0..12).for_each(|_| answer(stage, false));
     let name = stage.world.name(gone).clone();
     let missed = stage.world.running().filter(|id| stage.world.misses(*id).contains(&name)).count();
-    stage.found_that(
-        "no bot misses a node that is not listed",
-        missed == 0,
-        format!("by {missed}"),
-    );
+    stage.found_none("no bot misses a node that is not listed", missed, "bots miss it");
     stage.ambiguous.insert(name);
     stage.start(gone);
     whole_again(stage);
@@ -146,8 +127,7 @@ pub(super) fn refused(stage: &mut Stage) {
         });
     }
     let known = stage.wait(HEALED, |world| {
-        world.running().all(|id| {
-            let Some(seen) = world.snapshot(id) else { return false };
+        world.snapshots().all(|seen| {
             let rows = seen.present().filter_map(|member| member.row.as_ref());
             rows.chain(&seen.own_row).any(|row| !row.refused().is_empty())
         })

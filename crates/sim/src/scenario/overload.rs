@@ -16,15 +16,11 @@ const PAUSED: Duration = Duration::from_secs(20);
 /// The most CPU time a minute after a disturbance, as a multiple of that at rest.
 const CALM: f64 = 1.2;
 
-fn hosts(stage: &Stage) -> impl Iterator<Item = HostId> + use<> {
-    (0..stage.world.len()).map(HostId)
-}
-
 /// Limits the CPU time of all hosts, or gives them as much as they need.
 fn limit_cpu(stage: &mut Stage, is_limited: bool) {
     let share = is_limited.then_some(stage.setup.cpu.unwrap_or(SHARE));
     stage.write(format!("share of a core for each host: {share:?}"));
-    hosts(stage).for_each(|id| stage.world.limit_cpu(id, share));
+    stage.world.ids().for_each(|id| stage.world.limit_cpu(id, share));
 }
 
 /// All bots start at once.
@@ -68,9 +64,9 @@ fn disturb(
     stage.calm_down();
     let at_rest = stage.load();
     limit_cpu(stage, true);
-    hosts(stage).for_each(|id| begin(stage, id));
+    stage.world.ids().for_each(|id| begin(stage, id));
     stage.run(lasting);
-    hosts(stage).for_each(|id| end(stage, id));
+    stage.world.ids().for_each(|id| end(stage, id));
     let known = stage.wait_known(HEALED * 4);
     stage.found("one mesh again", known, HEALED);
     stage.calm_down();

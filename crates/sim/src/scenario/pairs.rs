@@ -5,7 +5,6 @@ use std::time::Duration;
 use canary_core::Attempt;
 
 use super::whole_again;
-use crate::check;
 use crate::stage::Stage;
 use crate::world::HostId;
 
@@ -28,18 +27,10 @@ pub(super) fn cut_one_way(stage: &mut Stage) {
     let (a, b) = two_of(stage);
     stage.cut(a, b);
     stage.run(Duration::from_secs(10) + stage.pair_interval() * 2);
-    let both = pair_ok(stage, a, b) == Some(false) && pair_ok(stage, b, a) == Some(false);
-    stage.found_that(
-        "packets cut one way fail both pairs",
-        both,
-        format!("{:?} {:?}", pair_ok(stage, a, b), pair_ok(stage, b, a)),
-    );
-    let deaths = check::false_deaths(&stage.world, |_, _| true).len();
-    stage.found_that(
-        "a node that others reach is alive to all",
-        deaths == 0,
-        format!("{deaths} deaths"),
-    );
+    let (there, back) = (pair_ok(stage, a, b), pair_ok(stage, b, a));
+    let both = there == Some(false) && back == Some(false);
+    stage.found_that("packets cut one way fail both pairs", both, format!("{there:?} {back:?}"));
+    stage.found_no_death("a node that others reach is alive to all");
     stage.repair(a, b);
     whole_again(stage);
 }
@@ -50,22 +41,11 @@ pub(super) fn refuse_one_way(stage: &mut Stage) {
     stage.refuse(a, b);
     stage.run(Duration::from_secs(10) + stage.pair_interval() * 2);
     let (there, back) = (pair_ok(stage, a, b), pair_ok(stage, b, a));
-    stage.found_that(
-        "connections refused one way fail one pair",
-        there == Some(false),
-        format!("{there:?}"),
-    );
-    stage.found_that(
-        "and leave the other",
-        stage.setup.loss > 0.0 || back == Some(true),
-        format!("{back:?}"),
-    );
-    let deaths = check::false_deaths(&stage.world, |_, _| true).len();
-    stage.found_that(
-        "a node that others reach is alive to all",
-        deaths == 0,
-        format!("{deaths} deaths"),
-    );
+    let fails = there == Some(false);
+    stage.found_that("connections refused one way fail one pair", fails, format!("{there:?}"));
+    let works = stage.setup.loss > 0.0 || back == Some(true);
+    stage.found_that("and leave the other", works, format!("{back:?}"));
+    stage.found_no_death("a node that others reach is alive to all");
     stage.repair(a, b);
     whole_again(stage);
 }

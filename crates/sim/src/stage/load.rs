@@ -55,11 +55,7 @@ impl Stage {
         let load = self.load();
         let config = Config::default();
         let at_rest = config.gossip_fanout as f64 / config.gossip_interval.as_secs_f64();
-        self.found_number(
-            "requests per bot a minute after the last disturbance",
-            load.requests,
-            at_rest * REQUESTS_MAX,
-            "a second",
-        );
+        let promise = "requests per bot a minute after the last disturbance";
+        self.found_number(promise, load.requests, at_rest * REQUESTS_MAX, "a second");
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::{BothEnds, Time};
 
-use super::{HostId, Link, World};
+use super::{HostId, Link, World, set_or_remove};
 
 /// The faults of packets from one host to another, in addition to their [`Link`].
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -67,10 +67,7 @@ impl World {
     /// Delays or loses packets from one host to another; `None` repairs this. The other direction
     /// does not change.
     pub fn set_one_way(&mut self, from: HostId, to: HostId, fault: Option<OneWay>) {
-        match fault {
-            Some(fault) => self.directions.faults.insert((from, to), fault),
-            None => self.directions.faults.remove(&(from, to)),
-        };
+        set_or_remove(&mut self.directions.faults, (from, to), fault);
     }
 
     /// Gives a host a clock for probes. Only probes between two such hosts show a direction.

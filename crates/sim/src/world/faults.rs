@@ -5,7 +5,7 @@ use std::time::Duration;
 use canary_core::{Core, Failure, Now, Target};
 
 use super::host::Starvation;
-use super::{HostId, Link, World};
+use super::{HostId, Link, World, set_or_remove};
 
 impl World {
     /// The process ends without a goodbye. From now on, its port refuses connections.
@@ -25,11 +25,7 @@ impl World {
 
     /// The process sends a goodbye and ends.
     pub fn leave(&mut self, id: HostId) {
-        let now = self.now_of(id);
-        if let Some(core) = &mut self.hosts[id.0].core {
-            core.leave(now);
-        }
-        self.drain(id);
+        self.tell(id, Core::leave);
     }
 
     /// At one host, an operator removes another node that this host considers dead.
@@ -39,11 +35,11 @@ impl World {
         self.tell(at, |core, now| _ = core.remove_node(&name, "an operator", now));
     }
 
-    /// Passes data of the host to its bot.
-    pub fn tell(&mut self, id: HostId, say: impl FnOnce(&mut Core, Now)) {
+    /// Calls the core of a host, if one runs, and carries out its outputs.
+    pub fn tell(&mut self, id: HostId, call: impl FnOnce(&mut Core, Now)) {
         let now = self.now_of(id);
         if let Some(core) = &mut self.hosts[id.0].core {
-            say(core, now);
+            call(core, now);
         }
         self.drain(id);
     }
@@ -97,10 +93,7 @@ impl World {
     /// Connections from one host to another fail in this way, or work again. The other direction
     /// does not change.
     pub fn deny(&mut self, from: HostId, to: HostId, how: Option<Failure>) {
-        match how {
-            Some(how) => self.denials.insert((from, to), how),
-            None => self.denials.remove(&(from, to)),
-        };
+        set_or_remove(&mut self.denials, (from, to), how);
     }
 
     /// All connections to the host fail in this way, or work again.
@@ -121,10 +114,7 @@ impl World {
 
     /// Sets the link between two hosts; `None` restores the default.
     pub fn set_way(&mut self, a: HostId, b: HostId, link: Option<Link>) {
-        match link {
-            Some(link) => self.ways.insert((a.min(b), a.max(b)), link),
-            None => self.ways.remove(&(a.min(b), a.max(b))),
-        };
+        set_or_remove(&mut self.ways, (a.min(b), a.max(b)), link);
     }
 
     /// Sets the link for all packets to and from the host; `None` restores the default.
@@ -135,10 +125,7 @@ impl World {
     /// Packets from one host to another are lost if they have more bytes than this; `None` removes
     /// the limit.
     pub fn limit_packets(&mut self, from: HostId, to: HostId, bytes_max: Option<u16>) {
-        match bytes_max {
-            Some(bytes_max) => self.limits.insert((from, to), bytes_max),
-            None => self.limits.remove(&(from, to)),
-        };
+        set_or_remove(&mut self.limits, (from, to), bytes_max);
     }
 
     /// All packets to and from the host are lost, or arrive again.

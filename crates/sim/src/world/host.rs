@@ -26,12 +26,18 @@ pub struct Starvation {
     pub every: Duration,
 }
 
+impl Starvation {
+    /// The process runs for a tenth of the time.
+    pub const TENTH: Self =
+        Self { run: Duration::from_millis(20), every: Duration::from_millis(200) };
+}
+
 #[derive(Debug)]
 pub(super) struct Host {
     pub(super) name: NodeName,
     pub(super) target: Target,
     pub(super) labels: Labels,
-    /// `None` while none of our bots runs here.
+    /// `None` while na new bot runs here.
     pub(super) core: Option<Core>,
     /// `None` while no old bot runs here.
     pub(super) old_bot: Option<OldBot>,
@@ -192,7 +198,7 @@ pub(super) struct ProbeRequest {
 #[derive(Debug)]
 pub(super) enum Input {
     Wake,
-    /// A message between old bots and ours.
+    /// A message between old bots and new ones.
     V1(V1),
     /// A starved process may run again.
     Thaw,
@@ -347,8 +353,8 @@ impl World {
                 }
             }
             Input::Request { request, from } => {
+                let request_id = RequestId(host.next_request + 1);
                 host.next_request += 1;
-                let request_id = RequestId(host.next_request);
                 host.waiting.insert(request_id, from);
                 core.handle_request(request_id, request, now);
             }

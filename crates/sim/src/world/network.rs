@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    CallError, CallId, Exchange, Failure, KernelTiming, Note, Packets, ProbeId, ProbeReport,
-    Record, Request, RequestId, Response, Target, Time, Timing,
+    CallId, Exchange, Failure, KernelTiming, Note, Packets, ProbeId, ProbeReport, Record, Request,
+    RequestId, Response, Target, Time, Timing,
 };
 
 use super::cpu;
@@ -247,28 +247,24 @@ impl World {
     ) {
         let to = self.listening.get(target).copied();
         let old_bot = to.filter(|to| self.hosts[to.0].old_bot.is_some());
-        let request = match request {
-            Request::Exchange(exchange) => {
-                self.hosts[from.0].gossip_sent += exchange.packed_len() as u64;
-                match self.listening.get(target).copied() {
-                    Some(to) => Request::Exchange(self.translated(from, to, exchange)),
-                    None => Request::Exchange(exchange),
-                }
+        if let Request::Exchange(exchange) = &request {
+            self.hosts[from.0].gossip_sent += exchange.packed_len() as u64;
+        }
+        let request = match (request, to) {
+            (Request::Exchange(exchange), Some(to)) => {
+                Request::Exchange(self.translated(from, to, exchange))
             }
-            request => request,
+            (request, _) => request,
         };
         self.hosts[from.0].requests_sent += 1;
         self.spend(from, cpu::of_request(&request));
         self.hosts[from.0].open_calls.insert(call, to);
         let caller_run = self.hosts[from.0].run;
-        let failed = |failure: Failure| Input::Response {
-            call,
-            result: Err(CallError { failure, detail: failure.as_str().to_owned() }),
-            from: None,
-        };
+        let failed =
+            |failure: Failure| Input::Response { call, result: Err(failure.into()), from: None };
         self.schedule(self.now + timeout, from, failed(Failure::Timeout));
         if old_bot.is_some() {
-            return self.speak(from, call, target, peer, request);
+            return self.call_old_bot(from, call, target, peer, request);
         }
         let link = to.map_or(self.link, |to| self.way(from, to));
         if to.is_some_and(|to| !self.linked(from, to)) {
@@ -287,11 +283,8 @@ impl World {
                 let waiting = Waiting { caller: from, caller_run, call };
                 if link.duplicate > 0.0 && self.rng.f64() < link.duplicate {
                     let again = self.now + self.travel(link, DATA_RETRY);
-                    self.schedule(
-                        again,
-                        to,
-                        Input::Request { request: request.clone(), from: waiting },
-                    );
+                    let request = request.clone();
+                    self.schedule(again, to, Input::Request { request, from: waiting });
                 }
                 let at = self.now + self.travel(link, DATA_RETRY);
                 self.schedule(at, to, Input::Request { request, from: waiting });
@@ -322,11 +315,8 @@ impl World {
         if self.linked(from, caller) && self.hosts[caller.0].run == caller_run {
             let link = self.way(from, caller);
             let at = self.now + SERVICE_TIME + self.travel(link, DATA_RETRY);
-            self.schedule(
-                at,
-                caller,
-                Input::Response { call, result: Ok(response), from: Some(from) },
-            );
+            let result = Ok(response);
+            self.schedule(at, caller, Input::Response { call, result, from: Some(from) });
         }
     }
 }

@@ -1,25 +1,23 @@
-//! Old bots, and what our bots do for them by the rules of `canary_old_bots`.
+//! Old bots, and what new bots do for them by the rules of `canary_old_bots`.
 //! Messages of `mesh.v1` travel like all others.
 
-mod desk;
-mod original;
-mod ours;
+mod hosting;
+mod old_bot;
+mod tasks;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use canary_core::{Failure, NodeName, Record, Target, Time};
 use canary_old_bots::{JOIN_TIMEOUT, Sample};
 
-use desk::Came;
-pub(super) use original::OldBot;
-pub(super) use ours::Hosts;
+pub(super) use hosting::Hosts;
+pub use old_bot::OldBot;
+use tasks::Outcome;
 
 use super::host::Input;
 use super::{HostId, World};
 
-/// A message of `mesh.v1`, or the request by which our bots recognize each other.
+/// A message of `mesh.v1`, or the request by which new bots recognize each other.
 #[derive(Clone, Debug)]
 pub(super) enum Message {
     Identify,
@@ -34,8 +32,8 @@ pub(super) enum Message {
 #[derive(Clone, Debug)]
 pub(super) enum Reply {
     Empty,
-    Ours(Arc<Record>),
-    /// The bot does not speak our protocol.
+    NewBot(Arc<Record>),
+    /// The bot does not speak `mesh.v2`.
     Unimplemented,
     /// Its name, and the nodes that it knows.
     Joined(NodeName, Vec<(NodeName, Target)>),
@@ -50,14 +48,14 @@ pub(super) enum Then {
     Joined,
     Pinged(NodeName, u32),
     Measured(NodeName, Time),
-    /// A task of one of our bots waits for the answer with this number.
+    /// A task of a new bot waits for the answer with this number.
     Awaited(u64),
 }
 
 #[derive(Debug)]
 pub(super) enum V1 {
-    /// One of our bots checks its old bots.
-    Look,
+    /// A new bot checks its old bots.
+    Update,
     /// A loop of an old bot.
     Join,
     Measure,
@@ -95,7 +93,7 @@ impl V1 {
 
 /// Functions for tests and scenarios.
 impl World {
-    /// The same world. Our bots that start from now on host old bots.
+    /// The same world. New bots that start from now on host old bots.
     #[must_use]
     pub fn with_old_bots(mut self) -> Self {
         self.hosts_old_bots = true;
@@ -120,59 +118,22 @@ impl World {
         self.begin_loops(id);
     }
 
-    /// From now on, the loops of an old bot are stuck.
-    pub fn wedge_old_bot(&mut self, id: HostId) {
-        if let Some(old_bot) = &mut self.hosts[id.0].old_bot {
-            old_bot.stuck = true;
-        }
+    /// The old bot on a host.
+    ///
+    /// # Panics
+    ///
+    /// If none runs there.
+    pub fn old_bot(&self, id: HostId) -> &OldBot {
+        self.hosts[id.0].old_bot.as_ref().expect("an old bot runs on the host")
     }
 
-    /// All hosts with a running old bot.
-    pub fn old_bots(&self) -> impl Iterator<Item = HostId> + '_ {
-        let hosts = self.hosts.iter().enumerate();
-        hosts.filter(|(_, host)| host.old_bot.is_some()).map(|(index, _)| HostId(index))
-    }
-
-    /// Whether an old bot received a request during its own join. Then it hangs forever.
-    pub fn old_bot_died(&self, id: HostId) -> bool {
-        self.hosts[id.0].old_bot.as_ref().is_some_and(|old_bot| old_bot.died)
-    }
-
-    /// Sets how long an old bot takes to answer a request to join.
-    pub fn slow_old_bot(&mut self, id: HostId, joins_take: Duration) {
-        if let Some(old_bot) = &mut self.hosts[id.0].old_bot {
-            old_bot.joins_take = joins_take;
-        }
-    }
-
-    /// How many samples an old bot received, including repeated ones.
-    pub fn samples_sent_to_old_bot(&self, id: HostId) -> usize {
-        self.hosts[id.0].old_bot.as_ref().map_or(0, |old_bot| old_bot.samples_pushed)
-    }
-
-    /// How many requests to join an old bot received.
-    pub fn joins_at_old_bot(&self, id: HostId) -> usize {
-        self.hosts[id.0].old_bot.as_ref().map_or(0, |old_bot| old_bot.joins)
-    }
-
-    /// How many calls an old bot never answers.
-    pub fn held_by_old_bot(&self, id: HostId) -> usize {
-        self.hosts[id.0].old_bot.as_ref().map_or(0, |old_bot| old_bot.held)
-    }
-
-    /// The nodes that an old bot knows.
-    pub fn known_to_old_bot(&self, id: HostId) -> Vec<NodeName> {
-        let old_bot = self.hosts[id.0].old_bot.as_ref();
-        old_bot.map_or_else(Vec::new, |old_bot| old_bot.nodes.keys().cloned().collect())
-    }
-
-    /// The pairs for which an old bot has a sample, and when each was measured.
-    pub fn samples_of_old_bot(&self, id: HostId) -> BTreeMap<(NodeName, NodeName), u64> {
-        let old_bot = self.hosts[id.0].old_bot.as_ref();
-        let samples = old_bot.into_iter().flat_map(|old_bot| old_bot.samples.values());
-        samples
-            .map(|sample| ((sample.from().clone(), sample.to().clone()), sample.unix()))
-            .collect()
+    /// The same, to change its behaviour.
+    ///
+    /// # Panics
+    ///
+    /// If none runs there.
+    pub fn old_bot_mut(&mut self, id: HostId) -> &mut OldBot {
+        self.hosts[id.0].old_bot.as_mut().expect("an old bot runs on the host")
     }
 }
 
@@ -184,10 +145,10 @@ impl World {
         let (number, from_run) = (host.next_v1, host.run);
         host.open_v1.insert(number, then);
         let failed = |failure| Input::V1(V1::Answer { number, answer: Err(failure), from: None });
-        // Our bots end their calls themselves. The only exception is this one, which a socket would
+        // New bots end their calls themselves. The only exception is this one, which a socket would
         // end.
-        let is_ours = matches!(host.open_v1[&number], Then::Awaited(_));
-        if !is_ours || matches!(message, Message::Push(_)) {
+        let is_new_bot = matches!(host.open_v1[&number], Then::Awaited(_));
+        if !is_new_bot || matches!(message, Message::Push(_)) {
             self.schedule(self.now + JOIN_TIMEOUT, from, failed(Failure::Timeout));
         }
         let to = self.listening.get(target).copied();
@@ -224,7 +185,7 @@ impl World {
                 }
             }
             V1::Answer { number, answer, .. } => match self.hosts[id.0].open_v1.remove(&number) {
-                Some(Then::Awaited(number)) => self.came(id, number, Came::Answer(answer)),
+                Some(Then::Awaited(number)) => self.deliver(id, number, Outcome::Answer(answer)),
                 Some(then) => self.answered_old_bot(id, then, answer),
                 None => {}
             },
@@ -233,9 +194,9 @@ impl World {
                     run.is_some()
                         && run == self.listening.get(&target).map(|host| self.hosts[host.0].run)
                 });
-                self.came(id, number, Came::Over(same));
+                self.deliver(id, number, Outcome::Over(same));
             }
-            V1::Look => self.look_at_old_bots(id),
+            V1::Update => self.update_old_bots(id),
             V1::Join | V1::Measure | V1::Push | V1::Ping | V1::PingAgain(..) => {
                 self.loop_of_old_bot(id, input);
             }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use canary_core::{CheckKind, CheckReport, ExternalCheck, Failure, PlannedCheck};
 
 use super::host::Input;
-use super::{HostId, World};
+use super::{HostId, World, set_or_remove};
 
 /// How long a service takes to answer.
 const ANSWER_TIME: Duration = Duration::from_millis(2);
@@ -43,10 +43,7 @@ impl World {
 
     /// A service fails for a host in this way, or works again.
     pub fn fail_service(&mut self, id: HostId, check: &ExternalCheck, how: Option<Failure>) {
-        match how {
-            Some(how) => self.services.faults.insert((id, check.clone()), how),
-            None => self.services.faults.remove(&(id, check.clone())),
-        };
+        set_or_remove(&mut self.services.faults, (id, check.clone()), how);
     }
 
     /// All services work again for all hosts.

@@ -1,5 +1,5 @@
 //! Implements [`Network`] without sockets. The tasks of a bot that hosts old bots leave their
-//! requests to the world here, and find the results.
+//! actions for the world here, and find the outcomes.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Formatter};
@@ -48,7 +48,7 @@ impl Debug for Task {
 
 /// A request from a task to the world. If it has a number, the result is delivered by this number.
 #[derive(Debug)]
-pub(super) enum Wish {
+pub(super) enum Action {
     Call(u64, Target, Message),
     AskCore(u64, Request),
     Sleep(u64, Duration),
@@ -60,7 +60,7 @@ pub(super) enum Wish {
 
 /// The result of a request.
 #[derive(Debug)]
-pub(super) enum Came {
+pub(super) enum Outcome {
     Answer(Result<Reply, Failure>),
     Response(Response),
     /// The time is over. The value shows whether the state is unchanged.
@@ -71,19 +71,19 @@ pub(super) enum Came {
 struct State {
     now: Time,
     snapshot: Arc<Snapshot>,
-    wishes: Vec<Wish>,
+    actions: Vec<Action>,
     /// The results that tasks wait for; `None` until they arrive.
-    awaited: BTreeMap<u64, Option<Came>>,
+    awaited: BTreeMap<u64, Option<Outcome>>,
     next: u64,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Desk(Arc<Mutex<State>>);
+pub(super) struct Mailbox(Arc<Mutex<State>>);
 
-impl Desk {
+impl Mailbox {
     pub(super) fn new(snapshot: Snapshot, now: Time) -> Self {
         let snapshot = Arc::new(snapshot);
-        let state = State { now, snapshot, wishes: Vec::new(), awaited: BTreeMap::new(), next: 0 };
+        let state = State { now, snapshot, actions: Vec::new(), awaited: BTreeMap::new(), next: 0 };
         Self(Arc::new(Mutex::new(state)))
     }
 
@@ -97,15 +97,15 @@ impl Desk {
         (state.snapshot, state.now) = (Arc::new(snapshot), now);
     }
 
-    pub(super) fn take_wishes(&self) -> Vec<Wish> {
-        std::mem::take(&mut self.state().wishes)
+    pub(super) fn take_actions(&self) -> Vec<Action> {
+        std::mem::take(&mut self.state().actions)
     }
 
     /// Delivers a result. Returns whether a task still waits for it.
-    pub(super) fn deliver(&self, number: u64, came: Came) -> bool {
+    pub(super) fn deliver(&self, number: u64, outcome: Outcome) -> bool {
         let mut state = self.state();
         let place = state.awaited.get_mut(&number);
-        place.map(|place| *place = Some(came)).is_some()
+        place.map(|place| *place = Some(outcome)).is_some()
     }
 
     /// Whether a task still waits for the result with this number.
@@ -113,23 +113,23 @@ impl Desk {
         self.state().awaited.contains_key(&number)
     }
 
-    fn wish(&self, wish: Wish) {
-        self.state().wishes.push(wish);
+    fn request(&self, action: Action) {
+        self.state().actions.push(action);
     }
 
-    fn awaits(&self, wish: impl FnOnce(u64) -> Wish) -> Awaited {
+    fn awaits(&self, action: impl FnOnce(u64) -> Action) -> Awaited {
         let mut state = self.state();
         state.next += 1;
         let number = state.next;
         state.awaited.insert(number, None);
-        state.wishes.push(wish(number));
-        Awaited { desk: self.clone(), number }
+        state.actions.push(action(number));
+        Awaited { mailbox: self.clone(), number }
     }
 
     async fn call(&self, target: &Target, message: Message) -> Result<Reply, CallError> {
-        match self.awaits(|number| Wish::Call(number, target.clone(), message)).await {
-            Came::Answer(answer) => answer.map_err(failed),
-            Came::Response(_) | Came::Over(_) => unreachable!("calls are answered"),
+        match self.awaits(|number| Action::Call(number, target.clone(), message)).await {
+            Outcome::Answer(answer) => answer.map_err(CallError::from),
+            Outcome::Response(_) | Outcome::Over(_) => unreachable!("calls are answered"),
         }
     }
 
@@ -143,26 +143,26 @@ impl Desk {
 /// A future that is ready once its result was delivered.
 #[derive(Debug)]
 struct Awaited {
-    desk: Desk,
+    mailbox: Mailbox,
     number: u64,
 }
 
 impl Future for Awaited {
-    type Output = Came;
+    type Output = Outcome;
 
-    fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Came> {
-        let came = self.desk.state().awaited.get_mut(&self.number).and_then(Option::take);
-        came.map_or(Poll::Pending, Poll::Ready)
+    fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Outcome> {
+        let outcome = self.mailbox.state().awaited.get_mut(&self.number).and_then(Option::take);
+        outcome.map_or(Poll::Pending, Poll::Ready)
     }
 }
 
 impl Drop for Awaited {
     fn drop(&mut self) {
-        self.desk.state().awaited.remove(&self.number);
+        self.mailbox.state().awaited.remove(&self.number);
     }
 }
 
-impl Network for Desk {
+impl Network for Mailbox {
     type Connection = ();
 
     fn now(&self) -> Time {
@@ -174,43 +174,43 @@ impl Network for Desk {
     }
 
     fn send_event(&self, event: OldBotEvent) -> bool {
-        self.wish(Wish::SendEvent(event));
+        self.request(Action::SendEvent(event));
         true
     }
 
     fn publish(&self, pending: Vec<PendingJoin>) -> bool {
-        self.wish(Wish::Publish(pending));
+        self.request(Action::Publish(pending));
         true
     }
 
     fn found_stuck(&self, _: &Target, _: Option<&NodeName>, _: bool) {}
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.wish(Wish::Spawn(Task::new(async move {
+        self.request(Action::Spawn(Task::new(async move {
             task.await;
             Ended::Alone
         })));
     }
 
     async fn sleep(&self, pause: Duration) {
-        self.awaits(|number| Wish::Sleep(number, pause)).await;
+        self.awaits(|number| Action::Sleep(number, pause)).await;
     }
 
     async fn ask_core(&self, request: Request) -> Option<Response> {
-        match self.awaits(|number| Wish::AskCore(number, request)).await {
-            Came::Response(response) => Some(response),
-            Came::Answer(_) | Came::Over(_) => None,
+        match self.awaits(|number| Action::AskCore(number, request)).await {
+            Outcome::Response(response) => Some(response),
+            Outcome::Answer(_) | Outcome::Over(_) => None,
         }
     }
 
-    async fn ask_ours(&self, target: &Target, request: Request) -> Result<Response, Unanswered> {
+    async fn ask_v2(&self, target: &Target, request: Request) -> Result<Response, Unanswered> {
         match (self.call(target, Message::Identify).await?, request) {
-            (Reply::Ours(record), Request::Identify) => Ok(Response::Identify(record)),
+            (Reply::NewBot(record), Request::Identify) => Ok(Response::Identify(record)),
             (Reply::Unimplemented, _) => {
-                Err(Unanswered { unimplemented: true, call: failed(Failure::Protocol) })
+                Err(Unanswered { unimplemented: true, call: Failure::Protocol.into() })
             }
-            // One of our bots has just replaced an old bot. The core will ask again.
-            _ => Err(failed(Failure::Protocol).into()),
+            // A new bot has just replaced an old bot. The core will ask again.
+            _ => Err(CallError::from(Failure::Protocol).into()),
         }
     }
 
@@ -220,8 +220,8 @@ impl Network for Desk {
     }
 
     async fn settles(&self, target: &Target, pause: Duration) -> bool {
-        let settled = self.awaits(|number| Wish::Settle(number, target.clone(), pause));
-        matches!(settled.await, Came::Over(true))
+        let settled = self.awaits(|number| Action::Settle(number, target.clone(), pause));
+        matches!(settled.await, Outcome::Over(true))
     }
 
     async fn join(&self, (): (), target: &Target) -> Result<Admission, CallError> {
@@ -233,7 +233,7 @@ impl Network for Desk {
             Reply::NotUnique => {
                 Ok(Admission { is_unique: false, name: String::new(), nodes: Vec::new() })
             }
-            _ => Err(failed(Failure::Protocol)),
+            _ => Err(Failure::Protocol.into()),
         }
     }
 
@@ -257,8 +257,4 @@ impl Network for Desk {
         }
         self.call(target, Message::Push(samples.to_vec())).await.map(drop)
     }
-}
-
-pub(super) fn failed(failure: Failure) -> CallError {
-    CallError { failure, detail: failure.as_str().to_owned() }
 }

@@ -1,24 +1,24 @@
-//! One of our bots that hosts old bots: the code of `canary_old_bots` on simulated calls.
+//! A new bot that hosts old bots: the code of `canary_old_bots` on simulated calls.
 
 use std::sync::Arc;
 use std::task::Poll;
 
-use canary_core::{CallId, Failure, NodeName, Record, Request, Response, Snapshot, Target};
+use canary_core::{CallId, Failure, NodeName, Record, Request, Response, Snapshot, Target, Time};
 use canary_old_bots::{
     DiscoveredBy, Host, Hosting, JoinAttempts, OldBotEvent, UPDATE_INTERVAL, is_old_bot, record_for,
 };
 
-use super::desk::{Came, Desk, Ended, Task, Wish, failed};
+use super::tasks::{Action, Ended, Mailbox, Outcome, Task};
 use super::{Message, Reply, Then, V1};
 use crate::world::host::Input;
 use crate::world::{HostId, World};
 
-/// The state of one of our bots that hosts old bots.
+/// The state of a new bot that hosts old bots.
 #[derive(Debug)]
 pub(in crate::world) struct Hosts {
     hosting: Hosting,
-    host: Host<Desk>,
-    desk: Desk,
+    host: Host<Mailbox>,
+    mailbox: Mailbox,
     /// The running tasks, each with the call of the core that it serves, if there is one.
     tasks: Vec<(Option<CallId>, Task)>,
 }
@@ -44,30 +44,30 @@ impl Hosts {
 }
 
 impl World {
-    /// One of our bots starts to host old bots.
+    /// A new bot starts to host old bots.
     pub(in crate::world) fn begin_hosting(&mut self, id: HostId) {
         if self.hosts_old_bots
-            && let Some(snapshot) = self.snapshot_of(id)
+            && let Some(snapshot) = self.snapshot(id)
         {
             let joins = Arc::<JoinAttempts>::default();
-            let desk = Desk::new(snapshot, self.now);
-            let host = Host::new(desk.clone(), Arc::clone(&joins), true);
+            let mailbox = Mailbox::new(snapshot, self.now);
+            let host = Host::new(mailbox.clone(), Arc::clone(&joins), true);
             let hosting = Hosting::new(joins, self.config.probe_timeout, self.now);
-            self.hosts[id.0].hosting = Some(Hosts { hosting, host, desk, tasks: Vec::new() });
-            self.schedule(self.now + UPDATE_INTERVAL, id, Input::V1(V1::Look));
+            self.hosts[id.0].hosting = Some(Hosts { hosting, host, mailbox, tasks: Vec::new() });
+            self.schedule(self.now + UPDATE_INTERVAL, id, Input::V1(V1::Update));
         }
     }
 
-    pub(super) fn look_at_old_bots(&mut self, id: HostId) {
-        self.schedule(self.now + UPDATE_INTERVAL, id, Input::V1(V1::Look));
-        let (now, snapshot) = (self.now, self.snapshot_of(id));
-        if let (Some(own), Some(snapshot)) = (&mut self.hosts[id.0].hosting, snapshot) {
-            own.hosting.handle_timeout(&snapshot, now);
-        }
+    pub(super) fn update_old_bots(&mut self, id: HostId) {
+        self.schedule(self.now + UPDATE_INTERVAL, id, Input::V1(V1::Update));
+        self.call_hosting(id, Hosting::handle_timeout);
     }
 
-    fn snapshot_of(&self, id: HostId) -> Option<Snapshot> {
-        self.hosts[id.0].core.as_ref().map(|core| core.snapshot(self.now_of(id)))
+    /// Calls the hosting of a bot, if it hosts old bots, with the bot's snapshot and the time.
+    fn call_hosting(&mut self, id: HostId, call: impl FnOnce(&mut Hosting, &Snapshot, Time)) {
+        if let (Some(snapshot), Some(own)) = (self.snapshot(id), &mut self.hosts[id.0].hosting) {
+            call(&mut own.hosting, &snapshot, self.now);
+        }
     }
 
     pub(super) fn me(&self, id: HostId) -> (NodeName, Target) {
@@ -83,19 +83,16 @@ impl World {
         if self.hosts[id.0].old_bot.is_some() {
             return self.answer_of_old_bot(id, message);
         }
-        let (snapshot, now) = (self.snapshot_of(id)?, self.now);
+        let (snapshot, now) = (self.snapshot(id)?, self.now);
         let reporter: Arc<str> = self.hosts[from.0].name.as_str().into();
         let own = self.hosts[id.0].hosting.as_mut()?;
         let mut node_reported = |(name, target), discovered_by| {
-            let reporter = Arc::clone(&reporter);
-            own.hosting.handle_event(
-                OldBotEvent::Node { name, target, discovered_by, reporter },
-                &snapshot,
-                now,
-            );
+            let event =
+                OldBotEvent::Node { name, target, discovered_by, reporter: Arc::clone(&reporter) };
+            own.hosting.handle_event(event, &snapshot, now);
         };
         match message {
-            Message::Identify => return Some(Reply::Ours(Arc::clone(&snapshot.me))),
+            Message::Identify => return Some(Reply::NewBot(Arc::clone(&snapshot.me))),
             Message::Join(name, target) => {
                 let held = snapshot.member(&name).filter(|held| {
                     held.status.is_present()
@@ -125,86 +122,75 @@ impl World {
     }
 
     /// Delivers a result to the task that waits for it.
-    pub(super) fn came(&mut self, id: HostId, number: u64, came: Came) {
-        let desk = self.hosts[id.0].hosting.as_ref().map(|own| own.desk.clone());
-        if desk.is_some_and(|desk| desk.deliver(number, came)) {
+    pub(super) fn deliver(&mut self, id: HostId, number: u64, outcome: Outcome) {
+        let mailbox = self.hosts[id.0].hosting.as_ref().map(|own| own.mailbox.clone());
+        if mailbox.is_some_and(|mailbox| mailbox.deliver(number, outcome)) {
             self.poll_tasks(id);
         }
     }
 
     /// Runs the tasks of a bot until all of them wait.
     pub(super) fn poll_tasks(&mut self, id: HostId) {
-        while let Some(snapshot) = self.snapshot_of(id) {
+        while let Some(snapshot) = self.snapshot(id) {
             let now = self.now;
             let Some(own) = &mut self.hosts[id.0].hosting else { return };
-            own.desk.set(snapshot, now);
-            let (ended, wishes) = (own.poll_tasks(), own.desk.take_wishes());
-            if ended.is_empty() && wishes.is_empty() {
+            own.mailbox.set(snapshot, now);
+            let (ended, actions) = (own.poll_tasks(), own.mailbox.take_actions());
+            if ended.is_empty() && actions.is_empty() {
                 return;
             }
             for ended in ended {
                 self.ended(id, ended);
             }
-            for wish in wishes {
-                self.fulfil(id, wish);
+            for action in actions {
+                self.carry_out(id, action);
             }
         }
     }
 
     fn ended(&mut self, id: HostId, ended: Ended) {
-        let (now, snapshot) = (self.now, self.snapshot_of(id));
         match ended {
             Ended::Order(Some(done)) => {
-                if let (Some(own), Some(snapshot)) = (&mut self.hosts[id.0].hosting, snapshot) {
-                    own.hosting.handle_done(done, &snapshot, now);
-                }
+                self.call_hosting(id, |hosting, snapshot, now| {
+                    hosting.handle_done(done, snapshot, now);
+                });
             }
             Ended::Call(call, result) => {
-                self.schedule(now, id, Input::Response { call, result, from: None });
+                self.schedule(self.now, id, Input::Response { call, result, from: None });
             }
             Ended::Alone | Ended::Order(None) => {}
         }
     }
 
-    fn fulfil(&mut self, id: HostId, wish: Wish) {
+    fn carry_out(&mut self, id: HostId, action: Action) {
         let now = self.now;
-        match wish {
-            Wish::Call(number, target, message) => {
+        match action {
+            Action::Call(number, target, message) => {
                 self.call_v1(id, &target, message, Then::Awaited(number));
             }
-            Wish::AskCore(number, request) => {
-                let at = self.now_of(id);
-                let host = &mut self.hosts[id.0];
-                let request_id = host.next_request_id();
-                host.own.insert(request_id, number);
-                if let Some(core) = &mut host.core {
-                    core.handle_request(request_id, request, at);
-                }
-                self.drain(id);
+            Action::AskCore(number, request) => {
+                let request_id = self.hosts[id.0].next_request_id();
+                self.hosts[id.0].own.insert(request_id, number);
+                self.tell(id, |core, now| core.handle_request(request_id, request, now));
             }
-            Wish::Sleep(number, pause) => {
+            Action::Sleep(number, pause) => {
                 let over = V1::Over { number, listening: None };
                 self.schedule(now + pause, id, Input::V1(over));
             }
-            Wish::Settle(number, target, pause) => {
+            Action::Settle(number, target, pause) => {
                 let run = self.listening.get(&target).map(|host| self.hosts[host.0].run);
                 let over = V1::Over { number, listening: Some((target, run)) };
                 self.schedule(now + pause, id, Input::V1(over));
             }
-            Wish::SendEvent(event) => {
-                let snapshot = self.snapshot_of(id);
-                if let (Some(own), Some(snapshot)) = (&mut self.hosts[id.0].hosting, snapshot) {
-                    own.hosting.handle_event(event, &snapshot, now);
-                }
+            Action::SendEvent(event) => {
+                self.call_hosting(id, |hosting, snapshot, now| {
+                    hosting.handle_event(event, snapshot, now);
+                });
             }
-            Wish::Publish(pending) => {
-                let at = self.now_of(id);
-                if let Some(core) = &mut self.hosts[id.0].core {
-                    core.handle_pending(pending, at);
-                }
-                self.drain(id);
+            Action::Publish(pending) => {
+                self.tell(id, |core, now| core.handle_pending(pending, now));
             }
-            Wish::Spawn(task) => {
+            Action::Spawn(task) => {
                 if let Some(own) = &mut self.hosts[id.0].hosting {
                     own.tasks.push((None, task));
                 }
@@ -213,7 +199,7 @@ impl World {
     }
 
     /// Answers a call of the core in `mesh.v2` on behalf of an old bot.
-    pub(in crate::world) fn speak(
+    pub(in crate::world) fn call_old_bot(
         &mut self,
         id: HostId,
         call: CallId,
@@ -223,7 +209,7 @@ impl World {
     ) {
         let host = &mut self.hosts[id.0];
         let Some(own) = &mut host.hosting else {
-            let result = Err(failed(Failure::Protocol));
+            let result = Err(Failure::Protocol.into());
             return self.schedule(self.now, id, Input::Response { call, result, from: None });
         };
         let heartbeat = |peer: &Record| {
@@ -231,10 +217,9 @@ impl World {
             core.and_then(|core| core.heartbeat_of(peer.instance)).unwrap_or_default()
         };
         let peer = peer.map(|peer| (Arc::clone(&peer), heartbeat(&peer)));
-        let (speaker, target) = (own.host.clone(), target.clone());
-        let spoken =
-            async move { Ended::Call(call, speaker.call_peer(peer, &target, request).await) };
-        own.tasks.push((Some(call), Task::new(spoken)));
+        let (host, target) = (own.host.clone(), target.clone());
+        let called = async move { Ended::Call(call, host.call_peer(peer, &target, request).await) };
+        own.tasks.push((Some(call), Task::new(called)));
         self.poll_tasks(id);
     }
 
@@ -244,7 +229,7 @@ impl World {
         if let Some(own) = &mut host.hosting {
             own.tasks.retain(|(whose, _)| *whose != Some(call));
             host.open_v1.retain(|_, then| match then {
-                Then::Awaited(number) => own.desk.is_awaited(*number),
+                Then::Awaited(number) => own.mailbox.is_awaited(*number),
                 _ => true,
             });
         }
@@ -252,7 +237,7 @@ impl World {
 
     /// Delivers an answer of the bot's own core to a task.
     pub(in crate::world) fn own_answered(&mut self, id: HostId, number: u64, response: Response) {
-        self.came(id, number, Came::Response(response));
+        self.deliver(id, number, Outcome::Response(response));
     }
 
     /// The record of an old bot, as known to the bot that measures it.

@@ -1,5 +1,5 @@
-//! An old bot, as far as it matters to ours: its messages, their times, and
-//! the reasons why it hangs.
+//! The Go program, as far as it matters to new bots: its messages, their times, and the reasons
+//! why it hangs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,10 +22,10 @@ const PING_AGAIN: Duration = Duration::from_secs(5);
 const PINGS: u32 = 3;
 /// A process of the Go program.
 #[derive(Debug, Default)]
-pub(in crate::world) struct OldBot {
+pub struct OldBot {
     seeds: Vec<Target>,
     /// The nodes that it considers reachable.
-    pub(super) nodes: BTreeMap<NodeName, Target>,
+    pub nodes: BTreeMap<NodeName, Target>,
     pub(super) samples: BTreeMap<(NodeName, NodeName, i64), Sample>,
     joined: bool,
     /// Whether it waits for the answer to its own request to join.
@@ -35,23 +35,28 @@ pub(in crate::world) struct OldBot {
     joined_since: bool,
     /// Whether its own loops are stuck. Then it no longer answers requests to join and reports of
     /// nodes, but it answers everything else.
-    pub(super) stuck: bool,
+    pub stuck: bool,
     /// How long it takes to answer a request to join.
-    pub(super) joins_take: Duration,
-    /// Samples that were pushed to it.
-    pub(super) samples_pushed: usize,
+    pub joins_take: Duration,
+    /// Samples that were pushed to it, including repeated ones.
+    pub samples_pushed: usize,
     /// How many requests to join it received.
-    pub(super) joins: usize,
+    pub joins: usize,
     /// Calls that are never answered.
-    pub(super) held: usize,
+    pub held: usize,
     /// Whether it received a request during its own join, and hangs forever.
-    pub(super) died: bool,
+    pub died: bool,
 }
 
 impl OldBot {
     /// Creates a bot that knows no other node, and joins at the first of these that answers.
     pub(super) fn new(seeds: Vec<Target>) -> Self {
         Self { seeds, ..Self::default() }
+    }
+
+    /// The pairs for which it has a sample, and when each was measured.
+    pub fn pairs(&self) -> BTreeMap<(&NodeName, &NodeName), u64> {
+        self.samples.values().map(|sample| ((sample.from(), sample.to()), sample.unix())).collect()
     }
 
     fn runs(&self) -> bool {
@@ -104,7 +109,7 @@ impl World {
                 old_bot.discovered();
                 if !known.is_empty() && old_bot.nodes.insert(name.clone(), target.clone()).is_none()
                 {
-                    self.tell_others(id, &(name, target));
+                    self.report_node(id, &(name, target));
                 }
                 return Some(Reply::Joined(me, known));
             }
@@ -116,7 +121,7 @@ impl World {
             Message::Discover(name, target) => {
                 old_bot.discovered();
                 if name != me && old_bot.nodes.insert(name.clone(), target.clone()).is_none() {
-                    self.tell_others(id, &(name, target));
+                    self.report_node(id, &(name, target));
                 }
             }
             Message::Push(samples) => {
@@ -139,7 +144,7 @@ impl World {
         nodes
     }
 
-    fn tell_others(&mut self, id: HostId, news: &(NodeName, Target)) {
+    fn report_node(&mut self, id: HostId, news: &(NodeName, Target)) {
         let others = self.some_nodes(id, 3);
         for (_, target) in others.into_iter().filter(|(known, _)| *known != news.0).take(2) {
             let message = Message::Discover(news.0.clone(), news.1.clone());
