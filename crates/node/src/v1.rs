@@ -14,7 +14,7 @@ mod samples;
 mod server;
 
 pub(crate) use bridge::Bridge;
-pub(crate) use canary_old_bots::{is_old_bot, may_reach_old_bot};
+pub(crate) use canary_old_bots::{is_old_bot, may_reach_old_bot, outside_gossip};
 pub(crate) use network::{Host, Network};
 pub(crate) use server::{METHODS, OldBotService, PUSH_PATH, SHORT_BYTES_MAX};
 
@@ -44,12 +44,12 @@ pub(crate) async fn probe(
 /// The protocols that a bot uses with its peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
-    /// Our own protocol, and the Go program's with peers that support no other.
+    /// `mesh.v2`, and the Go program's with peers that support no other.
     #[default]
     Auto,
     /// Only the Go program's. Every peer is treated as an old bot.
     V1,
-    /// Only our own. Old bots cannot join.
+    /// Only `mesh.v2`. Old bots cannot join.
     V2,
 }
 
