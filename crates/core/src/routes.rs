@@ -264,29 +264,34 @@ impl Routes {
         }
     }
 
-    /// Orders the next trace.
+    /// Orders the next trace. Requests of people go first, then the survey. In a large mesh with a
+    /// broken link some pair always waits, so a survey that came last would never get its turn.
     pub(crate) fn trace_next(&mut self, cx: &mut Context) {
         let now = cx.now.time;
-        while let Some((_, slot)) = self.waiting.first().filter(|(at, _)| *at <= now) {
-            if now < self.next_at {
-                break;
-            }
-            self.waiting.cancel(slot);
-            self.trace(slot, cx);
-        }
         if self.current_survey(cx).is_none() {
             self.survey = None;
         }
-        while now >= self.next_at
-            && let Some(step) = self.survey.as_mut().and_then(Survey::next_step)
-        {
-            let member = cx.members.named(&step.target).and_then(|slot| cx.members.get(slot));
-            if let Some(member) = member.filter(|member| member.proven) {
-                let (peer, patience) = (Arc::clone(&member.record), patience(member));
-                self.order(peer, Some(step.flow), patience, UnderWay::Survey(step, now), cx);
+        while now >= self.next_at {
+            let due = self.waiting.first().filter(|(at, _)| *at <= now).map(|(_, slot)| slot);
+            let is_requested = due.is_some_and(|slot| self.requests.contains_key(&slot));
+            if !is_requested && let Some(step) = self.survey.as_mut().and_then(Survey::next_step) {
+                self.trace_step(step, cx);
+            } else if let Some(slot) = due {
+                self.waiting.cancel(slot);
+                self.trace(slot, cx);
+            } else {
+                break;
             }
         }
         self.schedule(cx);
+    }
+
+    fn trace_step(&mut self, step: Step, cx: &mut Context) {
+        let member = cx.members.named(&step.target).and_then(|slot| cx.members.get(slot));
+        if let Some(member) = member.filter(|member| member.proven) {
+            let (peer, patience) = (Arc::clone(&member.record), patience(member));
+            self.order(peer, Some(step.flow), patience, UnderWay::Survey(step, cx.now.time), cx);
+        }
     }
 
     fn order(

@@ -10,10 +10,10 @@ use crate::support::{Mock, World, admit, at, core, record, well};
 
 const FAULT_FROM: u64 = 40_000;
 
-/// The network between the bot and `node-1`: whether a source port fails at a time.
+/// The network between the bot and all nodes but the first two: whether a source port fails at a time.
 type Fails = fn(u16, u64) -> bool;
 
-/// A bot with three members, and the attempts that it has ordered.
+/// A bot with some members, and the attempts that it has ordered.
 struct Lab {
     core: Core,
     /// The time and the number of ports of each burst.
@@ -24,8 +24,12 @@ struct Lab {
 
 impl Lab {
     fn new() -> Self {
+        Self::with(3)
+    }
+
+    fn with(members: usize) -> Self {
         let mut core = core(Config::default()).with_routes();
-        (0..3).for_each(|number| admit(&mut core, &record(&format!("node-{number}")), at(0)));
+        (0..members).for_each(|number| admit(&mut core, &record(&format!("node-{number}")), at(0)));
         let mut lab = Self { core, bursts: Vec::new(), port: 40_000 };
         lab.run((0, FAULT_FROM), |_, _| false);
         lab
@@ -39,7 +43,7 @@ impl Lab {
             Flow { source_port, target: "10.0.0.1:8081".parse().unwrap() }
         };
         let mut world = World::new(|output: &Output, now| match output {
-            Output::Probe { peer, .. } if peer.name.as_str() == "node-1" => {
+            Output::Probe { peer, .. } if !["node-0", "node-1"].contains(&peer.name.as_str()) => {
                 let flow = flow(0);
                 if fails(flow.source_port, now) { Mock::Timeout(flow) } else { well(output) }
             }
@@ -92,6 +96,14 @@ fn ports_that_fail_every_time_are_counted_traced_and_published_until_the_repair(
 }
 
 #[test]
+fn working_ports_are_traced_although_other_pairs_fail_all_the_time() {
+    let mut lab = Lab::with(60);
+    lab.run((FAULT_FROM, 70_000), |port, _| fastrand::Rng::with_seed(port.into()).bool());
+    let (_, traces) = lab.published(70_000);
+    assert!(traces.iter().any(Trace::has_arrived), "{traces:#?}");
+}
+
+#[test]
 fn other_faults_cost_few_attempts_and_are_no_broken_link() {
     // The fault, and the most attempts that it may cause in two minutes.
     let table: [(&str, Fails, usize); 5] = [
@@ -120,7 +132,7 @@ fn a_cut_of_the_whole_way_is_not_taken_for_the_broken_link_from_before() {
     lab.run((FAULT_FROM, 100_500), |port, _| port % 4 == 0);
     lab.run((100_500, 104_500), |_, _| true);
     let snapshot = lab.core.snapshot(at(104_500));
-    let pair = &snapshot.member(&"node-1".parse().unwrap()).unwrap().pair;
+    let pair = &snapshot.member(&"node-2".parse().unwrap()).unwrap().pair;
     assert_eq!((pair.failing_since().is_some(), pair.note()), (true, None));
     lab.run((104_500, 140_000), |_, _| true);
     assert_eq!(lab.published(140_000).0, []);
