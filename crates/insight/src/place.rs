@@ -21,6 +21,9 @@ const ELSEWHERE_ONE_IN: usize = 4;
 /// The share of failing traces through a router that must end there, beyond those that seem to by
 /// chance. If a parallel link is broken, about half of the connections fail on the way back instead.
 const ENDING_MIN: f64 = 0.3;
+/// If some traces get past a router, at least this many must avoid a link after it. Fewer often miss
+/// one of four links by chance.
+const AVOIDING_MIN: usize = 8;
 
 /// A trace that did not arrive.
 #[derive(Debug)]
@@ -134,14 +137,19 @@ impl Traces {
         }
         let is_partial = self.failing.iter().any(|failed| failed.trace.others_work);
         // If all ports fail, a trace that gets further shows that a router only did not answer.
+        // Routers that limit their answers rarely answer the same trace, so earlier traces count too.
+        let earlier = self.earlier().filter(|_| !is_partial);
+        let on_the_way: BTreeSet<_> = earlier.flat_map(|trace| before_any(trace, &ends)).collect();
         let is_passed = |router: IpAddr| {
-            let others = ends.iter().filter(|(other, _)| **other != router);
-            others.flat_map(|(_, ending)| ending).any(|failed| passes(&failed.trace, router))
+            let mut others =
+                ends.iter().filter(|(other, _)| **other != router).flat_map(|end| end.1);
+            on_the_way.contains(&router) || others.any(|failed| passes(&failed.trace, router))
         };
         let candidates = ends.iter().filter(|(router, _)| is_partial || !is_passed(**router));
         let (router, ending) = candidates.max_by_key(|(_, ending)| ending.len())?;
         let is_on_route = |other: IpAddr, theirs: &[&Failed]| {
-            ending.iter().any(|failed| passes(&failed.trace, other))
+            on_the_way.contains(&other)
+                || ending.iter().any(|failed| passes(&failed.trace, other))
                 || theirs.iter().any(|failed| passes(&failed.trace, *router))
         };
         let elsewhere =
@@ -161,9 +169,14 @@ impl Traces {
         is_agreed.then_some(Place { fate, evidence })
     }
 
+    /// The traces that arrived before the fault, with ports that fail now.
+    fn earlier(&self) -> impl Iterator<Item = &Trace> + Clone {
+        self.failing.iter().filter_map(|failed| failed.before.as_ref())
+    }
+
     /// The traces that arrived, during the fault or before it.
     fn arrived(&self) -> impl Iterator<Item = &Trace> + Clone {
-        self.working.iter().chain(self.failing.iter().filter_map(|failed| failed.before.as_ref()))
+        self.working.iter().chain(self.earlier())
     }
 
     /// Whether more failing traces end at a router than by chance. Traces that arrive show how often
@@ -197,7 +210,14 @@ impl Traces {
     fn next(&self, router: IpAddr, ending: &[&Failed]) -> String {
         let before =
             next_routers(ending.iter().filter_map(|failed| failed.before.as_ref()), router);
-        let is_avoided = |next: &IpAddr| !self.working.iter().any(|trace| passes(trace, *next));
+        // A trace also seems to end here if the answers of the later routers are lost.
+        let present = self.working.iter().chain(self.failing.iter().map(|failed| &failed.trace));
+        let goes_on = |trace: &&Trace| matches!(next_router(trace, router), Next::Router(_));
+        let further = present.clone().filter(goes_on).count();
+        let is_avoided = |next: &IpAddr| {
+            (further == 0 || further >= AVOIDING_MIN)
+                && !present.clone().any(|trace| passes(trace, *next))
+        };
         let before: BTreeSet<_> = before.into_iter().filter(is_avoided).collect();
         let remaining = next_routers(self.working.iter(), router);
         match (addresses(&before), self.working.len()) {
@@ -224,6 +244,12 @@ fn last_router(trace: &Trace) -> Option<IpAddr> {
 
 fn passes(trace: &Trace, router: IpAddr) -> bool {
     trace.hops.iter().flatten().any(|hop| hop.address == router)
+}
+
+/// The routers that a trace passes before the last one at which other traces end.
+fn before_any(trace: &Trace, ends: &BTreeMap<IpAddr, Vec<&Failed>>) -> Vec<IpAddr> {
+    let routers = trace.hops.iter().flatten().rev().map(|hop| hop.address);
+    routers.skip_while(|router| !ends.contains_key(router)).skip(1).collect()
 }
 
 /// The routers that follow one router in these traces.

@@ -52,13 +52,15 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
     let thrice = |traces: &[Trace]| vec![traces.to_vec(); 3];
     let before = |routers: &[u8]| trace(1, routers, TraceEnd::Reached);
     #[rustfmt::skip]
-    let table: [(_, Vec<Vec<Trace>>, _); 10] = [
+    let table: [(_, Vec<Vec<Trace>>, _); 11] = [
         ("three agree", thrice(&[ends(&[1])]), Some("the 3 failing paths that were traced end after 10.4.0.1")),
         ("two are too few", each(&[ends(&[1]), ends(&[1])]), None),
         ("they end on different routes", each(&[ends(&[1]), ends(&[1]), ends(&[2]), ends(&[2])]), None),
         ("the last router did not answer one", each(&[ends(&[1, 2]), ends(&[1, 2]), ends(&[1, 2]), ends(&[1])]),
             Some("3 of 4 failing paths that were traced end after 10.4.0.2")),
         ("the last router answered only one", each(&[ends(&[1]), ends(&[1]), ends(&[1]), ends(&[1, 2])]), None),
+        ("routers of the same route answered others", [thrice(&[ends(&[0, 0, 3])]), vec![vec![before(&[1, 2, 3, 4]), ends(&[1]), ends(&[0, 2])]]].concat(),
+            Some("3 of 5 failing paths that were traced end after 10.4.0.3")),
         ("the same ports arrived before", thrice(&[before(&[1, 2, 3]), ends(&[1])]),
             Some("the 3 failing paths that were traced end after 10.4.0.1, and went on to 10.4.0.2 before")),
         ("the later routers never answer", thrice(&[before(&[1, 0, 0]), ends(&[1])]), None),
@@ -80,20 +82,30 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
     }
 }
 
-#[test]
-fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fail() {
-    let failing = |port, routers: &[u8]| Trace {
-        others_work: true,
-        ..trace(port, routers, TraceEnd::Silent)
-    };
-    let working = |port, link| trace(port, &[1, link, 3], TraceEnd::Reached);
-    // The answer to port 3 is lost on the way back. Port 1 worked before.
-    let mut traces = vec![vec![failing(2, &[1]), failing(3, &[1, 5, 3]), working(4, 5)]; 3];
+/// A trace with ports that fail every time.
+fn failing(port: u16, routers: &[u8]) -> Trace {
+    Trace { others_work: true, ..trace(port, routers, TraceEnd::Silent) }
+}
+
+fn working(port: u16, link: u8) -> Trace {
+    trace(port, &[1, link, 3], TraceEnd::Reached)
+}
+
+/// The incident of a broken link, of which each source has these traces. Port 1 of the first
+/// source worked before, by link 9.
+fn broken_link(traces: &[Trace]) -> Incident {
+    let mut traces = vec![[&[failing(2, &[1])], traces].concat(); 4];
     traces[0].extend([working(1, 9), failing(1, &[1])]);
-    let incident = incident(traces, |lab| {
+    incident(traces, |lab| {
         let share = PortShare { tried: 16, failed: 2 };
         lab.failing_ports.extend(crossing().map(|pair| (pair, share)));
-    });
+    })
+}
+
+#[test]
+fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fail() {
+    // The answer to port 3 is lost on the way back.
+    let incident = broken_link(&[failing(3, &[1, 5, 3]), working(4, 5)]);
     let (head, tail) = incident.summary.split_once(" since ").unwrap();
     let (from, to) = ("zone=0 (4 nodes)", "zone=1 (4 nodes)");
     assert_eq!(
@@ -106,7 +118,20 @@ fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fai
         ),
         "{tail}"
     );
-    let traced = "4 of 7 failing paths that were traced end after 10.4.0.1";
-    let expected = format!("{traced}; the 3 that work avoid 10.4.0.9, which came next before");
+    let traced = "5 of 9 failing paths that were traced end after 10.4.0.1";
+    let expected = format!("{traced}; the 4 that work avoid 10.4.0.9, which came next before");
     assert_eq!(place(&incident), Some(&*expected));
+}
+
+#[test]
+fn a_link_is_named_only_if_many_traces_get_further_and_none_takes_it() {
+    let table = [
+        ("few traces get further", vec![working(4, 5)]),
+        ("failing traces take it", vec![failing(3, &[1, 9, 3]), working(4, 5)]),
+    ];
+    for (name, traces) in table {
+        let incident = broken_link(&traces);
+        let place = place(&incident).unwrap();
+        assert!(place.ends_with("10.4.0.1; paths that work go on to 10.4.0.5"), "{name}: {place}");
+    }
 }
