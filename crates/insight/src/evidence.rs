@@ -6,7 +6,7 @@ use std::time::Duration;
 use canary_core::{Failure, Note, Time};
 use fixedbitset::FixedBitSet;
 
-use crate::limits::{ALIVE_AFTER, ATTEMPT, CAUSES_MAX, HOLD, PROPAGATION, TOGETHER};
+use crate::limits::{ALIVE_AFTER, ATTEMPT, BROKEN_STREAK, CAUSES_MAX, HOLD, PROPAGATION, TOGETHER};
 use crate::loss_chances::Chances;
 use crate::matrix::{Failing, Index, Matrix, Node, Recovered, attempts};
 use crate::quality::{Quality, Slow};
@@ -48,6 +48,9 @@ const ALL_LOSE: f64 = 0.5;
 /// Evidence of packet loss from a pair that failed for a moment, in nats. If more than one pair in
 /// four did, the mean exceeds [`ALL_LOSE`].
 const FLICKERS: f64 = 2.0;
+/// A node is unsteady if its connections with more than one in this many nodes fail for moments. A
+/// broken link between two zones affects only the pairs of these zones.
+const UNSTEADY_ONE_IN: usize = 10;
 /// Weight of an answered attempt against a path on which every fourth attempt fails, in nats.
 const ANSWERED: f64 = 0.3;
 /// A problem can only be general if there are more bad pairs than this.
@@ -292,7 +295,8 @@ impl<'a> Evidence<'a> {
                             .unsteady
                             .get(failing.target)
                             .is_some_and(|pair| pair.weight() > 0.0);
-                    let by_chance = if loses { FAILS_BY_LOSS } else { self.by_chance };
+                    let is_chance = loses && streak < BROKEN_STREAK;
+                    let by_chance = if is_chance { FAILS_BY_LOSS } else { self.by_chance };
                     let weight =
                         f64::from(streak.min(STREAK_MAX)) * (FAILS_UNDER_CAUSE / by_chance).ln();
                     let (first, kind) = (Some(failing.first), Some(failing.kind));
@@ -518,6 +522,17 @@ impl<'a> Evidence<'a> {
         self.matrix
             .node(index)
             .is_some_and(|node| node.is_heard && began.is_none_or(|began| is_late(began, node)))
+    }
+
+    /// Whether connections of a node with several others fail for moments, in either direction.
+    pub(crate) fn is_unsteady(&self, index: Index) -> bool {
+        let flickers = |source: Index, target: Index| {
+            let pairs = self.matrix.node(source).map(|node| &node.row_data.unsteady);
+            pairs.and_then(|pairs| pairs.get(target as u32)).is_some_and(Unsteady::flickers)
+        };
+        let others = self.present.ones();
+        let others = others.filter(|other| flickers(index, *other) || flickers(*other, index));
+        others.count() > (self.present.count_ones(..) / UNSTEADY_ONE_IN).max(1)
     }
 
     /// The price of naming one of all nodes, in nats.

@@ -125,6 +125,14 @@ impl Facts<'_> {
         matches!(self.found.cause, Cause::Path { .. })
     }
 
+    /// Whether it is a failing path, and other connections of one of its ends fail for moments.
+    fn is_path_of_unsteady_node(&self) -> bool {
+        let Cause::Path { from, to, .. } = self.found.cause else { return false };
+        self.evidence.layer == Layer::Failing
+            && !self.is_clear()
+            && [from, to].into_iter().any(|end| self.evidence.is_unsteady(end))
+    }
+
     /// Whether the failures alone show the cause, so that no other result can contradict it.
     fn is_clear(&self) -> bool {
         match (self.evidence.layer, &self.found.cause) {

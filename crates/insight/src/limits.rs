@@ -69,6 +69,9 @@ pub(crate) const HOLD: Duration = Duration::from_secs(4);
 /// A cause that may be intermittent, or that blames other nodes from second to second, must last
 /// this many times as long before it is stated.
 pub(crate) const UNSETTLED_FACTOR: u32 = 3;
+/// A pair that has failed this many times in a row is broken, even if other pairs lose connections.
+/// If half of all attempts fail, one pair in a billion does this by chance.
+pub(crate) const BROKEN_STREAK: u8 = 30;
 /// If this share of the attempts to connect fails, users notice it more than lost packets, so it is
 /// critical. On a link that loses 15 % of its packets, one attempt in twenty fails.
 pub(crate) const FAILS_OFTEN: f64 = 0.15;

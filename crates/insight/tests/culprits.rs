@@ -262,3 +262,26 @@ fn the_evidence_says_why_the_confidence_is_not_high() {
         assert_eq!(named.collect::<Vec<_>>(), reasons, "{incident:?}");
     }
 }
+
+#[test]
+fn among_pairs_that_fail_at_times_a_path_is_named_only_if_it_keeps_failing() {
+    let paths = |report: &Report| {
+        let opened = report.events.iter().map(|event| &event.incident);
+        let paths = opened.filter(|incident| incident.kind == Kind::PathFailing);
+        paths.map(|incident| incident.culprit.to_string()).collect::<Vec<_>>()
+    };
+    // The path fails from the start, or after it has failed at times like the others.
+    for seconds_before in [0, 20] {
+        let (mut lab, mut insight) = settled(30, 6);
+        lab.measured_every = 3;
+        for (one, other) in (0..5).flat_map(|one| (5..10).map(move |other| (one, other))) {
+            lab.half.extend([(one, other), (other, one)]);
+        }
+        watch(&mut lab, &mut insight, seconds_before);
+        lab.failing.insert((1, 6, Failure::Timeout));
+        let report = watch(&mut lab, &mut insight, 60);
+        assert_eq!(paths(&report), [""; 0], "{seconds_before}");
+        let report = watch(&mut lab, &mut insight, 45);
+        assert_eq!(paths(&report), ["host-0001 -> host-0006"], "{seconds_before}");
+    }
+}

@@ -9,7 +9,7 @@ use crate::cause::Cause;
 use crate::evidence::{Evidence, Layer};
 use crate::finding::Finding;
 use crate::limits::{
-    ATTEMPT, HOLD, HOLD_QUALITY, PROPAGATION, RESULTS_MISSING_MAX, UNSETTLED_FACTOR,
+    ATTEMPT, BROKEN_STREAK, HOLD, HOLD_QUALITY, PROPAGATION, RESULTS_MISSING_MAX, UNSETTLED_FACTOR,
 };
 
 /// A reason to wait, when it applies, and for how long.
@@ -43,6 +43,12 @@ const LASTING: &[Reason] = &[
     Reason(
         |facts| !facts.is_clear() && facts.is_path() && facts.summary.note == Some(Note::Accepted),
         |facts| until_known((facts.evidence.matrix.pair_interval() + ATTEMPT) * 2),
+    ),
+    // If one of several parallel links is broken, some of the many pairs that use it always fail
+    // several times in a row.
+    Reason(
+        |facts| facts.is_path_of_unsteady_node(),
+        |facts| facts.evidence.matrix.pair_interval() * u32::from(BROKEN_STREAK),
     ),
     // Many results are missing. After this time the cause is stated without them.
     Reason(|facts| !facts.is_known(), |_| RESULTS_MISSING_MAX),
