@@ -3,16 +3,16 @@
 
 use std::time::Duration;
 
-use canary_core::{Config, ExternalCheck, Failure};
+use canary_core::{ExternalCheck, Failure};
 use canary_insight::Kind;
 
 use super::expect::{Act, Expect, Fault};
+use super::faults::{self, DOWN};
 use super::{Blame, Judge, Mesh, Outcome, play};
 use crate::world::HostId;
 
 /// The kind of all incidents about checks.
 const CHECK: &[Kind] = &[Kind::TargetUnanswered];
-const DOWN: &[Kind] = &[Kind::BotDown, Kind::NodeUnreachable, Kind::HostCutOff];
 
 const NAME_SERVERS: [&str; 2] = ["name-server:10.0.0.2", "name-server:10.0.0.3"];
 const NAME: &str = "dns:db.example";
@@ -106,21 +106,8 @@ fn repair(mesh: &mut Mesh, expect: &mut Expect) {
 }
 
 const fn fault(name: &'static str, act: Act) -> Fault {
-    Fault {
-        name,
-        nodes_min: 5,
-        nodes_max: usize::MAX,
-        causes: 1,
-        needs_warmth: false,
-        turns: TURNS,
-        is_long: false,
-        // The bots keep their checks.
-        lasts: true,
-        config: Config::default,
-        choose,
-        act,
-        repair,
-    }
+    // The bots keep their checks after the repair.
+    Fault { turns: TURNS, lasts: true, ..faults::fault(name, choose, act, repair) }
 }
 
 const fn with_causes(causes: usize, fault: Fault) -> Fault {

@@ -12,7 +12,7 @@ use super::expect::{Act, Expect, Fault};
 use super::{Blame, Mesh};
 use crate::world::{HostId, Link, Starvation, target_of};
 
-const DOWN: &[Kind] = &[Kind::BotDown, Kind::NodeUnreachable, Kind::HostCutOff];
+pub(super) const DOWN: &[Kind] = &[Kind::BotDown, Kind::NodeUnreachable, Kind::HostCutOff];
 const OUTBOUND: &[Kind] = &[Kind::OutboundBroken];
 const INBOUND: &[Kind] = &[Kind::InboundBroken];
 /// Connections are rejected in both directions, so the row is silent as well.
@@ -152,7 +152,7 @@ const fn lossy() -> Link {
     Link { delay: Duration::from_micros(500), loss: 0.15, ..slow() }
 }
 
-const fn fault(name: &'static str, choose: Act, act: Act, repair: Act) -> Fault {
+pub(super) const fn fault(name: &'static str, choose: Act, act: Act, repair: Act) -> Fault {
     Fault {
         name,
         nodes_min: 5,
@@ -559,6 +559,7 @@ pub const ALL: &[Fault] = &[
             start_again(mesh, expect);
         },
     )),
+    routers::LINK_AND_PATH,
     double(fault(
         "egress and crash",
         two,

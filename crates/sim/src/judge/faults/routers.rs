@@ -1,8 +1,10 @@
 //! Faults of the routers of a zone. The bots must name the place, too.
 
+use std::time::Duration;
+
 use canary_insight::Kind;
 
-use super::{CUT, Expect, Fault, each_pair, fault, join_groups, warm, zone};
+use super::{CUT, Expect, Fault, PATH, double, each_pair, fault, join_groups, warm, zone};
 use crate::judge::Mesh;
 use crate::judge::wording::PARALLEL_LINK;
 use crate::world::{PARALLEL_LINKS, Router, Wire};
@@ -119,6 +121,21 @@ pub(super) const LINK_FEW_ANSWERS: Fault = warm(fault(
     |mesh, expect| break_link(mesh, expect, &[true]),
     repair,
 ));
+
+/// Other pairs of the zone fail several times in a row by chance, so the path takes long.
+pub(super) const LINK_AND_PATH: Fault = double(warm(fault(
+    "one link of four broken, and a path cut",
+    zone,
+    |mesh, expect| {
+        broken_link(mesh, expect);
+        expect.chosen = vec![expect.groups.0[0], expect.groups.1[0]];
+        let (a, b) = expect.path();
+        mesh.world.cut(a, b, true);
+        expect.blame_path(PATH);
+        mesh.run(Duration::from_secs(80));
+    },
+    repair,
+)));
 
 pub(super) const DEAD_HOP: Fault = fault("dead hop", zone, dead_hop, repair);
 
