@@ -123,7 +123,7 @@ pub(crate) struct Evidence<'a> {
     /// Nodes whose rows are evidence.
     pub(crate) witnesses: FixedBitSet,
     /// Nodes whose rows or columns lose packets. Only [`Layer::Failing`] uses it.
-    pub(crate) lossy: FixedBitSet,
+    lossy: FixedBitSet,
     /// Probability that a pair fails by chance. Only [`Layer::Failing`] uses it.
     by_chance: f64,
     /// How often frames report a loss. Only [`Layer::LowLoss`] uses it.

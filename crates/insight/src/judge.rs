@@ -22,8 +22,6 @@ use crate::words::Case;
 mod confidence;
 mod wait;
 
-pub(crate) use wait::wait_for_lossy_paths;
-
 /// The input of the rules about the confidence and the waiting time of a finding.
 struct Facts<'a> {
     found: &'a ScoredCause,

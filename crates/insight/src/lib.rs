@@ -207,7 +207,6 @@ impl Insight {
                 worse.append(&mut unstated);
             }
             if layer == Layer::Failing {
-                judge::wait_for_lossy_paths(&mut found, &evidence);
                 let causes = found.iter().filter_map(|finding| finding.cause.clone());
                 found_failing =
                     causes.map(|(_, cause)| (cause.clone(), cause.block(&evidence))).collect();

@@ -224,7 +224,7 @@ fn the_survivors_are_not_blamed_when_most_nodes_die() {
 #[test]
 fn the_evidence_says_why_the_confidence_is_not_high() {
     type Break = fn(&mut Lab);
-    let cases: [(usize, Break, Confidence, &[&str]); 3] = [
+    let cases: [(usize, Break, Confidence, &[&str]); 4] = [
         // One host has not measured the dead one since. Broken paths from the others do not explain
         // why nothing arrives from it.
         (
@@ -250,6 +250,12 @@ fn the_evidence_says_why_the_confidence_is_not_high() {
             &[
                 "medium confidence: no results arrive from one side, so its nodes may be down instead",
             ],
+        ),
+        (
+            12,
+            |lab| (1..12).for_each(|host| lab.lose(host, Failure::Refused)),
+            Confidence::Medium,
+            &["medium confidence: connections are refused, so all other nodes may be down instead"],
         ),
     ];
     for (nodes, breaks, confidence, reasons) in cases {
@@ -284,4 +290,18 @@ fn among_pairs_that_fail_at_times_a_path_is_named_only_if_it_keeps_failing() {
         let report = watch(&mut lab, &mut insight, 45);
         assert_eq!(paths(&report), ["host-0001 -> host-0006"], "{seconds_before}");
     }
+}
+
+#[test]
+fn a_path_is_named_late_and_with_low_confidence_if_most_rows_are_missing() {
+    let (mut lab, mut insight) = settled(12, 0);
+    // The missing rows would show that only one node reaches the host.
+    lab.late.extend(2..12);
+    lab.failing.extend([0].into_iter().chain(3..12).map(|host| (host, 2, Failure::Timeout)));
+    assert_eq!(watch(&mut lab, &mut insight, 100).open.len(), 0);
+    let report = watch(&mut lab, &mut insight, 30);
+    let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
+    let why = "low confidence: the results of many nodes are missing";
+    let reasons = incident.evidence.iter().filter(|text| text.contains("confidence"));
+    assert_eq!(reasons.collect::<Vec<_>>(), [why], "{incident:?}");
 }

@@ -7,7 +7,7 @@ mod support;
 use std::ops::Range;
 
 use canary_core::{Failure, Note};
-use canary_insight::{Change, Insight, Kind};
+use canary_insight::{Change, Insight, Kind, Subkind};
 use support::{Lab, watch};
 
 /// Drops packets larger than 1,400 bytes from the hosts in `from` to those in `to`.
@@ -132,4 +132,18 @@ fn a_node_is_no_longer_blamed_once_only_one_path_to_it_fails() {
         let [incident] = &report.open[..] else { panic!("{nodes} {is_large}: {:?}", report.open) };
         assert_eq!(incident.kind, Kind::PathFailing, "{nodes} {is_large}: {}", report.verdict);
     }
+}
+
+#[test]
+fn a_path_that_accepts_connections_is_not_blamed_before_large_packets_are_tried() {
+    let (mut lab, mut insight) = (Lab::new(8, 0), Insight::new());
+    lab.measured_every = 3;
+    watch(&mut lab, &mut insight, 5);
+    lab.failing.insert((1, 4, Failure::Timeout));
+    lab.notes.insert((1, 4), Note::Accepted);
+    watch(&mut lab, &mut insight, 15);
+    lose_large(&mut lab, 1..2, 4..5);
+    let report = watch(&mut lab, &mut insight, 30);
+    let [event] = &report.events[..] else { panic!("{:#?}", report.events) };
+    assert_eq!(event.incident.subkind, Some(Subkind::LargePacketsLost));
 }

@@ -14,28 +14,34 @@ struct Reason {
     applies: fn(&Facts<'_>) -> bool,
 }
 
-/// The confidence is high, unless one of these reasons applies.
+/// The confidence is high, unless one of these reasons applies. Each comment names a fault in which
+/// the culprit may be wrong.
 const REASONS: &[Reason] = &[
+    // In a mesh of two, either node may be the broken one.
     Reason {
         confidence_max: Confidence::Low,
         why: "another cause explains the failures almost as well",
         applies: |facts| facts.found.margin < 2.0,
     },
+    // If most rows do not arrive, a node that few bots reach looks like one failing path.
     Reason {
         confidence_max: Confidence::Low,
         why: "the results of many nodes are missing",
         applies: |facts| !facts.is_known(),
     },
+    // The lossy uplink of one node may look like that of its small zone.
     Reason {
         confidence_max: Confidence::Medium,
         why: "another cause is possible, but less likely",
         applies: |facts| facts.found.margin < 4.0,
     },
+    // If pairs are measured rarely, a part of a cut may look like a path of its own.
     Reason {
         confidence_max: Confidence::Medium,
         why: "only few measurements show it",
         applies: |facts| facts.found.score.value < 8.0,
     },
+    // Hosts that lose power together look like a cut.
     Reason {
         confidence_max: Confidence::Medium,
         why: "no results arrive from one side, so its nodes may be down instead",
@@ -43,6 +49,7 @@ const REASONS: &[Reason] = &[
             facts.kind == Kind::Partition && facts.block.silent_side(facts.evidence).is_some()
         },
     },
+    // If all other bots crash, the last one sees the same as if a firewall rejected it.
     Reason {
         confidence_max: Confidence::Medium,
         why: "connections are refused, so all other nodes may be down instead",

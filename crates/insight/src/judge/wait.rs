@@ -5,41 +5,35 @@ use std::time::Duration;
 use canary_core::Note;
 
 use super::Facts;
-use crate::cause::Cause;
-use crate::evidence::{Evidence, Layer};
-use crate::finding::Finding;
-use crate::limits::{
-    ATTEMPT, BROKEN_STREAK, HOLD, HOLD_QUALITY, PROPAGATION, RESULTS_MISSING_MAX, UNSETTLED_FACTOR,
-};
+use crate::evidence::Layer;
+use crate::limits::{ATTEMPT, BROKEN_STREAK, HOLD, HOLD_QUALITY, PROPAGATION, RESULTS_MISSING_MAX};
 
-/// A reason to wait, when it applies, and for how long.
+/// A reason to wait, when it applies, and for how long. Its comment names a fault that is blamed on
+/// a wrong culprit without it.
 struct Reason(fn(&Facts<'_>) -> bool, fn(&Facts<'_>) -> Duration);
 
 /// How long a finding must blame the same culprit. The longest time applies.
 const UNCHANGED: &[Reason] = &[
-    // All rows that the fault changes arrive within this time.
+    // Rows arrive one after the other. The first ones of a zone cut show only a part of it.
     Reason(|_| true, |_| HOLD),
-    // Slowness and loss come and go.
+    // Slowness and loss come and go. If half of the flows of a zone are lost, the first pairs that
+    // show it have a pattern by chance.
     Reason(|facts| !facts.evidence.layer.is_hard(), |_| HOLD_QUALITY),
 ];
 
 /// How long ago a cause must have begun. The longest time applies.
 const LASTING: &[Reason] = &[
-    // Pairs that recover sooner are intermittent.
+    // Pairs that recover sooner are intermittent. If two machines have one address, some pairs of
+    // the node fail at every moment, but not the same ones.
     Reason(|facts| facts.evidence.layer == Layer::Failing, |_| HOLD),
-    // Once half of the pairs of two nodes have been measured, it is clear whether more fails than
-    // the path between them.
-    Reason(
-        |facts| !facts.is_clear() && facts.is_path(),
-        |facts| until_known(facts.evidence.matrix.pair_interval() / 2),
-    ),
-    // All pairs that would contradict a block, or the fault of a node, must have been measured.
+    // All pairs that would contradict a block, or the fault of a node, must have been measured. If
+    // pairs are measured rarely, a cut hides the few nodes that still reach both sides.
     Reason(
         |facts| !facts.is_clear() && !facts.is_path(),
         |facts| until_known(facts.evidence.matrix.pair_interval()),
     ),
-    // The target accepts connections and does not answer. The next attempts show whether large
-    // packets are lost.
+    // The target accepts connections and does not answer. If the path loses the large packets of a
+    // TLS handshake, only the next attempts show this.
     Reason(
         |facts| !facts.is_clear() && facts.is_path() && facts.summary.note == Some(Note::Accepted),
         |facts| until_known((facts.evidence.matrix.pair_interval() + ATTEMPT) * 2),
@@ -50,7 +44,8 @@ const LASTING: &[Reason] = &[
         |facts| facts.is_path_of_unsteady_node(),
         |facts| facts.evidence.matrix.pair_interval() * u32::from(BROKEN_STREAK),
     ),
-    // Many results are missing. After this time the cause is stated without them.
+    // While many results are missing, one path that loses large packets looks like a whole zone.
+    // After this time the cause is stated without them.
     Reason(|facts| !facts.is_known(), |_| RESULTS_MISSING_MAX),
 ];
 
@@ -72,17 +67,4 @@ pub(super) fn unchanged(facts: &Facts<'_>) -> Duration {
 /// How long a cause must have lasted before it becomes an incident.
 pub(super) fn lasting(facts: &Facts<'_>) -> Duration {
     longest(LASTING, facts)
-}
-
-/// Delays failures of nodes that lose packets, because some of their pairs always fail for a
-/// moment.
-pub(crate) fn wait_for_lossy_paths(findings: &mut [Finding], evidence: &Evidence<'_>) {
-    for finding in findings {
-        let Some((_, cause @ (Cause::Block(_) | Cause::Path { .. }))) = &finding.cause else {
-            continue;
-        };
-        if !cause.block(evidence).sides().0.is_disjoint(&evidence.lossy) {
-            finding.unchanged_for *= UNSETTLED_FACTOR;
-        }
-    }
 }
