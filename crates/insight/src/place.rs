@@ -16,6 +16,9 @@ use crate::text::list;
 
 /// At least this many traces must agree until an incident names a router.
 const TRACES_MIN: usize = 3;
+/// They must come from one in this many sources, or from [`TRACES_MIN`] sources. All answers of a
+/// router to one source take the same link, so they may all be lost.
+const SOURCES_ONE_IN: usize = 4;
 /// Of this many failing traces, one may end on another route.
 const ELSEWHERE_ONE_IN: usize = 4;
 /// The share of failing traces through a router that must end there, beyond those that seem to by
@@ -28,6 +31,8 @@ const AVOIDING_MIN: usize = 8;
 /// A trace that did not arrive.
 #[derive(Debug)]
 struct Failed {
+    /// The number of its source among those of its direction.
+    source: usize,
     trace: Trace,
     /// An earlier trace that arrived with the same ports.
     before: Option<Trace>,
@@ -39,6 +44,8 @@ struct Failed {
 /// The traces of one direction of an incident.
 #[derive(Debug, Default)]
 struct Traces {
+    /// How many sources the direction has, with or without traces.
+    sources: usize,
     failing: Vec<Failed>,
     /// Traces that arrived during the fault.
     working: Vec<Trace>,
@@ -103,12 +110,14 @@ impl Traces {
             .partition(|arrived| failing.iter().any(|failed| failed.flow == arrived.flow));
         let furthest = working.iter().map(Trace::answered_hops).max();
         self.failing.extend(failing.into_iter().map(|trace| Failed {
+            source: self.sources,
             before: earlier.iter().find(|before| before.flow == trace.flow).cloned(),
             passes_all_routers: trace.end == TraceEnd::Silent
                 && furthest.is_some_and(|furthest| trace.answered_hops() >= furthest),
             trace,
         }));
         self.working.extend(working);
+        self.sources += 1;
     }
 
     /// The routers that report that they reject the packets. One router may have several addresses.
@@ -156,7 +165,9 @@ impl Traces {
             ends.iter().filter(|(other, theirs)| *other != router && !is_on_route(**other, theirs));
         let elsewhere: usize = elsewhere.map(|(_, theirs)| theirs.len()).sum();
         let traces = ending.len();
+        let sources: BTreeSet<_> = ending.iter().map(|failed| failed.source).collect();
         let is_agreed = traces >= TRACES_MIN
+            && sources.len() >= self.sources.div_ceil(SOURCES_ONE_IN).min(TRACES_MIN)
             && elsewhere * ELSEWHERE_ONE_IN <= traces + elsewhere
             && self.is_more_than_chance(*router);
         let passing = self.arrived().filter(|trace| passes(trace, *router));

@@ -135,3 +135,17 @@ fn a_link_is_named_only_if_many_traces_get_further_and_none_takes_it() {
         assert!(place.ends_with("10.4.0.1; paths that work go on to 10.4.0.5"), "{name}: {place}");
     }
 }
+
+#[test]
+fn in_a_large_zone_the_traces_of_one_source_name_no_router() {
+    for (sources, is_named) in [(1, false), (3, true)] {
+        let (mut lab, mut insight) = (Lab::new(24, 2), Insight::new());
+        watch(&mut lab, &mut insight, 5);
+        for (one, other) in (0..12).flat_map(|one| (12..24).map(move |other| (one, other))) {
+            lab.failing.extend([(one, other, Failure::Timeout), (other, one, Failure::Timeout)]);
+        }
+        lab.traces.extend((0..sources).map(|source| ((source, 12), vec![ends(&[1]); 3])));
+        let report = watch(&mut lab, &mut insight, 20);
+        assert_eq!(place(&report.open[0]).is_some(), is_named, "{sources}");
+    }
+}
