@@ -16,15 +16,23 @@ use crate::text::list;
 
 /// At least this many traces must agree until an incident names a router.
 const TRACES_MIN: usize = 3;
+/// They must come from one in this many sources, or from [`TRACES_MIN`] sources. All answers of a
+/// router to one source take the same link, so they may all be lost.
+const SOURCES_ONE_IN: usize = 4;
 /// Of this many failing traces, one may end on another route.
 const ELSEWHERE_ONE_IN: usize = 4;
 /// The share of failing traces through a router that must end there, beyond those that seem to by
 /// chance. If a parallel link is broken, about half of the connections fail on the way back instead.
 const ENDING_MIN: f64 = 0.3;
+/// If some traces get past a router, at least this many must avoid a link after it. Fewer often miss
+/// one of four links by chance.
+const AVOIDING_MIN: usize = 8;
 
 /// A trace that did not arrive.
 #[derive(Debug)]
 struct Failed {
+    /// The number of its source among those of its direction.
+    source: usize,
     trace: Trace,
     /// An earlier trace that arrived with the same ports.
     before: Option<Trace>,
@@ -36,6 +44,8 @@ struct Failed {
 /// The traces of one direction of an incident.
 #[derive(Debug, Default)]
 struct Traces {
+    /// How many sources the direction has, with or without traces.
+    sources: usize,
     failing: Vec<Failed>,
     /// Traces that arrived during the fault.
     working: Vec<Trace>,
@@ -100,12 +110,14 @@ impl Traces {
             .partition(|arrived| failing.iter().any(|failed| failed.flow == arrived.flow));
         let furthest = working.iter().map(Trace::answered_hops).max();
         self.failing.extend(failing.into_iter().map(|trace| Failed {
+            source: self.sources,
             before: earlier.iter().find(|before| before.flow == trace.flow).cloned(),
             passes_all_routers: trace.end == TraceEnd::Silent
                 && furthest.is_some_and(|furthest| trace.answered_hops() >= furthest),
             trace,
         }));
         self.working.extend(working);
+        self.sources += 1;
     }
 
     /// The routers that report that they reject the packets. One router may have several addresses.
@@ -134,21 +146,28 @@ impl Traces {
         }
         let is_partial = self.failing.iter().any(|failed| failed.trace.others_work);
         // If all ports fail, a trace that gets further shows that a router only did not answer.
+        // Routers that limit their answers rarely answer the same trace, so earlier traces count too.
+        let earlier = self.earlier().filter(|_| !is_partial);
+        let on_the_way: BTreeSet<_> = earlier.flat_map(|trace| before_any(trace, &ends)).collect();
         let is_passed = |router: IpAddr| {
-            let others = ends.iter().filter(|(other, _)| **other != router);
-            others.flat_map(|(_, ending)| ending).any(|failed| passes(&failed.trace, router))
+            let mut others =
+                ends.iter().filter(|(other, _)| **other != router).flat_map(|end| end.1);
+            on_the_way.contains(&router) || others.any(|failed| passes(&failed.trace, router))
         };
         let candidates = ends.iter().filter(|(router, _)| is_partial || !is_passed(**router));
         let (router, ending) = candidates.max_by_key(|(_, ending)| ending.len())?;
         let is_on_route = |other: IpAddr, theirs: &[&Failed]| {
-            ending.iter().any(|failed| passes(&failed.trace, other))
+            on_the_way.contains(&other)
+                || ending.iter().any(|failed| passes(&failed.trace, other))
                 || theirs.iter().any(|failed| passes(&failed.trace, *router))
         };
         let elsewhere =
             ends.iter().filter(|(other, theirs)| *other != router && !is_on_route(**other, theirs));
         let elsewhere: usize = elsewhere.map(|(_, theirs)| theirs.len()).sum();
         let traces = ending.len();
+        let sources: BTreeSet<_> = ending.iter().map(|failed| failed.source).collect();
         let is_agreed = traces >= TRACES_MIN
+            && sources.len() >= self.sources.div_ceil(SOURCES_ONE_IN).min(TRACES_MIN)
             && elsewhere * ELSEWHERE_ONE_IN <= traces + elsewhere
             && self.is_more_than_chance(*router);
         let passing = self.arrived().filter(|trace| passes(trace, *router));
@@ -161,9 +180,14 @@ impl Traces {
         is_agreed.then_some(Place { fate, evidence })
     }
 
+    /// The traces that arrived before the fault, with ports that fail now.
+    fn earlier(&self) -> impl Iterator<Item = &Trace> + Clone {
+        self.failing.iter().filter_map(|failed| failed.before.as_ref())
+    }
+
     /// The traces that arrived, during the fault or before it.
     fn arrived(&self) -> impl Iterator<Item = &Trace> + Clone {
-        self.working.iter().chain(self.failing.iter().filter_map(|failed| failed.before.as_ref()))
+        self.working.iter().chain(self.earlier())
     }
 
     /// Whether more failing traces end at a router than by chance. Traces that arrive show how often
@@ -197,7 +221,14 @@ impl Traces {
     fn next(&self, router: IpAddr, ending: &[&Failed]) -> String {
         let before =
             next_routers(ending.iter().filter_map(|failed| failed.before.as_ref()), router);
-        let is_avoided = |next: &IpAddr| !self.working.iter().any(|trace| passes(trace, *next));
+        // A trace also seems to end here if the answers of the later routers are lost.
+        let present = self.working.iter().chain(self.failing.iter().map(|failed| &failed.trace));
+        let goes_on = |trace: &&Trace| matches!(next_router(trace, router), Next::Router(_));
+        let further = present.clone().filter(goes_on).count();
+        let is_avoided = |next: &IpAddr| {
+            (further == 0 || further >= AVOIDING_MIN)
+                && !present.clone().any(|trace| passes(trace, *next))
+        };
         let before: BTreeSet<_> = before.into_iter().filter(is_avoided).collect();
         let remaining = next_routers(self.working.iter(), router);
         match (addresses(&before), self.working.len()) {
@@ -224,6 +255,12 @@ fn last_router(trace: &Trace) -> Option<IpAddr> {
 
 fn passes(trace: &Trace, router: IpAddr) -> bool {
     trace.hops.iter().flatten().any(|hop| hop.address == router)
+}
+
+/// The routers that a trace passes before the last one at which other traces end.
+fn before_any(trace: &Trace, ends: &BTreeMap<IpAddr, Vec<&Failed>>) -> Vec<IpAddr> {
+    let routers = trace.hops.iter().flatten().rev().map(|hop| hop.address);
+    routers.skip_while(|router| !ends.contains_key(router)).skip(1).collect()
 }
 
 /// The routers that follow one router in these traces.
