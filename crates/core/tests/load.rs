@@ -68,9 +68,9 @@ fn discarded(_: &Record) -> Option<ProbeReport> {
     Some(ProbeReport::Discarded)
 }
 
-/// Returns the probes that were started by this time and have no result yet.
-fn ordered(core: &mut Core, now: Now) -> Vec<(canary_core::ProbeId, Arc<Record>)> {
-    core.handle_timeout(now);
+/// Returns the probes that were started within 20 ms after this time.
+fn ordered(core: &mut Core, from: u64) -> Vec<(canary_core::ProbeId, Arc<Record>)> {
+    (from..from + 20).for_each(|now| core.handle_timeout(at(now)));
     let probe = |output| match output {
         Output::Probe { id, peer, .. } => Some((id, peer)),
         _ => None,
@@ -81,13 +81,13 @@ fn ordered(core: &mut Core, now: Now) -> Vec<(canary_core::ProbeId, Arc<Record>)
 #[test]
 fn the_number_of_running_probes_follows_the_capacity_of_the_host() {
     let (mut core, _) = core_with(60);
-    let mut under_way = ordered(&mut core, at(200));
+    let mut under_way = ordered(&mut core, 200);
     assert_eq!(under_way.len(), 16);
     for (now, expected) in [(220, 8), (240, 4), (260, 2), (280, 1), (300, 1)] {
         for (id, _) in under_way.drain(..) {
             core.handle_probe(id, ProbeReport::Discarded, at(now));
         }
-        under_way = ordered(&mut core, at(now));
+        under_way = ordered(&mut core, now);
         assert_eq!(under_way.len(), expected, "at {now}");
     }
     // When the host keeps up again, all delayed pairs are measured, with more and more probes at
@@ -98,7 +98,7 @@ fn the_number_of_running_probes_follows_the_capacity_of_the_host() {
         for (id, peer) in under_way.drain(..) {
             core.handle_probe(id, answer_of(&peer), at(now));
         }
-        under_way = ordered(&mut core, at(now));
+        under_way = ordered(&mut core, now);
     }
     let snapshot = core.snapshot(at(3000));
     assert!(snapshot.members.iter().all(|member| member.pair.main().latest().is_some()));
@@ -112,14 +112,14 @@ fn the_capacity_of_the_host_does_not_shrink_while_it_is_not_used() {
     for index in 0..50 {
         admit(&mut core, &record(&format!("more-{index:02}")), at(120_000));
     }
-    assert_eq!(ordered(&mut core, at(120_200)).len(), 16);
+    assert_eq!(ordered(&mut core, 120_200).len(), 16);
 }
 
 #[test]
 fn nodes_that_never_answer_do_not_block_the_probes_of_others() {
     let (mut core, nodes) = core_with(60);
     for now in (20..400).step_by(20) {
-        for (id, _) in ordered(&mut core, at(now)) {
+        for (id, _) in ordered(&mut core, now) {
             core.handle_probe(id, ProbeReport::Discarded, at(now));
         }
     }
@@ -147,14 +147,14 @@ fn nodes_that_never_answer_do_not_block_the_probes_of_others() {
 #[test]
 fn suspicions_do_not_keep_a_waiting_pair_from_its_turn() {
     let (mut core, nodes) = core_with(60);
-    let mut under_way = ordered(&mut core, at(100));
+    let mut under_way = ordered(&mut core, 100);
     let mut had_turns = under_way.clone();
     // Continues until only one probe runs at a time.
     for now in (110..190).step_by(10) {
         for (id, _) in under_way.drain(..) {
             core.handle_probe(id, ProbeReport::Discarded, at(now));
         }
-        under_way = ordered(&mut core, at(now));
+        under_way = ordered(&mut core, now);
         had_turns.extend(under_way.clone());
     }
     let waits = nodes
@@ -167,7 +167,7 @@ fn suspicions_do_not_keep_a_waiting_pair_from_its_turn() {
         deliver(&mut core, &nodes[0], suspicion(waits, 0, false), at(now));
         let entries = vec![entry(waits, 1000 + round)];
         deliver(&mut core, &nodes[0], Exchange { entries, ..Exchange::default() }, at(now + 5));
-        assert_eq!(ordered(&mut core, at(now + 9)).len(), 0);
+        assert_eq!(ordered(&mut core, now + 9).len(), 0);
     }
     for (id, peer) in under_way {
         core.handle_probe(id, answer_of(&peer), at(420));
@@ -301,7 +301,7 @@ fn a_member_is_admitted_again_without_a_dial_unless_it_is_suspected() {
     assert!(outputs.iter().any(dials), "{outputs:?}");
     // The latest probe of this core failed, but no node is suspected yet.
     let (mut failing, nodes) = core_with(3);
-    let probes = ordered(&mut failing, at(200));
+    let probes = ordered(&mut failing, 200);
     let (id, peer) = probes.iter().find(|(_, peer)| peer.name == nodes[1].name).unwrap();
     failing.handle_probe(*id, ProbeReport::Failed(Failure::Timeout), at(220));
     assert_eq!(status(&failing, peer, at(220)), Status::Alive);
@@ -354,4 +354,20 @@ fn an_overloaded_host_sends_few_indirect_probes_about_a_flapping_node() {
     // Each time, the host asks three peers: once at the start, and then every 10 s.
     assert!(by_a_starved_one <= 9, "{by_a_starved_one} asks");
     assert!(by_a_sound_host > by_a_starved_one, "{by_a_sound_host} and {by_a_starved_one} asks");
+}
+
+#[test]
+fn pairs_that_failed_during_an_overload_do_not_wait_for_a_long_interval() {
+    let config = Config { probe_interval: Duration::from_secs(120), ..Config::default() };
+    let (mut core, _) = core_configured(8, config);
+    drive(&mut core, 20, 2000, answered);
+    let failing = |core: &Core, now| {
+        let members = core.snapshot(at(now)).members;
+        members.iter().filter(|member| member.pair.failing_since().is_some()).count()
+    };
+    // The host stands still while the turns of all pairs come.
+    drive(&mut core, 130_000, 130_100, |_| Some(ProbeReport::Failed(Failure::Reset)));
+    assert_eq!(failing(&core, 130_100), 8);
+    drive(&mut core, 130_100, 140_000, answered);
+    assert_eq!(failing(&core, 140_000), 0);
 }

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::support::{Mock, admit, answer_of, at, core, deliver, introduction, record, run, well};
+use crate::support::{
+    Mock, World, admit, answer_of, at, core, deliver, introduction, record, run, well,
+};
 use canary_core::{Config, Failure, Output, ProbeReport};
 
 #[test]
@@ -94,4 +96,37 @@ fn turns_close_to_each_other_are_taken_together() {
     assert!(all.abs_diff(expected) * 50 < expected, "{all} turns instead of {expected}");
     let longest = turns.iter().flat_map(|turns| turns.windows(2)).map(|two| two[1] - two[0]).max();
     assert!(longest.unwrap() < interval * 6 / 5, "{longest:?} ms between two turns of a pair");
+}
+
+/// The times in milliseconds of the probes of a bot with 200 other nodes, in 20 s after its start
+/// is over. Each probe takes `latency` milliseconds.
+fn probes_at_the_rate_limit(latency: u64) -> Vec<u64> {
+    let mut core = core(Config::default());
+    (0..200).for_each(|index| admit(&mut core, &record(&format!("node-{index:03}")), at(0)));
+    let mut times = Vec::new();
+    let mut world = World::new(|output: &Output, now| match output {
+        Output::Probe { .. } => {
+            times.extend((now >= 10_000).then_some(now));
+            well(output).after(latency)
+        }
+        _ => well(output),
+    });
+    (1..30_000).for_each(|now| world.step(&mut core, now));
+    times
+}
+
+#[test]
+fn at_the_rate_limit_probes_follow_each_other_in_groups() {
+    let times = probes_at_the_rate_limit(1);
+    let groups = times.windows(2).filter(|two| two[1] - two[0] > 1).count();
+    assert!(times.len() > 6 * groups, "{} probes in {groups} groups", times.len());
+    assert!(times.is_sorted_by(|a, b| a < b), "two probes began at once");
+}
+
+#[test]
+fn the_rate_limit_is_reached_and_kept_at_any_latency() {
+    for latency in [1, 15, 300] {
+        let probes = probes_at_the_rate_limit(latency).len();
+        assert!((950..=1013).contains(&probes), "{probes} probes in 20 s at {latency} ms");
+    }
 }
