@@ -123,6 +123,10 @@ impl Facts<'_> {
         matches!(self.found.cause, Cause::Path { .. })
     }
 
+    fn is_one_way_block(&self) -> bool {
+        matches!(self.found.cause, Cause::Block(_)) && !self.block.both
+    }
+
     /// Whether it is a failing path, and other connections of one of its ends fail for moments.
     fn is_path_of_unsteady_node(&self) -> bool {
         let Cause::Path { from, to, .. } = self.found.cause else { return false };

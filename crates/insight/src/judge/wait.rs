@@ -19,6 +19,12 @@ const UNCHANGED: &[Reason] = &[
     // Slowness and loss come and go. If half of the flows of a zone are lost, the first pairs that
     // show it have a pattern by chance.
     Reason(|facts| !facts.evidence.layer.is_hard(), |_| HOLD_QUALITY),
+    // If the uplink of a zone goes up and down, the rows of the zone arrive late. Until then, only
+    // the connections to the zone seem to fail.
+    Reason(
+        |facts| facts.evidence.layer == Layer::Unsteady && facts.is_one_way_block(),
+        |_| HOLD_QUALITY * 2,
+    ),
 ];
 
 /// How long ago a cause must have begun. The longest time applies.
