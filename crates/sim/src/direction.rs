@@ -85,6 +85,9 @@ fn is_from_first(summary: &str, first: &[String]) -> Option<bool> {
     if !has_direction || rest.starts_with("and from ") {
         return None;
     }
+    // Some nodes of a zone, as in `2 nodes (a, b)`, are on the side of that zone.
+    let is_count = rest.starts_with(|first: char| first.is_ascii_digit());
+    let rest = rest.split_once('(').filter(|_| is_count).map_or(rest, |(_, names)| names);
     let is_first = first.iter().any(|name| rest.starts_with(name));
     Some(is_first == opening.ends_with("from "))
 }
@@ -103,10 +106,9 @@ pub fn run(Case { fault, place, seconds, .. }: Case, nodes: usize, seed: u64) ->
         Place::Node => (0..nodes).partition(|host| *host == one),
         Place::Zone => (0..nodes).partition(|host| *host >= zone),
     };
-    let names = match place {
-        Place::Zone => vec!["zone=a".to_owned()],
-        Place::Path | Place::Node => vec![world.name(HostId(one)).to_string()],
-    };
+    let names = first.iter().map(|host| world.name(HostId(*host)).to_string());
+    let zone_name = matches!(place, Place::Zone).then(|| "zone=a".to_owned());
+    let names: Vec<_> = names.chain(zone_name).collect();
     let is_outbound = seed.is_multiple_of(2);
     let (senders, receivers) = if is_outbound { (&first, &second) } else { (&second, &first) };
     for (from, to) in senders.iter().flat_map(|from| receivers.iter().map(move |to| (from, to))) {
