@@ -22,8 +22,6 @@ use crate::words::Case;
 mod confidence;
 mod wait;
 
-pub(crate) use wait::wait_for_lossy_paths;
-
 /// The input of the rules about the confidence and the waiting time of a finding.
 struct Facts<'a> {
     found: &'a ScoredCause,
@@ -123,6 +121,18 @@ pub(crate) fn finding(
 impl Facts<'_> {
     fn is_path(&self) -> bool {
         matches!(self.found.cause, Cause::Path { .. })
+    }
+
+    fn is_one_way_block(&self) -> bool {
+        matches!(self.found.cause, Cause::Block(_)) && !self.block.both
+    }
+
+    /// Whether it is a failing path, and other connections of one of its ends fail for moments.
+    fn is_path_of_unsteady_node(&self) -> bool {
+        let Cause::Path { from, to, .. } = self.found.cause else { return false };
+        self.evidence.layer == Layer::Failing
+            && !self.is_clear()
+            && [from, to].into_iter().any(|end| self.evidence.is_unsteady(end))
     }
 
     /// Whether the failures alone show the cause, so that no other result can contradict it.
