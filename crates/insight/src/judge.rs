@@ -127,7 +127,6 @@ impl Facts<'_> {
     fn is_path_of_unsteady_node(&self) -> bool {
         let Cause::Path { from, to, .. } = self.found.cause else { return false };
         self.evidence.layer == Layer::Failing
-            && !self.is_clear()
             && [from, to].into_iter().any(|end| self.evidence.is_unsteady(end))
     }
 

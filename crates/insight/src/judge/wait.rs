@@ -41,7 +41,7 @@ const LASTING: &[Reason] = &[
     // If one of several parallel links is broken, some of the many pairs that use it always fail
     // several times in a row.
     Reason(
-        |facts| facts.is_path_of_unsteady_node(),
+        |facts| !facts.is_clear() && facts.is_path_of_unsteady_node(),
         |facts| facts.evidence.matrix.pair_interval() * u32::from(BROKEN_STREAK),
     ),
     // While many results are missing, one path that loses large packets looks like a whole zone.
