@@ -196,8 +196,8 @@ impl ParallelLinks {
     }
 }
 
-/// Whether a node may get bursts. Old bots have a limit of connections, an address must be proven to
-/// get any packets, and a node that no bot reaches may be overloaded.
+/// Whether a node may get bursts. Nodes outside gossip have a limit of connections. An address must
+/// be proven to get any packets. A node that no bot reaches may be overloaded.
 fn is_fit(member: &Member) -> bool {
     member.is_gossip_partner() && member.liveness.status() == Status::Alive
 }

@@ -1,7 +1,7 @@
 //! One measurement, on its own connection. Each phase is timed next to its system calls.
 //!
-//! A bot of ours gets a fast probe: one fixed sequence of bytes, which it answers by another
-//! ([`codec`]). Every other target gets two HTTP/2 requests. The time of the first request includes
+//! A bot gets a fast probe: one fixed sequence of bytes, which it answers by another ([`codec`]).
+//! Proxies and old bots get two HTTP/2 requests. The time of the first request includes
 //! all set-up. The second one measures the warm connection. The prober reads the clock right before
 //! the system call that sends, and the kernel reports when the answer arrived. So the result does
 //! not contain the time that our own code takes.
@@ -433,7 +433,7 @@ impl Prober {
                     return Ok(answer);
                 }
                 Ok(None) => {
-                    tracing::debug!(%target, "it does not answer as a bot of ours: HTTP/2 asks it");
+                    tracing::debug!(%target, "the target does not support fast probes; trying HTTP/2");
                     self.http2_fallback.note(target);
                     *progress = Progress::Fallback(begun.elapsed());
                 }

@@ -1,4 +1,4 @@
-//! The fast probe of a bot of ours: one fixed sequence of bytes in each direction.
+//! The fast probe: one fixed sequence of bytes in each direction.
 
 use std::io;
 use std::pin::Pin;
