@@ -453,7 +453,7 @@ fn the_doctor_names_each_problem_with_its_remedy() {
         format!("problem  api port       cannot listen on 127.0.0.1:{port}"),
         "-> another process has it (ss -ltnp)".to_owned(),
         format!("problem  target         {closed}: refused"),
-        "-> the host is up and nothing listens there".to_owned(),
+        "-> nothing listens there, or a firewall refuses".to_owned(),
         "note     ways back      not looked at, as asked".to_owned(),
         "2 problems, 2 warnings".to_owned(),
     ] {

@@ -133,16 +133,8 @@ fn floods_do_not_affect_other_clients() {
         reset_streams(mesh_port, client(), 100_000);
     });
     endure(&bots, "10,000 joins with hostile targets, by a member", || {
-        let hostile = [
-            "unix:/x",
-            "http://a",
-            "a\x7f:1",
-            "127.0.0.1:1",
-            "",
-            "0.0.0.0:1",
-            ":0",
-            "[::1",
-        ];
+        let hostile =
+            ["unix:/x", "http://a", "a\x7f:1", "127.0.0.1:1", "", "0.0.0.0:1", ":0", "[::1"];
         let mut stream = tls_stream(mesh_port, client()).unwrap();
         for round in 0..200_u64 {
             let joins = (round * 50..(round + 1) * 50).flat_map(|number| {

@@ -93,17 +93,28 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "a rejecting firewall",
         kind: "partition",
+        cause: |zones, _| reject(zones, "FORWARD -j REJECT --reject-with icmp-admin-prohibited"),
+    },
+    Fault {
+        name: "a firewall that refuses one direction",
+        kind: "one_way",
         cause: |zones, _| {
-            rule(zones.routers()[1], "FORWARD -j REJECT --reject-with icmp-admin-prohibited");
-            let addresses = (0..LINKS).map(|link| on_link(link, 2).to_string());
-            let addresses = addresses.chain([zones.middle_from_b()]);
-            Expected {
-                says: vec![addresses.map(|address| format!("rejected by {address}")).collect()],
-                never: after([0, 1].map(|zone| zones.gateway(zone))),
-            }
+            let source = zones.network(0);
+            reject(zones, &format!("FORWARD -s {source} -p tcp --syn -j REJECT"))
         },
     },
 ];
+
+/// Adds a rule that rejects packets to the router in the middle.
+fn reject(zones: &Zones, rejecting: &str) -> Expected {
+    rule(zones.routers()[1], rejecting);
+    let addresses = (0..LINKS).map(|link| on_link(link, 2).to_string());
+    let addresses = addresses.chain([zones.middle_from_b()]);
+    Expected {
+        says: vec![addresses.map(|address| format!("rejected by {address}")).collect()],
+        never: after([0, 1].map(|zone| zones.gateway(zone))),
+    }
+}
 
 fn text(incident: &Value) -> String {
     format!("{} {}", incident["summary"].as_str().unwrap_or_default(), incident["evidence"])

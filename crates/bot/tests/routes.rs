@@ -111,6 +111,23 @@ fn trace_faults(is_ipv6: bool) {
 }
 
 #[test]
+fn a_lost_packet_of_a_trace_is_no_further_router() {
+    let _turn = beside_others();
+    let Some(lab) = Routers::build(false) else { return };
+    let bots = ["swan", "duck", "owl"].map(|host| lab.start(host));
+    settle(&bots);
+    // Drops the first packet of the duck that has just enough hops to reach the owl.
+    let duck = lab.address("duck");
+    let first = "-m ttl --ttl-eq 3 -m limit --limit 1/hour --limit-burst 1";
+    if !lab.rule("r2", true, &format!("PREROUTING -t raw -s {duck} -p tcp {first} -j DROP")) {
+        return skip("this needs iptables with the matches ttl and limit");
+    }
+    let route = route(&bots[0]);
+    assert_eq!(route["there"]["now"]["end"], "reached", "{route:#}");
+    assert_eq!(routers(&route["there"]["now"]).len(), 3, "{route:#}");
+}
+
+#[test]
 fn a_trace_names_the_router_behind_which_packets_end() {
     let _turn = beside_others();
     trace_faults(false);

@@ -141,9 +141,9 @@ impl Routes {
             failure,
             Failure::Timeout | Failure::Unreachable | Failure::Refused | Failure::Reset
         );
-        // A router reported this failure. Routers limit their reports, so a trace may have got none.
+        // A router may have reported this failure. Routers limit their reports, so a trace may have got none.
         let has_missed_report = |tried: Tried| {
-            failure == Failure::Unreachable
+            matches!(failure, Failure::Unreachable | Failure::Refused)
                 && tried.attempts < TRACE_ATTEMPTS_MAX
                 && self.pairs.get(&slot).is_some_and(|of| of.latest.trace.end == TraceEnd::Silent)
         };

@@ -525,12 +525,13 @@ impl<'a> Evidence<'a> {
     }
 
     /// Whether connections of a node with several others fail for moments, in either direction.
-    pub(crate) fn is_unsteady(&self, index: Index) -> bool {
+    /// Those with the node `except` do not count.
+    pub(crate) fn is_unsteady(&self, index: Index, except: Index) -> bool {
         let flickers = |source: Index, target: Index| {
             let pairs = self.matrix.node(source).map(|node| &node.row_data.unsteady);
             pairs.and_then(|pairs| pairs.get(target as u32)).is_some_and(Unsteady::flickers)
         };
-        let others = self.present.ones();
+        let others = self.present.ones().filter(|other| *other != except);
         let others = others.filter(|other| flickers(index, *other) || flickers(*other, index));
         others.count() > (self.present.count_ones(..) / UNSTEADY_ONE_IN).max(1)
     }

@@ -13,6 +13,7 @@ use crate::incident::{Culprit, Kind, Pairs, Severity, Subkind};
 use crate::kind::{classify, is_last_witness_of, subkind_of};
 use crate::limits::{CONTRADICTED, HOLD_QUALITY};
 use crate::matrix::{Index, Matrix, Node};
+use crate::place;
 use crate::quorum::majorities;
 use crate::search::ScoredCause;
 use crate::summary::{FailureSummary, summarize};
@@ -100,7 +101,7 @@ pub(crate) fn finding(
         Cause::Block(_) if block.both => Cause::Block(block.clone()),
         cause => cause.clone(),
     };
-    Some(Finding {
+    let mut finding = Finding {
         key: format!("{layer} {culprit}"),
         cause: Some((evidence.layer, cause)),
         kind,
@@ -115,7 +116,11 @@ pub(crate) fn finding(
         sentence,
         unchanged_for: wait::unchanged(&facts),
         is_due: lasting >= wait::lasting(&facts),
-    })
+    };
+    if evidence.layer == Layer::Failing || subkind == Some(Subkind::SomeConnectionsFail) {
+        place::add(&mut finding, summary.main(), snapshot);
+    }
+    Some(finding)
 }
 
 impl Facts<'_> {
@@ -131,7 +136,7 @@ impl Facts<'_> {
     fn is_path_of_unsteady_node(&self) -> bool {
         let Cause::Path { from, to, .. } = self.found.cause else { return false };
         self.evidence.layer == Layer::Failing
-            && [from, to].into_iter().any(|end| self.evidence.is_unsteady(end))
+            && (self.evidence.is_unsteady(from, to) || self.evidence.is_unsteady(to, from))
     }
 
     /// Whether the failures alone show the cause, so that no other result can contradict it.

@@ -67,6 +67,7 @@ use std::sync::Arc;
 
 use canary_core::{Now, Snapshot, Wall};
 
+use crate::cause::Cause;
 use crate::clocks::Clocks;
 use crate::ended::EndedCauses;
 use crate::evidence::{Evidence, Layer};
@@ -180,12 +181,7 @@ impl Insight {
             };
             let mut found = Vec::new();
             for cause in search.explain() {
-                if let Some(mut finding) = judge::finding(&cause, &evidence, &groups, snapshot) {
-                    if layer == Layer::Failing
-                        || finding.subkind == Some(Subkind::SomeConnectionsFail)
-                    {
-                        place::add(&mut finding, snapshot);
-                    }
+                if let Some(finding) = judge::finding(&cause, &evidence, &groups, snapshot) {
                     let (block, is_stated) =
                         (cause.cause.block(&evidence), incumbents.contains(&cause.cause));
                     let is_fading = match layer {
@@ -193,8 +189,12 @@ impl Insight {
                         _ => is_stated && block.is_fading(&evidence),
                     };
                     // An intermittent path sometimes fails completely for a moment. Only a failure
-                    // that lasts explains intermittent ones.
-                    let lasts = layer != Layer::Failing || finding.lasts(snapshot.now.wall);
+                    // that lasts explains intermittent ones. A path may wait long until it is
+                    // stated, and must not end their incident before that.
+                    let is_waiting =
+                        matches!(cause.cause, Cause::Path { .. }) && !finding.is_due && !is_stated;
+                    let lasts =
+                        layer != Layer::Failing || finding.lasts(snapshot.now.wall) && !is_waiting;
                     found.extend(Some(finding).filter(|_| !is_fading));
                     if lasts {
                         worse.push(cause.cause);

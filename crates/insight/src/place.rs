@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use canary_core::{DatedTrace, NodeName, Snapshot, Trace, TraceEnd};
+use canary_core::{DatedTrace, Failure, NodeName, Snapshot, Trace, TraceEnd};
 
 use crate::finding::Finding;
 use crate::incident::{Culprit, Pairs};
@@ -59,11 +59,17 @@ struct Place {
     evidence: String,
 }
 
-/// Adds the place of the fault to a finding, if several traces agree.
-pub(crate) fn add(finding: &mut Finding, snapshot: &Snapshot) {
+/// Adds the place of the fault to a finding, if several traces agree. `failure` is how most of its
+/// pairs fail.
+pub(crate) fn add(finding: &mut Finding, failure: Option<Failure>, snapshot: &Snapshot) {
     let Finding { pairs, culprit, evidence, sentence, .. } = finding;
     let directions = traces_of(pairs, snapshot).into_iter().zip([&pairs.sources, &pairs.targets]);
-    let places = directions.filter_map(|(traces, sources)| {
+    let places = directions.filter_map(|(mut traces, sources)| {
+        // Something answers the probes. If a trace gets no answer, that router only limits its
+        // answers, and the packets do not end before it.
+        if failure == Some(Failure::Refused) {
+            traces.failing.retain(|failed| failed.trace.end != TraceEnd::Silent);
+        }
         Some((traces.rejection().or_else(|| traces.silence())?, name_of(sources, culprit)))
     });
     for (number, (place, sources)) in places.enumerate() {
@@ -148,7 +154,13 @@ impl Traces {
         // If all ports fail, a trace that gets further shows that a router only did not answer.
         // Routers that limit their answers rarely answer the same trace, so earlier traces count too.
         let earlier = self.earlier().filter(|_| !is_partial);
-        let on_the_way: BTreeSet<_> = earlier.flat_map(|trace| before_any(trace, &ends)).collect();
+        let mut on_the_way: BTreeSet<_> =
+            earlier.flat_map(|trace| before_any(trace, &ends)).collect();
+        // A router that reports an error has answered, so the packets do end there.
+        let reported = self.failing.iter().filter(|failed| failed.trace.end != TraceEnd::Silent);
+        for router in reported.filter_map(|failed| last_router(&failed.trace)) {
+            on_the_way.remove(&router);
+        }
         let is_passed = |router: IpAddr| {
             let mut others =
                 ends.iter().filter(|(other, _)| **other != router).flat_map(|end| end.1);

@@ -537,7 +537,7 @@ impl Case<'_> {
             Kind::Partition => self.partition(from, to),
             Kind::OneWay => Sentence::new(
                 format!("no connection from {one} to {other} has worked"),
-                "the other direction does; look at the firewall between them",
+                "the other direction works; look at the firewall between them",
             ),
             Kind::GroupLossy if self.subkind == Some(Subkind::SomeConnectionsFail) => {
                 Sentence::new(

@@ -305,3 +305,20 @@ fn a_path_is_named_late_and_with_low_confidence_if_most_rows_are_missing() {
     let reasons = incident.evidence.iter().filter(|text| text.contains("confidence"));
     assert_eq!(reasons.collect::<Vec<_>>(), [why], "{incident:?}");
 }
+
+#[test]
+fn two_paths_of_a_node_that_fail_at_times_and_then_for_good_are_never_green() {
+    let (mut lab, mut insight) = settled(12, 3);
+    lab.measured_every = 3;
+    lab.half.extend([(1, 6), (1, 9)]);
+    watch(&mut lab, &mut insight, 20);
+    lab.failing.extend([(1, 6, Failure::Timeout), (1, 9, Failure::Timeout)]);
+    watch(&mut lab, &mut insight, 5);
+    for second in 5..110 {
+        assert!(!watch(&mut lab, &mut insight, 1).is_green, "after {second} s");
+    }
+    let report = watch(&mut lab, &mut insight, 1);
+    let failing = report.open.iter().filter(|incident| incident.kind != Kind::PathLossy);
+    let pairs: usize = failing.map(|incident| incident.pairs.explained).sum();
+    assert_eq!(pairs, 2, "{:?}", report.open);
+}

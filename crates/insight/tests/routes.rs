@@ -27,6 +27,10 @@ fn rejected(by: u8) -> Trace {
     trace(1, &[1], TraceEnd::Rejected([10, 4, 0, by].into()))
 }
 
+fn no_way(from: u8) -> Trace {
+    trace(1, &[], TraceEnd::Unreachable([10, 4, 0, from].into()))
+}
+
 fn crossing() -> impl Iterator<Item = (usize, usize)> {
     (0..4).flat_map(|one| (4..8).map(move |other| (one, other)))
 }
@@ -52,7 +56,7 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
     let thrice = |traces: &[Trace]| vec![traces.to_vec(); 3];
     let before = |routers: &[u8]| trace(1, routers, TraceEnd::Reached);
     #[rustfmt::skip]
-    let table: [(_, Vec<Vec<Trace>>, _); 11] = [
+    let table: [(_, Vec<Vec<Trace>>, _); 12] = [
         ("three agree", thrice(&[ends(&[1])]), Some("the 3 failing paths that were traced end after 10.4.0.1")),
         ("two are too few", each(&[ends(&[1]), ends(&[1])]), None),
         ("they end on different routes", each(&[ends(&[1]), ends(&[1]), ends(&[2]), ends(&[2])]), None),
@@ -61,6 +65,7 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
         ("the last router answered only one", each(&[ends(&[1]), ends(&[1]), ends(&[1]), ends(&[1, 2])]), None),
         ("routers of the same route answered others", [thrice(&[ends(&[0, 0, 3])]), vec![vec![before(&[1, 2, 3, 4]), ends(&[1]), ends(&[0, 2])]]].concat(),
             Some("3 of 5 failing paths that were traced end after 10.4.0.3")),
+        ("a nearer router reports that there is no way", [thrice(&[ends(&[0, 0, 3])]), vec![[vec![before(&[1, 2, 3, 4])], vec![no_way(1); 4]].concat()]].concat(), None),
         ("the same ports arrived before", thrice(&[before(&[1, 2, 3]), ends(&[1])]),
             Some("the 3 failing paths that were traced end after 10.4.0.1, and went on to 10.4.0.2 before")),
         ("the later routers never answer", thrice(&[before(&[1, 0, 0]), ends(&[1])]), None),
@@ -79,6 +84,23 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
         });
         assert_eq!(place(&incident), expected, "{name}");
         assert_eq!(incident.summary.contains("10.4.0."), expected.is_some(), "{name}");
+    }
+}
+
+#[test]
+fn traces_without_an_answer_do_not_place_a_firewall_that_refuses() {
+    let table = [
+        (vec![ends(&[1])], None),
+        (
+            vec![ends(&[1]), rejected(2)],
+            Some("10.4.0.2 rejects the 3 failing paths that were traced"),
+        ),
+    ];
+    for (traces, expected) in table {
+        let incident = incident(vec![traces; 3], |lab| {
+            lab.failing.extend(crossing().map(|(one, other)| (one, other, Failure::Refused)));
+        });
+        assert_eq!(place(&incident), expected);
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! # The model
 //!
-//! To the mesh, an old bot is a member like any other. It does not speak `mesh.v2`, so two of
+//! To the mesh, an old bot is a member like any other. It does not speak `mesh.v2`, so two
 //! new bots, its *hosts*, act for it. They admit it, publish its row, and send it the members and
 //! samples that it is missing. Every bot chooses the same two hosts ([`hosts_of`]) and makes the
 //! same record of an old bot ([`record_for`]), so the bots do not have to coordinate. The core

@@ -94,7 +94,7 @@ pub(crate) fn remedy(kind: Failure, note: Option<Note>) -> &'static str {
         _ if note == Some(Note::Gateway) => "start the bot behind that proxy",
         Failure::Dns => "correct the name, or this host's resolver (/etc/resolv.conf)",
         Failure::Refused => {
-            "the host is up and nothing listens there: start that bot, or correct the port"
+            "nothing listens there, or a firewall refuses: start that bot, or correct the port or the firewall"
         }
         Failure::Unreachable => {
             "there is no route, or a firewall refuses: look at the routes of this host and the firewalls on the way"

@@ -129,6 +129,12 @@ mod system {
         let (begun, last_patience) = (Instant::now(), patience.max(LAST_PATIENCE));
         // The last packet is sent in time, because without an end all hops would be lost.
         let time_for_hops = TIMEOUT.saturating_sub(patience + last_patience + FINISH_TIMEOUT);
+        let target = flow.target;
+        let finish = async |stream: TcpStream| {
+            if limit_hops(&SockRef::from(&stream), target, TTL).is_ok() {
+                prober.finish(stream, peer, FINISH_TIMEOUT).await;
+            }
+        };
         let end = loop {
             let sent_at = Instant::now();
             let is_late = begun.elapsed() > time_for_hops;
@@ -143,9 +149,7 @@ mod system {
             };
             match send(&mut flow, ttl, patience).await? {
                 Reply::Connected(stream) => {
-                    if limit_hops(&SockRef::from(&stream), flow.target, TTL).is_ok() {
-                        prober.finish(stream, peer, FINISH_TIMEOUT).await;
-                    }
+                    finish(stream).await;
                     break TraceEnd::Reached;
                 }
                 Reply::End(end) => break end,
@@ -170,6 +174,18 @@ mod system {
                 }
             }
         };
+        // A lost packet that would have reached the target looks like a last router that does not
+        // answer. Another attempt tells them apart. The ports of the first one may still be in use.
+        let answered = hops.len().saturating_sub(silent);
+        if end == TraceEnd::Reached
+            && silent > 0
+            && begun.elapsed() + patience + FINISH_TIMEOUT * 2 < TIMEOUT
+            && let Ok(Reply::Connected(stream)) =
+                send(&mut Flow { source_port: 0, target }, answered as u32 + 1, patience).await
+        {
+            finish(stream).await;
+            hops.truncate(answered);
+        }
         if !matches!(end, TraceEnd::Reached | TraceEnd::Refused) {
             while hops.pop_if(|hop| hop.is_none()).is_some() {}
         }
