@@ -23,8 +23,7 @@ fn secured_mesh(directory: &Directory, authority: &Authority) -> Vec<Bot> {
     for plan in &mut plans {
         plan.add(&["--probe-interval", "500ms", "--log-level", "warn"]);
     }
-    let bots = mesh_of(&plans);
-    bots
+    mesh_of(&plans)
 }
 
 fn descriptors(bot: &Bot) -> usize {
