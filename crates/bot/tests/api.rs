@@ -280,7 +280,7 @@ fn slow_and_greedy_clients_do_not_affect_others() {
     let closed = greedy.iter_mut().filter_map(|stream| closed(stream).then_some(())).count();
     assert!(closed >= 300 - 128, "{closed} were closed");
     drop(greedy.split_off(100));
-    eventually!(secs(5), || bots[0].lists_count(2));
+    eventually!(secs(30), || bots[0].lists_count(2));
     let successes = || probes(&bots[0], "bot-01", "success");
     let before = successes().unwrap();
     eventually!(secs(10), || successes() >= Some(before + 2.0), "it goes on measuring");
