@@ -228,12 +228,12 @@ fn a_flood_of_joins_keeps_no_newcomer_of_another_address_out() {
     let _turn = alone();
     let mut victim = Victim::begin();
     victim.endure("joins of one address, 100 a second", "joins_limited", |port, _| {
-        let nobody = own_address();
+        let unused = own_address();
         beside(async move {
             for number in 0_u64.. {
                 tokio::task::spawn_blocking(move || {
                     let joiner =
-                        node(&format!("flood-{number}"), &format!("{nobody}:9"), 1, number + 1);
+                        node(&format!("flood-{number}"), &format!("{unused}:9"), 1, number + 1);
                     let _ = call(port, "Join", &join_request(&joiner));
                 });
                 tokio::time::sleep(Duration::from_millis(10)).await;
@@ -300,12 +300,12 @@ fn join_answer(port: SocketAddr, target: &str) -> String {
 fn the_answer_to_a_joiner_reveals_nothing_about_other_hosts() {
     let _turn = alone();
     let victim = Victim::begin();
-    let nobody = own_address();
+    let unused = own_address();
     let (closed, unknown) = (
-        join_answer(victim.port, &format!("{nobody}:9")),
+        join_answer(victim.port, &format!("{unused}:9")),
         join_answer(victim.port, "no-such-name.invalid:80"),
     );
-    let silent = std::net::TcpListener::bind((nobody, 0)).unwrap();
+    let silent = std::net::TcpListener::bind((unused, 0)).unwrap();
     let open = join_answer(victim.port, &silent.local_addr().unwrap().to_string());
     for answer in [&closed, &unknown, &open] {
         assert!(answer.contains("no connection"), "{answer:?}");

@@ -88,7 +88,7 @@ fn a_hundred_bots_started_at_one_instant_are_a_whole_mesh() {
     eprintln!("{count} bots: all know all after {known:?}, every pair at every bot after {full:?}");
     assert!(known.is_some() && full.is_some(), "known after {known:?}, full after {full:?}");
     assert!(bots.iter_mut().all(Bot::running));
-    eventually!(patience(secs(30)), || all_know_all(&bots), "nobody is lost");
+    eventually!(patience(secs(30)), || all_know_all(&bots), "a bot lost a member");
 }
 
 /// Sends a signal to the last bot and removes it from the list. Waits until all other bots have

@@ -65,9 +65,9 @@ fn an_instance_belongs_to_one_name() {
     let (mut core, owl, liar) = with_owl_and_liar();
     let ghost = Record { instance: owl.instance, ..(*record("ghost")).clone() };
     deliver(&mut core, &liar, report_of(&ghost), at(1));
-    let nobody = Record { instance: Instance(0), ..(*record("nobody")).clone() };
-    deliver(&mut core, &liar, report_of(&nobody), at(1));
-    assert!(!knows(&core, "ghost") && !knows(&core, "nobody"));
+    let zero = Record { instance: Instance(0), ..(*record("zero")).clone() };
+    deliver(&mut core, &liar, report_of(&zero), at(1));
+    assert!(!knows(&core, "ghost") && !knows(&core, "zero"));
     assert_eq!(refusals(&core, Refusal::InstanceTaken), 2);
     assert_eq!(core.record_of(owl.instance).unwrap().name, owl.name);
     // An earlier instance of a node also counts as taken.
