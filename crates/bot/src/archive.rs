@@ -485,8 +485,11 @@ impl Keeper {
         }
         // The records of this minute are not in the store.
         if *wanted.minutes.end() >= Minute::of(snapshot.now.wall).plus(-1) {
-            let mut latest = self.waiting.clone();
-            latest.extend(self.recorder.so_far(&snapshot));
+            let is_wanted = |record: &Record| {
+                record.source().zip(wanted.source.as_ref()).is_none_or(|(of, wanted)| of == wanted)
+            };
+            let latest = self.waiting.iter().cloned().chain(self.recorder.so_far(&snapshot));
+            let latest: Vec<_> = latest.filter(is_wanted).collect();
             // This release packs them, so it can also read them.
             let latest = packed(&latest, usize::MAX);
             let _ = canary_history::read(&latest, wanted, &mut |record| records.push(record));

@@ -26,7 +26,7 @@ pub struct Candidate {
 }
 
 impl Candidate {
-    fn new(name: &NodeName, labels: &Labels) -> Self {
+    pub(crate) fn new(name: &NodeName, labels: &Labels) -> Self {
         Self { name: name.clone(), zone: labels.value(ZONE).map(str::to_owned) }
     }
 }
@@ -49,7 +49,7 @@ pub fn keepers<'a>(
     zone: Option<&str>,
     candidates: &'a [Candidate],
 ) -> Vec<&'a NodeName> {
-    let count = KEEPERS_MIN.max(PAIRS / candidates.len().max(1));
+    let count = count(candidates);
     let mut weighed: Vec<_> = candidates
         .iter()
         .filter(|candidate| candidate.name != *source)
@@ -71,6 +71,28 @@ pub fn keepers<'a>(
     weighed.into_iter().map(|(_, name, _)| name).collect()
 }
 
+/// Whether `bot` is one of the [`keepers`] of `source`. For most sources a few candidates show that it
+/// is not, so a bot finds its sources without weighing all pairs of the mesh.
+pub(crate) fn is_keeper(
+    bot: &Candidate,
+    source: &NodeName,
+    zone: Option<&str>,
+    candidates: &[Candidate],
+) -> bool {
+    let weight = rendezvous(&bot.name, source);
+    let others = candidates.iter().filter(|candidate| candidate.name != *source);
+    let better = others.filter(|candidate| rendezvous(&candidate.name, source) > weight);
+    let is_among_best = better.clone().nth(count(candidates) - 1).is_none();
+    let is_there = |candidate: &Candidate| candidate.zone.as_deref() == zone;
+    let is_best_elsewhere = || !is_there(bot) && better.clone().all(is_there);
+    (is_among_best || is_best_elsewhere()) && keepers(source, zone, candidates).contains(&&bot.name)
+}
+
+/// How many keepers each node has.
+fn count(candidates: &[Candidate]) -> usize {
+    KEEPERS_MIN.max(PAIRS / candidates.len().max(1))
+}
+
 /// The zone of a node.
 pub fn zone(labels: &Labels) -> Option<&str> {
     labels.value(ZONE)
@@ -89,6 +111,20 @@ mod tests {
                 zone: zone(number),
             })
             .collect()
+    }
+
+    #[test]
+    fn a_bot_knows_whose_keeper_it_is() {
+        for mesh in [2, 40, 150].map(mesh) {
+            for source in &mesh {
+                let zone = source.zone.as_deref();
+                let keepers = keepers(&source.name, zone, &mesh);
+                for bot in &mesh {
+                    let is_listed = keepers.contains(&&bot.name);
+                    assert_eq!(is_keeper(bot, &source.name, zone, &mesh), is_listed);
+                }
+            }
+        }
     }
 
     #[test]

@@ -9,7 +9,7 @@ use canary_core::{
     Now, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
-use crate::keepers::{Candidate, candidates, keepers, zone};
+use crate::keepers::{Candidate, candidates, is_keeper, zone};
 use crate::members::Members;
 use crate::minute::Minute;
 use crate::sample::{Latency, Sample};
@@ -426,10 +426,10 @@ impl Recorder {
         let others = || snapshot.nodes().filter(|member| member.status != Status::Left);
         let sources: Vec<_> = others().map(|member| member.record.name.clone()).collect();
         if candidates != self.candidates || sources != self.sources {
-            let me = &snapshot.me.name;
+            let me = Candidate::new(&snapshot.me.name, &snapshot.me.labels);
             let is_mine = |member: &&MemberView| {
                 let zone = zone(&member.record.labels);
-                keepers(&member.record.name, zone, &candidates).contains(&me)
+                is_keeper(&me, &member.record.name, zone, &candidates)
             };
             let mine: BTreeSet<_> =
                 others().filter(is_mine).map(|member| member.record.name.clone()).collect();
