@@ -13,7 +13,7 @@ use crate::context::{CallPurpose, Context, Fact, PeerDeadline};
 use crate::identity::Instance;
 use crate::limits::{
     CHECK_TIME, CHECKS_MAX, CHECKS_MIN, DEATH_AFTER_SILENCE, FLAP_PAUSE, FLAP_PAUSE_MAX,
-    INDIRECT_PROBE_TIMEOUT, INDIRECT_PROBES, INQUIRIES, INQUIRY_PAUSE, NODES_PER_CHECK,
+    INDIRECT_PROBE_TIMEOUT, INDIRECT_PROBES, INQUIRERS, INQUIRIES, INQUIRY_PAUSE, NODES_PER_CHECK,
     REPEAT_DELAY,
 };
 use crate::liveness::{Change, FailedAttempts, Liveness, Status};
@@ -80,10 +80,9 @@ impl Checks {
             check.raised_by = check.raised_by.filter(|order| raised_by == Some(*order));
             return;
         }
-        let Some(member) = cx.members.get(slot).filter(|member| slot != ME && member.is_partner())
-        else {
-            return;
-        };
+        let may_check =
+            |member: &&Member| slot != ME && member.is_partner() && !member.is_spared(now.time);
+        let Some(member) = cx.members.get(slot).filter(may_check) else { return };
         let is_shared = |attempts: FailedAttempts| {
             !attempts.is_private || cx.local_health.received_nothing_since(attempts.first_failure)
         };
@@ -113,7 +112,9 @@ impl Checks {
             return;
         }
         let about = member.record.instance;
-        let peers = self.peers_to_ask(slot, cx);
+        // If no node answers at all, a few checks are enough to find out that peers do not either.
+        let is_futile = self.open.len() >= CHECKS_MIN && cx.receives_nothing();
+        let peers = if is_futile { Vec::new() } else { self.peers_to_ask(slot, cx) };
         let number = cx.outbox.number();
         let indirect_open = peers.len() as u8;
         let check = Check {
@@ -339,6 +340,7 @@ impl Checks {
         };
         if cx.members.get(slot).is_some_and(is_reached)
             && is_first_reaction(slot, cx)
+            && is_drawn(cx)
             && self.inquiries.take(1.0, cx.now.time)
         {
             cx.add(Fact::SuspectedByPeers(slot, suspicion));
@@ -373,6 +375,12 @@ fn is_first_reaction(slot: Slot, cx: &mut Context) -> bool {
     };
     member.inquired_at = now;
     true
+}
+
+/// Whether this bot is among the [`INQUIRERS`] this time.
+fn is_drawn(cx: &mut Context) -> bool {
+    let present = cx.members.present_known();
+    present <= INQUIRERS || cx.rng.usize(..present) < INQUIRERS
 }
 
 /// Handles the deadline of a suspicion.

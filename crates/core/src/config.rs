@@ -251,8 +251,8 @@ settings! {
     gossip_rate_max: Count, "gossip-rate-max" = "256000" in "10000"..="1000000000", "Maximum number of bytes per second that gossip sends";
     /// How often the whole own row is published; changes of state travel at once.
     publish_interval: Time, "publish-interval" = "10s" in "1s"..="24h", "How often to publish all samples of this bot. Changes of state are published immediately";
-    /// Longest pause between two attempts to join at a target.
-    join_interval: Time, "join-interval" = "3s" in "100ms"..="600s", "Longest pause between two attempts to join the mesh through a target";
+    /// Longest pause between two attempts to join at a target that is not busy, in a small mesh.
+    join_interval: Time, "join-interval" = "3s" in "100ms"..="600s", "Longest pause between two attempts to join the mesh through a target. It is longer if the target is busy, or the mesh has more than 60 nodes";
     /// How long a dead node is expected to come back. Friday's outage must not be forgotten on
     /// Saturday.
     retain_nodes: Time, "retain-nodes" = "168h" in "60s"..="8784h", "How long a dead node stays an open incident, and how long the bot tries to reach it. `canary-bot forget` ends this earlier";

@@ -91,8 +91,8 @@ pub(crate) enum Fact {
     Refuted(Slot),
     /// Peers suspect a member that answers this bot. Its next heartbeat can refute the suspicion.
     SuspectedByPeers(Slot, Suspicion),
-    /// A node admitted this bot. Its members are not known yet.
-    Admitted(Slot),
+    /// A node admitted this bot, which `waited` for the answer. Its members are not known yet.
+    Admitted { slot: Slot, waited: Duration },
     /// The same source ports fail to reach a member every time while others work, or this has ended.
     PortsChanged(Slot),
 }

@@ -210,7 +210,9 @@ impl Core {
             cx.local_health.handle_contact(now.time);
         }
         match purpose {
-            CallPurpose::Join { seed } => membership.join_answered(seed, result, cx),
+            CallPurpose::Join { seed, sent_at } => {
+                membership.join_answered(seed, sent_at, result, cx)
+            }
             CallPurpose::Incumbent { request, joiner } => {
                 membership.incumbent_answered(request, joiner, result, cx);
             }
@@ -523,13 +525,13 @@ impl Core {
                     own_row.roster_changed(cx);
                 }
                 gossip.spread_record(slot, cx);
-                schedule.give_turn(slot, TurnReason::AtOnce, cx);
+                schedule.give_turn(slot, TurnReason::New, cx);
             }
             Fact::Restarted(slot) => {
                 checks.cancel(slot, cx);
                 gossip.rows.forget(slot);
                 gossip.spread_record(slot, cx);
-                schedule.give_turn(slot, TurnReason::AtOnce, cx);
+                schedule.give_turn(slot, TurnReason::New, cx);
             }
             Fact::Answered { slot, is_first } => {
                 if is_first {
@@ -591,7 +593,7 @@ impl Core {
                 let exchange = Exchange { suspicions: vec![suspicion], ..Exchange::default() };
                 gossip.send_exchange(slot, exchange, Leg::Inquiry, cx);
             }
-            Fact::Admitted(slot) => gossip.begin_exchange(slot, cx),
+            Fact::Admitted { slot, waited } => gossip.begin_first_exchange(slot, waited, cx),
             Fact::PortsChanged(slot) => {
                 routes.ports_changed(slot, parallel.flows(slot), cx);
                 // If the survey of this pair has ended, another pair takes its place.

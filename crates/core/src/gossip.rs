@@ -8,19 +8,24 @@
 mod answer;
 mod broadcasts;
 mod digests;
+mod neighbours;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use self::broadcasts::{Broadcast, CREDIT_MIN, Waiting};
+use self::neighbours::Neighbours;
 use crate::bucket::Bucket;
 use crate::budget::Priority;
 use crate::config::Config;
 use crate::context::{CallPurpose, Context, Leg, PeerDeadline, SentExchange, Timer};
 use crate::identity::{Instance, Record};
 use crate::limits::{
-    ANSWERS_RATE_SHARE, EXCHANGE_CONTENT_BYTES_MAX, EXCHANGE_TIMEOUT, ROW_PUSHES, Rate,
+    ANSWERS_RATE_SHARE, BUSY_TARGET_WAIT, EXCHANGE_CONTENT_BYTES_MAX, EXCHANGE_TIMEOUT,
+    NEIGHBOURS_MAX, ROW_PUSHES, Rate,
 };
+use crate::member::Member;
 use crate::members::{ME, Slot};
 use crate::message::{Exchange, InstanceRange, Request};
 use crate::missing::{digest_of, missing};
@@ -41,11 +46,12 @@ pub(crate) struct Gossip {
     answers: Bucket,
     /// The share of `rate` for exchanges that this bot begins. Requests of peers cannot use it up.
     own: Bucket,
+    neighbours: Neighbours,
     /// Peers that have not been contacted in this round, in random order.
     partners: VecDeque<Slot>,
     broadcasts: BTreeMap<Broadcast, Waiting>,
     pushed_at: Time,
-    /// Limits the pushes that only carry rows.
+    /// Limits the pushes of rows.
     row_pushes: Bucket,
     /// Where the next digest of a large mesh begins.
     cursor: Instance,
@@ -61,6 +67,7 @@ impl Gossip {
             rate: Bucket::new(share(1.0), now),
             answers: Bucket::new(share(ANSWERS_RATE_SHARE), now),
             own: Bucket::new(share(1.0 - ANSWERS_RATE_SHARE), now),
+            neighbours: Neighbours::default(),
             partners: VecDeque::new(),
             broadcasts: BTreeMap::new(),
             pushed_at: Time::ZERO,
@@ -72,7 +79,7 @@ impl Gossip {
     /// The rows of all partners.
     pub(crate) fn partner_rows(&self, cx: &Context) -> Vec<(Arc<Record>, Arc<Row>)> {
         let partners = cx.members.others().filter(|(_, member)| member.is_partner());
-        let row = |(slot, member): (Slot, &crate::member::Member)| {
+        let row = |(slot, member): (Slot, &Member)| {
             Some((Arc::clone(&member.record), Arc::clone(self.rows.row(slot)?)))
         };
         partners.filter_map(row).collect()
@@ -101,7 +108,7 @@ impl Gossip {
         // This partner cannot pass news on. Start a second exchange with one that can, so that such
         // nodes do not slow down the spread of news.
         if !cx.members.get(partner).is_some_and(|member| member.can_gossip) {
-            let gossipers = cx.members.partners(|member| member.can_gossip);
+            let gossipers = self.gossipers(cx);
             if !gossipers.is_empty() {
                 let chosen = cx.rng.usize(..gossipers.len());
                 self.begin_exchange(gossipers[chosen], cx);
@@ -109,19 +116,26 @@ impl Gossip {
         }
     }
 
+    /// The peers to which this bot passes on news.
+    fn gossipers(&self, cx: &Context) -> Vec<Slot> {
+        let fit = |member: &Member| member.can_gossip && !member.is_spared(cx.now.time);
+        self.neighbours.among(cx.members.partners(fit), &cx.members)
+    }
+
     fn next_partner(&mut self, cx: &mut Context) -> Option<Slot> {
         for refill in [false, true] {
             if refill {
-                let mut partners = cx.members.partners(|_| true);
+                self.neighbours.move_on(&cx.members);
+                let mut partners =
+                    if visits_all(cx) { cx.members.partners(|_| true) } else { self.gossipers(cx) };
                 cx.rng.shuffle(&mut partners);
                 self.partners = partners.into();
             }
             while let Some(slot) = self.partners.pop_front() {
-                if cx
-                    .members
-                    .get(slot)
-                    .is_some_and(|member| slot != ME && member.is_partner() && !member.exchanging)
-                {
+                let is_free = |member: &Member| {
+                    member.is_partner() && !member.exchanging && !member.is_spared(cx.now.time)
+                };
+                if slot != ME && cx.members.get(slot).is_some_and(is_free) {
                     return Some(slot);
                 }
             }
@@ -129,10 +143,12 @@ impl Gossip {
         None
     }
 
-    /// Adds a new partner to the current round.
+    /// Adds a new partner to the current round, if that has room.
     pub(crate) fn partner_found(&mut self, slot: Slot, cx: &mut Context) {
-        let place = cx.rng.usize(..=self.partners.len());
-        self.partners.insert(place, slot);
+        if self.partners.len() < NEIGHBOURS_MAX || visits_all(cx) {
+            let place = cx.rng.usize(..=self.partners.len());
+            self.partners.insert(place, slot);
+        }
         self.schedule_push(cx);
     }
 
@@ -142,8 +158,25 @@ impl Gossip {
             && self.own_credit(cx.now.time) >= CREDIT_MIN
     }
 
+    /// Sends a digest to the member that admitted this bot. If the bot `waited` long for that, the
+    /// member is busy with other newcomers, and its answer to the digest gets more time too.
+    pub(crate) fn begin_first_exchange(&mut self, slot: Slot, waited: Duration, cx: &mut Context) {
+        let Some(member) = cx.members.get_mut(slot) else { return };
+        if waited <= EXCHANGE_TIMEOUT || member.pair.main().latest().is_some() {
+            return self.begin_exchange(slot, cx);
+        }
+        // The newcomers must not all turn to it again at the same time.
+        let pause = waited.min(BUSY_TARGET_WAIT).mul_f64(2.0 + 2.0 * cx.rng.f64());
+        member.spared_until = cx.now.time + pause.min(2 * BUSY_TARGET_WAIT);
+        self.send_digest(slot, BUSY_TARGET_WAIT, cx);
+    }
+
     /// Sends a digest to a member, unless an exchange with it is under way.
     pub(crate) fn begin_exchange(&mut self, slot: Slot, cx: &mut Context) {
+        self.send_digest(slot, EXCHANGE_TIMEOUT, cx);
+    }
+
+    fn send_digest(&mut self, slot: Slot, timeout: Duration, cx: &mut Context) {
         let Some(member) = cx.members.get_mut(slot) else {
             return;
         };
@@ -163,15 +196,26 @@ impl Gossip {
             wants_rosters,
             ..self.digest(advances, cx)
         };
-        self.send_exchange(slot, exchange, Leg::Digest, cx);
+        self.send(slot, exchange, Leg::Digest, timeout, cx);
     }
 
     /// Sends a gossip message to a member.
     pub(crate) fn send_exchange(
         &mut self,
         slot: Slot,
+        exchange: Exchange,
+        leg: Leg,
+        cx: &mut Context,
+    ) {
+        self.send(slot, exchange, leg, EXCHANGE_TIMEOUT, cx);
+    }
+
+    fn send(
+        &mut self,
+        slot: Slot,
         mut exchange: Exchange,
         leg: Leg,
+        timeout: Duration,
         cx: &mut Context,
     ) {
         let (from, now) = (cx.record().instance, cx.now);
@@ -191,7 +235,7 @@ impl Gossip {
             range: exchange.range,
             sent_at: now.time,
         });
-        let id = cx.call(&peer, purpose, Request::Exchange(Box::new(exchange)), EXCHANGE_TIMEOUT);
+        let id = cx.call(&peer, purpose, Request::Exchange(Box::new(exchange)), timeout);
         cx.budget.sent(id, now.time + check_after);
         cx.deadlines.peers.set(PeerDeadline::SlowCall(id), now.active + check_after);
     }
@@ -227,4 +271,10 @@ impl Gossip {
     pub(crate) fn own_credit(&mut self, now: Time) -> f64 {
         self.rate.level(now).max(self.own.level(now))
     }
+}
+
+/// Whether a round has all partners, and not only the neighbours. A node outside gossip gets the row
+/// of each bot from that bot itself.
+fn visits_all(cx: &Context) -> bool {
+    cx.members.present_gossipers() < cx.members.present_known()
 }

@@ -118,10 +118,15 @@ pub const EXTERNAL_CHECKS_LISTED_MAX: usize = 512;
 /// Rows and rosters in one exchange, in bytes. The rest of [`EXCHANGE_BYTES_MAX`] is for records,
 /// the digest and framing.
 pub const EXCHANGE_CONTENT_BYTES_MAX: usize = 320 * 1024;
+/// Rows, and records, in the answer of a bot that is behind with its input, in bytes. That is all
+/// that a small mesh has. In a large one, a newcomer gets the rest from the members in the answer.
+pub const BUSY_ANSWER_BYTES: usize = 4 * 1024;
 /// Records in one exchange, in bytes.
 pub const RECORD_BYTES_MAX: usize = 128 * 1024;
 /// Number of records in one exchange.
 pub const RECORDS_PER_EXCHANGE_MAX: usize = 512;
+/// A bot passes on the records in a digest or an answer only if there are at most this many.
+pub const NEW_RECORDS_MAX: usize = 64;
 /// Largest number of entries in the range of one digest. A larger mesh is split into equal ranges.
 /// Each digest covers the next range, and adds entries of other ranges that changed recently.
 pub const DIGEST_ENTRIES_MAX: usize = 1000;
@@ -293,6 +298,12 @@ pub const INQUIRIES: Rate = Rate { per_second: 50.0, burst: 512.0 };
 /// A suspected member that was asked for its heartbeat is not asked again for this long, however
 /// many peers suspect it.
 pub const INQUIRY_PAUSE: Duration = Duration::from_millis(500);
+/// About this many bots of a mesh ask a suspected member for its heartbeat. If it is suspected
+/// because it is overloaded, the requests of all bots would keep it so.
+pub const INQUIRERS: usize = 32;
+/// All bots learn at the same time that a node is new or back. Each probes it within this time for
+/// each node that is present, so that it gets 200 probes a second at most.
+pub const ARRIVAL_SPREAD_PER_NODE: Duration = Duration::from_millis(5);
 /// Longest pause of a joining node's address after a failed dial-back. It is short, so that a node
 /// that can be reached again does not wait long.
 pub const JOINER_BACKOFF_MAX: Duration = Duration::from_secs(10);
@@ -312,6 +323,16 @@ pub const SELF_SEED_INTERVAL: Duration = Duration::from_secs(60);
 pub const IDENTIFY_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Timeout of a join. In that time the other side identifies up to two nodes, one after the other.
 pub const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout of a join after one that timed out, and the longest pause after a target answered that
+/// it is busy. A target may have the joins of a whole mesh to answer. If the bots gave up before
+/// their turn and asked again, it would never catch up.
+pub const BUSY_TARGET_WAIT: Duration = Duration::from_secs(30);
+/// No call waits longer than this for its connection, whatever its timeout. A target that is only
+/// busy accepts connections, and one that was cut off must be found soon after the repair.
+pub const CONNECT_TIMEOUT: Duration = JOIN_TIMEOUT;
+/// Shortest pause between two joins at a target, for each node that is present. All bots of a mesh
+/// together then ask it 20 times a second at most. One admitted bot is enough to unite two meshes.
+pub const JOIN_PAUSE_PER_NODE: Duration = Duration::from_millis(50);
 /// Timeout of one request of an exchange.
 pub const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout of the request for an indirect probe.
@@ -322,6 +343,9 @@ pub const LEAVE_TIME: Duration = Duration::from_secs(1);
 /// half of the mesh leaves at once, one goodbye in four thousand is lost.
 pub const LEAVE_PEERS: usize = 12;
 
+/// Most partners with which a bot gossips at a time. At two exchanges a second it calls each of them
+/// every 20 s, so their connections stay open.
+pub const NEIGHBOURS_MAX: usize = 40;
 /// Shortest pause between two pushes of broadcasts.
 pub const PUSH_INTERVAL: Duration = Duration::from_millis(100);
 /// Number of peers that receive one push.
@@ -333,9 +357,11 @@ pub const PUSHES_PER_BROADCAST: u8 = 2;
 /// How often a bot pushes a changed row. It reaches 19 of 20 bots at once. The others get it with
 /// the regular exchange of digests, like everything in rows.
 pub const PUSHES_PER_ROW: u8 = 1;
-/// Rate of pushes that only carry rows. A single change is passed on at once. If changes never end,
-/// as after the restart of a switch, the regular exchanges carry them with far fewer messages.
-pub const ROW_PUSHES: Rate = Rate { per_second: 0.5, burst: 20.0 };
+/// Rate of pushes that carry rows. A single change is passed on at once. If changes never end, as
+/// after the restart of a switch, the regular exchanges carry them with far fewer messages and bytes.
+pub const ROW_PUSHES: Rate = Rate { per_second: 0.2, burst: 20.0 };
+/// A push counts once for this many rows.
+pub const ROWS_PER_PUSH: usize = 16;
 /// After a row or a roster was requested from one peer, no other peer is asked for it for this
 /// long.
 pub const WANT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -353,6 +379,9 @@ pub const PATCHES: Rate = Rate { per_second: 0.5, burst: 10.0 };
 /// For this long after its start, a bot is young: its row also lists nodes that have not answered
 /// yet. The time is longer than it takes to measure all nodes once.
 pub const YOUNG: Duration = Duration::from_secs(60);
+/// On busy hosts that takes longer. The row then lists these nodes until each was probed once, but at
+/// most this much longer.
+pub const YOUNG_EXTENSION_MAX: Duration = Duration::from_secs(240);
 /// A young bot lists nodes that have not answered yet, unless there are more than this. The limit
 /// is enough for 2,000 bots that start at once. With half of it, each of them had its own roster.
 pub const UNANSWERED_LISTED: usize = 2000;
@@ -367,6 +396,8 @@ pub const NEWS_PAUSE: Duration = Duration::from_millis(2);
 pub const ROSTER_FRAME_INTERVAL: Duration = Duration::from_millis(400);
 /// A new roster waits at most this many such pauses while names keep changing.
 pub const ROSTER_PAUSES_MAX: u32 = 4;
+/// In a large mesh it waits until gossip can have carried a row of each bot, but at most this long.
+pub const ROSTER_WAIT_MAX: Duration = Duration::from_secs(60);
 /// For this long after a node left, it keeps its place in the own row. Most nodes return at once,
 /// and every change of the roster requires a whole new row.
 pub const LEFT_LISTED: Duration = Duration::from_secs(60);

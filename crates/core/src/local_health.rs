@@ -135,6 +135,16 @@ impl LocalHealth {
         !self.is_fresh && self.stall >= CHECK_AFTER && now.since(self.stall_ended_at) < CATCHING_UP
     }
 
+    /// Whether the loop stalled a moment ago, so that more input may be waiting.
+    pub(crate) fn is_behind(&self, now: Time) -> bool {
+        !self.stall.is_zero() && now.since(self.stall_ended_at) < STARVED_FOR
+    }
+
+    /// Whether the loop stalled after it gave the order that the current input answers.
+    pub(crate) fn order_was_stalled(&self) -> bool {
+        !self.is_fresh
+    }
+
     /// Whether nothing arrived from any node for so long that our own network is the likely cause.
     pub(crate) fn receives_nothing(&self) -> bool {
         self.active.since(self.heard) > ISOLATED_AFTER

@@ -72,6 +72,9 @@ pub(crate) struct Member {
     pub(crate) pair: Arc<Pair>,
     /// An exchange with it is under way.
     pub(crate) exchanging: bool,
+    /// It was slow to admit this bot, because it is busy with other newcomers. Until this time, this
+    /// bot sends it only its first digest, and no probes.
+    pub(crate) spared_until: Time,
     /// A scheduled probe of it is under way.
     pub(crate) probing: bool,
     /// When large packets to it are tried.
@@ -131,6 +134,7 @@ impl Member {
             introducer,
             pair: Arc::default(),
             exchanging: false,
+            spared_until: Time::ZERO,
             probing: false,
             large: LargeTurns::default(),
             asker: None,
@@ -178,6 +182,11 @@ impl Member {
     /// Whether it is a partner that answers requests about other nodes.
     pub(crate) fn is_gossip_partner(&self) -> bool {
         self.can_gossip && self.is_partner()
+    }
+
+    /// Whether this bot leaves it alone, because it is busy with other newcomers.
+    pub(crate) fn is_spared(&self, now: Time) -> bool {
+        now < self.spared_until
     }
 
     /// Whether it was found alive again only recently, after it was suspected or lost.

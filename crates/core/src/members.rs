@@ -224,7 +224,7 @@ impl Members {
         member.proven = introducer.is_none();
         member.known |= introducer.is_none();
         member.introducer = introducer;
-        member.exchanging = false;
+        (member.exchanging, member.spared_until) = (false, Time::ZERO);
         member.identifying = false;
         member.lost_at = None;
         (member.removed, member.ended_at) = (false, None);

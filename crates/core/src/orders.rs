@@ -69,7 +69,8 @@ pub enum Output {
         peer: Option<Arc<Record>>,
         /// The request.
         request: Request,
-        /// The time after which the call has failed.
+        /// The time after which the call has failed. The connection has to be there within
+        /// [`CONNECT_TIMEOUT`](crate::limits::CONNECT_TIMEOUT).
         timeout: Duration,
     },
     /// Trace the route to a node, and report by [`Core::handle_trace`](crate::Core::handle_trace)

@@ -13,7 +13,8 @@ use crate::external_check::{CheckResult, HostChecks};
 use crate::identity::{Instance, NodeName};
 use crate::limits::{
     FIRSTS_PUSHED_MAX, JUMP_INTERVAL, NEWS_PAUSE, PATCH_INTERVAL, PATCHES, PATCHES_MAX,
-    ROSTER_FRAME_INTERVAL, ROSTER_PAUSES_MAX, ROW_RATE_SHARE, UNANSWERED_LISTED, YOUNG,
+    ROSTER_FRAME_INTERVAL, ROSTER_PAUSES_MAX, ROSTER_WAIT_MAX, ROW_RATE_SHARE, UNANSWERED_LISTED,
+    YOUNG, YOUNG_EXTENSION_MAX,
 };
 use crate::liveness::Status;
 use crate::member::Member;
@@ -214,9 +215,7 @@ impl OwnRow {
             .row
             .as_ref()
             .map_or(typical, |row| row.packed_len().min(row.frame().packed_len().max(typical)));
-        let allowed =
-            (rows * row_bytes) as f64 / (cx.config.gossip_rate_max as f64 * ROW_RATE_SHARE);
-        cx.config.publish_interval.max(cx.pair_interval()).max(Duration::from_secs_f64(allowed))
+        cx.config.publish_interval.max(cx.pair_interval()).max(time_to_send(rows * row_bytes, cx))
     }
 
     /// When the next regular frame is due, if the mesh does not change.
@@ -238,15 +237,16 @@ impl OwnRow {
     }
 
     /// When a stale roster is replaced. This waits for a pause after the latest frame, and until
-    /// the names have not changed for a while. If they keep changing, the wait ends after a limit.
-    /// Without the wait, each bot of a mesh that starts would receive a roster from nearly every
-    /// other bot.
+    /// the names have not changed for a while. If they keep changing, the wait ends after a limit,
+    /// which leaves gossip the time to carry a row of each bot. Without the wait, each bot of a
+    /// mesh that starts would receive a roster from nearly every other bot.
     fn roster_due(&self, cx: &Context) -> Time {
         let quiet = self.news_pause(cx);
         let pause = ROSTER_FRAME_INTERVAL.max(quiet);
         let Self { framed_at, roster_stale_since, roster_stale_at, .. } = *self;
-        let quiet_at =
-            (roster_stale_at + quiet).min(roster_stale_since + pause * ROSTER_PAUSES_MAX);
+        let all_rows = time_to_send(CELL_BYTES * likely_nodes(cx).pow(2), cx);
+        let longest = (pause * ROSTER_PAUSES_MAX).max(all_rows.min(ROSTER_WAIT_MAX));
+        let quiet_at = (roster_stale_at + quiet).min(roster_stale_since + longest);
         quiet_at.max(framed_at + pause)
     }
 
@@ -325,13 +325,20 @@ impl OwnRow {
     /// all names long before they have measured all pairs. Until then each bot would have a
     /// different roster, and these rosters would take more bytes than the rows.
     pub(crate) fn lists_all(&self, cx: &Context) -> bool {
-        cx.now.time < self.young_until && unanswered(cx) <= UNANSWERED_LISTED
+        let is_untried = |(_, member): (Slot, &Member)| {
+            let is_tried = member.known || member.probing || member.pair.main().latest().is_some();
+            !is_tried && member.is_present() && member.learned_at < self.young_until
+        };
+        let late = cx.now.time.since(self.young_until);
+        let is_young = cx.now.time < self.young_until
+            || late < YOUNG_EXTENSION_MAX && cx.members.others().any(is_untried);
+        is_young && unanswered(cx) <= UNANSWERED_LISTED
     }
 
     /// Pause between two patches. It grows with the mesh, so that the patches of all bots fit the
-    /// gossip rate.
+    /// gossip rate. It also grows while this host is overloaded.
     fn news_pause(&self, cx: &Context) -> Duration {
-        NEWS_PAUSE * likely_nodes(cx) as u32
+        cx.load.stretched(NEWS_PAUSE * likely_nodes(cx) as u32)
     }
 
     /// Whether the first answer of a pair is pushed to peers. A host that is overloaded leaves it
@@ -597,6 +604,11 @@ impl OwnRow {
         }
         Some(push_since)
     }
+}
+
+/// The time in which gossip may send this many bytes of whole rows.
+fn time_to_send(bytes: usize, cx: &Context) -> Duration {
+    Duration::from_secs_f64(bytes as f64 / (cx.config.gossip_rate_max as f64 * ROW_RATE_SHARE))
 }
 
 /// How many of the present members have not answered yet.

@@ -326,6 +326,11 @@ impl Pair {
         self.failing.map(|(since, _)| since)
     }
 
+    /// Whether the latest recorded attempt failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self.main.latest(), Some((Attempt::Failed(_), _)))
+    }
+
     /// Whether more than one attempt failed in a row. A single lost packet rarely causes that.
     pub(crate) fn failed_again(&self) -> bool {
         self.failing.is_some_and(|(_, count)| count > 1)

@@ -30,6 +30,9 @@ use crate::time::Time;
 /// Whole frames are pushed, and urgent patches passed on, only while they are younger than this.
 const FRAME_IS_NEWS: Duration = Duration::from_secs(2);
 
+/// A message counts as full after this many rows did not fit.
+const LEFT_OUT_MAX: usize = 16;
+
 /// Which side has an older version of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outdated {
@@ -344,13 +347,16 @@ impl Replication {
         now: Time,
     ) -> bool {
         let mut lacking: Vec<_> = lacking.into_iter().collect();
-        lacking.sort_by_key(|(slot, version)| {
+        lacking.sort_by_cached_key(|(slot, version)| {
             let lag = self.version(*slot).saturating_sub(*version);
             let is_whole = self.row(*slot).is_none_or(|row| *version < row.frame().version());
             (is_whole, Reverse(lag))
         });
-        let mut all_fit = true;
+        let mut left_out = 0;
         for (slot, version) in lacking {
+            if left_out == LEFT_OUT_MAX {
+                break;
+            }
             let row = self.row(slot).filter(|row| row.age(now) <= self.age_sent_max);
             let news = members.get(slot).zip(row).and_then(|(member, row)| {
                 RowNews::since(member.record.instance, row, version, now)
@@ -358,13 +364,13 @@ impl Replication {
             let Some(news) = news else { continue };
             let len = news.weight();
             if len > room || answer.rows.len() >= WANTS_MAX {
-                all_fit = false;
+                left_out += 1;
                 continue;
             }
             room -= len;
             answer.rows.push(news);
         }
-        all_fit
+        left_out == 0
     }
 }
 

@@ -87,6 +87,12 @@ impl Frame {
         in_order(read, &self.carried)
     }
 
+    /// Whether it has a section that the first release does not publish. Every later bot publishes
+    /// one as soon as it knows the usual latencies, or measures the services of its host.
+    pub(crate) fn is_of_later_release(&self) -> bool {
+        [section::SLOWER, section::EXTERNAL].iter().any(|kind| self.carried.get(*kind).is_some())
+    }
+
     /// Adds the release that the source runs.
     #[must_use]
     pub fn with_release(self, release: Option<Release>) -> Self {

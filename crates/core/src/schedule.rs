@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::cell::Failure;
 use crate::context::{Context, SHORTEST_TURN, Timer};
 use crate::identity::NodeName;
-use crate::limits::DEAD_DIAL_INTERVAL_OTHERS;
+use crate::limits::{ARRIVAL_SPREAD_PER_NODE, DEAD_DIAL_INTERVAL_OTHERS};
 use crate::liveness::Status;
 use crate::member::Member;
 use crate::members::Slot;
@@ -41,14 +41,17 @@ const EARLY_IN_A_ROW_MAX: u32 = 8;
 /// Why a pair gets its next turn. A turn is the time of a scheduled probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TurnReason {
-    /// The pair is new, its node came back while an attempt was failing, or a check of its node had
-    /// no result. Or a connection was accepted without an answer, and a probe with large packets
-    /// follows.
+    /// The node is new, or was restarted.
+    New,
+    /// The node came back while an attempt was failing, or a check of it had no result. Or a
+    /// connection was accepted without an answer, and a probe with large packets follows.
     AtOnce,
     /// The node was suspected or dead, and is alive again.
     Back,
     /// This host could not carry out a probe of the pair in time.
     Discarded,
+    /// A probe failed although the node is just back, so one of the two hosts may have been busy.
+    FailedWhileBack,
     /// The current turn has come, and the next regular one follows.
     Regular,
     /// The address of the node must not be dialled before this time.
@@ -108,10 +111,14 @@ impl Schedule {
         match reason {
             // All bots learn of a new node at the same time. A node outside gossip has a limit of
             // probes per second, so its first probes are spread over a whole interval.
-            TurnReason::AtOnce => {
+            TurnReason::New | TurnReason::AtOnce => {
                 member.in_step = can_gossip;
-                let within =
-                    if can_gossip { cx.load.stretched(FIRST_PROBE_SPREAD) } else { interval };
+                let all_probe = ARRIVAL_SPREAD_PER_NODE * cx.members.present_known() as u32;
+                let within = match reason {
+                    _ if !can_gossip => interval,
+                    TurnReason::New => cx.load.stretched(FIRST_PROBE_SPREAD).max(all_probe),
+                    _ => cx.load.stretched(FIRST_PROBE_SPREAD),
+                };
                 cx.deadlines.turns.set_earlier(slot, now.time + within.mul_f64(cx.rng.f64()));
             }
             // Measure soon. If our own path is broken we must know it, or we suspect a node that
@@ -135,14 +142,19 @@ impl Schedule {
                     turn.or_else(|| flaps.then(|| now.time + interval.mul_f64(cx.rng.f64())));
                 match turn.filter(|_| !keeps_up) {
                     Some(turn) => cx.deadlines.turns.set_earlier(slot, turn),
-                    None => self.give_turn(slot, TurnReason::AtOnce, cx),
+                    None => self.give_turn(slot, TurnReason::New, cx),
                 }
             }
             // A pair that was never measured does not wait a whole interval, because nothing is
-            // known about it. This also holds on a host that does not keep up: after a few such
-            // probes a failure is recorded, and the window limits how many probes are in flight.
+            // known about it. Nor does one whose failure is from before its node came back. This
+            // also holds on a host that does not keep up: after a few such probes a failure is
+            // recorded, and the window limits how many probes are in flight.
             TurnReason::Discarded => {
-                if cx.deadlines.turns.at(slot).is_some() && member.pair.main().latest().is_none() {
+                let is_outdated = member.flaps(now.time)
+                    && member.pair.has_failed()
+                    && member.discarded < DISCARDED_IN_A_ROW_MAX;
+                let is_unknown = member.pair.main().latest().is_none() || is_outdated;
+                if cx.deadlines.turns.at(slot).is_some() && is_unknown {
                     let turn = now.time
                         + cx.config.probe_interval.mul_f64(DISCARDED_RETRY * (0.5 + cx.rng.f64()));
                     cx.deadlines.turns.set_earlier(slot, turn);
@@ -150,6 +162,10 @@ impl Schedule {
                         cx.guards.probe_discarded(&member.record.target, turn);
                     }
                 }
+            }
+            TurnReason::FailedWhileBack => {
+                let turn = now.time + cx.shortest_round().mul_f64(1.0 + cx.rng.f64());
+                cx.deadlines.turns.set_earlier(slot, turn);
             }
             // If all bots probe a node at the same time, they all miss a fault that begins right
             // after their probes, for a whole interval. Spread the next turn once, if the pair was
@@ -301,6 +317,9 @@ impl Schedule {
         let Some(member) = cx.members.get(slot).filter(|member| member.is_present()) else {
             return;
         };
+        if member.is_spared(cx.now.time) {
+            return self.give_turn(slot, TurnReason::NotBefore(member.spared_until), cx);
+        }
         let (is_probing, proven, target) =
             (member.probing, member.proven, member.record.target.clone());
         self.give_turn(slot, TurnReason::Regular, cx);
@@ -381,12 +400,13 @@ impl Schedule {
             if !proven {
                 cx.guards.failed(&target, None, now.time);
             }
-            // The node came back while this attempt was under way. The failure belongs to the time
-            // before that, and does not show a broken path.
-            if cx.members.get(slot).is_some_and(|member| {
-                member.is_present() && member.liveness.since() > probing.begun(now)
-            }) {
+            let present = cx.members.get(slot).filter(|member| member.is_present());
+            // If the node came back while this attempt was under way, the failure belongs to the
+            // time before that, and does not show a broken path.
+            if present.is_some_and(|member| member.liveness.since() > probing.begun(now)) {
                 self.give_turn(slot, TurnReason::AtOnce, cx);
+            } else if present.is_some_and(|member| member.can_gossip && member.flaps(now.time)) {
+                self.give_turn(slot, TurnReason::FailedWhileBack, cx);
             }
         }
         Some(Recorded { urgency, failure })

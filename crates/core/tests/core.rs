@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod bounds;
+mod crowd;
 mod delay;
 mod digests;
 mod direction;

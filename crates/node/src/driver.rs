@@ -302,6 +302,10 @@ impl Driver {
     }
 
     fn arrived(&mut self, arrived: IncomingRequest) {
+        // The peer gave up while its request waited. A bot that is behind must not work for nothing.
+        if arrived.reply.is_closed() {
+            return;
+        }
         if let Some(names) = &arrived.names
             && let Err(impostor) = check_identity(&self.parts.core, &arrived.request, names)
         {

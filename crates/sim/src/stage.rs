@@ -31,6 +31,9 @@ pub const OBSERVER_PAUSE: Duration = Duration::from_secs(2);
 /// succeed or fail.
 const EDGE: Duration = Duration::from_millis(300);
 
+/// The most bots whose results are searched for latencies from the time of an outage.
+const SEARCHED_MAX: usize = 200;
+
 /// The kind of a disturbance of a host. Only the end of the same kind ends it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
@@ -198,7 +201,8 @@ impl Stage {
                     _ => {}
                 }
             }
-            if self.outages.is_empty() || !self.world.wall_clock_is_true(id) {
+            let is_searched = id.0 % self.world.len().div_ceil(SEARCHED_MAX) == 0;
+            if self.outages.is_empty() || !is_searched || !self.world.wall_clock_is_true(id) {
                 continue;
             }
             for outage in
@@ -229,6 +233,9 @@ impl Stage {
                 }
             }
         }
+        // By now all attempts from the time of these outages were recorded, and read.
+        let is_recent = |end: Duration| elapsed < end + AFTERMATH;
+        self.outages.retain(|outage| outage.end.is_none_or(is_recent));
     }
 
     /// Waits for a state, at most for `limit`. Returns how long it took.
@@ -274,11 +281,10 @@ impl Stage {
         mut look: impl FnMut(&World),
     ) -> Option<Duration> {
         let mut matrix = std::mem::take(&mut self.matrix);
-        let mut behind = None;
         let taken = self.wait(limit, |world| {
             look(world);
-            behind = check::incomplete_view(world, behind);
-            behind.is_none() && matrix.full(world)
+            // The matrix comes first, because it is complete last.
+            matrix.full(world) && check::all_know_all(world)
         });
         self.matrix = matrix;
         taken

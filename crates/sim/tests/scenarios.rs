@@ -146,6 +146,15 @@ fn a_mesh_with_little_cpu_time_forms_and_calms_down() {
     keeps_its_promises(&scenario, Setup { cpu: Some(0.012), ..setup(60, 1) });
 }
 
+/// The three targets answered each join after its sender had given up, and no mesh formed.
+#[test]
+fn a_crowd_is_admitted_by_targets_with_little_cpu_time() {
+    let mut stage = Stage::new(setup(300, 1));
+    (0..3).for_each(|seed| stage.world.limit_cpu(HostId(seed), Some(0.015)));
+    let known = stage.wait_known(Duration::from_secs(120));
+    assert!(known.is_some(), "{}", check::gap(&stage.world, HostId(299)));
+}
+
 #[test]
 fn a_thousand_know_each_other_from_three_seeds() {
     let mut stage = Stage::new(setup(1000, 1));

@@ -69,7 +69,7 @@ pub(crate) enum Succession {
 #[derive(Clone, Debug)]
 pub(crate) enum CallPurpose {
     /// Requests admission from a seed, or from a member that has not admitted this bot.
-    Join { seed: Option<Target> },
+    Join { seed: Option<Target>, sent_at: Time },
     /// Checks whether the holder of a name that a joiner claims is still alive.
     Incumbent { request: RequestId, joiner: Arc<Record> },
     /// Checks whether a joiner answers at its target.

@@ -9,8 +9,8 @@ use crate::context::{Leg, SentExchange};
 use crate::digest::{Entry, Line, Lines};
 use crate::gossip::is_accepted_by_peers;
 use crate::limits::{
-    ENTRIES_ACCEPTED_MAX, RECORDS_PER_EXCHANGE_MAX, SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER,
-    WANTS_MAX,
+    ENTRIES_ACCEPTED_MAX, NEIGHBOURS_MAX, NEW_RECORDS_MAX, RECORDS_PER_EXCHANGE_MAX,
+    SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
 };
 use crate::liveness::Status;
 use crate::members::{ME, Slot};
@@ -19,6 +19,7 @@ use crate::message::{Exchange, Heard, InstanceRange, Response, RowNews};
 use crate::orders::{CallError, CallId, RequestId};
 use crate::reaction::Reaction;
 use crate::replication::{Outdated, Received};
+use crate::schedule::TurnReason;
 use crate::tally::Refusal;
 
 impl Core {
@@ -78,7 +79,9 @@ impl Core {
                 if leg == Leg::Inquiry {
                     gossip.spread_liveness(slot, cx);
                 }
-                match leg.next() {
+                let is_spared =
+                    cx.members.get(slot).is_some_and(|peer| peer.is_spared(cx.now.time));
+                match leg.next().filter(|_| !is_spared) {
                     Some(leg) if !next.is_empty() && cx.may_send(Priority::WholeRows) => {
                         gossip.send_exchange(slot, next, leg, cx);
                     }
@@ -114,6 +117,15 @@ impl Core {
                 checks.attempt_failed(slot, error.failure.is_refusal(), cx);
             }
         }
+        // A member of a small mesh was slow for another reason than a crowd of newcomers.
+        let Self { cx, schedule, .. } = self;
+        if cx.members.len() <= NEIGHBOURS_MAX
+            && let Some(member) = cx.members.get_mut(slot)
+            && member.is_spared(cx.now.time)
+        {
+            member.spared_until = cx.now.time;
+            schedule.give_turn(slot, TurnReason::AtOnce, cx);
+        }
     }
 
     /// Merges a peer's message and returns what the peer is missing. The lines of the message are
@@ -130,11 +142,16 @@ impl Core {
         self.cx.journal.refuse_many(Refusal::Unreadable, exchange.unread.into());
         let missing = (exchange.missing_digest, std::mem::take(&mut exchange.missing));
         let introducer = self.cx.members.get(from).map(|member| member.record.instance);
+        // This bot is catching up, so these records are no news to its peers.
+        let are_old = !pushed && exchange.records.len() > NEW_RECORDS_MAX;
         for heard in exchange.records.into_iter().take(RECORDS_PER_EXCHANGE_MAX) {
             if let Some(introducer) = introducer {
                 let (instance, left) = (heard.record.instance, heard.left);
                 self.membership.learn(heard, Source::Reported(introducer), &mut self.cx);
                 self.follow();
+                if are_old {
+                    self.gossip.keep_record(instance);
+                }
                 if !left {
                     self.membership.report_end(instance, &mut reaction);
                 }
@@ -227,6 +244,16 @@ impl Core {
         let now = self.cx.now.time;
         match self.gossip.rows.receive_row(news, &self.cx.members, now) {
             Ok(Received { push_since, tells_of_large_lost }) => {
+                // A bot exchanges digests with few members. Of the others, only the row shows it.
+                let is_later =
+                    news.frame.as_ref().is_some_and(|(frame, _)| frame.is_of_later_release());
+                let members = &mut self.cx.members;
+                if is_later
+                    && let Some(source) =
+                        members.of_instance(news.source).and_then(|slot| members.get_mut(slot))
+                {
+                    source.reports_missing |= source.can_gossip;
+                }
                 if tells_of_large_lost {
                     self.cx.try_large_everywhere();
                 }

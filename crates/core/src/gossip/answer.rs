@@ -4,7 +4,8 @@ use super::{Gossip, digests};
 use crate::bucket::Bucket;
 use crate::context::Context;
 use crate::limits::{
-    ASKER_RATE_SHARE, EXCHANGE_CONTENT_BYTES_MAX, RECORD_BYTES_MAX, RECORDS_PER_EXCHANGE_MAX, Rate,
+    ASKER_RATE_SHARE, BUSY_ANSWER_BYTES, EXCHANGE_CONTENT_BYTES_MAX, RECORD_BYTES_MAX,
+    RECORDS_PER_EXCHANGE_MAX, Rate,
 };
 use crate::members::{ME, Slot};
 use crate::message::Exchange;
@@ -24,7 +25,10 @@ impl Gossip {
     ) -> Exchange {
         let now = cx.now.time;
         let asker = asker_of(from, cx);
-        let credit = asker_credit(asker, cx);
+        let mut credit = asker_credit(asker, cx);
+        if cx.local_health.is_behind(now) {
+            credit = credit.min(BUSY_ANSWER_BYTES as f64);
+        }
         // Without credit, the answer contains only our own heartbeat, which refutes a suspicion.
         let mut answer = Exchange::default();
         if credit > 0.0 {

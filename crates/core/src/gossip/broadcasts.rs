@@ -8,7 +8,7 @@ use crate::context::{Context, Leg, Timer};
 use crate::identity::Instance;
 use crate::limits::{
     BROADCASTS_MAX, EXCHANGE_CONTENT_BYTES_MAX, PUSH_FANOUT, PUSH_INTERVAL, PUSHES_PER_BROADCAST,
-    PUSHES_PER_ROW, RECORDS_PER_EXCHANGE_MAX, SUSPICIONS_MAX,
+    PUSHES_PER_ROW, RECORDS_PER_EXCHANGE_MAX, ROWS_PER_PUSH, SUSPICIONS_MAX,
 };
 use crate::liveness::Status;
 use crate::members::Slot;
@@ -52,6 +52,11 @@ impl Gossip {
         self.spread_about(slot, Broadcast::Record, cx);
     }
 
+    /// Does not push a record after all.
+    pub(crate) fn keep_record(&mut self, instance: Instance) {
+        self.broadcasts.remove(&Broadcast::Record(instance));
+    }
+
     /// Pushes the changes of the own row after version `since`.
     pub(crate) fn spread_own_row(&mut self, since: Version, cx: &mut Context) {
         self.spread(Broadcast::Row(cx.record().instance), since, cx);
@@ -75,32 +80,31 @@ impl Gossip {
     }
 
     fn spread(&mut self, broadcast: Broadcast, since: Version, cx: &mut Context) {
+        let is_row = matches!(broadcast, Broadcast::Row(_));
+        // While rows change all the time, the regular exchanges bring them as soon as pushes would,
+        // and bring each only once.
+        if is_row && self.row_pushes.level(cx.now.time) < 1.0 {
+            return;
+        }
         let held = self.broadcasts.get(&broadcast);
         if held.is_none() && self.broadcasts.len() >= BROADCASTS_MAX {
             return cx.refuse(Refusal::BroadcastsFull);
         }
         let since = held.map_or(since, |held| held.since.min(since));
-        let pushes = if matches!(broadcast, Broadcast::Row(_)) {
-            PUSHES_PER_ROW
-        } else {
-            PUSHES_PER_BROADCAST
-        };
+        let pushes = if is_row { PUSHES_PER_ROW } else { PUSHES_PER_BROADCAST };
         self.broadcasts.insert(broadcast, Waiting { pushes, since });
         self.schedule_push(cx);
     }
 
     /// Schedules a push of the waiting broadcasts, unless an earlier one is due.
     pub(super) fn schedule_push(&mut self, cx: &mut Context) {
-        let Some((most_urgent, _)) = self.broadcasts.first_key_value() else { return };
-        let now = cx.now.time;
+        if self.broadcasts.is_empty() {
+            return;
+        }
         // This refutes a suspicion of this bot. It cannot wait until the host is less busy.
         let refutes = self.broadcasts.contains_key(&Broadcast::Liveness(cx.record().instance));
         let pause = if refutes { PUSH_INTERVAL } else { cx.load.stretched(PUSH_INTERVAL) };
-        let allowed_at = match most_urgent {
-            Broadcast::Row(_) => now + self.row_pushes.wait(1.0, now),
-            _ => now,
-        };
-        cx.deadlines.timers.set_earlier(Timer::Push, allowed_at.max(self.pushed_at + pause));
+        cx.deadlines.timers.set_earlier(Timer::Push, cx.now.time.max(self.pushed_at + pause));
     }
 
     /// Pushes the broadcasts to a few peers.
@@ -109,18 +113,14 @@ impl Gossip {
         if self.broadcasts.is_empty() {
             return;
         }
-        let mut partners = cx.members.partners(|member| member.can_gossip);
-        if partners.is_empty() {
-            cx.deadlines.timers.set(Timer::Push, now.time + PUSH_RETRY);
-            return;
-        }
         // Suspicions and their refutations take a few bytes and wait for nothing. They come
         // first in the order of broadcasts.
         let urgent = matches!(
             self.broadcasts.first_key_value(),
             Some((Broadcast::Suspicion(_) | Broadcast::Liveness(_), _))
         );
-        if !urgent && !cx.may_send(Priority::Changes) {
+        let mut partners = self.gossipers(cx);
+        if partners.is_empty() || !urgent && !cx.may_send(Priority::Changes) {
             cx.deadlines.timers.set(Timer::Push, now.time + PUSH_RETRY);
             return;
         }
@@ -129,13 +129,13 @@ impl Gossip {
             cx.deadlines.timers.set(Timer::Push, now.time + PUSH_RETRY);
             return;
         }
-        let has_only_rows =
-            matches!(self.broadcasts.first_key_value(), Some((Broadcast::Row(_), _)));
-        if has_only_rows && !self.row_pushes.take(1.0, now.time) {
-            return self.schedule_push(cx);
-        }
         self.pushed_at = now.time;
         let exchange = self.broadcasts_to_push(cx);
+        // A large push counts as several.
+        let pushes = exchange.rows.len().div_ceil(ROWS_PER_PUSH);
+        self.row_pushes.charge(pushes as f64, now.time);
+        // Rows that did not fit travel with the regular exchanges.
+        self.broadcasts.split_off(&Broadcast::Row(Instance(0)));
         self.schedule_push(cx);
         if exchange.is_empty() {
             return;

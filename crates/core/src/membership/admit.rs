@@ -156,6 +156,12 @@ impl Membership {
             IdentifyOutcome::Unexpected => {
                 ("it gives an unexpected answer".to_owned(), ANOTHER_ANSWERS)
             }
+            // The answer may have been waiting for this bot.
+            IdentifyOutcome::NoAnswer(error)
+                if error.failure == Failure::Timeout && cx.local_health.order_was_stalled() =>
+            {
+                return cx.reply(request, Response::Join(JoinAnswer::Busy));
+            }
             IdentifyOutcome::NoAnswer(error) => {
                 // Block the address only if nothing answered there. Otherwise anybody could keep a
                 // living node out by claiming its address.

@@ -11,7 +11,10 @@ use crate::budget::Priority;
 use crate::cell::Failure;
 use crate::context::{CallPurpose, Context, Fact, IdentifyOutcome, Timer};
 use crate::identity::{Instance, NodeName, Record, Target};
-use crate::limits::{CHECK_AFTER, JOIN_BACKOFF_MIN, JOIN_TIMEOUT, SEEDS_MAX, SELF_SEED_INTERVAL};
+use crate::limits::{
+    BUSY_TARGET_WAIT, CHECK_AFTER, JOIN_BACKOFF_MIN, JOIN_PAUSE_PER_NODE, JOIN_TIMEOUT,
+    NEIGHBOURS_MAX, SEEDS_MAX, SELF_SEED_INTERVAL,
+};
 use crate::liveness::Status;
 use crate::members::{ME, Slot};
 use crate::message::{Heard, JoinAnswer, Request, Response};
@@ -241,8 +244,7 @@ impl Membership {
             _ => None,
         };
         if let Some(again) = again {
-            cx.deadlines.timers.set(Timer::Seed(index), now.time + again);
-            return;
+            return self.seed_again(Some(index), again, cx);
         }
         if seed.asking || self.naming.yields() {
             cx.deadlines.timers.set(Timer::Seed(index), now.time + cx.config.join_interval);
@@ -261,8 +263,12 @@ impl Membership {
     }
 
     pub(super) fn ask_to_join(&mut self, target: Target, seed: Option<Target>, cx: &mut Context) {
+        let failure = seed.as_ref().and_then(|seed| self.seeds.at(seed)?.failure);
+        let timeout =
+            if failure == Some(Failure::Timeout) { BUSY_TARGET_WAIT } else { JOIN_TIMEOUT };
         let request = Request::Join(Arc::clone(cx.record()));
-        let id = cx.call_at(target, None, CallPurpose::Join { seed }, request, JOIN_TIMEOUT);
+        let purpose = CallPurpose::Join { seed, sent_at: cx.now.time };
+        let id = cx.call_at(target, None, purpose, request, timeout);
         cx.joins.sent(id, cx.now.time + CHECK_AFTER);
     }
 
@@ -279,6 +285,7 @@ impl Membership {
     pub(crate) fn join_answered(
         &mut self,
         target: Option<Target>,
+        sent_at: Time,
         result: Result<Response, CallError>,
         cx: &mut Context,
     ) {
@@ -301,7 +308,11 @@ impl Membership {
             }
         };
         match answer {
-            JoinAnswer::Admitted(record) => self.admitted_by(index, record, target.as_ref(), cx),
+            JoinAnswer::Admitted(record) => {
+                if let Some(slot) = self.admitted_by(index, record, target.as_ref(), cx) {
+                    cx.add(Fact::Admitted { slot, waited: cx.now.time.since(sent_at) });
+                }
+            }
             JoinAnswer::Yourself => {
                 self.seed_answered(index, cx.record().instance, KNOWN_SEED_INTERVAL, cx);
             }
@@ -334,7 +345,10 @@ impl Membership {
                     cx,
                 );
             }
-            JoinAnswer::Busy => self.not_admitted(index, "it has too much to do".to_owned(), cx),
+            JoinAnswer::Busy => {
+                let longest = cx.config.join_interval.max(BUSY_TARGET_WAIT);
+                self.back_off(index, "it has too much to do".to_owned(), longest, cx);
+            }
             JoinAnswer::Deferred { why, pause } => {
                 self.not_admitted(index, why.to_owned(), cx);
                 if let Some(seed) = index.and_then(|index| self.seeds.get_mut(index)) {
@@ -388,20 +402,21 @@ impl Membership {
         }
     }
 
+    /// Returns the member that admitted this bot, if it may know nodes that gossip does not bring.
     fn admitted_by(
         &mut self,
         index: Option<u32>,
         record: Arc<Record>,
         dialled: Option<&Target>,
         cx: &mut Context,
-    ) {
+    ) -> Option<Slot> {
         self.naming.become_member();
         self.seed_answered(index, record.instance, KNOWN_SEED_INTERVAL, cx);
         if let Some(seed) = index.and_then(|index| self.seeds.get_mut(index)) {
             seed.held_by = Some(record.name.clone());
         }
         if record.name == cx.record().name {
-            return;
+            return None;
         }
         // A node that answered at its own target is proven. Behind another address, its record is
         // only a report.
@@ -410,10 +425,10 @@ impl Membership {
         } else {
             Source::Reported(record.instance)
         };
-        let heard = Heard::answered(record);
-        if let Some(slot) = self.learn(heard, source, cx) {
-            cx.add(Fact::Admitted(slot));
-        }
+        let held = cx.members.of_instance(record.instance).and_then(|slot| cx.members.get(slot));
+        let is_news = held.is_none_or(|member| !member.is_present())
+            || cx.members.present_gossipers() <= NEIGHBOURS_MAX;
+        self.learn(Heard::answered(record), source, cx).filter(|_| is_news)
     }
 
     fn seed_answered(
@@ -434,17 +449,22 @@ impl Membership {
         self.seed_again(index, again, cx);
     }
 
+    /// Sets when a seed is looked at next: `after` this time, or later in a large mesh.
     fn seed_again(&mut self, index: Option<u32>, after: Duration, cx: &mut Context) {
-        let now = cx.now;
-        if let Some(index) = index {
-            cx.deadlines.timers.set(Timer::Seed(index), now.time + after);
-        }
+        let Some(index) = index else { return };
+        let least = JOIN_PAUSE_PER_NODE * cx.members.present_known() as u32;
+        let pause = if least > after { least.mul_f64(1.0 + cx.rng.f64() / 2.0) } else { after };
+        cx.deadlines.timers.set(Timer::Seed(index), cx.now.time + pause);
     }
 
     fn not_admitted(&mut self, index: Option<u32>, why: String, cx: &mut Context) {
+        self.back_off(index, why, cx.config.join_interval, cx);
+    }
+
+    /// Records why a seed did not admit this bot, and doubles its pause up to `longest`.
+    fn back_off(&mut self, index: Option<u32>, why: String, longest: Duration, cx: &mut Context) {
         let now = cx.now;
         let jitter = 0.5 + cx.rng.f64();
-        let longest = cx.config.join_interval;
         let Some(seed) = index.and_then(|index| self.seeds.get_mut(index)) else {
             return;
         };

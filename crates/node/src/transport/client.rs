@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use buffa::Message;
 use bytes::Bytes;
+use canary_core::limits::CONNECT_TIMEOUT;
 use canary_core::{
     CallError, Detail, Failure, Instance, NodeName, Record, Request, Response, Snapshot, Target,
 };
@@ -78,6 +79,11 @@ impl Link {
     }
 }
 
+fn late(target: &Target, timeout: Duration) -> CallError {
+    let detail = format!("{target} did not answer within {timeout:?}");
+    CallError { failure: Failure::Timeout, detail }
+}
+
 /// Decodes an answer.
 fn read<M: Message>(answer: &[u8]) -> Result<M, wire::Malformed> {
     M::decode_from_slice(answer).map_err(|error| error.to_string())
@@ -143,10 +149,7 @@ impl Links {
                 // Drop the connection to a peer that does not answer. The next call makes a new
                 // one.
                 self.forget(target);
-                Err(CallError {
-                    failure: Failure::Timeout,
-                    detail: format!("{target} did not answer within {timeout:?}"),
-                })
+                Err(late(target, timeout))
             }
         }
     }
@@ -367,13 +370,16 @@ impl Links {
                 LookupError::NoThread(_) => fail(Failure::Timeout, &error),
                 _ => fail(Failure::Dns, &error),
             })?;
-        let (stream, _) =
-            connect_any(&addresses).await.map_err(|error| match connect_error_source(&error) {
-                ErrorSource::Network(failure) => fail(failure, &error),
-                // The cause is on this host, so nothing is known about the peer. A timeout is the
-                // mildest failure to report.
-                ErrorSource::ThisHost => fail(Failure::Timeout, &error),
-            })?;
+        let Ok(connected) = tokio::time::timeout(CONNECT_TIMEOUT, connect_any(&addresses)).await
+        else {
+            return Err(late(target, CONNECT_TIMEOUT));
+        };
+        let (stream, _) = connected.map_err(|error| match connect_error_source(&error) {
+            ErrorSource::Network(failure) => fail(failure, &error),
+            // The cause is on this host, so nothing is known about the peer. A timeout is the
+            // mildest failure to report.
+            ErrorSource::ThisHost => fail(Failure::Timeout, &error),
+        })?;
         let set = self.guard.tls.get();
         // Do not resume a session here. Many exchanges share a connection, so a full handshake
         // costs little, and a peer that refuses it reports the reason.

@@ -15,6 +15,8 @@ const SWITCH_GONE: Duration = Duration::from_secs(60);
 const PAUSED: Duration = Duration::from_secs(20);
 /// The most CPU time a minute after a disturbance, as a multiple of that at rest.
 const CALM: f64 = 1.2;
+/// The most probes at rest, as a multiple of those a minute after a disturbance.
+const PROBES_SPARED: f64 = 1.5;
 
 /// Limits the CPU time of all hosts, or gives them as much as they need.
 fn limit_cpu(stage: &mut Stage, is_limited: bool) {
@@ -78,4 +80,12 @@ fn disturb(
 fn found_calm(stage: &mut Stage, load: Load, at_rest: Load) {
     let times = load.cpu / at_rest.cpu;
     stage.found_number("CPU time a minute later against that at rest", times, CALM, "times");
+    // Bots that have given up most of their probes are not calm, although they need little time.
+    let times = at_rest.probes / load.probes;
+    stage.found_number(
+        "probes at rest against those a minute later",
+        times,
+        PROBES_SPARED,
+        "times",
+    );
 }

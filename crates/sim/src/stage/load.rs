@@ -23,17 +23,20 @@ pub struct Load {
     pub cpu: f64,
     /// The requests that it sends, without probes.
     pub requests: f64,
+    /// The probes that it sends.
+    pub probes: f64,
 }
 
 impl Stage {
     /// Runs the simulation for a while, and returns the load in this time.
     pub fn load(&mut self) -> Load {
-        let before = (self.world.cpu_used(), self.world.requests_sent());
+        let before = (self.world.cpu_used(), self.world.requests_sent(), self.world.probes_sent());
         self.run(MEASURED);
         let bot_seconds = MEASURED.as_secs_f64() * self.world.running().count().max(1) as f64;
         Load {
             cpu: (self.world.cpu_used() - before.0).as_secs_f64() / bot_seconds,
             requests: (self.world.requests_sent() - before.1) as f64 / bot_seconds,
+            probes: (self.world.probes_sent() - before.2) as f64 / bot_seconds,
         }
     }
 

@@ -1,7 +1,7 @@
 //! The CPU time that bots need, and hosts that have little of it.
 //!
-//! The costs are those of real bots: `docs/figures.md` has the cost of a measurement, and the rest
-//! follows from the CPU time of 40 to 150 real bots that measure each pair every 30 s.
+//! The costs are chosen so that a bot at rest needs what `docs/figures.md` gives for a real one:
+//! 1.8 % of a core with 200 hosts, and 2.2 % with 1,000. The difference is the cost of the bytes.
 
 use std::time::Duration;
 
@@ -13,11 +13,11 @@ use super::{HostId, World};
 /// A connection, at each of its ends.
 const CONNECTION: Duration = Duration::from_micros(80);
 /// A probe, at each of its ends, with its connection.
-pub(super) const PROBE: Duration = Duration::from_micros(170);
+pub(super) const PROBE: Duration = Duration::from_micros(130);
 /// A message, at each of its ends.
-const MESSAGE: Duration = Duration::from_micros(100);
+pub(super) const MESSAGE: Duration = Duration::from_micros(150);
 /// Each byte of a message: to encode, decode and merge the rows, and to show them to readers.
-const BYTE: Duration = Duration::from_nanos(100);
+const BYTE: Duration = Duration::from_nanos(30);
 /// Expired timers, and a share of the snapshots.
 pub(super) const TIMERS: Duration = Duration::from_micros(50);
 
@@ -39,6 +39,10 @@ impl Cpu {
     /// When the host can handle the next input.
     pub(super) fn free_at(&self) -> Time {
         self.free_at
+    }
+
+    pub(super) fn is_limited(&self) -> bool {
+        self.share.is_some()
     }
 
     pub(super) fn spend(&mut self, cost: Duration, now: Time) {
@@ -86,6 +90,11 @@ impl World {
     /// How many requests all hosts have sent so far, without probes.
     pub fn requests_sent(&self) -> u64 {
         self.hosts.iter().map(|host| host.requests_sent).sum()
+    }
+
+    /// How many probes all hosts have sent so far.
+    pub fn probes_sent(&self) -> u64 {
+        self.hosts.iter().map(|host| host.probes_sent).sum()
     }
 
     /// The CPU time that all hosts have used so far.

@@ -37,7 +37,7 @@ pub(super) struct Host {
     pub(super) name: NodeName,
     pub(super) target: Target,
     pub(super) labels: Labels,
-    /// `None` while na new bot runs here.
+    /// `None` while no new bot runs here.
     pub(super) core: Option<Core>,
     /// `None` while no old bot runs here.
     pub(super) old_bot: Option<OldBot>,
@@ -82,6 +82,8 @@ pub(super) struct Host {
     pub(super) gossip_sent: u64,
     /// Requests that it sent.
     pub(super) requests_sent: u64,
+    /// Probes that it sent.
+    pub(super) probes_sent: u64,
     pub(super) next_request: u64,
     /// The callers that wait for the replies to requests.
     pub(super) waiting: BTreeMap<RequestId, Waiting>,
@@ -127,6 +129,7 @@ impl Host {
             thawing: false,
             gossip_sent: 0,
             requests_sent: 0,
+            probes_sent: 0,
             next_request: 0,
             waiting: BTreeMap::new(),
             open_calls: BTreeMap::new(),
@@ -294,7 +297,14 @@ impl World {
     /// Lets the process run after a time in which it did not.
     pub(super) fn thaw(&mut self, id: HostId) {
         self.catch_up(id);
-        self.take(id, Input::Thaw);
+        // As in an event loop, timers wait for the input that arrived before they were due.
+        let host = &mut self.hosts[id.0];
+        let due = host.core.as_ref().and_then(Core::poll_timeout);
+        if host.inbox.front().is_some_and(|(arrived, _)| Some(*arrived) < due) {
+            host.thawing = false;
+        } else {
+            self.take(id, Input::Thaw);
+        }
         if !self.hosts[id.0].inbox.is_empty() {
             self.thaw_later(id);
         }
@@ -312,6 +322,14 @@ impl World {
             let input = match input {
                 Input::Probe { probe, from, .. } if self.now.since(arrived) > LATE_MAX => {
                     Input::Probe { probe, report: ProbeReport::Discarded, from }
+                }
+                // A bot that is behind skips the requests of peers that have given up.
+                Input::Request { from, .. }
+                    if self.hosts[id.0].cpu.is_limited()
+                        && !self.hosts[from.caller.0].open_calls.contains_key(&from.call) =>
+                {
+                    self.spend(id, cpu::MESSAGE);
+                    continue;
                 }
                 input => input,
             };

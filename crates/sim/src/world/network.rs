@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_core::limits::CONNECT_TIMEOUT;
 use canary_core::{
     CallId, Exchange, Failure, KernelTiming, Note, Packets, ProbeId, ProbeReport, Record, Request,
     RequestId, Response, Target, Time, Timing,
@@ -108,6 +109,7 @@ impl World {
         packets: Packets,
         target: &Target,
     ) {
+        self.hosts[from.0].probes_sent += 1;
         self.spend(from, cpu::PROBE);
         let timeout = self.config.probe_timeout;
         let to = self.listening.get(target).copied();
@@ -267,8 +269,13 @@ impl World {
             return self.call_old_bot(from, call, target, peer, request);
         }
         let link = to.map_or(self.link, |to| self.way(from, to));
+        let unconnected = |world: &mut Self| {
+            if timeout > CONNECT_TIMEOUT {
+                world.schedule(world.now + CONNECT_TIMEOUT, from, failed(Failure::Timeout));
+            }
+        };
         if to.is_some_and(|to| !self.linked(from, to)) {
-            return;
+            return unconnected(self);
         }
         // A connection that is open keeps its link.
         let new = to.filter(|to| !self.hosts[from.0].connections.contains_key(to));
@@ -289,7 +296,7 @@ impl World {
                 let at = self.now + self.travel(link, DATA_RETRY);
                 self.schedule(at, to, Input::Request { request, from: waiting });
             }
-            (_, Some(Failure::Timeout)) => {}
+            (_, Some(Failure::Timeout)) => unconnected(self),
             (_, failure) => {
                 let at = self.now + self.travel(link, SYN_RETRY) + self.travel(link, SYN_RETRY);
                 self.schedule(at, from, failed(failure.unwrap_or(Failure::Refused)));
