@@ -12,9 +12,9 @@ use crate::cell::Failure;
 use crate::context::{CallPurpose, Context, Fact, PeerDeadline};
 use crate::identity::Instance;
 use crate::limits::{
-    CHECK_TIME, CHECKS_MAX, CHECKS_MIN, DEATH_AFTER_SILENCE, FLAP_PAUSE, FLAP_PAUSE_MAX,
-    INDIRECT_PROBE_TIMEOUT, INDIRECT_PROBES, INQUIRERS, INQUIRIES, INQUIRY_PAUSE, NODES_PER_CHECK,
-    REPEAT_DELAY,
+    CHECK_TIME, CHECKS_MAX, CHECKS_MIN, DEATH_AFTER_SILENCE, FEW_SUSPECTS, FLAP_PAUSE,
+    FLAP_PAUSE_MAX, INDIRECT_PROBE_TIMEOUT, INDIRECT_PROBES, INQUIRERS, INQUIRIES, INQUIRY_PAUSE,
+    NODES_PER_CHECK, REPEAT_DELAY,
 };
 use crate::liveness::{Change, FailedAttempts, Liveness, Status};
 use crate::member::Member;
@@ -54,11 +54,17 @@ pub(crate) struct Check {
 pub(crate) struct Checks {
     open: BTreeMap<Slot, Check>,
     inquiries: Bucket,
+    /// Empty while peers suspect many nodes.
+    suspects: Bucket,
 }
 
 impl Checks {
     pub(crate) fn new(now: Time) -> Self {
-        Self { open: BTreeMap::new(), inquiries: Bucket::new(INQUIRIES, now) }
+        Self {
+            open: BTreeMap::new(),
+            inquiries: Bucket::new(INQUIRIES, now),
+            suspects: Bucket::new(FEW_SUSPECTS, now),
+        }
     }
 
     /// Handles a failed attempt to reach a member.
@@ -340,11 +346,19 @@ impl Checks {
         };
         if cx.members.get(slot).is_some_and(is_reached)
             && is_first_reaction(slot, cx)
-            && is_drawn(cx)
+            && self.is_drawn(cx)
             && self.inquiries.take(1.0, cx.now.time)
         {
             cx.add(Fact::SuspectedByPeers(slot, suspicion));
         }
+    }
+
+    /// Whether this bot is among the [`INQUIRERS`] this time. If many nodes are suspected, the mesh
+    /// may be cut, and this bot one of few that reach both sides. Then it always is.
+    fn is_drawn(&mut self, cx: &mut Context) -> bool {
+        let present = cx.members.present_known();
+        let are_many = !self.suspects.take(1.0, cx.now.time);
+        are_many || present <= INQUIRERS || cx.rng.usize(..present) < INQUIRERS
     }
 
     /// Handles a member that gave no evidence for [`SILENCE_MAX`](crate::limits::SILENCE_MAX),
@@ -375,12 +389,6 @@ fn is_first_reaction(slot: Slot, cx: &mut Context) -> bool {
     };
     member.inquired_at = now;
     true
-}
-
-/// Whether this bot is among the [`INQUIRERS`] this time.
-fn is_drawn(cx: &mut Context) -> bool {
-    let present = cx.members.present_known();
-    present <= INQUIRERS || cx.rng.usize(..present) < INQUIRERS
 }
 
 /// Handles the deadline of a suspicion.

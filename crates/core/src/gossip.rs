@@ -51,7 +51,7 @@ pub(crate) struct Gossip {
     partners: VecDeque<Slot>,
     broadcasts: BTreeMap<Broadcast, Waiting>,
     pushed_at: Time,
-    /// Limits the pushes of rows.
+    /// Limits the pushes of the rows of others.
     row_pushes: Bucket,
     /// Where the next digest of a large mesh begins.
     cursor: Instance,
@@ -159,24 +159,20 @@ impl Gossip {
     }
 
     /// Sends a digest to the member that admitted this bot. If the bot `waited` long for that, the
-    /// member is busy with other newcomers, and its answer to the digest gets more time too.
+    /// member is busy with other newcomers, and is spared for a while.
     pub(crate) fn begin_first_exchange(&mut self, slot: Slot, waited: Duration, cx: &mut Context) {
         let Some(member) = cx.members.get_mut(slot) else { return };
-        if waited <= EXCHANGE_TIMEOUT || member.pair.main().latest().is_some() {
-            return self.begin_exchange(slot, cx);
+        let is_first = member.spared_until == Time::ZERO && member.pair.main().latest().is_none();
+        if is_first && waited > EXCHANGE_TIMEOUT {
+            // The newcomers must not all turn to it again at the same time.
+            let pause = waited.min(BUSY_TARGET_WAIT).mul_f64(2.0 + 2.0 * cx.rng.f64());
+            member.spared_until = cx.now.time + pause.min(2 * BUSY_TARGET_WAIT);
         }
-        // The newcomers must not all turn to it again at the same time.
-        let pause = waited.min(BUSY_TARGET_WAIT).mul_f64(2.0 + 2.0 * cx.rng.f64());
-        member.spared_until = cx.now.time + pause.min(2 * BUSY_TARGET_WAIT);
-        self.send_digest(slot, BUSY_TARGET_WAIT, cx);
+        self.begin_exchange(slot, cx);
     }
 
     /// Sends a digest to a member, unless an exchange with it is under way.
     pub(crate) fn begin_exchange(&mut self, slot: Slot, cx: &mut Context) {
-        self.send_digest(slot, EXCHANGE_TIMEOUT, cx);
-    }
-
-    fn send_digest(&mut self, slot: Slot, timeout: Duration, cx: &mut Context) {
         let Some(member) = cx.members.get_mut(slot) else {
             return;
         };
@@ -196,26 +192,15 @@ impl Gossip {
             wants_rosters,
             ..self.digest(advances, cx)
         };
-        self.send(slot, exchange, Leg::Digest, timeout, cx);
+        self.send_exchange(slot, exchange, Leg::Digest, cx);
     }
 
     /// Sends a gossip message to a member.
     pub(crate) fn send_exchange(
         &mut self,
         slot: Slot,
-        exchange: Exchange,
-        leg: Leg,
-        cx: &mut Context,
-    ) {
-        self.send(slot, exchange, leg, EXCHANGE_TIMEOUT, cx);
-    }
-
-    fn send(
-        &mut self,
-        slot: Slot,
         mut exchange: Exchange,
         leg: Leg,
-        timeout: Duration,
         cx: &mut Context,
     ) {
         let (from, now) = (cx.record().instance, cx.now);
@@ -224,6 +209,7 @@ impl Gossip {
         };
         let (instance, peer) = (member.record.instance, Arc::clone(&member.record));
         let check_after = member.pair.check_after(cx.config.probe_timeout);
+        let timeout = if member.is_spared(now.time) { BUSY_TARGET_WAIT } else { EXCHANGE_TIMEOUT };
         exchange.from = Some(from);
         exchange.to = Some(instance);
         let bytes = exchange.packed_len() as f64;

@@ -119,7 +119,7 @@ pub const EXTERNAL_CHECKS_LISTED_MAX: usize = 512;
 /// the digest and framing.
 pub const EXCHANGE_CONTENT_BYTES_MAX: usize = 320 * 1024;
 /// Rows, and records, in the answer of a bot that is behind with its input, in bytes. That is all
-/// that a small mesh has. In a large one, a newcomer gets the rest from the members in the answer.
+/// that a small mesh has. In a large one, a newcomer gets the rest from the members that it learns.
 pub const BUSY_ANSWER_BYTES: usize = 4 * 1024;
 /// Records in one exchange, in bytes.
 pub const RECORD_BYTES_MAX: usize = 128 * 1024;
@@ -301,6 +301,8 @@ pub const INQUIRY_PAUSE: Duration = Duration::from_millis(500);
 /// About this many bots of a mesh ask a suspected member for its heartbeat. If it is suspected
 /// because it is overloaded, the requests of all bots would keep it so.
 pub const INQUIRERS: usize = 32;
+/// That holds up to this rate of suspicions. More show a cut of the network, not a busy node.
+pub const FEW_SUSPECTS: Rate = Rate { per_second: 20.0, burst: 20.0 };
 /// All bots learn at the same time that a node is new or back. Each probes it within this time for
 /// each node that is present, so that it gets 200 probes a second at most.
 pub const ARRIVAL_SPREAD_PER_NODE: Duration = Duration::from_millis(5);
@@ -357,9 +359,9 @@ pub const PUSHES_PER_BROADCAST: u8 = 2;
 /// How often a bot pushes a changed row. It reaches 19 of 20 bots at once. The others get it with
 /// the regular exchange of digests, like everything in rows.
 pub const PUSHES_PER_ROW: u8 = 1;
-/// Rate of pushes that carry rows. A single change is passed on at once. If changes never end, as
+/// Rate of pushes that pass on rows of others. A single change is passed on at once. If changes never end, as
 /// after the restart of a switch, the regular exchanges carry them with far fewer messages and bytes.
-pub const ROW_PUSHES: Rate = Rate { per_second: 0.2, burst: 20.0 };
+pub const ROW_PUSHES: Rate = Rate { per_second: 0.5, burst: 20.0 };
 /// A push counts once for this many rows.
 pub const ROWS_PER_PUSH: usize = 16;
 /// After a row or a roster was requested from one peer, no other peer is asked for it for this

@@ -73,7 +73,7 @@ pub(crate) struct Member {
     /// An exchange with it is under way.
     pub(crate) exchanging: bool,
     /// It was slow to admit this bot, because it is busy with other newcomers. Until this time, this
-    /// bot sends it only its first digest, and no probes.
+    /// bot only asks it for its members, and sends it no probes.
     pub(crate) spared_until: Time,
     /// A scheduled probe of it is under way.
     pub(crate) probing: bool,

@@ -29,6 +29,7 @@ use crate::roster::{Roster, RosterId};
 use crate::row::{Frame, Merge, Patch, Row, Version};
 use crate::secured::Secured;
 use crate::sent_alerts::SentAlerts;
+use crate::series::Attempt;
 use crate::time::{Moment, Time, Wall};
 use crate::trace::Trace;
 use crate::usual::Slower;
@@ -245,7 +246,9 @@ impl OwnRow {
         let pause = ROSTER_FRAME_INTERVAL.max(quiet);
         let Self { framed_at, roster_stale_since, roster_stale_at, .. } = *self;
         let all_rows = time_to_send(CELL_BYTES * likely_nodes(cx).pow(2), cx);
-        let longest = (pause * ROSTER_PAUSES_MAX).max(all_rows.min(ROSTER_WAIT_MAX));
+        // Peers wait for the news in a frame that is pushed.
+        let wait_max = if self.push_frame { Duration::ZERO } else { ROSTER_WAIT_MAX };
+        let longest = (pause * ROSTER_PAUSES_MAX).max(all_rows.min(wait_max));
         let quiet_at = (roster_stale_at + quiet).min(roster_stale_since + longest);
         quiet_at.max(framed_at + pause)
     }
@@ -312,7 +315,12 @@ impl OwnRow {
             Urgency::Jump => JUMP_INTERVAL.0.max(JUMP_INTERVAL.1 * likely_nodes(cx) as u32),
             Urgency::None => return,
         };
-        let pause = least.max(self.news_pause(cx));
+        // An overloaded host takes more time to report that pairs work, but not that they fail.
+        let latest = cx.members.get(slot).and_then(|member| member.pair.latest());
+        let pause = least.max(match latest {
+            Some((Attempt::Ok(_), _)) => cx.load.stretched(self.news_pause(cx)),
+            _ => self.news_pause(cx),
+        });
         self.changed.insert(slot);
         self.change_is_state |= matches!(urgency, Urgency::State | Urgency::First);
         self.push_patch |=
@@ -336,9 +344,9 @@ impl OwnRow {
     }
 
     /// Pause between two patches. It grows with the mesh, so that the patches of all bots fit the
-    /// gossip rate. It also grows while this host is overloaded.
+    /// gossip rate.
     fn news_pause(&self, cx: &Context) -> Duration {
-        cx.load.stretched(NEWS_PAUSE * likely_nodes(cx) as u32)
+        NEWS_PAUSE * likely_nodes(cx) as u32
     }
 
     /// Whether the first answer of a pair is pushed to peers. A host that is overloaded leaves it

@@ -30,6 +30,9 @@ use crate::time::Time;
 /// Whole frames are pushed, and urgent patches passed on, only while they are younger than this.
 const FRAME_IS_NEWS: Duration = Duration::from_secs(2);
 
+/// A loss of large packets is news for longer, because its patch may arrive with a digest.
+const LARGE_LOST_IS_NEWS: Duration = Duration::from_secs(10);
+
 /// A message counts as full after this many rows did not fit.
 const LEFT_OUT_MAX: usize = 16;
 
@@ -252,7 +255,8 @@ impl Replication {
             match copies.extend(patch, news.age, now) {
                 Merge::Taken => {
                     is_urgent |= is_recent && patch.is_urgent();
-                    tells_of_large_lost |= is_recent && patch.tells_of_large_lost();
+                    tells_of_large_lost |=
+                        news.age < LARGE_LOST_IS_NEWS && patch.tells_of_large_lost();
                 }
                 Merge::Known => {}
                 Merge::Gap => break,

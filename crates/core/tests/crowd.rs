@@ -8,11 +8,12 @@ use std::time::Duration;
 use canary_core::limits::{BUSY_TARGET_WAIT, INQUIRERS, JOIN_TIMEOUT, NEIGHBOURS_MAX};
 use canary_core::{
     Config, Core, Exchange, Failure, JoinAnswer, Output, Record, Request, RequestId, Response,
+    Suspicion,
 };
 
 use crate::support::{
-    Mock, admit, answer, at, core, deliver_undrained, drain, fails, news_of, orders, peer_of,
-    record, run, suspicion, well, with_records,
+    Mock, World, admit, answer, at, core, core_of, deliver_undrained, fails, orders, peer_of,
+    record, run, suspicion, well,
 };
 
 fn nodes(count: usize) -> Vec<Arc<Record>> {
@@ -63,7 +64,7 @@ fn a_target_is_asked_less_often_if_it_is_busy_or_the_mesh_is_large() {
     for (what, members, result, expected) in [
         ("refuses a small mesh", 5, refuses, 35..55),
         ("is busy", 5, is_busy, 9..16),
-        ("refuses a large mesh", 400, refuses, 4..7),
+        ("refuses a large mesh", 400, refuses, 7..11),
         ("admits a small mesh", 5, admits, 23..26),
         ("admits a large mesh", 400, admits, 4..7),
     ] {
@@ -72,35 +73,40 @@ fn a_target_is_asked_less_often_if_it_is_busy_or_the_mesh_is_large() {
     }
 }
 
-/// A seed takes 10 s to admit a bot, and then reports so many members. Returns the times of all
-/// probes and messages to the seed after that, in milliseconds.
-fn after_a_slow_admission(members: usize) -> Vec<u64> {
-    let (mut core, seed) = (core(Config::default()), record("seed"));
-    core.handle_seeds(vec![seed.target.clone()], at(0));
-    let known = with_records(nodes(members).iter().map(|node| news_of(node, 1)));
+/// A seed with so many members takes 10 s to admit a bot, and 4 s for each message. Returns the times
+/// of all probes and messages to the seed after that in milliseconds, and the members of the bot.
+fn after_a_slow_admission(members: usize) -> (Vec<u64>, usize) {
+    let (mut seed, _) = mesh(members);
+    let mut newcomer = core_of("newcomer", Config::default(), 2);
+    let (seed_record, own) = (Arc::clone(seed.record()), Arc::clone(newcomer.record()));
+    admit(&mut seed, &own, at(10_000));
+    newcomer.handle_seeds(vec![seed_record.target.clone()], at(0));
     let mut times = Vec::new();
-    run(&mut core, 0, 60_000, |output, now| {
-        let is_to_seed = peer_of(output) == Some(&seed);
+    run(&mut newcomer, 0, 60_000, |output, now| {
+        let is_to_seed = peer_of(output) == Some(&seed_record);
         times.extend(is_to_seed.then_some(now));
         match output {
             Output::Call { request: Request::Join(_), .. } => {
-                join_answer(JoinAnswer::Admitted(Arc::clone(&seed))).after(10_000)
+                join_answer(JoinAnswer::Admitted(Arc::clone(&seed_record))).after(10_000)
             }
-            Output::Call { .. } if is_to_seed && times.len() == 1 => {
-                Mock::Call(Ok(Response::Exchange(Box::new(known.clone())))).after(5000)
+            Output::Call { request: Request::Exchange(exchange), timeout, .. } if is_to_seed => {
+                let answer = answer(&mut seed, &own, (**exchange).clone(), at(10_000));
+                let delay = if *timeout == BUSY_TARGET_WAIT { 4000 } else { 0 };
+                Mock::Call(Ok(Response::Exchange(Box::new(answer)))).after(delay)
             }
             _ => well(output),
         }
     });
-    times
+    (times, newcomer.snapshot(at(60_000)).members.len())
 }
 
 #[test]
-fn a_target_that_a_crowd_keeps_busy_gets_one_digest_and_then_a_pause() {
-    let times = after_a_slow_admission(60);
-    assert!(times[0] == 10_000 && (30_000..51_000).contains(&times[1]), "{times:?}");
-    let times = after_a_slow_admission(3);
-    assert!((15_000..15_200).contains(&times[1]), "a small mesh: {times:?}");
+fn a_target_that_a_crowd_keeps_busy_is_only_asked_for_its_members() {
+    let (times, members) = after_a_slow_admission(60);
+    assert_eq!((&times[..2], members), (&[10_000, 14_000][..], 61));
+    assert!((30_000..51_000).contains(&times[2]), "{times:?}");
+    let (times, _) = after_a_slow_admission(3);
+    assert!(times[2] < 14_200, "a small mesh: {times:?}");
 }
 
 #[test]
@@ -135,14 +141,28 @@ fn a_bot_that_is_behind_sends_a_newcomer_few_records() {
 }
 
 #[test]
-fn few_bots_of_a_large_mesh_ask_a_suspected_node_for_its_heartbeat() {
-    let (mut core, members) = mesh(8 * INQUIRERS);
-    drain(&mut core);
-    for suspect in &members[1..] {
-        deliver_undrained(&mut core, &members[0], suspicion(suspect, 0, false), at(10_000));
-    }
-    let asked = orders(&mut core).filter(|output| matches!(output, Output::Call { .. })).count();
-    assert!((INQUIRERS / 2..2 * INQUIRERS).contains(&asked), "{asked}");
+fn few_bots_of_a_large_mesh_ask_a_suspected_node_unless_many_are_suspected() {
+    let asked_of_200 = |pause: u64| {
+        let (mut core, members) = mesh(8 * INQUIRERS);
+        let mut asked = 0;
+        let mut world = World::new(|output: &Output, _| {
+            if let Output::Call { request: Request::Exchange(sent), peer: Some(peer), .. } = output
+            {
+                let is_about_peer = |about: &Suspicion| about.instance == peer.instance;
+                asked +=
+                    usize::from(sent.suspicions.len() == 1 && is_about_peer(&sent.suspicions[0]));
+            }
+            well(output)
+        });
+        for (suspect, number) in members[1..=200].iter().zip(0..) {
+            let now = 10_000 + number * pause;
+            deliver_undrained(&mut core, &members[0], suspicion(suspect, 0, false), at(now));
+            world.step(&mut core, now);
+        }
+        asked
+    };
+    assert!((10..50).contains(&asked_of_200(100)), "{}", asked_of_200(100));
+    assert!(asked_of_200(0) >= 180, "{}", asked_of_200(0));
 }
 
 #[test]

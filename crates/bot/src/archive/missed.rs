@@ -27,9 +27,18 @@ const MARKS_MAX: usize = 64;
 /// this. The clocks of bots differ.
 const SAME_MARK: Duration = Duration::from_secs(60);
 
-/// The members that this bot saw, and since when each has been away.
+/// The members that this bot saw.
 #[derive(Debug, Default)]
-struct Seen(BTreeMap<NodeName, (Instance, Option<Time>)>);
+struct Seen(BTreeMap<NodeName, Contact>);
+
+#[derive(Clone, Copy, Debug)]
+struct Contact {
+    instance: Instance,
+    /// Since when the member has been away.
+    away: Option<Time>,
+    /// For how long this bot may have missed its marks, until some members have answered.
+    missed: Option<Duration>,
+}
 
 impl Seen {
     /// Reads a snapshot. Returns the members that may have marks which this bot missed, and for how
@@ -37,26 +46,40 @@ impl Seen {
     fn returned<'a>(&mut self, snapshot: &'a Snapshot) -> (Vec<&'a MemberView>, Duration) {
         let now = snapshot.now.time;
         let (mut returned, mut longest) = (Vec::new(), Duration::ZERO);
-        // Bots of the first release have no marks, and count a request for them as malformed.
-        for member in snapshot.present().filter(|member| member.reports_missing) {
-            let instance = member.record.instance;
-            let away = match self.0.insert(member.record.name.clone(), (instance, None)) {
+        for member in snapshot.present() {
+            let (name, instance) = (&member.record.name, member.record.instance);
+            let missed = match self.0.get(name) {
                 // This bot has just started, or it was cut off from this member since then.
-                None => MISSED_MAX,
-                Some((before, Some(away))) if before == instance => now.since(away),
+                None => Some(MISSED_MAX),
                 // A member that was restarted has missed marks itself.
-                Some(_) => continue,
+                Some(before) if before.instance != instance => None,
+                Some(before) => before.missed.max(before.away.map(|away| now.since(away))),
             };
-            returned.push(member);
-            longest = longest.max(away);
-        }
-        for (name, (_, away)) in &mut self.0 {
-            if !snapshot.member(name).is_some_and(MemberView::is_listed) {
-                away.get_or_insert(now);
+            self.0.insert(name.clone(), Contact { instance, away: None, missed });
+            // Bots of the first release have no marks, and count a request for them as malformed.
+            if let Some(missed) = missed.filter(|_| member.reports_missing) {
+                returned.push(member);
+                longest = longest.max(missed);
             }
         }
-        self.0.retain(|_, (_, away)| away.is_none_or(|away| now.since(away) < MISSED_MAX));
+        for (name, contact) in &mut self.0 {
+            if !snapshot.member(name).is_some_and(MemberView::is_listed) {
+                contact.away.get_or_insert(now);
+            }
+        }
+        self.0.retain(|_, contact| contact.away.is_none_or(|away| now.since(away) < MISSED_MAX));
         (returned, longest)
+    }
+
+    /// Notes that a member has no marks.
+    fn skip(&mut self, name: &NodeName) {
+        self.0.entry(name.clone()).and_modify(|contact| contact.missed = None);
+    }
+
+    /// Notes that some of the members that returned have answered for all of them.
+    fn caught_up(&mut self) {
+        let present = self.0.values_mut().filter(|contact| contact.away.is_none());
+        present.for_each(|contact| contact.missed = None);
     }
 }
 
@@ -72,23 +95,21 @@ impl Archive {
             // After a partition, the bots of one side ask different bots of the other one.
             let me = &snapshot.me.name;
             returned.sort_by_key(|member| rendezvous(me, &member.record.name));
-            let (mut answers, mut unanswered) = (0, Vec::new());
+            let mut answers = 0;
             for member in returned.into_iter().take(ASKED_MAX) {
                 match self.fetch_marks(member, missed).await {
                     Ok(()) => answers += 1,
                     // An earlier release has no marks.
-                    Err(RecallError::None(_)) => {}
-                    Err(RecallError::Unanswered(..)) => unanswered.push(&member.record.name),
+                    Err(RecallError::None(_)) => seen.skip(&member.record.name),
+                    // The next look asks it again.
+                    Err(RecallError::Unanswered(..)) => {}
                 }
                 if answers == ANSWERS {
                     break;
                 }
             }
-            if answers == 0 {
-                // The next look asks them again.
-                for name in unanswered {
-                    seen.0.remove(name);
-                }
+            if answers > 0 {
+                seen.caught_up();
             }
         }
     }

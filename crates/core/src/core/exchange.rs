@@ -72,6 +72,9 @@ impl Core {
                 for own in answer.entries.iter_mut().filter(|entry| entry.instance == instance) {
                     own.line.age = own.line.age.saturating_add(self.cx.now.time.since(sent_at));
                 }
+                if leg == Leg::Digest {
+                    self.stop_sparing(slot, &answer);
+                }
                 let reaction = self.merge(slot, *answer, range, false);
                 let Self { cx, gossip, .. } = self;
                 let credit = gossip.own_credit(cx.now.time);
@@ -79,9 +82,11 @@ impl Core {
                 if leg == Leg::Inquiry {
                     gossip.spread_liveness(slot, cx);
                 }
+                // A spared member is only asked for the records of some members.
                 let is_spared =
                     cx.members.get(slot).is_some_and(|peer| peer.is_spared(cx.now.time));
-                match leg.next().filter(|_| !is_spared) {
+                let may_follow = !is_spared || leg == Leg::Digest && !next.wants_records.is_empty();
+                match leg.next().filter(|_| may_follow) {
                     Some(leg) if !next.is_empty() && cx.may_send(Priority::WholeRows) => {
                         gossip.send_exchange(slot, next, leg, cx);
                     }
@@ -117,9 +122,13 @@ impl Core {
                 checks.attempt_failed(slot, error.failure.is_refusal(), cx);
             }
         }
-        // A member of a small mesh was slow for another reason than a crowd of newcomers.
+    }
+
+    /// Ends the pause for a member that was slow to admit this bot, if its first answer shows a
+    /// small mesh. The cause was then no crowd of newcomers.
+    fn stop_sparing(&mut self, slot: Slot, answer: &Exchange) {
         let Self { cx, schedule, .. } = self;
-        if cx.members.len() <= NEIGHBOURS_MAX
+        if cx.members.len().max(answer.entries.len()) <= NEIGHBOURS_MAX
             && let Some(member) = cx.members.get_mut(slot)
             && member.is_spared(cx.now.time)
         {

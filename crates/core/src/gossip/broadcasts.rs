@@ -83,7 +83,8 @@ impl Gossip {
         let is_row = matches!(broadcast, Broadcast::Row(_));
         // While rows change all the time, the regular exchanges bring them as soon as pushes would,
         // and bring each only once.
-        if is_row && self.row_pushes.level(cx.now.time) < 1.0 {
+        let is_own = broadcast == Broadcast::Row(cx.record().instance);
+        if is_row && !is_own && self.row_pushes.level(cx.now.time) < 1.0 {
             return;
         }
         let held = self.broadcasts.get(&broadcast);
@@ -132,7 +133,8 @@ impl Gossip {
         self.pushed_at = now.time;
         let exchange = self.broadcasts_to_push(cx);
         // A large push counts as several.
-        let pushes = exchange.rows.len().div_ceil(ROWS_PER_PUSH);
+        let others = exchange.rows.iter().filter(|news| news.source != cx.record().instance);
+        let pushes = others.count().div_ceil(ROWS_PER_PUSH);
         self.row_pushes.charge(pushes as f64, now.time);
         // Rows that did not fit travel with the regular exchanges.
         self.broadcasts.split_off(&Broadcast::Row(Instance(0)));

@@ -30,6 +30,10 @@ const JOINS_OUT_MAX: usize = 32;
 /// How soon a target is tried again if too many requests were in flight.
 const JOIN_TURN: Duration = Duration::from_millis(250);
 
+/// For this long after a target failed, the bots of a large mesh ask it four times as often. A single
+/// failure must not last long enough to become an incident.
+const NEW_PROBLEM: Duration = Duration::from_secs(20);
+
 /// How long this bot may know no other node, and how long a target may fail, before that is logged.
 const ALONE_AFTER: Duration = Duration::from_secs(10);
 const WRONG_AFTER: Duration = Duration::from_secs(60);
@@ -452,7 +456,11 @@ impl Membership {
     /// Sets when a seed is looked at next: `after` this time, or later in a large mesh.
     fn seed_again(&mut self, index: Option<u32>, after: Duration, cx: &mut Context) {
         let Some(index) = index else { return };
-        let least = JOIN_PAUSE_PER_NODE * cx.members.present_known() as u32;
+        let is_new_problem = |seed: &Seed| {
+            seed.problem.is_some() && cx.now.time.since(seed.failing_since) < NEW_PROBLEM
+        };
+        let share = if self.seeds.get(index).is_some_and(is_new_problem) { 4 } else { 1 };
+        let least = JOIN_PAUSE_PER_NODE * cx.members.present_known() as u32 / share;
         let pause = if least > after { least.mul_f64(1.0 + cx.rng.f64() / 2.0) } else { after };
         cx.deadlines.timers.set(Timer::Seed(index), cx.now.time + pause);
     }

@@ -78,6 +78,10 @@ fn disturb(
 }
 
 fn found_calm(stage: &mut Stage, load: Load, at_rest: Load) {
+    // If packets are always lost, the load varies too much for a comparison.
+    if stage.setup.loss > 0.0 {
+        return;
+    }
     let times = load.cpu / at_rest.cpu;
     stage.found_number("CPU time a minute later against that at rest", times, CALM, "times");
     // Bots that have given up most of their probes are not calm, although they need little time.
