@@ -354,11 +354,12 @@ impl Checks {
     }
 
     /// Whether this bot is among the [`INQUIRERS`] this time. If many nodes are suspected, the mesh
-    /// may be cut, and this bot one of few that reach both sides. Then it always is.
+    /// may be cut, and this bot one of few that reach both sides. Then it always is, unless
+    /// its own host is overloaded: the others probably are as well.
     fn is_drawn(&mut self, cx: &mut Context) -> bool {
         let present = cx.members.present_known();
-        let are_many = !self.suspects.take(1.0, cx.now.time);
-        are_many || present <= INQUIRERS || cx.rng.usize(..present) < INQUIRERS
+        let may_be_cut = !self.suspects.take(1.0, cx.now.time) && cx.load.keeps_up();
+        may_be_cut || present <= INQUIRERS || cx.rng.usize(..present) < INQUIRERS
     }
 
     /// Handles a member that gave no evidence for [`SILENCE_MAX`](crate::limits::SILENCE_MAX),

@@ -118,9 +118,12 @@ pub const EXTERNAL_CHECKS_LISTED_MAX: usize = 512;
 /// Rows and rosters in one exchange, in bytes. The rest of [`EXCHANGE_BYTES_MAX`] is for records,
 /// the digest and framing.
 pub const EXCHANGE_CONTENT_BYTES_MAX: usize = 320 * 1024;
-/// Rows, and records, in the answer of a bot that is behind with its input, in bytes. That is all
-/// that a small mesh has. In a large one, a newcomer gets the rest from the members that it learns.
-pub const BUSY_ANSWER_BYTES: usize = 4 * 1024;
+/// Rows in the answer of a bot that is behind with its input, in bytes. A small mesh has no more, and
+/// in a large one other members have the rest.
+pub const BUSY_ROW_BYTES: usize = 4 * 1024;
+/// Records in such an answer. They are more than [`NEIGHBOURS_MAX`], so that a newcomer sees that the
+/// mesh is large.
+pub const BUSY_RECORDS: usize = 48;
 /// Records in one exchange, in bytes.
 pub const RECORD_BYTES_MAX: usize = 128 * 1024;
 /// Number of records in one exchange.

@@ -258,6 +258,13 @@ impl RowNews {
     }
 }
 
+impl Request {
+    /// Whether it reports that a node left. It matters even if its sender no longer waits.
+    pub fn has_goodbye(&self) -> bool {
+        matches!(self, Self::Exchange(exchange) if exchange.entries.iter().any(|entry| entry.line.left))
+    }
+}
+
 impl Exchange {
     /// Approximate number of bytes on the wire. The error is a few bytes per element.
     pub fn packed_len(&self) -> usize {

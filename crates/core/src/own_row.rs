@@ -12,9 +12,9 @@ use crate::end::End;
 use crate::external_check::{CheckResult, HostChecks};
 use crate::identity::{Instance, NodeName};
 use crate::limits::{
-    FIRSTS_PUSHED_MAX, JUMP_INTERVAL, NEWS_PAUSE, PATCH_INTERVAL, PATCHES, PATCHES_MAX,
-    ROSTER_FRAME_INTERVAL, ROSTER_PAUSES_MAX, ROSTER_WAIT_MAX, ROW_RATE_SHARE, UNANSWERED_LISTED,
-    YOUNG, YOUNG_EXTENSION_MAX,
+    FIRSTS_PUSHED_MAX, JUMP_INTERVAL, NEIGHBOURS_MAX, NEWS_PAUSE, PATCH_INTERVAL, PATCHES,
+    PATCHES_MAX, ROSTER_FRAME_INTERVAL, ROSTER_PAUSES_MAX, ROSTER_WAIT_MAX, ROW_RATE_SHARE,
+    UNANSWERED_LISTED, YOUNG, YOUNG_EXTENSION_MAX,
 };
 use crate::liveness::Status;
 use crate::member::Member;
@@ -36,6 +36,9 @@ use crate::usual::Slower;
 
 /// Typical size of a packed cell in bytes, used until the own frame shows the real size.
 const CELL_BYTES: usize = 4;
+
+/// A regular frame that is this late has lost its place in the interval.
+const FRAME_LATE: Duration = Duration::from_secs(3);
 
 /// A new version of the own row.
 #[derive(Debug)]
@@ -375,7 +378,9 @@ impl OwnRow {
             || in_turn
             || self.roster_stale && now.time >= self.roster_due(cx);
         let push_since = if whole {
-            Some(self.publish_frame(in_turn, not_expected, share, cx))
+            // After a pause or an overload, the frames of many bots are late together.
+            let is_punctual = now.time.since(self.frame_due(cx)) < FRAME_LATE;
+            Some(self.publish_frame(in_turn && is_punctual, not_expected, share, cx))
         } else if self.changed.is_empty() {
             None
         } else {
@@ -466,7 +471,11 @@ impl OwnRow {
         // waits longer: its new results travel in patches, and a whole row would mostly repeat
         // them.
         let is_young = now.time < self.young_until;
-        self.turn = if in_turn {
+        // While most nodes are dead, the interval is short, and its phase says nothing about the long
+        // one after their return.
+        let is_cut_off =
+            cx.members.len() > NEIGHBOURS_MAX && 2 * cx.members.present() < cx.members.len();
+        self.turn = if in_turn && !is_cut_off {
             1.0
         } else if is_young {
             1.0 + cx.rng.f64()

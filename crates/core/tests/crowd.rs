@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::limits::{BUSY_TARGET_WAIT, INQUIRERS, JOIN_TIMEOUT, NEIGHBOURS_MAX};
+use canary_core::limits::{
+    BUSY_RECORDS, BUSY_TARGET_WAIT, INQUIRERS, JOIN_TIMEOUT, NEIGHBOURS_MAX,
+};
 use canary_core::{
     Config, Core, Exchange, Failure, JoinAnswer, Output, Record, Request, RequestId, Response,
     Suspicion,
@@ -137,7 +139,7 @@ fn a_bot_that_is_behind_sends_a_newcomer_few_records() {
         answer(&mut core, &members[0], request, at(now)).records.len()
     };
     assert_eq!(records_at(10_000), 300);
-    assert!((30..150).contains(&records_at(12_000)));
+    assert_eq!(records_at(12_000), BUSY_RECORDS);
 }
 
 #[test]

@@ -303,9 +303,7 @@ impl Driver {
 
     fn arrived(&mut self, arrived: IncomingRequest) {
         // The peer gave up while its request waited. A bot that is behind must not work for nothing.
-        // A push, such as a goodbye, needs no answer.
-        let is_push = matches!(&arrived.request, Request::Exchange(push) if push.range.is_none());
-        if arrived.reply.is_closed() && !is_push {
+        if arrived.reply.is_closed() && !arrived.request.has_goodbye() {
             return;
         }
         if let Some(names) = &arrived.names

@@ -9,7 +9,7 @@ use crate::context::{Leg, SentExchange};
 use crate::digest::{Entry, Line, Lines};
 use crate::gossip::is_accepted_by_peers;
 use crate::limits::{
-    ENTRIES_ACCEPTED_MAX, NEIGHBOURS_MAX, NEW_RECORDS_MAX, RECORDS_PER_EXCHANGE_MAX,
+    BUSY_RECORDS, ENTRIES_ACCEPTED_MAX, NEIGHBOURS_MAX, NEW_RECORDS_MAX, RECORDS_PER_EXCHANGE_MAX,
     SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
 };
 use crate::liveness::Status;
@@ -128,7 +128,7 @@ impl Core {
     /// small mesh. The cause was then no crowd of newcomers.
     fn stop_sparing(&mut self, slot: Slot, answer: &Exchange) {
         let Self { cx, schedule, .. } = self;
-        if cx.members.len().max(answer.entries.len()) <= NEIGHBOURS_MAX
+        if cx.members.len().max(answer.entries.len()).max(answer.records.len()) <= NEIGHBOURS_MAX
             && let Some(member) = cx.members.get_mut(slot)
             && member.is_spared(cx.now.time)
         {
@@ -170,8 +170,20 @@ impl Core {
         let mut list = Vec::new();
         if let (Some(lines), Some(range)) = (exchange.lines.take(), range) {
             list = self.gossip.entries_in(range, &self.cx);
+            let is_behind = self.cx.local_health.is_behind(self.cx.now.time);
             match lines.named(&list) {
                 Some(named) => exchange.entries.extend(named),
+                // The peer knows other members than this bot, which has no time to find out which. A
+                // newcomer needs only some of them, and gets the rest from these.
+                None if is_digest && is_behind && list.len() > BUSY_RECORDS => {
+                    exchange.range = None;
+                    let first = self.cx.rng.usize(..=list.len() - BUSY_RECORDS);
+                    let some = list.drain(..).skip(first).take(BUSY_RECORDS);
+                    let members = &self.cx.members;
+                    reaction
+                        .records
+                        .extend(some.filter_map(|entry| members.of_instance(entry.instance)));
+                }
                 // The peer knows other members than this bot: answer with the entries of the whole
                 // range.
                 None => {

@@ -4,7 +4,7 @@ use super::{Gossip, digests};
 use crate::bucket::Bucket;
 use crate::context::Context;
 use crate::limits::{
-    ASKER_RATE_SHARE, BUSY_ANSWER_BYTES, EXCHANGE_CONTENT_BYTES_MAX, RECORD_BYTES_MAX,
+    ASKER_RATE_SHARE, BUSY_RECORDS, BUSY_ROW_BYTES, EXCHANGE_CONTENT_BYTES_MAX, RECORD_BYTES_MAX,
     RECORDS_PER_EXCHANGE_MAX, Rate,
 };
 use crate::members::{ME, Slot};
@@ -19,20 +19,21 @@ impl Gossip {
     pub(crate) fn answer(
         &mut self,
         from: Slot,
-        reaction: Reaction,
+        mut reaction: Reaction,
         is_pushed: bool,
         cx: &mut Context,
     ) -> Exchange {
         let now = cx.now.time;
         let asker = asker_of(from, cx);
-        let mut credit = asker_credit(asker, cx);
-        if cx.local_health.is_behind(now) {
-            credit = credit.min(BUSY_ANSWER_BYTES as f64);
-        }
+        let credit = asker_credit(asker, cx);
         // Without credit, the answer contains only our own heartbeat, which refutes a suspicion.
         let mut answer = Exchange::default();
         if credit > 0.0 {
-            let for_rows = credit.min(self.rate.level(now)).min(self.answers.level(now));
+            let mut for_rows = credit.min(self.rate.level(now)).min(self.answers.level(now));
+            if cx.local_health.is_behind(now) {
+                for_rows = for_rows.min(BUSY_ROW_BYTES as f64);
+                reaction.records = reaction.records.into_iter().take(BUSY_RECORDS).collect();
+            }
             answer = self.fill_answer(reaction, credit, for_rows, cx);
             if !is_pushed {
                 answer.suspicions = digests::recent_suspicions(cx);

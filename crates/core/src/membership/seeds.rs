@@ -30,7 +30,7 @@ const JOINS_OUT_MAX: usize = 32;
 /// How soon a target is tried again if too many requests were in flight.
 const JOIN_TURN: Duration = Duration::from_millis(250);
 
-/// For this long after a target failed, the bots of a large mesh ask it four times as often. A single
+/// For this long after a target stopped working, the bots of a large mesh ask it four times as often. A single
 /// failure must not last long enough to become an incident.
 const NEW_PROBLEM: Duration = Duration::from_secs(20);
 
@@ -457,7 +457,10 @@ impl Membership {
     fn seed_again(&mut self, index: Option<u32>, after: Duration, cx: &mut Context) {
         let Some(index) = index else { return };
         let is_new_problem = |seed: &Seed| {
-            seed.problem.is_some() && cx.now.time.since(seed.failing_since) < NEW_PROBLEM
+            let has_worked = seed.held_by.is_some();
+            has_worked
+                && seed.problem.is_some()
+                && cx.now.time.since(seed.failing_since) < NEW_PROBLEM
         };
         let share = if self.seeds.get(index).is_some_and(is_new_problem) { 4 } else { 1 };
         let least = JOIN_PAUSE_PER_NODE * cx.members.present_known() as u32 / share;

@@ -323,10 +323,10 @@ impl World {
                 Input::Probe { probe, from, .. } if self.now.since(arrived) > LATE_MAX => {
                     Input::Probe { probe, report: ProbeReport::Discarded, from }
                 }
-                // A bot that is behind skips the requests of peers that have given up, but no push.
+                // A bot that is behind skips the requests of peers that have given up.
                 Input::Request { from, request }
                     if self.hosts[id.0].cpu.is_limited()
-                        && !matches!(&request, Request::Exchange(push) if push.range.is_none())
+                        && !request.has_goodbye()
                         && !self.hosts[from.caller.0].open_calls.contains_key(&from.call) =>
                 {
                     self.spend(id, cpu::MESSAGE);
