@@ -66,13 +66,31 @@ fn a_target_is_asked_less_often_if_it_is_busy_or_the_mesh_is_large() {
     for (what, members, result, expected) in [
         ("refuses a small mesh", 5, refuses, 35..55),
         ("is busy", 5, is_busy, 9..16),
-        ("refuses a large mesh", 400, refuses, 7..11),
+        ("refuses a large mesh", 400, refuses, 4..7),
         ("admits a small mesh", 5, admits, 23..26),
         ("admits a large mesh", 400, admits, 4..7),
     ] {
         let asked = joins(members, result).len();
         assert!(expected.contains(&asked), "a target that {what} was asked {asked} times");
     }
+}
+
+#[test]
+fn a_target_that_fails_once_is_asked_again_soon_in_a_large_mesh_too() {
+    let (mut core, members) = mesh(400);
+    core.handle_seeds(vec!["seed:8081".parse().unwrap()], at(10_000));
+    let mut times = Vec::new();
+    run(&mut core, 10_000, 60_000, |output, now| match output {
+        Output::Call { request: Request::Join(_), .. } => {
+            times.push(now);
+            match times.len() {
+                2 => fails(output, Failure::Refused),
+                _ => join_answer(JoinAnswer::Admitted(Arc::clone(&members[0]))),
+            }
+        }
+        _ => well(output),
+    });
+    assert!(times[1] - times[0] >= 20_000 && times[2] - times[1] < 8000, "{times:?}");
 }
 
 /// A seed with so many members takes 10 s to admit a bot, and 4 s for each message. Returns the times
