@@ -240,10 +240,7 @@ impl<'a> Evidence<'a> {
                 good.set(failing.target as usize, false);
             }
             if layer == Layer::Unsteady {
-                node.row_data
-                    .unsteady
-                    .iter()
-                    .for_each(|pair| good.set(pair.target as usize, false));
+                good.difference_with(node.row_data.unsteady.targets());
             }
             bad.iter().for_each(|bad| good.set(bad.target, false));
             evidence.bad[index] = bad;
@@ -307,6 +304,7 @@ impl<'a> Evidence<'a> {
                 };
                 node.row_data.failing.iter().filter_map(bad).collect()
             }
+            Layer::Unsteady if !node.row_data.unsteady.is_any() => Vec::new(),
             Layer::Unsteady => {
                 let bad = |pair: &Unsteady| {
                     let bad = Bad {

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use canary_core::{Failure, PortShare, Time};
+use fixedbitset::FixedBitSet;
 
 /// A pair is steady again after this many answers in a row. If every third attempt fails, one pair
 /// of 25 reaches this by chance.
@@ -131,7 +132,12 @@ impl Unsteady {
 
 /// The pairs of one source that failed lately, in ascending order of their targets.
 #[derive(Debug, Default)]
-pub(crate) struct Unsteadiness(Vec<Unsteady>);
+pub(crate) struct Unsteadiness {
+    pairs: Vec<Unsteady>,
+    // After a cut, all pairs are here for minutes. These two spare each observation a pass over them.
+    targets: FixedBitSet,
+    has_weight: bool,
+}
 
 impl Unsteadiness {
     /// Records how the latest attempt of a pair ended. The pair is measured once per `interval`.
@@ -142,21 +148,28 @@ impl Unsteadiness {
         attempted: Time,
         interval: Duration,
     ) {
-        match (self.0.binary_search_by_key(&target, |pair| pair.target), failure) {
+        match (self.pairs.binary_search_by_key(&target, |pair| pair.target), failure) {
             (Err(_), None) => {}
             (Err(place), Some(kind)) => {
-                self.0.insert(place, Unsteady::new(target, kind, attempted));
+                self.pairs.insert(place, Unsteady::new(target, kind, attempted));
+                self.targets.grow_and_insert(target as usize);
             }
             (Ok(place), failure) => {
-                let pair = &mut self.0[place];
+                let pair = &mut self.pairs[place];
                 // An attempt that hung may end after a later attempt was answered.
                 let is_known = failure.is_some() == pair.is_failing;
                 if attempted <= pair.counted || (is_known && attempted < pair.counted + SAME) {
                     return;
                 }
                 pair.see(failure, attempted, interval);
+                let has_weight = pair.weight() > 0.0;
+                self.has_weight |= has_weight;
                 if pair.is_steady() {
-                    self.0.remove(place);
+                    self.pairs.remove(place);
+                    self.targets.remove(target as usize);
+                    if has_weight {
+                        self.summarise();
+                    }
                 }
             }
         }
@@ -164,8 +177,8 @@ impl Unsteadiness {
 
     /// Records that another connection of a pair was answered during its latest failure.
     pub(crate) fn interrupt(&mut self, target: u32) {
-        if let Ok(place) = self.0.binary_search_by_key(&target, |pair| pair.target) {
-            self.0[place].was_interrupted = true;
+        if let Ok(place) = self.pairs.binary_search_by_key(&target, |pair| pair.target) {
+            self.pairs[place].was_interrupted = true;
         }
     }
 
@@ -175,39 +188,52 @@ impl Unsteadiness {
         pairs: impl Iterator<Item = (u32, SamePorts)>,
         framed_at: Time,
     ) {
-        self.0.iter_mut().for_each(|pair| pair.same_ports = None);
+        self.pairs.iter_mut().for_each(|pair| pair.same_ports = None);
         for (target, ports) in pairs {
-            let place = self.0.binary_search_by_key(&target, |pair| pair.target);
+            let place = self.pairs.binary_search_by_key(&target, |pair| pair.target);
             let place = place.unwrap_or_else(|place| {
                 let pair = Unsteady::new(target, Failure::Timeout, framed_at.back(ports.lasting));
-                self.0.insert(place, Unsteady { is_failing: false, ..pair });
+                self.pairs.insert(place, Unsteady { is_failing: false, ..pair });
                 place
             });
-            self.0[place].same_ports = Some(ports);
+            self.pairs[place].same_ports = Some(ports);
         }
-        self.0.retain(|pair| !pair.is_steady());
+        self.pairs.retain(|pair| !pair.is_steady());
+        self.summarise();
+    }
+
+    fn summarise(&mut self) {
+        self.has_weight = self.pairs.iter().any(|pair| pair.weight() > 0.0);
+        self.targets.clear();
+        self.targets.extend(self.pairs.iter().map(|pair| pair.target as usize));
+    }
+
+    /// The targets of all pairs.
+    pub(crate) fn targets(&self) -> &FixedBitSet {
+        &self.targets
     }
 
     pub(crate) fn get(&self, target: u32) -> Option<&Unsteady> {
-        let place = self.0.binary_search_by_key(&target, |pair| pair.target).ok()?;
-        self.0.get(place)
+        let place = self.pairs.binary_search_by_key(&target, |pair| pair.target).ok()?;
+        self.pairs.get(place)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Unsteady> {
-        self.0.iter()
+        self.pairs.iter()
     }
 
     /// Whether there is evidence that any pair fails now and then.
     pub(crate) fn is_any(&self) -> bool {
-        self.0.iter().any(|pair| pair.weight() > 0.0)
+        self.has_weight
     }
 
     /// Forgets a target, because it runs another process, or because another node has its index.
     pub(crate) fn forget(&mut self, target: u32) {
-        self.0.retain(|pair| pair.target != target);
+        self.pairs.retain(|pair| pair.target != target);
+        self.summarise();
     }
 
     pub(crate) fn clear(&mut self) {
-        self.0.clear();
+        *self = Self::default();
     }
 }
