@@ -104,13 +104,13 @@ pub const ALL: &[Scenario] = &[
         "switch-on-little-cpu",
         2,
         overload::switch,
-        "all packets are lost for 60 s, and then each host gets 5 % of a core",
+        "all packets are lost for 60 s, with 5 % of a core for each host",
     ),
     Scenario::new(
         "pause-on-little-cpu",
         2,
         overload::pause,
-        "all stand still for 20 s, and then each host gets 5 % of a core",
+        "all stand still for 20 s, with 5 % of a core for each host",
     ),
     Scenario::new("chaos", 3, chaos, "faults of all kinds, drawn from the seed, then peace"),
 ];

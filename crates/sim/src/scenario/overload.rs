@@ -62,10 +62,11 @@ fn disturb(
     end: fn(&mut Stage, HostId),
 ) {
     stage.settle();
-    stage.write("settled".to_owned());
+    // A new bot publishes its first whole rows at longer intervals than later.
+    stage.run(stage.world.publish_interval());
+    limit_cpu(stage, true);
     stage.calm_down();
     let at_rest = stage.load();
-    limit_cpu(stage, true);
     stage.world.ids().for_each(|id| begin(stage, id));
     stage.run(lasting);
     stage.world.ids().for_each(|id| end(stage, id));
