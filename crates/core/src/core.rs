@@ -211,7 +211,7 @@ impl Core {
         }
         match purpose {
             CallPurpose::Join { seed, sent_at } => {
-                membership.join_answered(seed, sent_at, result, cx)
+                membership.join_answered(seed, sent_at, result, cx);
             }
             CallPurpose::Incumbent { request, joiner } => {
                 membership.incumbent_answered(request, joiner, result, cx);
