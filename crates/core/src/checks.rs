@@ -346,17 +346,17 @@ impl Checks {
         };
         if cx.members.get(slot).is_some_and(is_reached)
             && is_first_reaction(slot, cx)
-            && self.is_drawn(cx)
+            && self.is_inquirer(cx)
             && self.inquiries.take(1.0, cx.now.time)
         {
             cx.add(Fact::SuspectedByPeers(slot, suspicion));
         }
     }
 
-    /// Whether this bot is among the [`INQUIRERS`] this time. If many nodes are suspected, the mesh
-    /// may be cut, and this bot one of few that reach both sides. Then it always is, unless
-    /// its own host is overloaded: the others probably are as well.
-    fn is_drawn(&mut self, cx: &mut Context) -> bool {
+    /// Whether this bot asks a suspected node this time. Usually about [`INQUIRERS`] random bots do.
+    /// If many nodes are suspected, the mesh may be cut, and only few bots may reach both sides. Then
+    /// every bot asks whose host is not overloaded.
+    fn is_inquirer(&mut self, cx: &mut Context) -> bool {
         let present = cx.members.present_known();
         let may_be_cut = !self.suspects.take(1.0, cx.now.time) && cx.load.keeps_up();
         may_be_cut || present <= INQUIRERS || cx.rng.usize(..present) < INQUIRERS

@@ -304,7 +304,7 @@ pub const INQUIRY_PAUSE: Duration = Duration::from_millis(500);
 /// About this many bots of a mesh ask a suspected member for its heartbeat. If it is suspected
 /// because it is overloaded, the requests of all bots would keep it so.
 pub const INQUIRERS: usize = 32;
-/// That holds up to this rate of suspicions. More show a cut of the network, not a busy node.
+/// Above this rate of suspicions, all bots ask: the likely cause is a cut, not a busy node.
 pub const FEW_SUSPECTS: Rate = Rate { per_second: 20.0, burst: 20.0 };
 /// All bots learn at the same time that a node is new or back. Each probes it within this time for
 /// each node that is present, so that it gets 200 probes a second at most.
@@ -362,8 +362,8 @@ pub const PUSHES_PER_BROADCAST: u8 = 2;
 /// How often a bot pushes a changed row. It reaches 19 of 20 bots at once. The others get it with
 /// the regular exchange of digests, like everything in rows.
 pub const PUSHES_PER_ROW: u8 = 1;
-/// Rate of pushes that pass on rows of others. A single change is passed on at once. If changes never end, as
-/// after the restart of a switch, the regular exchanges carry them with far fewer messages and bytes.
+/// Rate of pushes that pass on rows of others. A single change is passed on at once. If changes never
+/// end, as after the restart of a switch, the regular exchanges carry them at a lower cost.
 pub const ROW_PUSHES: Rate = Rate { per_second: 0.5, burst: 20.0 };
 /// A push counts once for this many rows.
 pub const ROWS_PER_PUSH: usize = 16;
@@ -384,8 +384,8 @@ pub const PATCHES: Rate = Rate { per_second: 0.5, burst: 10.0 };
 /// For this long after its start, a bot is young: its row also lists nodes that have not answered
 /// yet. The time is longer than it takes to measure all nodes once.
 pub const YOUNG: Duration = Duration::from_secs(60);
-/// On busy hosts that takes longer. The row then lists these nodes until each was probed once, but at
-/// most this much longer.
+/// A bot that has not probed each node by the end of [`YOUNG`] stays young until it has, but at most
+/// this much longer.
 pub const YOUNG_EXTENSION_MAX: Duration = Duration::from_secs(240);
 /// A young bot lists nodes that have not answered yet, unless there are more than this. The limit
 /// is enough for 2,000 bots that start at once. With half of it, each of them had its own roster.
@@ -401,7 +401,7 @@ pub const NEWS_PAUSE: Duration = Duration::from_millis(2);
 pub const ROSTER_FRAME_INTERVAL: Duration = Duration::from_millis(400);
 /// A new roster waits at most this many such pauses while names keep changing.
 pub const ROSTER_PAUSES_MAX: u32 = 4;
-/// In a large mesh it waits until gossip can have carried a row of each bot, but at most this long.
+/// In a large mesh, a new roster waits as long as gossip needs for all rows, but at most this long.
 pub const ROSTER_WAIT_MAX: Duration = Duration::from_secs(60);
 /// For this long after a node left, it keeps its place in the own row. Most nodes return at once,
 /// and every change of the roster requires a whole new row.

@@ -471,8 +471,8 @@ impl OwnRow {
         // waits longer: its new results travel in patches, and a whole row would mostly repeat
         // them.
         let is_young = now.time < self.young_until;
-        // While most nodes are dead, the interval is short, and its phase says nothing about the long
-        // one after their return.
+        // While most nodes are dead, the interval is short. When they return it becomes long, and
+        // without a random turn all bots would then publish within a few seconds.
         let is_cut_off =
             cx.members.len() > NEIGHBOURS_MAX && 2 * cx.members.present() < cx.members.len();
         self.turn = if in_turn && !is_cut_off {

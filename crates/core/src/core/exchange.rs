@@ -159,7 +159,7 @@ impl Core {
                 self.membership.learn(heard, Source::Reported(introducer), &mut self.cx);
                 self.follow();
                 if are_old {
-                    self.gossip.keep_record(instance);
+                    self.gossip.cancel_record_push(instance);
                 }
                 if !left {
                     self.membership.report_end(instance, &mut reaction);
@@ -173,8 +173,8 @@ impl Core {
             let is_behind = self.cx.local_health.is_behind(self.cx.now.time);
             match lines.named(&list) {
                 Some(named) => exchange.entries.extend(named),
-                // The peer knows other members than this bot, which has no time to find out which. A
-                // newcomer needs only some of them, and gets the rest from these.
+                // The lists of members differ, and this bot has no time to compare them. Send some
+                // records: a newcomer gets the rest from those members.
                 None if is_digest && is_behind && list.len() > BUSY_RECORDS => {
                     exchange.range = None;
                     let first = self.cx.rng.usize(..=list.len() - BUSY_RECORDS);
@@ -265,7 +265,7 @@ impl Core {
         let now = self.cx.now.time;
         match self.gossip.rows.receive_row(news, &self.cx.members, now) {
             Ok(Received { push_since, tells_of_large_lost }) => {
-                // A bot exchanges digests with few members. Of the others, only the row shows it.
+                // Only neighbours send digests, so the release of other members is read from their rows.
                 let is_later =
                     news.frame.as_ref().is_some_and(|(frame, _)| frame.is_of_later_release());
                 let members = &mut self.cx.members;

@@ -52,8 +52,8 @@ impl Gossip {
         self.spread_about(slot, Broadcast::Record, cx);
     }
 
-    /// Does not push a record after all.
-    pub(crate) fn keep_record(&mut self, instance: Instance) {
+    /// Cancels the push of a record.
+    pub(crate) fn cancel_record_push(&mut self, instance: Instance) {
         self.broadcasts.remove(&Broadcast::Record(instance));
     }
 

@@ -1,8 +1,7 @@
 //! The few partners of a large mesh with which this bot gossips.
 //!
-//! A message on a new connection costs several times as much as one on a connection in use. So a
-//! bot does not gossip with all members in turn. Each bot has other neighbours, chosen at random,
-//! and news still reaches all bots in a few hops.
+//! A bot that gossips with all members in turn needs a new connection for nearly every message. So
+//! each bot chooses some neighbours at random. News still reaches all bots in a few hops.
 
 use crate::limits::NEIGHBOURS_MAX;
 use crate::members::{ME, Members, Slot};
