@@ -304,7 +304,9 @@ async fn watch(live: Arc<v2::live::Live>, source: Arc<dyn Source>, stop: Cancell
         if !notes.is_empty() {
             source.remember(notes);
         }
-        stop.run_until_cancelled(alarm.after(v2::live::CHECK_INTERVAL)).await;
+        stop.run_until_cancelled(alarm.tick(v2::live::CHECK_INTERVAL)).await;
+        // The diagnosis wakes up at the same instant. Let it finish its report first.
+        tokio::task::yield_now().await;
     }
 }
 

@@ -51,12 +51,17 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
     let former = Arc::clone(&explained.former);
     let task = tokio::spawn(async move {
         let mut said = 0;
-        let mut pause = limits::OBSERVE_INTERVAL;
+        let mut pause = Duration::ZERO;
         let mut alarm = Alarm::default();
         loop {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                () = alarm.after(pause) => {}
+            let waited = async {
+                match pause > limits::OBSERVE_INTERVAL {
+                    true => alarm.after(pause).await,
+                    false => alarm.tick(limits::OBSERVE_INTERVAL).await,
+                }
+            };
+            if stop.run_until_cancelled(waited).await.is_none() {
+                return;
             }
             let begun = Instant::now();
             let snapshot = reader.snapshot();
@@ -67,7 +72,7 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
             for event in report.events.iter().filter(|event| event.sequence > said) {
                 say(event);
             }
-            pause = (begun.elapsed() * SHARE).clamp(limits::OBSERVE_INTERVAL, PAUSE_MAX);
+            pause = (begun.elapsed() * SHARE).min(PAUSE_MAX);
             said = report.events.last().map_or(said, |event| event.sequence);
             reports.send_replace(Arc::new(report));
         }

@@ -39,6 +39,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, error, warn};
 
 use crate::Boxed;
+use crate::alarm::aligned;
 use crate::arrival::note_arrivals;
 use crate::http_stream::HttpStream;
 use crate::listener::Listener;
@@ -46,7 +47,9 @@ use crate::live::Live;
 use crate::log_throttle::LogThrottle;
 use crate::quota::{Full, Quota};
 use crate::refused_clients::{RefusedClients, why_refused};
-use crate::shortcut::{Channel, Seen, Shortcut, acknowledge_with_answers, begin};
+use crate::shortcut::{
+    Channel, SHORTCUT_BYTES_MAX, Seen, Shortcut, acknowledge_with_answers, begin,
+};
 use crate::tls::{Facts, PeerNames, Set, check_resumed};
 use crate::unread::Unread;
 use crate::write_timeout::WriteTimeout;
@@ -206,6 +209,8 @@ where
 /// How long to wait after the system could not accept a connection. It has no free file
 /// descriptors, so an immediate retry would fail as well.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// How often connections are checked within their idle time. So they may stay open a tenth longer.
+const IDLE_CHECKS: u32 = 10;
 /// Most bytes of one unread response that HTTP/2 holds.
 const SEND_BUFFER_BYTES: usize = 32 * 1024;
 /// The response to a client that uses plain HTTP on an API port with TLS.
@@ -261,6 +266,7 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
     let handshaking = quota(usize::MAX, limits.handshakes_per_address);
     let failing = LogThrottle::default();
     let mut connections = JoinSet::new();
+    let mut buffer = vec![0; SHORTCUT_BYTES_MAX];
     let mut watching = std::pin::pin!(port.unread.watch(limits.write_timeout, &stats.unread));
     let mut stopped = std::pin::pin!(port.stop.cancelled());
     loop {
@@ -297,7 +303,7 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
         };
         let tls = port_tls.config();
         let shortcut = port.shortcut.as_ref().filter(|_| tls.is_none());
-        let seen = shortcut.map_or(Seen::Nothing, |known| Seen::at(&stream, known));
+        let seen = shortcut.map_or(Seen::Nothing, |known| Seen::at(&stream, known, &mut buffer));
         // Already answered. Dropping the socket sends the response together with the FIN.
         if matches!(seen, Seen::End) {
             continue;
@@ -538,7 +544,8 @@ impl Port {
                     }
                     let until = crate::lock(&active).map(|latest| latest + self.limits.idle_time);
                     if let Some(until) = until.filter(|until| *until > Instant::now()) {
-                        silence.as_mut().reset(until);
+                        // One wake-up checks many connections.
+                        silence.as_mut().reset(aligned(until, self.limits.idle_time / IDLE_CHECKS));
                         continue;
                     }
                     self.stats.idle.fetch_add(1, Ordering::Relaxed);

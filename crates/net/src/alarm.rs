@@ -4,6 +4,7 @@
 //! it is due, and once when it is set. For an idle bot, that would be most of its work.
 
 use std::os::fd::OwnedFd;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use tokio::io::AsyncReadExt as _;
@@ -12,6 +13,14 @@ use tokio::time::Instant;
 
 /// The timer may fire this much too early. It is then set again.
 const SLACK: Duration = Duration::from_millis(1);
+
+/// The first multiple of `period` after `at`. All tasks of a process count from the same instant, so
+/// that one wake-up serves all that are due.
+pub(crate) fn aligned(at: Instant, period: Duration) -> Instant {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let into = at.saturating_duration_since(*START).as_nanos() % period.as_nanos().max(1);
+    at + period.saturating_sub(Duration::from_nanos(u64::try_from(into).unwrap_or(u64::MAX)))
+}
 
 /// Wakes one task at a time that can change.
 #[derive(Debug)]
@@ -36,6 +45,16 @@ impl Alarm {
     /// Waits for `pause`.
     pub async fn after(&mut self, pause: Duration) {
         self.wait(Instant::now() + pause).await;
+    }
+
+    /// Waits for the next multiple of `period`, together with other regular tasks of this process.
+    pub async fn tick(&mut self, period: Duration) {
+        self.wait(aligned(Instant::now(), period)).await;
+    }
+
+    /// When the timer of the kernel fires, if it is set.
+    pub fn set_for(&self) -> Option<Instant> {
+        self.set_for
     }
 
     /// Waits until `at`.

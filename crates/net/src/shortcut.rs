@@ -56,9 +56,8 @@ pub(crate) fn acknowledge_with_answers(listener: &TcpListener) {
 impl Seen {
     /// Reads from a connection that was just accepted. Often the request has already arrived, and
     /// can be answered without waiting for a task.
-    pub(crate) fn at(stream: &impl AsFd, shortcut: &Shortcut) -> Self {
-        let mut buffer = [0; SHORTCUT_BYTES_MAX];
-        let (read, arrival) = match arrival::read(stream, &mut buffer) {
+    pub(crate) fn at(stream: &impl AsFd, shortcut: &Shortcut, buffer: &mut [u8]) -> Self {
+        let (read, arrival) = match arrival::read(stream, buffer) {
             Ok((0, _)) => return Self::End,
             Ok((read, arrival)) => (&buffer[..read], arrival),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Self::Nothing,

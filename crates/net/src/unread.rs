@@ -16,6 +16,8 @@ use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::{Body, Frame, SizeHint};
 use tokio_util::sync::CancellationToken;
 
+use crate::Alarm;
+
 /// Most bytes of a response that are passed on at once. HTTP/2 holds one such piece of a stream
 /// that is not read.
 const PIECE_BYTES: usize = 16 * 1024;
@@ -55,11 +57,10 @@ impl Unread {
     /// Ends the connection of a response that made no progress for `timeout`, and counts it. Never
     /// returns.
     pub(crate) async fn watch(&self, timeout: Duration, ended: &AtomicU64) {
-        let mut tick = tokio::time::interval(timeout / CHECKS_PER_TIMEOUT);
+        let (mut alarm, pause) = (Alarm::default(), timeout / CHECKS_PER_TIMEOUT);
         let timeout = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
-        tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            tick.tick().await;
+            alarm.tick(pause).await;
             let now = self.now();
             crate::lock(&self.open).retain(|progress| {
                 let Some(progress) = progress.upgrade() else {

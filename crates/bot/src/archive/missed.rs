@@ -89,7 +89,7 @@ impl Archive {
         let mut seen = Seen::default();
         let mut alarm = canary_net::Alarm::default();
         loop {
-            alarm.after(LOOK_INTERVAL).await;
+            alarm.tick(LOOK_INTERVAL).await;
             let snapshot = self.reader.snapshot();
             let (mut returned, missed) = seen.returned(&snapshot);
             // After a partition, the bots of one side ask different bots of the other one.
