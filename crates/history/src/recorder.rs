@@ -2,11 +2,12 @@
 //! state with its time.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
     Attempt, CellNews, ExpectedNode, Failure, Instance, LatencyCode, MemberView, NodeName, Note,
-    Now, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
+    Now, Pair, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
 use crate::keepers::{Candidate, candidates, is_keeper, zone};
@@ -47,10 +48,13 @@ pub struct Recorder {
     /// The time of the previous snapshot.
     observed: Option<Time>,
     own: BTreeMap<NodeName, Track>,
+    /// The own pairs of the previous snapshot. Most of them are the same in the next one.
+    read: Vec<Arc<Pair>>,
     copies: BTreeMap<NodeName, Copied>,
-    /// The nodes from which the keepers were chosen, and those that need keepers.
+    /// The nodes from which the keepers were chosen, and those that need keepers, with whether they
+    /// were present.
     candidates: Vec<Candidate>,
-    sources: Vec<NodeName>,
+    sources: Vec<(NodeName, bool)>,
     nodes: Vec<(NodeName, Status)>,
     /// The stored members, with whether each was alive and its usual latency was known, and those
     /// that had ended.
@@ -332,7 +336,12 @@ impl Recorder {
     fn read_own(&mut self, snapshot: &Snapshot) {
         let (me, now) = (&snapshot.me.name, snapshot.now);
         let clock = self.clock(snapshot);
-        for member in snapshot.nodes() {
+        for (place, member) in snapshot.nodes().enumerate() {
+            match self.read.get_mut(place) {
+                Some(read) if Arc::ptr_eq(read, &member.pair) => continue,
+                Some(read) => *read = Arc::clone(&member.pair),
+                None => self.read.push(Arc::clone(&member.pair)),
+            }
             let series = member.pair.main();
             let counted = Counted {
                 successes: series.successes,
@@ -424,12 +433,16 @@ impl Recorder {
     fn see_nodes(&mut self, snapshot: &Snapshot, minute: Minute) -> Option<Record> {
         let candidates = candidates(snapshot);
         let others = || snapshot.nodes().filter(|member| member.status != Status::Left);
-        let sources: Vec<_> = others().map(|member| member.record.name.clone()).collect();
+        let source = |member: &MemberView| (member.record.name.clone(), member.status.is_present());
+        let sources: Vec<_> = others().map(source).collect();
         if candidates != self.candidates || sources != self.sources {
             let me = Candidate::new(&snapshot.me.name, &snapshot.me.labels);
             let is_mine = |member: &&MemberView| {
-                let zone = zone(&member.record.labels);
-                is_keeper(&me, &member.record.name, zone, &candidates)
+                let (name, zone) = (&member.record.name, zone(&member.record.labels));
+                // A bot that is cut off is the only candidate. It must not copy the rows of all nodes
+                // when they come back.
+                let may_copy = member.status.is_present() || self.copies.contains_key(name);
+                may_copy && is_keeper(&me, name, zone, &candidates)
             };
             let mine: BTreeSet<_> =
                 others().filter(is_mine).map(|member| member.record.name.clone()).collect();

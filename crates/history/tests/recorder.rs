@@ -5,6 +5,7 @@
 #[path = "../../insight/tests/support/mod.rs"]
 mod support;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -65,6 +66,28 @@ fn the_rows_of_a_small_mesh_are_recorded_with_each_change() {
         _ => None,
     });
     assert_eq!(nodes.unwrap().nodes.len(), 5);
+}
+
+#[test]
+fn a_bot_that_was_cut_off_copies_no_more_rows_than_before() {
+    let mut lab = Lab::new(100, 0);
+    let mut recorder = Recorder::default();
+    // Returns how many rows a minute has, while all pairs to one host fail for a moment.
+    let sources = |lab: &mut Lab, recorder: &mut Recorder| {
+        record(lab, recorder, 2);
+        lab.failing.extend((2..100).map(|source| (source, 1, Failure::Timeout)));
+        record(lab, recorder, 2);
+        lab.failing.clear();
+        let changes = recorder.so_far(&lab.second()).into_iter();
+        let sources = changes.filter_map(|record| record.source().cloned());
+        sources.collect::<BTreeSet<_>>().len()
+    };
+    let before = sources(&mut lab, &mut recorder);
+    lab.status[1..].fill(Status::Dead);
+    record(&mut lab, &mut recorder, 60);
+    lab.status.fill(Status::Alive);
+    let after = sources(&mut lab, &mut recorder);
+    assert!((8..=before).contains(&after) && before < 30, "{before} rows before, {after} after");
 }
 
 #[test]
