@@ -65,7 +65,7 @@ mod words;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use canary_core::{Now, Snapshot, Wall};
+use canary_core::{Now, Snapshot, Time, Wall};
 
 use crate::cause::Cause;
 use crate::clocks::Clocks;
@@ -94,6 +94,8 @@ pub struct Insight {
     ended: EndedCauses,
     services: external::Services,
     tracker: Tracker,
+    /// Layers of degraded pairs in which a search found no cause, and when they are searched again.
+    resting: BTreeMap<Layer, Time>,
 }
 
 /// The problems that one observation found.
@@ -162,7 +164,14 @@ impl Insight {
         let stated = self.tracker.incumbents(Layer::Failing);
         self.ended.forget(&self.matrix.freed);
         let (mut found_failing, mut unstated) = (Vec::new(), Vec::new());
+        self.resting.retain(|_, until| snapshot.now.time < *until);
         for layer in Layer::ALL {
+            if self.resting.contains_key(&layer) {
+                if layer == Layer::Unsteady {
+                    worse.append(&mut unstated);
+                }
+                continue;
+            }
             let is_outdated = |source, failing: &_| self.ended.is_outdated(source, failing);
             let Some(evidence) = Evidence::of(&self.matrix, layer, is_outdated) else { continue };
             let groups = Groups::of(&evidence);
@@ -180,7 +189,12 @@ impl Insight {
                 worse: &worse,
             };
             let mut found = Vec::new();
-            for cause in search.explain() {
+            let causes = search.explain();
+            if causes.is_empty() && !layer.is_hard() && !self.tracker.follows(layer) {
+                let pause = snapshot.planned_interval / limits::SEARCHES_PER_INTERVAL;
+                self.resting.insert(layer, snapshot.now.time + pause.min(limits::SEARCH_PAUSE_MAX));
+            }
+            for cause in causes {
                 if let Some(finding) = judge::finding(&cause, &evidence, &groups, snapshot) {
                     let (block, is_stated) =
                         (cause.cause.block(&evidence), incumbents.contains(&cause.cause));

@@ -5,6 +5,11 @@ use std::time::Duration;
 /// How often to observe. A shorter interval shows nothing new, because rows change every few
 /// seconds.
 pub const OBSERVE_INTERVAL: Duration = Duration::from_secs(1);
+/// After an outage, some pairs look slow or lossy for minutes, without a common cause. The search for
+/// one is repeated this often in a pair interval, because the evidence changes no faster.
+pub(crate) const SEARCHES_PER_INTERVAL: u32 = 5;
+/// The longest pause between two such searches.
+pub(crate) const SEARCH_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// Findings tracked at once, open incidents included. Further ones are ignored, unless they can
 /// replace a less severe one.

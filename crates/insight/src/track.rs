@@ -59,6 +59,12 @@ impl Tracker {
         causes.filter(|(of, _)| *of == layer).map(|(_, cause)| cause.clone()).collect()
     }
 
+    /// Whether a finding of this layer is stated, or waits for that.
+    pub(crate) fn follows(&self, layer: Layer) -> bool {
+        let mut causes = self.tracked.values().filter_map(|tracked| tracked.finding.cause.as_ref());
+        causes.any(|(of, _)| *of == layer)
+    }
+
     /// Continues with the incidents that were open when this bot stopped. Those that it finds again
     /// soon keep the time at which they began.
     pub(crate) fn resume(&mut self, open: BTreeMap<Id, Wall>, now: Time) {

@@ -27,6 +27,18 @@ fn a_pair_is_slow_compared_to_its_own_usual_latency() {
 }
 
 #[test]
+fn a_slow_pair_without_a_cause_does_not_hide_a_slow_node_in_a_mesh_with_long_intervals() {
+    let (mut lab, mut insight) = (Lab::new(12, 0), Insight::new());
+    lab.measured_every = 30;
+    watch(&mut lab, &mut insight, 60);
+    lab.slow.insert((1, 2));
+    watch(&mut lab, &mut insight, 2);
+    lab.slow.extend((0..12).filter(|other| *other != 4).flat_map(|other| [(other, 4), (4, other)]));
+    let report = watch(&mut lab, &mut insight, 120);
+    assert!(kinds(&report).contains(&Kind::NodeSlow), "{}", report.verdict);
+}
+
+#[test]
 fn a_restarted_bot_knows_the_usual_latencies_and_reopens_no_incident() {
     let mut lab = Lab::new(6, 0);
     lab.published_every = 5;
