@@ -472,12 +472,13 @@ impl OwnRow {
         // them.
         let is_young = now.time < self.young_until;
         // While most nodes are dead, the interval is short. When they return it becomes long, and
-        // without a random turn all bots would then publish within a few seconds.
+        // without a random turn all bots would then publish within a few seconds. Such a bot also
+        // waits longer, because its pairs recover in patches.
         let is_cut_off =
             cx.members.len() > NEIGHBOURS_MAX && 2 * cx.members.present() < cx.members.len();
         self.turn = if in_turn && !is_cut_off {
             1.0
-        } else if is_young {
+        } else if is_young || is_cut_off {
             1.0 + cx.rng.f64()
         } else {
             0.5 + cx.rng.f64()

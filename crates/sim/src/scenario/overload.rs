@@ -40,7 +40,7 @@ pub(super) fn start(stage: &mut Stage) {
     stage.excuse_all();
     limit_cpu(stage, false);
     stage.calm_down();
-    let at_rest = stage.load();
+    let at_rest = stage.average_load();
     found_calm(stage, load, at_rest);
 }
 
@@ -65,8 +65,7 @@ fn disturb(
     // A new bot publishes its first whole rows at longer intervals than later.
     stage.run(stage.world.publish_interval());
     limit_cpu(stage, true);
-    stage.calm_down();
-    let at_rest = stage.load();
+    let at_rest = stage.average_load();
     stage.world.ids().for_each(|id| begin(stage, id));
     stage.run(lasting);
     stage.world.ids().for_each(|id| end(stage, id));

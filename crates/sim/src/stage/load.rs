@@ -30,9 +30,19 @@ pub struct Load {
 impl Stage {
     /// Runs the simulation for a while, and returns the load in this time.
     pub fn load(&mut self) -> Load {
+        self.load_during(MEASURED)
+    }
+
+    /// The same for a time in which each bot publishes its whole row. In a large mesh, the load of a
+    /// shorter time depends on how many rows fall into it.
+    pub(crate) fn average_load(&mut self) -> Load {
+        self.load_during(self.world.publish_interval().max(MEASURED))
+    }
+
+    fn load_during(&mut self, time: Duration) -> Load {
         let before = (self.world.cpu_used(), self.world.requests_sent(), self.world.probes_sent());
-        self.run(MEASURED);
-        let bot_seconds = MEASURED.as_secs_f64() * self.world.running().count().max(1) as f64;
+        self.run(time);
+        let bot_seconds = time.as_secs_f64() * self.world.running().count().max(1) as f64;
         Load {
             cpu: (self.world.cpu_used() - before.0).as_secs_f64() / bot_seconds,
             requests: (self.world.requests_sent() - before.1) as f64 / bot_seconds,
