@@ -246,7 +246,7 @@ settings! {
     /// Every interval this bot exchanges digests with `gossip_fanout` others.
     gossip_interval: Time, "gossip-interval" = "1s" in "100ms"..="60s", "How often to exchange gossip digests with other nodes";
     /// Exchanges per gossip interval.
-    gossip_fanout: Count, "gossip-fanout" = "2" in "1"..="16", "Number of nodes to exchange digests with in each gossip interval";
+    gossip_fanout: Count, "gossip-fanout" = "2" in "1"..="16", "Number of nodes to exchange digests with in each gossip interval. A mesh of medium size uses half of them while all is well";
     /// Bytes per second that gossip may send. It stretches the publish interval, which is shown.
     gossip_rate_max: Count, "gossip-rate-max" = "256000" in "10000"..="1000000000", "Maximum number of bytes per second that gossip sends";
     /// How often the whole own row is published; changes of state travel at once.

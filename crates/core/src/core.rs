@@ -25,8 +25,8 @@ use crate::external::External;
 use crate::gossip::Gossip;
 use crate::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
 use crate::limits::{
-    HOUSEKEEPING_INTERVAL, INCARNATION_MAX, LEAVE_PEERS, LEAVE_TIME, LEFT_RETAINED, SILENCE_MAX,
-    UNPROVEN_FORGET_AFTER,
+    HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, INCARNATION_MAX, LEAVE_PEERS, LEAVE_TIME,
+    LEFT_RETAINED, SILENCE_MAX, UNPROVEN_FORGET_AFTER,
 };
 use crate::liveness::{Change, Status};
 use crate::member_list::MemberList;
@@ -392,6 +392,12 @@ impl Core {
         self.cx.members.get(slot).map(|member| member.liveness.heartbeat().0)
     }
 
+    /// Whether this bot gossips less, because nothing unusual has happened lately. Snapshots are
+    /// then less urgent. Always false in a small or a large mesh.
+    pub fn is_calm(&self) -> bool {
+        self.gossip.calm.holds(&self.cx)
+    }
+
     /// Recent events.
     pub fn events(&self) -> &Events {
         self.cx.journal.events()
@@ -432,10 +438,7 @@ impl Core {
 
     fn timer_ended(&mut self, timer: Timer) {
         match timer {
-            Timer::Tick => {
-                self.advance_heartbeat();
-                self.gossip.tick(!self.membership.yields(), &mut self.cx);
-            }
+            Timer::Tick => self.tick(),
             Timer::Push if self.membership.yields() => {}
             Timer::Push => self.gossip.push(&mut self.cx),
             Timer::Publish if self.membership.yields() => self.own_row.postpone(&mut self.cx),
@@ -465,6 +468,17 @@ impl Core {
             PeerDeadline::CheckTimeout(slot) => checks.conclude(slot, cx),
             PeerDeadline::Death(slot) => checks::death_due(slot, cx),
         }
+    }
+
+    /// Begins a regular exchange. If housekeeping is nearly due, it needs no wake-up of its own.
+    fn tick(&mut self) {
+        let Self { cx, .. } = self;
+        let housekeeping = cx.deadlines.timers.at(Timer::Housekeeping);
+        if housekeeping.is_some_and(|at| at <= cx.now.time + 2 * HOUSEKEEPING_SLACK) {
+            self.housekeeping();
+        }
+        self.advance_heartbeat();
+        self.gossip.tick(!self.membership.yields(), &mut self.cx);
     }
 
     /// Advances this bot's own heartbeat.
@@ -519,6 +533,9 @@ impl Core {
 
     fn follow_fact(&mut self, fact: Fact) {
         let Self { cx, membership, checks, schedule, own_row, gossip, routes, parallel, .. } = self;
+        if matches!(fact, Fact::LivenessChanged(..)) {
+            gossip.calm.disturb(cx.now.time);
+        }
         match fact {
             Fact::Added { slot, has_answered } => {
                 if has_answered || own_row.lists_all(cx) {
@@ -609,7 +626,8 @@ impl Core {
 impl Core {
     fn housekeeping(&mut self) {
         let Self { cx, membership, schedule, own_row, gossip, routes, parallel, .. } = self;
-        cx.deadlines.timers.set(Timer::Housekeeping, cx.now.time + HOUSEKEEPING_INTERVAL);
+        let latest = cx.now.time + HOUSEKEEPING_INTERVAL + HOUSEKEEPING_SLACK;
+        cx.deadlines.timers.set(Timer::Housekeeping, latest);
         notice_isolation(membership, cx);
         if cx.load.look() {
             own_row.publish_sooner(cx);

@@ -7,6 +7,7 @@
 
 mod answer;
 mod broadcasts;
+mod calm;
 mod digests;
 mod neighbours;
 
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::broadcasts::{Broadcast, CREDIT_MIN, Waiting};
+use self::calm::Calm;
 use self::neighbours::Neighbours;
 use crate::bucket::Bucket;
 use crate::budget::Priority;
@@ -23,7 +25,7 @@ use crate::context::{CallPurpose, Context, Leg, PeerDeadline, SentExchange, Time
 use crate::identity::{Instance, Record};
 use crate::limits::{
     ANSWERS_RATE_SHARE, BUSY_TARGET_WAIT, EXCHANGE_CONTENT_BYTES_MAX, EXCHANGE_TIMEOUT,
-    NEIGHBOURS_MAX, ROW_PUSHES, Rate,
+    EXCHANGES_TOGETHER_FROM, GOSSIP_PAUSE_MAX, NEIGHBOURS_MAX, ROW_PUSHES, Rate,
 };
 use crate::member::Member;
 use crate::members::{ME, Slot};
@@ -41,6 +43,8 @@ pub(crate) use self::digests::is_accepted_by_peers;
 pub(crate) struct Gossip {
     /// The rows of all nodes.
     pub(crate) rows: Replication,
+    /// Whether fewer digests are enough.
+    pub(crate) calm: Calm,
     rate: Bucket,
     /// The share of `rate` for rows in answers.
     answers: Bucket,
@@ -50,6 +54,8 @@ pub(crate) struct Gossip {
     /// Peers that have not been contacted in this round, in random order.
     partners: VecDeque<Slot>,
     broadcasts: BTreeMap<Broadcast, Waiting>,
+    /// How many regular exchanges of this interval may still follow the latest one at once.
+    following: u64,
     pushed_at: Time,
     /// Limits the pushes of the rows of others.
     row_pushes: Bucket,
@@ -64,12 +70,14 @@ impl Gossip {
         let share = |share: f64| Rate { per_second: rate * share, burst: burst * share };
         Self {
             rows: Replication::new(config.retain_samples),
+            calm: Calm::new(now),
             rate: Bucket::new(share(1.0), now),
             answers: Bucket::new(share(ANSWERS_RATE_SHARE), now),
             own: Bucket::new(share(1.0 - ANSWERS_RATE_SHARE), now),
             neighbours: Neighbours::default(),
             partners: VecDeque::new(),
             broadcasts: BTreeMap::new(),
+            following: 0,
             pushed_at: Time::ZERO,
             row_pushes: Bucket::new(ROW_PUSHES, now),
             cursor: InstanceRange::ALL.low(),
@@ -88,12 +96,16 @@ impl Gossip {
     /// Begins the next regular exchange. `may_exchange` is false while another node has the name of
     /// this bot.
     pub(crate) fn tick(&mut self, may_exchange: bool, cx: &mut Context) {
-        let pause = cx
-            .config
-            .gossip_interval
-            .div_f64(cx.config.gossip_fanout as f64)
-            .mul_f64(0.9 + 0.2 * cx.rng.f64());
-        cx.deadlines.timers.set(Timer::Tick, cx.now.time + pause);
+        let fanout = cx.config.gossip_fanout.div_ceil(if self.calm.holds(cx) { 2 } else { 1 });
+        let pause = cx.config.gossip_interval.div_f64(fanout as f64);
+        let pause = pause.mul_f64(0.9 + 0.2 * cx.rng.f64());
+        // The timer is still set if this exchange is early.
+        let due = cx.deadlines.timers.at(Timer::Tick);
+        self.following = match due {
+            Some(_) => self.following.saturating_sub(1),
+            None => fanout.saturating_sub(1),
+        };
+        cx.deadlines.timers.set(Timer::Tick, due.unwrap_or(cx.now.time) + pause);
         if !may_exchange {
             return;
         }
@@ -114,6 +126,16 @@ impl Gossip {
                 self.begin_exchange(gossipers[chosen], cx);
             }
         }
+    }
+
+    /// Whether the next regular exchange should begin now, right after one was answered. This saves
+    /// a wake-up. In a small mesh, exchanges are spread over the interval, because they are the first
+    /// to notice a crash.
+    pub(crate) fn may_follow(&self, cx: &Context) -> bool {
+        self.following > 0
+            && cx.members.present_gossipers() >= EXCHANGES_TOGETHER_FROM
+            && cx.config.gossip_interval <= GOSSIP_PAUSE_MAX
+            && cx.load.keeps_up()
     }
 
     /// The peers to which this bot passes on news.

@@ -1,5 +1,6 @@
 //! All limits of the core. Each has its reason, and what happens when it is reached.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// A rate limit (token bucket).
@@ -351,6 +352,22 @@ pub const LEAVE_PEERS: usize = 12;
 /// Most partners with which a bot gossips at a time. At two exchanges a second it calls each of them
 /// every 20 s, so their connections stay open.
 pub const NEIGHBOURS_MAX: usize = 40;
+/// With at least this many partners, the regular exchanges of one interval follow each other at once.
+/// Each node then still gets several exchanges and probes a second, from different bots.
+pub(crate) const EXCHANGES_TOGETHER_FROM: usize = 16;
+/// If the gossip interval is longer, its exchanges are always spread over it, and none is left out.
+/// Each of them carries a new heartbeat.
+pub(crate) const GOSSIP_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// After this long without any unusual event, a bot sends half as many digests.
+pub(crate) const CALM_AFTER: Duration = Duration::from_secs(10);
+/// The numbers of partners with which it does so. With more, digests are a small part of the cost.
+pub(crate) const CALM_PARTNERS: RangeInclusive<usize> = EXCHANGES_TOGETHER_FROM..=64;
+/// It does so only if each node gets this many probes a second. Otherwise digests are often the first
+/// to notice a crash.
+pub(crate) const CALM_PROBE_RATE_MIN: f64 = 10.0;
+/// And the publish interval must be this many gossip intervals long. A row needs nearly that many
+/// digests to reach all bots.
+pub(crate) const CALM_PUBLISH_INTERVALS: u32 = 10;
 /// Shortest pause between two pushes of broadcasts.
 pub const PUSH_INTERVAL: Duration = Duration::from_millis(100);
 /// Number of peers that receive one push.
@@ -494,6 +511,8 @@ pub const EXTERNAL_RESULT_MAX: Duration = Duration::from_secs(35);
 pub const LOSS_WINDOW: u32 = 64;
 /// Interval of housekeeping: it expires old data, finds silent nodes and forgets old ones.
 pub const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);
+/// Housekeeping may be this much earlier or later, to run together with a regular exchange.
+pub(crate) const HOUSEKEEPING_SLACK: Duration = Duration::from_millis(100);
 
 /// Relations between the limits that the reasons above assume.
 const _: () = {

@@ -38,6 +38,9 @@ const EARLY_MAX: Duration = Duration::from_millis(300);
 /// has to answer other bots in between.
 const EARLY_IN_A_ROW_MAX: u32 = 8;
 
+/// The most pairs that keep their turns together. The default budget allows so many at once.
+const BATCH_MAX: u32 = 12;
+
 /// Why a pair gets its next turn. A turn is the time of a scheduled probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TurnReason {
@@ -67,6 +70,15 @@ enum Measured {
     Before,
 }
 
+/// Pairs that are measured right after each other.
+#[derive(Clone, Copy, Debug, Default)]
+struct Batch {
+    /// When the latest of them was due, and when all of them are due next.
+    due: Time,
+    next: Time,
+    pairs: u32,
+}
+
 /// The pairs whose turn has come.
 #[derive(Debug, Default)]
 pub(crate) struct Schedule {
@@ -78,6 +90,7 @@ pub(crate) struct Schedule {
     fired_at: Time,
     /// How many turns in a row were taken early.
     early: u32,
+    batch: Batch,
     /// A search for the largest packet that reaches a node is running. There is one at a time.
     seeks_largest: bool,
 }
@@ -250,7 +263,7 @@ impl Schedule {
     /// Orders the probes that are due, as far as the budget allows. Pairs that were never measured
     /// go first.
     pub(crate) fn fire_ready(&mut self, cx: &mut Context) {
-        while let Some((_, slot)) = self.ready.first() {
+        while let Some(((_, due), slot)) = self.ready.first() {
             if cx.probes.under_way() >= cx.load.window() {
                 return;
             }
@@ -262,7 +275,7 @@ impl Schedule {
                 return;
             }
             self.ready.cancel(slot);
-            self.fire(slot, cx);
+            self.fire(slot, due, cx);
         }
         cx.deadlines.timers.cancel(Timer::Budget);
     }
@@ -305,15 +318,32 @@ impl Schedule {
         self.early += 1;
         cx.deadlines.turns.cancel(slot);
         self.take_turn(slot, due, cx);
-        // Count the next turn from when this one was due. Otherwise the pair would be measured too
-        // often.
-        if let Some(next) = cx.deadlines.turns.at(slot) {
-            cx.deadlines.turns.set(slot, next + early);
-        }
+    }
+
+    /// Moves the next turn of a pair that is measured now. If it follows other pairs, it gets their
+    /// next turn, so that a few wake-ups serve all pairs. Otherwise the turn counts from when this
+    /// one was `due`, so that an early pair is not measured too often.
+    fn join_batch(&mut self, slot: Slot, due: Time, cx: &mut Context) {
+        let Some(next) = cx.deadlines.turns.at(slot) else { return };
+        let (Batch { next: together, pairs, .. }, interval) = (self.batch, cx.pair_interval());
+        let follows = due > cx.now.time || due == self.batch.due;
+        // The pair must not be measured much earlier or later than planned.
+        let is_near = next.since(together).max(together.since(next)) <= interval / 5;
+        // If the budget is nearly used up, batches would wait for each other.
+        let has_room = 2 * cx.members.present_known()
+            <= (cx.config.probe_rate_max * interval.as_secs_f64()) as usize;
+        let can_gossip = cx.members.get(slot).is_some_and(|member| member.can_gossip);
+        let joins = follows && is_near && has_room && can_gossip && cx.load.keeps_up();
+        self.batch = if joins && pairs < BATCH_MAX {
+            Batch { due, next: together, pairs: pairs + 1 }
+        } else {
+            Batch { due, next: next + due.since(cx.now.time), pairs: 1 }
+        };
+        cx.deadlines.turns.set(slot, self.batch.next);
     }
 
     /// Orders the probe of a pair, if its address may be dialled.
-    fn fire(&mut self, slot: Slot, cx: &mut Context) {
+    fn fire(&mut self, slot: Slot, due: Time, cx: &mut Context) {
         let Some(member) = cx.members.get(slot).filter(|member| member.is_present()) else {
             return;
         };
@@ -323,6 +353,7 @@ impl Schedule {
         let (is_probing, proven, target) =
             (member.probing, member.proven, member.record.target.clone());
         self.give_turn(slot, TurnReason::Regular, cx);
+        self.join_batch(slot, due, cx);
         if is_probing {
             return;
         }

@@ -122,9 +122,9 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
         let other = if name == "owl" { "duck" } else { "owl" };
         let failing = failing(texts[7], 100_000);
         publish(&mut core, other, 2, &failing, 100_000);
-        let measured = run(&mut core, (100_000, 103_000), |_| WORKS);
+        let measured = run(&mut core, (100_000, 103_500), |_| WORKS);
         assert!(mine.contains_key(&check(texts[7])) || measured.contains_key(&check(texts[7])));
-        let published = state(&core, texts[7], 103_000);
+        let published = state(&core, texts[7], 103_500);
         assert_eq!(published, Some(CheckState::Ok(None)), "the others need this result soon");
     }
     assert!(shares.len() == texts.len() && shares.values().all(|bots| *bots == 3), "{shares:?}");

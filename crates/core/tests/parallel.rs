@@ -51,7 +51,9 @@ impl Lab {
                     let source_port = flow(*wanted).source_port;
                     PortResult { source_port, is_answered: !fails(source_port, now) }
                 };
-                Mock::Burst(source_ports.iter().map(result).collect()).after(300)
+                let burst = Mock::Burst(source_ports.iter().map(result).collect());
+                // A result that is due after this run would get lost.
+                if now + 320 < to { burst.after(300) } else { burst }
             }
             Output::Trace { flow: wanted, .. } => {
                 let flow = flow(wanted.map_or(0, |wanted| wanted.source_port));

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::support::{
-    Mock, World, admit, answer_of, at, core, deliver, introduction, record, run, well,
+    Mock, World, admit, answer_of, answer_timed, at, core, deliver, introduction, record, run, well,
 };
-use canary_core::{Config, Failure, Output, ProbeReport};
+use canary_core::{Config, Failure, KernelTiming, Output, ProbeReport, Request, Timing};
 
 #[test]
 fn nodes_that_joined_together_are_not_probed_in_step() {
@@ -91,11 +91,48 @@ fn turns_close_to_each_other_are_taken_together() {
     let turns: Vec<_> = turns.values().map(settled).collect();
     let instants: BTreeSet<_> = turns.iter().flatten().collect();
     let all: usize = turns.iter().map(Vec::len).sum();
-    assert!(all > 3 * instants.len(), "{all} turns at {} instants", instants.len());
+    assert!(all > 7 * instants.len(), "{all} turns at {} instants", instants.len());
     let expected = 45 * nodes.len();
     assert!(all.abs_diff(expected) * 50 < expected, "{all} turns instead of {expected}");
     let longest = turns.iter().flat_map(|turns| turns.windows(2)).map(|two| two[1] - two[0]).max();
     assert!(longest.unwrap() < interval * 6 / 5, "{longest:?} ms between two turns of a pair");
+}
+
+/// The times in milliseconds of the digests that a bot sends in 20 s. An answer takes `latency`.
+/// With `loses`, the kernel retransmits a packet in the probes of one node.
+fn digests(members: usize, latency: u64, loses: bool) -> Vec<u64> {
+    let mut core = core(Config::default());
+    (0..members).for_each(|index| admit(&mut core, &record(&format!("node-{index:02}")), at(0)));
+    let mut times = Vec::new();
+    let mut world = World::new(|output: &Output, now| match output {
+        Output::Call { request: Request::Exchange(exchange), .. } if exchange.range.is_some() => {
+            times.extend((now >= 20_000).then_some(now));
+            well(output).after(latency)
+        }
+        Output::Probe { peer, .. } if loses && peer.name.as_str() == "node-01" => {
+            let kernel = Some(KernelTiming { retransmissions: 1, ..KernelTiming::default() });
+            Mock::Probe(answer_timed(peer, |timing| Timing { kernel, ..timing }))
+        }
+        _ => well(output),
+    });
+    (1..40_000).for_each(|now| world.step(&mut core, now));
+    times
+}
+
+#[test]
+fn digests_follow_each_other_in_pairs_and_a_calm_mesh_of_medium_size_needs_half_of_them() {
+    for (what, times, all, following) in [
+        ("a small mesh", digests(4, 1, false), 40, 0),
+        ("a mesh with few probes", digests(20, 1, false), 40, 20),
+        ("a calm mesh", digests(40, 1, false), 20, 0),
+        ("packets are lost", digests(40, 1, true), 40, 20),
+        ("answers are late, too", digests(40, 700, true), 40, 0),
+        ("a larger mesh", digests(80, 1, false), 40, 20),
+    ] {
+        let at_once = times.windows(2).filter(|two| two[1] - two[0] < 10).count();
+        assert!(times.len().abs_diff(all) <= 2, "{what}: {times:?}");
+        assert!(at_once.abs_diff(following) <= 1, "{what}: {times:?}");
+    }
 }
 
 /// The times in milliseconds of the probes of a bot with 200 other nodes, in 20 s after its start

@@ -182,7 +182,7 @@ impl Driver {
         if self.parts.me.borrow().differs(&identity) {
             self.parts.me.send_replace(identity);
         }
-        if self.shown_at.elapsed() >= if self.has_news() { SNAPSHOT_INTERVAL } else { self.pause } {
+        if self.shown_at.elapsed() >= self.pause().max(SNAPSHOT_INTERVAL) {
             let now = clock::now().time;
             let unresolved = self.parts.links.unresolved();
             self.parts.core.handle_unresolved(unresolved.map(|lasting| now.back(lasting)));
@@ -198,8 +198,18 @@ impl Driver {
     /// The latest time for the next snapshot. Most snapshots are published while the driver is
     /// awake for another reason, because an extra wake-up costs more than a snapshot.
     fn show_at(&self) -> Instant {
-        let pause = if self.has_news() { Duration::ZERO } else { self.pause };
-        self.shown_at + pause + SNAPSHOT_INTERVAL
+        self.shown_at + self.pause() + SNAPSHOT_INTERVAL
+    }
+
+    /// How long the next snapshot may wait after the last one.
+    fn pause(&self) -> Duration {
+        if self.has_news() {
+            Duration::ZERO
+        } else if self.parts.core.is_calm() {
+            SNAPSHOT_PAUSE_MAX.min(self.parts.core.pair_interval() / 3)
+        } else {
+            self.pause
+        }
     }
 
     /// Whether there is an event that the last snapshot does not have.
@@ -228,6 +238,10 @@ impl Driver {
         let timeout = self.parts.core.poll_timeout();
         let due = timeout.map_or(SNAPSHOT_PAUSE_MAX, |at| at.since(clock::now().time));
         let wake = (Instant::now() + due).min(self.show_at());
+        // While probes follow each other, each of them postpones the next deadline. To set the alarm
+        // every time would cost more than to wake up too early now and then.
+        let kept = self.alarm.set_for().filter(|_| !self.running.is_empty());
+        let wake = kept.map_or(wake, |kept| kept.min(wake));
         tokio::select! {
             // Handle waiting events before the timer: an answer that is already in the queue is not
             // a timeout.

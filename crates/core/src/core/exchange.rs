@@ -92,6 +92,9 @@ impl Core {
                     }
                     _ => gossip.withdraw(slot, &next, cx),
                 }
+                if leg == Leg::Digest && gossip.may_follow(cx) {
+                    self.tick();
+                }
             }
             Ok(Response::NotAdmitted) => {
                 cx.reached_since(slot, sent_at);
@@ -263,6 +266,9 @@ impl Core {
 
     fn receive_row(&mut self, news: &RowNews) {
         let now = self.cx.now.time;
+        if news.patches.iter().any(|patch| patch.is_urgent()) {
+            self.gossip.calm.disturb(now);
+        }
         match self.gossip.rows.receive_row(news, &self.cx.members, now) {
             Ok(Received { push_since, tells_of_large_lost }) => {
                 // Only neighbours send digests, so the release of other members is read from their rows.
@@ -339,7 +345,8 @@ impl Core {
         if !digest && line.version == 0 {
             return;
         }
-        let refresh = || own_row.interval(cx).mul_f64(1.5);
+        let refresh =
+            || own_row.interval(cx).mul_f64(if gossip.calm.holds(cx) { 2.0 } else { 1.5 });
         match gossip.rows.compare(slot, line, digest, refresh, cx.now.time) {
             Outdated::Ours(held)
                 if slot != ME

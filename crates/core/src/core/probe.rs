@@ -93,7 +93,11 @@ impl Core {
             }
             ProbeOutcome::Failed(_) => {}
         }
-        let Self { cx, checks, schedule, own_row, routes, parallel, .. } = self;
+        let Self { cx, checks, schedule, own_row, gossip, routes, parallel, .. } = self;
+        let lost = matches!(outcome, ProbeOutcome::Reached(timing) if timing.has_retransmissions());
+        if lost || outcome.failure().is_some() {
+            gossip.calm.disturb(now.time);
+        }
         let is_discarded = matches!(outcome, ProbeOutcome::Discarded);
         cx.load.ended(id, is_discarded, under_way, cx.outbox.latest());
         match probing.purpose {
@@ -107,6 +111,9 @@ impl Core {
                 let is_intermittent = others_work && outcome.failure() == Some(Failure::Timeout);
                 let note = note.or(is_intermittent.then_some(Note::Intermittent));
                 if let Some(recorded) = schedule.record(&probing, &outcome, note, cx) {
+                    if recorded.urgency != Urgency::None {
+                        gossip.calm.disturb(now.time);
+                    }
                     own_row.pair_changed(slot, recorded.urgency, cx);
                     routes.recorded(slot, recorded.failure, cx);
                     parallel.recorded(&probing, recorded.failure, cx);

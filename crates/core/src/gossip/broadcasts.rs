@@ -80,6 +80,7 @@ impl Gossip {
     }
 
     fn spread(&mut self, broadcast: Broadcast, since: Version, cx: &mut Context) {
+        self.calm.disturb(cx.now.time);
         let is_row = matches!(broadcast, Broadcast::Row(_));
         // While rows change all the time, the regular exchanges bring them as soon as pushes would,
         // and bring each only once.

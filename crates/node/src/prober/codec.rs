@@ -79,22 +79,22 @@ pub(crate) struct ProbeRequest<'a> {
 impl<'a> ProbeRequest<'a> {
     /// Encodes the request. `None` if it would be too long.
     pub(crate) fn write(&self) -> Option<Vec<u8>> {
-        let mut fields = Vec::with_capacity(PROBE_BYTES_EXPECTED + self.filling);
-        fields.extend([METHOD_POST, if self.https { SCHEME_HTTPS } else { SCHEME_HTTP }]);
-        field(&mut fields, PATH, PROBE_PATH.as_bytes());
-        field(&mut fields, AUTHORITY, self.authority.as_bytes());
-        field(&mut fields, CONTENT_TYPE, GRPC);
-        named(&mut fields, b"te", b"trailers");
-        if let Some(token) = self.token {
-            field(&mut fields, AUTHORIZATION, token);
-        }
-        if self.filling > 0 {
-            named(&mut fields, FILLING, &vec![FILLED_WITH; self.filling]);
-        }
         let mut encoded = Vec::with_capacity(PROBE_BYTES_EXPECTED + self.filling);
         encoded.extend(PREFACE);
         frame(&mut encoded, SETTINGS, 0, 0, [ENABLE_PUSH_OFF, MARK].as_flattened());
-        frame(&mut encoded, HEADERS, END_HEADERS, STREAM, &fields);
+        frame_with(&mut encoded, HEADERS, END_HEADERS, STREAM, |fields| {
+            fields.extend([METHOD_POST, if self.https { SCHEME_HTTPS } else { SCHEME_HTTP }]);
+            field(fields, PATH, PROBE_PATH.as_bytes());
+            field(fields, AUTHORITY, self.authority.as_bytes());
+            field(fields, CONTENT_TYPE, GRPC);
+            named(fields, b"te", b"trailers");
+            if let Some(token) = self.token {
+                field(fields, AUTHORIZATION, token);
+            }
+            if self.filling > 0 {
+                named(fields, FILLING, &vec![FILLED_WITH; self.filling]);
+            }
+        });
         frame(&mut encoded, DATA, END_STREAM, STREAM, &EMPTY_MESSAGE);
         (encoded.len() <= PROBE_BYTES_MAX).then_some(encoded)
     }
@@ -169,16 +169,18 @@ pub(crate) enum ParsedResponse<'a> {
 pub(crate) fn encode_response(body: &[u8], waited: Duration) -> Option<Vec<u8>> {
     let waited = u32::try_from(waited.as_nanos()).unwrap_or(u32::MAX).to_be_bytes();
     let mut encoded = Vec::with_capacity(PROBE_BYTES_EXPECTED);
-    frame(&mut encoded, SETTINGS, 0, 0, &[&WAITED[..], &waited, &MARK].concat());
+    frame_with(&mut encoded, SETTINGS, 0, 0, |settings| {
+        settings.extend(WAITED.iter().chain(&waited).chain(&MARK));
+    });
     frame(&mut encoded, SETTINGS, ACK, 0, &[]);
-    let mut fields = Vec::with_capacity(PROBE_BYTES_EXPECTED);
-    fields.push(STATUS_200);
-    field(&mut fields, CONTENT_TYPE, GRPC);
-    frame(&mut encoded, HEADERS, END_HEADERS, STREAM, &fields);
+    frame_with(&mut encoded, HEADERS, END_HEADERS, STREAM, |fields| {
+        fields.push(STATUS_200);
+        field(fields, CONTENT_TYPE, GRPC);
+    });
     frame(&mut encoded, DATA, 0, STREAM, body);
-    fields.clear();
-    named(&mut fields, b"grpc-status", b"0");
-    frame(&mut encoded, HEADERS, END_HEADERS | END_STREAM, STREAM, &fields);
+    frame_with(&mut encoded, HEADERS, END_HEADERS | END_STREAM, STREAM, |fields| {
+        named(fields, b"grpc-status", b"0");
+    });
     (encoded.len() <= PROBE_BYTES_MAX).then_some(encoded)
 }
 
@@ -210,9 +212,22 @@ pub(crate) fn parse_response(encoded: &[u8]) -> ParsedResponse<'_> {
 }
 
 fn frame(encoded: &mut Vec<u8>, kind: u8, flags: u8, stream: u8, payload: &[u8]) {
-    let length = u32::try_from(payload.len()).unwrap_or(u32::MAX).to_be_bytes();
-    encoded.extend([length[1], length[2], length[3], kind, flags, 0, 0, 0, stream]);
-    encoded.extend(payload);
+    frame_with(encoded, kind, flags, stream, |encoded| encoded.extend(payload));
+}
+
+/// Adds a frame whose payload a function appends.
+fn frame_with(
+    encoded: &mut Vec<u8>,
+    kind: u8,
+    flags: u8,
+    stream: u8,
+    payload: impl FnOnce(&mut Vec<u8>),
+) {
+    let start = encoded.len();
+    encoded.extend([0, 0, 0, kind, flags, 0, 0, 0, stream]);
+    payload(encoded);
+    let length = u32::try_from(encoded.len() - start - FRAME_HEAD).unwrap_or(u32::MAX);
+    encoded[start..start + 3].copy_from_slice(&length.to_be_bytes()[1..]);
 }
 
 fn field(fields: &mut Vec<u8>, name: &[u8], value: &[u8]) {

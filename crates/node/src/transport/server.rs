@@ -16,6 +16,7 @@ use canary_net::arrival::Arrival;
 use canary_net::tls::PeerNames;
 use canary_net::token::Verdict;
 use canary_net::{Guard, IpNet, LogThrottle, Peer, Quota, Rates, RefusedClients};
+use canary_rpc::client::{EMPTY_MESSAGE, framed};
 use canary_rpc::{
     AnswerFuture, Call, Calls, ConnectError, ErrorCode, HEALTH_SERVICE, Health, Method,
     RequestContext, Service,
@@ -286,10 +287,9 @@ impl MeshService {
     /// connection.
     pub(super) fn probed(&self, arrival: Arrival, socket: BorrowedFd<'_>) -> Option<Vec<u8>> {
         let answer = wire::fast_probe_response(&self.me.borrow().me, arrival, socket);
-        let message = answer.encode_to_vec();
-        let body = [&[0], &u32::try_from(message.len()).ok()?.to_be_bytes()[..], &message].concat();
+        let body = framed(&answer);
         let encoded = codec::encode_response(&body, arrival.elapsed())?;
-        self.count(Kind::Probe, 0, message.len());
+        self.count(Kind::Probe, 0, body.len() - EMPTY_MESSAGE.len());
         Some(encoded)
     }
 
