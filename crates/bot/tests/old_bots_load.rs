@@ -94,8 +94,8 @@ fn an_old_bot_among_many_new_ones_is_probed_five_times_a_second_and_rarely_calle
     let _turn = alone();
     let address = own_address();
     let plans = plans_at(address, 29);
-    let old_bot = OldBot::start_on("old", address, &[plans[0].target()]);
     let bots = mesh_of(&plans);
+    let old_bot = OldBot::start_on("old", address, &[plans[0].target()]);
     let known = wait(secs(30), || know(&bots, std::slice::from_ref(&old_bot)));
     assert!(known.is_some(), "{:?}", bots.iter().map(Bot::nodes).collect::<Vec<_>>());
     let measured =

@@ -145,7 +145,9 @@ fn requests_of_peers_do_not_delay_the_own_row_or_digests() {
         let labels = (0..16).map(|key| (format!("key-{key}"), "v".repeat(120)));
         Arc::new(Record { labels: Labels::new(labels).unwrap(), ..(*ghost(number)).clone() })
     };
-    let (mut core, liar, honest) = (core(Config::default()), record("liar"), record("honest"));
+    // With these intervals, a calm mesh does not send fewer digests.
+    let config = Config { probe_interval: Duration::from_secs(10), ..Config::default() };
+    let (mut core, liar, honest) = (core(config), record("liar"), record("honest"));
     admit(&mut core, &liar, at(0));
     admit(&mut core, &honest, at(0));
     for number in 0..60 {
