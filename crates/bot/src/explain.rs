@@ -7,17 +7,20 @@ use std::time::{Duration, Instant};
 use canary_core::Wall;
 use canary_insight::{Change, Event, Id, Insight, Report, limits};
 use canary_net::Alarm;
+use canary_net::clock::cpu_time;
 use canary_node::Reader;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-/// The analysis takes at most one of this many seconds. It must not slow down a host that is
-/// already overloaded.
+/// The analysis takes at most one of this many seconds of CPU time.
 const SHARE: u32 = 100;
 /// The longest pause between two observations.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// On an overloaded host, the time in which the analysis waited for the CPU counts as well. This
+/// makes the pause at most so long, because the verdict is needed most at such a time.
+const OVERLOADED_PAUSE_MAX: Duration = Duration::from_secs(4);
 
 /// The latest report about the mesh of one bot. Clones read the same report.
 #[derive(Clone, Debug)]
@@ -63,7 +66,7 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
             if stop.run_until_cancelled(waited).await.is_none() {
                 return;
             }
-            let begun = Instant::now();
+            let (begun, used) = (Instant::now(), cpu_time());
             let snapshot = reader.snapshot();
             if let Some(former) = canary_net::lock(&former).take() {
                 insight.resume(former, snapshot.now);
@@ -72,12 +75,17 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
             for event in report.events.iter().filter(|event| event.sequence > said) {
                 say(event);
             }
-            pause = (begun.elapsed() * SHARE).min(PAUSE_MAX);
+            pause = pause_after(cpu_time().saturating_sub(used), begun.elapsed());
             said = report.events.last().map_or(said, |event| event.sequence);
             reports.send_replace(Arc::new(report));
         }
     });
     (explained, task)
+}
+
+/// The pause after an observation that used so much CPU time, and took so long in all.
+fn pause_after(used: Duration, took: Duration) -> Duration {
+    (used * SHARE).min(PAUSE_MAX).max((took * SHARE).min(OVERLOADED_PAUSE_MAX))
 }
 
 /// Logs one line for each change of an incident, no matter how many pairs are affected.
@@ -96,6 +104,19 @@ fn say(event: &Event) {
             let lasted = ended.saturating_sub(incident.since.unix_millis()) / 1000;
             let lasted = humantime::format_duration(Duration::from_secs(lasted));
             info!(%id, kind, %culprit, %lasted, "incident over: {}", incident.summary);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waiting_for_the_cpu_does_not_leave_an_old_verdict_for_long() {
+        let ms = Duration::from_millis;
+        for (used, took, pause) in [(2, 2, 200), (2, 300, 4_000), (100, 900, 10_000)] {
+            assert_eq!(pause_after(ms(used), ms(took)), ms(pause), "{used} ms in {took} ms");
         }
     }
 }

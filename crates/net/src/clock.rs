@@ -31,6 +31,11 @@ pub fn micros_ago(ago: Duration) -> u32 {
     monotonic().saturating_sub(ago).as_micros() as u32
 }
 
+/// The CPU time that this thread has used.
+pub fn cpu_time() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
+}
+
 fn monotonic() -> Duration {
     Duration::try_from(clock_gettime(MONOTONIC)).unwrap_or_default()
 }
