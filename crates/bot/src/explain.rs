@@ -14,13 +14,14 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-/// The analysis takes at most one of this many seconds of CPU time.
+/// The analysis takes at most one of this many seconds.
 const SHARE: u32 = 100;
 /// The longest pause between two observations.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// On an overloaded host, the time in which the analysis waited for the CPU counts as well. This
-/// makes the pause at most so long, because the verdict is needed most at such a time.
-const OVERLOADED_PAUSE_MAX: Duration = Duration::from_secs(4);
+/// On an overloaded host, the time in which the analysis waited for the CPU counts as well. But the
+/// verdict is needed most at such a time. So the share does not fall below this one, and a cheap
+/// analysis has no longer pause than this.
+const OVERLOADED: (u32, Duration) = (2_000, Duration::from_secs(4));
 
 /// The latest report about the mesh of one bot. Clones read the same report.
 #[derive(Clone, Debug)]
@@ -85,7 +86,8 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
 
 /// The pause after an observation that used so much CPU time, and took so long in all.
 fn pause_after(used: Duration, took: Duration) -> Duration {
-    (used * SHARE).min(PAUSE_MAX).max((took * SHARE).min(OVERLOADED_PAUSE_MAX))
+    let (share_min, pause_max) = OVERLOADED;
+    (took * SHARE).min((used * share_min).max(pause_max)).min(PAUSE_MAX)
 }
 
 /// Logs one line for each change of an incident, no matter how many pairs are affected.
@@ -115,7 +117,7 @@ mod tests {
     #[test]
     fn waiting_for_the_cpu_does_not_leave_an_old_verdict_for_long() {
         let ms = Duration::from_millis;
-        for (used, took, pause) in [(2, 2, 200), (2, 300, 4_000), (100, 900, 10_000)] {
+        for (used, took, pause) in [(1, 2, 200), (1, 300, 4_000), (5, 900, 10_000)] {
             assert_eq!(pause_after(ms(used), ms(took)), ms(pause), "{used} ms in {took} ms");
         }
     }

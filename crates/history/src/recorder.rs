@@ -527,6 +527,12 @@ fn read_row(
 ) {
     let Some(roster) = row.roster() else { return };
     let (now, publisher) = (clock.now, snapshot.member(source));
+    // All bots of this program are measured at the same pace. That saves a search for each cell.
+    let any = snapshot
+        .members
+        .first()
+        .filter(|_| snapshot.members.iter().all(|member| member.takes_part));
+    let common = any.map(|target| Pace::of(snapshot, publisher, Some(target)));
     for CellNews { place, cell, note, attempted, is_patch, .. } in row.news(copied.version) {
         let (Some(target), false) = (roster.names().get(place), cell.state == State::Unknown)
         else {
@@ -554,7 +560,7 @@ fn read_row(
         track.sample.failures = track.sample.failures.saturating_add(u16::from(failure.is_some()));
         let is_accepted = note == Some(Note::Accepted);
         let failed_before = track.has_failed() && failure.is_some();
-        let pace = Pace::of(snapshot, publisher, snapshot.member(target));
+        let pace = common.unwrap_or_else(|| Pace::of(snapshot, publisher, snapshot.member(target)));
         if track.add(Known { failure, is_accepted, latency, at: attempted }, pace, clock) {
             let (at, source, target) = (wall_of(now, attempted), source.clone(), target.clone());
             changes.push(Change { at, source, target, failure, is_accepted, failed_before });

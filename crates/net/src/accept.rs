@@ -267,13 +267,16 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
     let failing = LogThrottle::default();
     let mut connections = JoinSet::new();
     let mut buffer = vec![0; SHORTCUT_BYTES_MAX];
-    let mut watching = std::pin::pin!(port.unread.watch(limits.write_timeout, &stats.unread));
+    // A task of its own is not polled for each connection. It ends when the set is dropped.
+    let (mut watching, watched) = (JoinSet::new(), Arc::clone(&port));
+    watching.spawn(async move {
+        watched.unread.watch(watched.limits.write_timeout, &watched.stats.unread).await;
+    });
     let mut stopped = std::pin::pin!(port.stop.cancelled());
     loop {
         let accepted = tokio::select! {
             biased;
             () = &mut stopped => break,
-            () = &mut watching => continue,
             Some(_) = connections.join_next() => continue,
             accepted = listener.accept() => accepted,
         };

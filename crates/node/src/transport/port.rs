@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 use std::os::fd::BorrowedFd;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -74,6 +74,7 @@ pub(crate) async fn serve(
         service,
         old_bots,
         guard,
+        usual_probe: OnceLock::new(),
     });
     let known = Arc::clone(&port);
     let serving = canary_net::accept::serve(
@@ -98,14 +99,23 @@ struct Port {
     services: Service,
     old_bots: Option<Arc<v1::OldBotService>>,
     guard: Guard,
+    /// The first fast probe without a token. Nearly all others have the same bytes, and need not be
+    /// decoded.
+    usual_probe: OnceLock<Vec<u8>>,
 }
 
 impl Port {
     /// Answers a probe that arrived as one fast probe. `None` for any other data, and for a caller
     /// without a valid token.
     fn probed(&self, read: &[u8], arrival: Arrival, socket: BorrowedFd<'_>) -> Option<Vec<u8>> {
-        let request = ProbeRequest::read(read)?;
         let tokens = self.guard.tokens.get();
+        if tokens.is_empty() && self.usual_probe.get().is_some_and(|usual| usual == read) {
+            return self.service.probed(arrival, socket);
+        }
+        let request = ProbeRequest::read(read)?;
+        if request.filling == 0 && request.token.is_none() {
+            self.usual_probe.get_or_init(|| read.to_vec());
+        }
         if !tokens.is_empty() {
             let token = http::HeaderValue::from_bytes(request.token?).ok()?;
             (tokens.judge(Some(&token)) == Verdict::Valid).then_some(())?;
