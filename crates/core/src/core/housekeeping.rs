@@ -1,0 +1,106 @@
+//! Regular maintenance, about once a second.
+
+use tracing::{info, warn};
+
+use super::Core;
+use crate::context::{Context, Timer};
+use crate::limits::{
+    HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, LEFT_RETAINED, SILENCE_MAX, UNPROVEN_FORGET_AFTER,
+};
+use crate::liveness::Status;
+use crate::members::Slot;
+use crate::membership::Membership;
+use crate::tally::EventKind;
+
+impl Core {
+    pub(super) fn housekeeping(&mut self) {
+        let Self { cx, membership, schedule, own_row, gossip, routes, parallel, .. } = self;
+        let latest = cx.now.time + HOUSEKEEPING_INTERVAL + HOUSEKEEPING_SLACK;
+        cx.deadlines.timers.set(Timer::Housekeeping, latest);
+        notice_isolation(membership, cx);
+        if cx.load.look() {
+            own_row.publish_sooner(cx);
+            schedule.reschedule(cx);
+        }
+        gossip.rows.collect_garbage(&cx.members, own_row.roster(), cx.now.time);
+        let rows = gossip.partner_rows(cx);
+        membership.find_vouchers(&rows, cx);
+        membership.learn_names_from_rows(&rows, cx);
+        if cx.members.unproven() > 0 && !membership.yields() && gossip.may_begin(cx) {
+            for slot in membership.slow_nodes_to_call(cx) {
+                gossip.begin_exchange(slot, cx);
+            }
+        }
+        cx.guards.expire(cx.now.time);
+        membership.expect_stored(cx);
+        membership.resume_usual(cx);
+        membership.end_replaced(cx);
+        membership.end_unlisted(&rows, cx);
+        membership.explain_ends(&rows, cx);
+        membership.expire_ends(cx);
+        membership.report_targets(cx);
+        cx.report(&rows);
+        routes.compare(cx);
+        parallel.send(cx);
+        self.look_outside(&rows);
+        self.follow();
+        for slot in self.cx.members.other_slots() {
+            self.maintain_member(slot);
+            self.follow();
+        }
+    }
+
+    fn maintain_member(&mut self, slot: Slot) {
+        let Self { cx, membership, own_row, gossip, .. } = self;
+        let now = cx.now;
+        gossip.rows.expire(slot, now.time);
+        let Some(member) = cx.members.get(slot) else {
+            return;
+        };
+        if member.left_long_ago(now.time) && own_row.place(slot).is_some() {
+            own_row.roster_shrank();
+        }
+        let silence = member.liveness.silence(now);
+        // After a long suspend of this host, many nodes seem to have been silent for just as long.
+        // Some of them can be reached again soon, so they are not forgotten at once.
+        let grace = UNPROVEN_FORGET_AFTER.min(cx.config.retain_nodes);
+        // The end of a node that died long ago counts from its last heartbeat. The reason for the
+        // end may arrive later.
+        let lost_at = member.lost_at.unwrap_or_default();
+        let changed_at = member.liveness.since().max(member.learned_at).max(lost_at);
+        let changed_just_now = now.time.since(changed_at) <= grace;
+        let is_missed = now.time.since(member.missed_at) <= UNPROVEN_FORGET_AFTER;
+        let is_only_a_name =
+            !member.known && !is_missed && silence > UNPROVEN_FORGET_AFTER && !changed_just_now;
+        let longest = match member.liveness.status() {
+            Status::Left => cx.config.retain_nodes.min(LEFT_RETAINED),
+            _ => cx.config.retain_nodes,
+        };
+        let is_retained = member.is_present() || silence <= longest || changed_just_now;
+        if is_only_a_name || !is_retained {
+            return cx.forget(slot);
+        }
+        membership.confirm_missing(slot, cx);
+        let is_alive =
+            cx.members.get(slot).is_some_and(|member| member.liveness.status() == Status::Alive);
+        if is_alive && silence > SILENCE_MAX && !cx.local_health.is_isolated() {
+            self.checks.member_is_silent(slot, cx);
+        }
+    }
+}
+
+/// Detects that this bot receives nothing from others, and that it does again.
+fn notice_isolation(membership: &Membership, cx: &mut Context) {
+    // After a long cut, this bot considers all others dead. That does not end the isolation.
+    let goes_on = cx.local_health.is_isolated() && cx.local_health.receives_nothing();
+    let isolated = (cx.receives_nothing() || goes_on) && !membership.yields();
+    if !cx.local_health.set_isolated(isolated) {
+        return;
+    }
+    if isolated {
+        warn!("this bot receives nothing from others: its own network may be cut");
+    } else {
+        info!("this bot receives messages from others again");
+    }
+    cx.note(if isolated { EventKind::Isolated } else { EventKind::Heard });
+}
