@@ -218,6 +218,11 @@ impl Schedule {
                 {
                     let turn = interval.mul_f64(cx.rng.f64());
                     cx.deadlines.turns.set(slot, now.time + turn);
+                    // This turn is random already. Another early one would add load to a host that
+                    // has just recovered.
+                    if let Some(member) = cx.members.get_mut(slot) {
+                        member.in_step = false;
+                    }
                 }
             }
         }
