@@ -88,7 +88,7 @@ pub(crate) struct Member {
     /// How many scheduled probes of it in a row were discarded because this host was late.
     pub(crate) discarded: u32,
     /// Whether its last turn came early, because of an event that many bots saw at the same time.
-    /// The time of its next turn is then random. Otherwise these bots would probe it in step.
+    /// Once it answers, its next turn is random. Otherwise these bots would probe it in step.
     pub(crate) in_step: bool,
     /// Whether this bot is asking its target which node answers there.
     pub(crate) identifying: bool,

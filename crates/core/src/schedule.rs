@@ -57,6 +57,8 @@ pub(crate) enum TurnReason {
     FailedWhileBack,
     /// The current turn has come, and the next regular one follows.
     Regular,
+    /// The node answered a probe that many bots sent at the same time.
+    AnsweredInStep,
     /// The address of the node must not be dialled before this time.
     NotBefore(Time),
     /// The pair interval became shorter.
@@ -180,23 +182,17 @@ impl Schedule {
                 let turn = now.time + cx.shortest_round().mul_f64(1.0 + cx.rng.f64());
                 cx.deadlines.turns.set_earlier(slot, turn);
             }
-            // If all bots probe a node at the same time, they all miss a fault that begins right
-            // after their probes, for a whole interval. Spread the next turn once, if the pair was
-            // answered and this host keeps up.
             TurnReason::Regular => {
-                let spread =
-                    member.in_step && keeps_up && member.pair.main().answered_latest().is_some();
-                member.in_step &= !spread;
-                let draw = cx.rng.f64();
-                cx.deadlines.turns.set(
-                    slot,
-                    now.time
-                        + interval.mul_f64(if spread {
-                            0.05 + draw
-                        } else {
-                            SHORTEST_TURN + 2.0 * (1.0 - SHORTEST_TURN) * draw
-                        }),
-                );
+                let share = SHORTEST_TURN + 2.0 * (1.0 - SHORTEST_TURN) * cx.rng.f64();
+                cx.deadlines.turns.set(slot, now.time + interval.mul_f64(share));
+            }
+            // The next turn is at a random time of the interval. Otherwise the burst of probes after
+            // a start or an outage would return one interval later, and all bots would miss a fault
+            // that begins in between.
+            TurnReason::AnsweredInStep => {
+                member.in_step = false;
+                let share = 1.0 - SHORTEST_TURN + cx.rng.f64();
+                cx.deadlines.turns.set_earlier(slot, now.time + interval.mul_f64(share));
             }
             // Add a random delay. A host that gets its CPU time in slices could otherwise be late
             // every time.
@@ -216,13 +212,7 @@ impl Schedule {
                     .at(slot)
                     .is_some_and(|at| at > now.time + interval.mul_f64(1.1))
                 {
-                    let turn = interval.mul_f64(cx.rng.f64());
-                    cx.deadlines.turns.set(slot, now.time + turn);
-                    // This turn is random already. Another early one would add load to a host that
-                    // has just recovered.
-                    if let Some(member) = cx.members.get_mut(slot) {
-                        member.in_step = false;
-                    }
+                    cx.deadlines.turns.set(slot, now.time + interval.mul_f64(cx.rng.f64()));
                 }
             }
         }
@@ -411,8 +401,12 @@ impl Schedule {
         );
         let after = member.pair.latest().map_or(attempt, |(attempt, _)| attempt);
         let (lost_after, note) = (member.pair.loses_large(), member.pair.note());
+        let is_in_step = member.in_step && probing.purpose == Purpose::Schedule;
         let (name, proven, target) =
             (member.record.name.clone(), member.proven, member.record.target.clone());
+        if is_in_step && matches!(attempt, Attempt::Ok(_)) {
+            self.give_turn(slot, TurnReason::AnsweredInStep, cx);
+        }
         note_path(name, before, after, cx);
         cx.report_path(slot);
         if lost_before != lost_after {

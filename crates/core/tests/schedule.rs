@@ -31,14 +31,11 @@ fn nodes_that_joined_together_are_not_probed_in_step() {
         turns.values().all(|turns| turns[1] < interval * 5 / 4),
         "somebody waits for the second: {turns:?}"
     );
-    // The third probe follows after one interval at most. In about seven of ten cases, it follows
-    // after less than three quarters of an interval.
-    assert!(
-        turns.values().all(|turns| turns[2] < interval * 9 / 4),
-        "somebody waits for the third: {turns:?}"
-    );
-    let short = turns.values().filter(|turns| (turns[2] - turns[1]) * 4 < interval * 3).count();
-    assert!(short * 2 > nodes.len(), "{short} short pauses of {}", nodes.len());
+    // After the first probes, each quarter of an interval has about a quarter of the probes.
+    for quarter in 1..12 {
+        let probes = turns.values().flatten().filter(|at| *at * 4 / interval == quarter).count();
+        assert!(probes * 2 < nodes.len(), "{probes} probes in quarter {quarter}: {turns:?}");
+    }
 }
 
 /// Returns the time in milliseconds of the second probe of a node that was learned from a peer. The
@@ -153,7 +150,7 @@ fn probes_at_the_rate_limit(latency: u64) -> Vec<u64> {
 }
 
 #[test]
-fn at_the_rate_limit_probes_follow_each_other_in_groups() {
+fn at_the_rate_limit_probes_follow_each_other_in_batches() {
     let times = probes_at_the_rate_limit(1);
     let groups = times.windows(2).filter(|two| two[1] - two[0] > 1).count();
     assert!(times.len() > 6 * groups, "{} probes in {groups} groups", times.len());
