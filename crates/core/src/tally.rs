@@ -272,12 +272,17 @@ impl<T, const MAX: usize> Events<T, MAX> {
     pub fn iter(&self) -> impl Iterator<Item = &T> {
         self.ring.iter()
     }
+
+    /// The events that follow those which are `old`, oldest first.
+    pub fn after(&self, old: impl FnMut(&T) -> bool) -> impl Iterator<Item = &T> {
+        self.ring.range(self.ring.partition_point(old)..)
+    }
 }
 
 impl Events {
     /// Events with a sequence number of at least `sequence`, oldest first.
     pub fn since(&self, sequence: u64) -> impl Iterator<Item = &Arc<Event>> {
-        self.ring.range(self.ring.partition_point(|event| event.sequence < sequence)..)
+        self.after(move |event| event.sequence < sequence)
     }
 }
 

@@ -134,12 +134,25 @@ impl Unsteady {
 #[derive(Debug, Default)]
 pub(crate) struct Unsteadiness {
     pairs: Vec<Unsteady>,
-    // After a cut, all pairs are here for minutes. These two spare each observation a pass over them.
+    // After a cut, all pairs are here for minutes. These fields spare searches and passes over them.
     targets: FixedBitSet,
     has_weight: bool,
+    has_same_ports: bool,
 }
 
 impl Unsteadiness {
+    /// The place of a pair in the list, or the place at which it would be inserted.
+    fn place(&self, target: u32) -> Result<usize, usize> {
+        let target = target as usize;
+        let before = self.targets.count_ones(..target.min(self.targets.len()));
+        if self.targets.contains(target) { Ok(before) } else { Err(before) }
+    }
+
+    fn insert(&mut self, place: usize, pair: Unsteady) {
+        self.targets.grow_and_insert(pair.target as usize);
+        self.pairs.insert(place, pair);
+    }
+
     /// Records how the latest attempt of a pair ended. The pair is measured once per `interval`.
     pub(crate) fn see(
         &mut self,
@@ -148,12 +161,12 @@ impl Unsteadiness {
         attempted: Time,
         interval: Duration,
     ) {
-        match (self.pairs.binary_search_by_key(&target, |pair| pair.target), failure) {
+        if failure.is_none() && !self.targets.contains(target as usize) {
+            return;
+        }
+        match (self.place(target), failure) {
             (Err(_), None) => {}
-            (Err(place), Some(kind)) => {
-                self.pairs.insert(place, Unsteady::new(target, kind, attempted));
-                self.targets.grow_and_insert(target as usize);
-            }
+            (Err(place), Some(kind)) => self.insert(place, Unsteady::new(target, kind, attempted)),
             (Ok(place), failure) => {
                 let pair = &mut self.pairs[place];
                 // An attempt that hung may end after a later attempt was answered.
@@ -177,7 +190,7 @@ impl Unsteadiness {
 
     /// Records that another connection of a pair was answered during its latest failure.
     pub(crate) fn interrupt(&mut self, target: u32) {
-        if let Ok(place) = self.pairs.binary_search_by_key(&target, |pair| pair.target) {
+        if let Ok(place) = self.place(target) {
             self.pairs[place].was_interrupted = true;
         }
     }
@@ -188,12 +201,16 @@ impl Unsteadiness {
         pairs: impl Iterator<Item = (u32, SamePorts)>,
         framed_at: Time,
     ) {
+        let mut pairs = pairs.peekable();
+        if !self.has_same_ports && pairs.peek().is_none() {
+            return;
+        }
+        self.has_same_ports = pairs.peek().is_some();
         self.pairs.iter_mut().for_each(|pair| pair.same_ports = None);
         for (target, ports) in pairs {
-            let place = self.pairs.binary_search_by_key(&target, |pair| pair.target);
-            let place = place.unwrap_or_else(|place| {
+            let place = self.place(target).unwrap_or_else(|place| {
                 let pair = Unsteady::new(target, Failure::Timeout, framed_at.back(ports.lasting));
-                self.pairs.insert(place, Unsteady { is_failing: false, ..pair });
+                self.insert(place, Unsteady { is_failing: false, ..pair });
                 place
             });
             self.pairs[place].same_ports = Some(ports);
@@ -214,8 +231,7 @@ impl Unsteadiness {
     }
 
     pub(crate) fn get(&self, target: u32) -> Option<&Unsteady> {
-        let place = self.pairs.binary_search_by_key(&target, |pair| pair.target).ok()?;
-        self.pairs.get(place)
+        self.pairs.get(self.place(target).ok()?)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Unsteady> {

@@ -205,7 +205,7 @@ impl Live {
     /// Returns the events with a larger sequence number, oldest first.
     pub(super) fn after(&self, sequence: u64) -> Vec<Arc<Event>> {
         let journal = self.journal();
-        journal.events.iter().filter(|event| event.sequence > sequence).cloned().collect()
+        journal.events.after(|event| event.sequence <= sequence).cloned().collect()
     }
 
     /// Adds a mark.
