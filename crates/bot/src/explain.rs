@@ -19,9 +19,11 @@ const SHARE: u32 = 100;
 /// The longest pause between two observations.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// On an overloaded host, the time in which the analysis waited for the CPU counts as well. But the
-/// verdict is needed most at such a time. So the share does not fall below this one, and a cheap
-/// analysis has no longer pause than this.
-const OVERLOADED: (u32, Duration) = (2_000, Duration::from_secs(4));
+/// verdict is needed most at such a time. So waiting does not lower the share below this one.
+const OVERLOADED_SHARE: u32 = 2_000;
+/// The longest pause that waiting causes: for a cheap analysis, and for any.
+const OVERLOADED_PAUSE_MAX: (Duration, Duration) =
+    (Duration::from_secs(4), Duration::from_secs(10));
 
 /// The latest report about the mesh of one bot. Clones read the same report.
 #[derive(Clone, Debug)]
@@ -86,8 +88,9 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
 
 /// The pause after an observation that used so much CPU time, and took so long in all.
 fn pause_after(used: Duration, took: Duration) -> Duration {
-    let (share_min, pause_max) = OVERLOADED;
-    (took * SHARE).min((used * share_min).max(pause_max)).min(PAUSE_MAX)
+    let (of_cheap, of_any) = OVERLOADED_PAUSE_MAX;
+    let overloaded = (took * SHARE).min((used * OVERLOADED_SHARE).clamp(of_cheap, of_any));
+    (used * SHARE).max(overloaded).min(PAUSE_MAX)
 }
 
 /// Logs one line for each change of an incident, no matter how many pairs are affected.
@@ -117,7 +120,14 @@ mod tests {
     #[test]
     fn waiting_for_the_cpu_does_not_leave_an_old_verdict_for_long() {
         let ms = Duration::from_millis;
-        for (used, took, pause) in [(1, 2, 200), (1, 300, 4_000), (5, 900, 10_000)] {
+        for (used, took, pause) in [
+            (1, 2, 200),
+            (1, 300, 4_000),
+            (3, 900, 6_000),
+            (20, 900, 10_000),
+            (150, 900, 15_000),
+            (900, 900, 30_000),
+        ] {
             assert_eq!(pause_after(ms(used), ms(took)), ms(pause), "{used} ms in {took} ms");
         }
     }
