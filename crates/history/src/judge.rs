@@ -289,6 +289,8 @@ pub fn judge(
         incident.since < period.end && incident.until.is_none_or(|until| until > period.start)
     };
     let incident = incidents.iter().find(is_then);
+    // A bot that reaches no other node cannot know whether the others were cut off as well.
+    let incident = incident.filter(|incident| incident.kind != "host_cut_off");
     let (cause, sentence) = match (fault, incident) {
         (None, _) if !gaps.is_empty() => {
             (Cause::Unknown, format!("Unknown: {}.", unmeasured(question, there, &gaps)))

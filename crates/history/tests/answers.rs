@@ -151,6 +151,9 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     check(broken(Failure::Local), good(), &[], &sentence);
     let sentence = format!("It was the network: payments-7 did not reach db-1 (timeout) {time}");
     check(broken(Failure::Timeout), good(), &[], &sentence);
+    // If a switch fails, every bot considers its own host cut off.
+    let cut_off = incident("host_cut_off", "db-1 has been cut off.");
+    check(broken(Failure::Timeout), good(), &[cut_off], &sentence);
 
     // A fault counts even if other parts are not known.
     let sentence =

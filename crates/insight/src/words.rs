@@ -216,11 +216,11 @@ impl Case<'_> {
                 )
             }
             (Kind::HostCutOff, _) if main == Some(Failure::Refused) => Sentence::new(
-                format!("this host, {name}, has reached no other node"),
+                format!("{name} has reached no other node"),
                 "all others are down, or a firewall refuses its connections",
             ),
             (Kind::HostCutOff, _) => Sentence::new(
-                format!("this host, {name}, has been cut off"),
+                format!("{name} has been cut off"),
                 "it reaches no other node; look at its network first, nothing is known of the others",
             ),
             (Kind::InboundBroken, _) => {
