@@ -190,9 +190,10 @@ impl Schedule {
             // a start or an outage would return one interval later, and all bots would miss a fault
             // that begins in between.
             TurnReason::AnsweredInStep => {
-                member.in_step = false;
-                let share = 1.0 - SHORTEST_TURN + cx.rng.f64();
-                cx.deadlines.turns.set_earlier(slot, now.time + interval.mul_f64(share));
+                let turn = now.time + interval.mul_f64(1.0 - SHORTEST_TURN + cx.rng.f64());
+                // If an earlier turn remains, the pair is still in step.
+                member.in_step = cx.deadlines.turns.at(slot).is_some_and(|at| at < turn);
+                cx.deadlines.turns.set_earlier(slot, turn);
             }
             // Add a random delay. A host that gets its CPU time in slices could otherwise be late
             // every time.
