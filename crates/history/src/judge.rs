@@ -152,6 +152,21 @@ pub struct Incident {
     pub summary: String,
 }
 
+impl Incident {
+    fn overlaps(&self, from: Wall, to: Option<Wall>) -> bool {
+        to.is_none_or(|to| self.since < to) && self.until.is_none_or(|until| until > from)
+    }
+
+    /// Whether its sentence can stand for the cause. A bot that is cut off cannot know whether all
+    /// others are cut off as well. But its report shows that its silent host was not down.
+    fn names_cause(&self, all: &[Self]) -> bool {
+        let is_cut_off = |incident: &Self| incident.kind == "host_cut_off";
+        let was_cut_off =
+            || all.iter().any(|other| is_cut_off(other) && other.overlaps(self.since, self.until));
+        !(is_cut_off(self) || self.kind == "node_unreachable" && was_cut_off())
+    }
+}
+
 /// The answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
@@ -285,12 +300,9 @@ pub fn judge(
     // The restart of a bot must not hide a fault of the network.
     let with = |cause: Cause| faults.iter().find(|fault| fault.cause == cause);
     let fault = with(Cause::Network).or(with(Cause::Unknown)).or(faults.first());
-    let is_then = |incident: &&Incident| {
-        incident.since < period.end && incident.until.is_none_or(|until| until > period.start)
-    };
-    let incident = incidents.iter().find(is_then);
-    // A bot that reaches no other node cannot know whether the others were cut off as well.
-    let incident = incident.filter(|incident| incident.kind != "host_cut_off");
+    let incident = incidents.iter().find(|incident| {
+        incident.overlaps(period.start, Some(period.end)) && incident.names_cause(incidents)
+    });
     let (cause, sentence) = match (fault, incident) {
         (None, _) if !gaps.is_empty() => {
             (Cause::Unknown, format!("Unknown: {}.", unmeasured(question, there, &gaps)))

@@ -153,12 +153,14 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     check(broken(Failure::Timeout), good(), &[], &sentence);
     // If a switch fails, every bot considers its own host cut off.
     let cut_off = incident("host_cut_off", "db-1 has been cut off.");
-    check(broken(Failure::Timeout), good(), &[cut_off], &sentence);
+    check(broken(Failure::Timeout), good(), &[cut_off.clone(), unreachable.clone()], &sentence);
+    check(broken(Failure::Timeout), good(), &[unreachable.clone(), cut_off.clone()], &sentence);
 
     // A fault counts even if other parts are not known.
     let sentence =
         "It was the network: zone=a and zone=b do not reach each other. It ended at 02:46:02.";
     check(broken(Failure::Timeout), good(), std::slice::from_ref(&partition), sentence);
+    check(broken(Failure::Timeout), good(), &[cut_off, partition.clone()], sentence);
     let sentence =
         "It was the network or the host: db-1 has been unreachable. It ended at 02:46:02.";
     check(broken(Failure::Timeout), good(), &[unreachable], sentence);

@@ -7,7 +7,7 @@ import { count, list, sentence } from "./words.js";
 const SENTENCES = {
   bot_down: "{who}: the bot {is} down",
   node_unreachable: "{who} {is} unreachable",
-  host_cut_off: "This host, {who}, {is} cut off",
+  host_cut_off: "{who} {is} cut off from all other nodes",
   inbound_broken: "Other nodes {cannot} connect to {who}",
   outbound_broken: "{who} {cannot} connect to other nodes",
   partition: "{from} and {to} {are} cut off from each other",
