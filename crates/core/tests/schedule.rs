@@ -1,6 +1,7 @@
 //! Tests when each node is measured.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use crate::support::{
     Mock, World, admit, answer_of, answer_timed, at, core, deliver, introduction, record, run, well,
@@ -9,9 +10,8 @@ use canary_core::{Config, Failure, KernelTiming, Output, ProbeReport, Request, T
 
 #[test]
 fn nodes_that_joined_together_are_not_probed_in_step() {
-    let config = Config { probe_rate_max: 1000.0, ..Config::default() };
-    let interval = config.probe_interval.as_millis() as u64;
-    let mut core = core(config);
+    let (interval, probe_interval) = (10_000, Duration::from_secs(10));
+    let mut core = core(Config { probe_interval, probe_rate_max: 1000.0, ..Config::default() });
     let nodes: Vec<_> = (0..60).map(|index| record(&format!("node-{index:02}"))).collect();
     nodes.iter().for_each(|node| admit(&mut core, node, at(0)));
     let mut turns = BTreeMap::<_, Vec<u64>>::new();
@@ -20,7 +20,7 @@ fn nodes_that_joined_together_are_not_probed_in_step() {
             turns.entry(peer.name.clone()).or_default().push(now);
             Mock::Probe(answer_of(peer))
         }
-        _ => Mock::Nothing,
+        _ => well(output),
     });
     assert_eq!(turns.len(), nodes.len());
     assert!(
