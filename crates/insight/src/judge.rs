@@ -139,6 +139,14 @@ impl Facts<'_> {
             && (self.evidence.is_unsteady(from, to) || self.evidence.is_unsteady(to, from))
     }
 
+    /// Whether it is a failing block, and connections of a node on its smaller side fail for moments.
+    fn is_block_of_unsteady_node(&self) -> bool {
+        let is_unsteady = |node| self.evidence.is_unsteady(node, node);
+        self.evidence.layer == Layer::Failing
+            && matches!(self.found.cause, Cause::Block(_))
+            && self.block.sides().0.ones().any(is_unsteady)
+    }
+
     /// Whether the failures alone show the cause, so that no other result can contradict it.
     fn is_clear(&self) -> bool {
         match (self.evidence.layer, &self.found.cause) {

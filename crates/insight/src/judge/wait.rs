@@ -50,6 +50,15 @@ const LASTING: &[Reason] = &[
         |facts| !facts.is_clear() && facts.is_path_of_unsteady_node(),
         |facts| facts.evidence.matrix.pair_interval() * u32::from(BROKEN_STREAK),
     ),
+    // Beside a broken path, a few such pairs look like a small partition. The more pairs fail
+    // together, the sooner chance is ruled out. A path has two.
+    Reason(
+        |facts| facts.score.bad < BROKEN_STREAK.into() && facts.is_block_of_unsteady_node(),
+        |facts| {
+            let turns = 2 * u32::from(BROKEN_STREAK) / facts.score.bad.max(2) as u32;
+            facts.evidence.matrix.pair_interval() * turns
+        },
+    ),
     // While many results are missing, one path that loses large packets looks like a whole zone.
     // After this time the cause is stated without them.
     Reason(|facts| !facts.is_known(), |_| RESULTS_MISSING_MAX),
