@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use canary_core::Wall;
+use canary_core::{Time, Wall};
 use canary_insight::{Change, Event, Id, Insight, Report, limits};
 use canary_net::Alarm;
-use canary_net::clock::cpu_time;
+use canary_net::clock::{self, cpu_time};
 use canary_node::Reader;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -24,21 +24,41 @@ const OVERLOADED_SHARE: u32 = 2_000;
 /// The longest pause that waiting causes: for a cheap analysis, and for any.
 const OVERLOADED_PAUSE_MAX: (Duration, Duration) =
     (Duration::from_secs(4), Duration::from_secs(10));
+/// A green report expires if the next one is this late.
+const LATE_MAX: Duration = Duration::from_secs(5);
 
 /// The latest report about the mesh of one bot. Clones read the same report.
 #[derive(Clone, Debug)]
 pub(crate) struct Explained {
-    reports: watch::Receiver<Arc<Report>>,
+    reports: watch::Receiver<Latest>,
     former: Arc<Mutex<Option<Former>>>,
+}
+
+/// A report, and the planned pause until the next one.
+#[derive(Debug)]
+struct Latest {
+    report: Arc<Report>,
+    pause: Duration,
+}
+
+impl Latest {
+    /// The report as it holds at a later time.
+    fn at(&self, now: Time) -> Arc<Report> {
+        let age = now.since(self.report.now.time);
+        if self.report.is_green && age > self.pause.max(limits::OBSERVE_INTERVAL) + LATE_MAX {
+            return Arc::new(self.report.outdated(age));
+        }
+        Arc::clone(&self.report)
+    }
 }
 
 /// The incidents that were open when the bot stopped, and when each began.
 type Former = BTreeMap<Id, Wall>;
 
 impl Explained {
-    /// The latest report.
+    /// The latest report. It is not green if the bot has stood still since.
     pub(crate) fn report(&self) -> Arc<Report> {
-        Arc::clone(&self.reports.borrow())
+        self.reports.borrow().at(clock::now().time)
     }
 
     /// Continues with the incidents that were open when the bot stopped.
@@ -52,7 +72,8 @@ impl Explained {
 pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, JoinHandle<()>) {
     let mut insight = Insight::new();
     let first = insight.observe(&reader.snapshot());
-    let (reports, latest) = watch::channel(Arc::new(first));
+    let (reports, latest) =
+        watch::channel(Latest { report: Arc::new(first), pause: Duration::ZERO });
     let explained = Explained { reports: latest, former: Arc::default() };
     let former = Arc::clone(&explained.former);
     let task = tokio::spawn(async move {
@@ -80,7 +101,7 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
             }
             pause = pause_after(cpu_time().saturating_sub(used), begun.elapsed());
             said = report.events.last().map_or(said, |event| event.sequence);
-            reports.send_replace(Arc::new(report));
+            reports.send_replace(Latest { report: Arc::new(report), pause });
         }
     });
     (explained, task)
@@ -116,6 +137,29 @@ fn say(event: &Event) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_green_verdict_expires_if_the_next_one_is_late() {
+        let (now, secs) = (clock::now(), Duration::from_secs);
+        for (pause, age, is_green) in
+            [(0, 5, true), (0, 20, false), (30, 34, true), (30, 36, false)]
+        {
+            let report = Report {
+                now,
+                verdict: "All 2 nodes reach each other.".to_owned(),
+                is_green: true,
+                open: Vec::new(),
+                closed: Vec::new(),
+                events: Vec::new(),
+                sight: canary_insight::Sight::default(),
+                coverage: canary_insight::Coverage::default(),
+            };
+            let latest = Latest { report: Arc::new(report), pause: secs(pause) };
+            let report = latest.at(now.time + secs(age));
+            assert_eq!(report.is_green, is_green, "{age} s after a pause of {pause} s");
+            assert_eq!(report.verdict.contains("this bot was paused"), !is_green);
+        }
+    }
 
     #[test]
     fn waiting_for_the_cpu_does_not_leave_an_old_verdict_for_long() {

@@ -64,6 +64,7 @@ mod words;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Time, Wall};
 
@@ -118,6 +119,16 @@ pub struct Report {
     pub sight: Sight,
     /// How many pairs are measured, and why others are not.
     pub coverage: Coverage,
+}
+
+impl Report {
+    /// A green report that should have been replaced long ago. Its pairs count as not measured.
+    #[must_use]
+    pub fn outdated(&self, age: Duration) -> Self {
+        let sight = Sight { ok: 0, unknown: self.sight.unknown + self.sight.ok, ..self.sight };
+        let (verdict, coverage) = (verdict::outdated_text(age), self.coverage.outdated());
+        Self { is_green: false, verdict, sight, coverage, ..self.clone() }
+    }
 }
 
 impl Insight {

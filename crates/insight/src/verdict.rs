@@ -4,6 +4,7 @@
 //! turns, and works.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Status, Target, Unmeasured, Wall};
 use fixedbitset::FixedBitSet;
@@ -57,6 +58,12 @@ impl Coverage {
     /// Pairs whose state is unknown.
     pub fn not_measured(&self) -> usize {
         self.unmeasured.iter().sum()
+    }
+
+    /// The same pairs after their successes have become too old.
+    pub(crate) fn outdated(mut self) -> Self {
+        self.unmeasured[Unmeasured::Old as usize] += std::mem::take(&mut self.ok);
+        self
     }
 
     /// A summary in plain words, such as `18 of 20 pairs are measured; the others: 2 not yet`.
@@ -246,6 +253,14 @@ impl Explained {
 /// The verdict if there is no problem.
 pub(crate) fn green_text(counted: &Counted) -> String {
     format!("All {} nodes reach each other.", counted.coverage.nodes)
+}
+
+/// The verdict of a bot that has not read new results for this long.
+pub(crate) fn outdated_text(age: Duration) -> String {
+    format!(
+        "No fault is known, but the results are {} old: this bot was paused or had no CPU time.",
+        text::rounded_time(age)
+    )
 }
 
 /// Describes problems and unknown pairs in one sentence; `None` if every pair works and no incident

@@ -18,6 +18,15 @@ fn a_healthy_mesh_says_so() {
 }
 
 #[test]
+fn an_outdated_report_counts_no_pair_as_working() {
+    let report = watch(&mut Lab::new(6, 2), &mut Insight::new(), 60);
+    let report = report.outdated(std::time::Duration::from_secs(20));
+    assert!(report.verdict.starts_with("No fault is known, but the results are 20 s old: "));
+    assert_eq!((report.is_green, report.sight.ok, report.sight.unknown), (false, 0, 30));
+    assert_eq!((report.coverage.ok, report.coverage.not_measured()), (0, 30));
+}
+
+#[test]
 fn it_is_only_green_if_every_pair_is_measured_and_every_target_is_known() {
     type Lack = fn(&mut Lab);
     let lacks: [(Lack, &str); 4] = [
