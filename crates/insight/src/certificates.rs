@@ -81,7 +81,7 @@ fn expired_key(node: &Node) -> String {
 
 /// When the certificate of a node expires.
 fn end(node: &Node) -> Option<Wall> {
-    Some(Wall::from_unix_millis(node.expires?.saturating_mul(1000)))
+    Some(Wall::from_unix_millis(node.row_data.expires?.saturating_mul(1000)))
 }
 
 fn has_expired(node: &Node, snapshot: &Snapshot) -> bool {

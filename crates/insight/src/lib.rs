@@ -154,6 +154,15 @@ impl Insight {
         }
     }
 
+    /// Postpones the next search in layers in which no cause was found.
+    fn rest(&mut self, layers: Vec<Layer>, snapshot: &Snapshot) {
+        let pause = snapshot.planned_interval / limits::SEARCHES_PER_INTERVAL;
+        let until = snapshot.now.time + pause.min(limits::SEARCH_PAUSE_MAX);
+        for layer in layers.into_iter().filter(|layer| !self.tracker.follows(*layer)) {
+            self.resting.insert(layer, until);
+        }
+    }
+
     fn explain(&mut self, snapshot: &Snapshot) -> Report {
         self.matrix.read(snapshot);
         let mut findings = judge::unreliable(&self.matrix);
@@ -174,7 +183,7 @@ impl Insight {
         let mut worse = Vec::new();
         let stated = self.tracker.incumbents(Layer::Failing);
         self.ended.forget(&self.matrix.freed);
-        let (mut found_failing, mut unstated) = (Vec::new(), Vec::new());
+        let (mut found_failing, mut unstated, mut fruitless) = (Vec::new(), Vec::new(), Vec::new());
         self.resting.retain(|_, until| snapshot.now.time < *until);
         for layer in Layer::ALL {
             if self.resting.contains_key(&layer) {
@@ -184,7 +193,13 @@ impl Insight {
                 continue;
             }
             let is_outdated = |source, failing: &_| self.ended.is_outdated(source, failing);
-            let Some(evidence) = Evidence::of(&self.matrix, layer, is_outdated) else { continue };
+            let Some(evidence) = Evidence::of(&self.matrix, layer, is_outdated) else {
+                // Only this layer reads many pairs to find that none is bad.
+                if layer == Layer::LowLoss {
+                    fruitless.push(layer);
+                }
+                continue;
+            };
             let groups = Groups::of(&evidence);
             let mut incumbents = self.tracker.incumbents(layer);
             // The indexes refer to other nodes now, and a group may have grown. So the search
@@ -201,9 +216,8 @@ impl Insight {
             };
             let mut found = Vec::new();
             let causes = search.explain();
-            if causes.is_empty() && !layer.is_hard() && !self.tracker.follows(layer) {
-                let pause = snapshot.planned_interval / limits::SEARCHES_PER_INTERVAL;
-                self.resting.insert(layer, snapshot.now.time + pause.min(limits::SEARCH_PAUSE_MAX));
+            if causes.is_empty() && !layer.is_hard() {
+                fruitless.push(layer);
             }
             for cause in causes {
                 if let Some(finding) = judge::finding(&cause, &evidence, &groups, snapshot) {
@@ -241,6 +255,7 @@ impl Insight {
             found.retain(|found| findings.iter().all(|finding| finding.key != found.key));
             findings.extend(found);
         }
+        self.rest(fruitless, snapshot);
         findings.extend(known);
         self.services.add(snapshot, &mut findings);
         self.ended.update(&self.matrix, &stated, found_failing, snapshot.now.time);

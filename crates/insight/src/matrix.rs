@@ -73,7 +73,6 @@ pub(crate) struct Node {
     pub(crate) evidence_at: Time,
     /// Whether its row advances but most results in it are old: the host has no time to measure.
     pub(crate) is_behind: bool,
-    pub(crate) expires: Option<u64>,
     /// How often each other node measures it, estimated from this bot's own interval.
     pub(crate) interval: Duration,
     pub(crate) row_data: RowData,
@@ -160,7 +159,6 @@ impl Matrix {
             let Some(Some(node)) = self.nodes.get_mut(index) else { continue };
             node.row_data.fit(nodes, has_quality);
             if let (Some(row), Some(places)) = (row, places) {
-                node.expires = row.frame().secured().map(|secured| secured.expires);
                 let pace = if can_gossip { pace } else { pace_of_old_bots };
                 node.row_data.read(row, record.succession(), &places, &present, now, pace);
             }
@@ -342,7 +340,6 @@ impl Node {
             expected: false,
             evidence_at: Time::ZERO,
             is_behind: false,
-            expires: None,
             interval: Duration::ZERO,
             row_data: RowData::default(),
         }

@@ -21,6 +21,10 @@ const MOMENT: u16 = 3;
 /// Attempts have timestamps in eighths of a second. If two differ by less than this, they are the
 /// same attempt.
 const SAME: Duration = Duration::from_millis(250);
+/// If more pairs of a source have failed once, there was an outage. Their further answers are then
+/// read only from one of so many frames, because the time between two answers shows their number.
+const OUTAGE_PAIRS: usize = 32;
+const OUTAGE_FRAMES: u8 = 4;
 /// The evidence of a pair whose ports fail every time, in nats: at first, and more for each second.
 /// It begins low, so that other pairs can show whether more is broken than this one path.
 const PORTS_FIRST: f64 = 2.0;
@@ -136,8 +140,12 @@ pub(crate) struct Unsteadiness {
     pairs: Vec<Unsteady>,
     // After a cut, all pairs are here for minutes. These fields spare searches and passes over them.
     targets: FixedBitSet,
+    /// The targets whose latest attempt was answered.
+    working: FixedBitSet,
     has_weight: bool,
     has_same_ports: bool,
+    /// Counts the frames up to [`OUTAGE_FRAMES`].
+    frames: u8,
 }
 
 impl Unsteadiness {
@@ -150,7 +158,20 @@ impl Unsteadiness {
 
     fn insert(&mut self, place: usize, pair: Unsteady) {
         self.targets.grow_and_insert(pair.target as usize);
+        self.working.grow(self.targets.len());
+        self.working.set(pair.target as usize, !pair.is_failing);
         self.pairs.insert(place, pair);
+    }
+
+    /// Call this before the attempts of a new frame.
+    pub(crate) fn begin_frame(&mut self) {
+        self.frames = (self.frames + 1) % OUTAGE_FRAMES;
+    }
+
+    fn needs_answer(&self, target: usize) -> bool {
+        let is_after_outage = self.pairs.len() > OUTAGE_PAIRS && !self.has_weight;
+        self.targets.contains(target)
+            && !(is_after_outage && self.frames > 0 && self.working.contains(target))
     }
 
     /// Records how the latest attempt of a pair ended. The pair is measured once per `interval`.
@@ -161,7 +182,7 @@ impl Unsteadiness {
         attempted: Time,
         interval: Duration,
     ) {
-        if failure.is_none() && !self.targets.contains(target as usize) {
+        if failure.is_none() && !self.needs_answer(target as usize) {
             return;
         }
         match (self.place(target), failure) {
@@ -175,6 +196,7 @@ impl Unsteadiness {
                     return;
                 }
                 pair.see(failure, attempted, interval);
+                self.working.set(target as usize, failure.is_none());
                 let has_weight = pair.weight() > 0.0;
                 self.has_weight |= has_weight;
                 if pair.is_steady() {

@@ -32,6 +32,10 @@ pub(crate) struct RowData {
     pub(crate) large_lost: Vec<Failing>,
     /// Nodes that it failed to reach lately, and reaches again, in ascending order.
     pub(crate) recovered: Vec<Recovered>,
+    /// None of them recovered before this time.
+    first_recovered: Time,
+    /// When its certificate expires.
+    pub(crate) expires: Option<u64>,
     /// Nodes that it fails to reach now and then.
     pub(crate) unsteady: Unsteadiness,
     /// Packet loss by node; empty in a mesh that is too large.
@@ -183,12 +187,18 @@ impl RowData {
         // If a frame was missed, its losses are unknown. So count at most the attempts of one
         // frame.
         let attempts = attempts(framed_at.since(since), pair_interval).min(attempts_per_frame);
-        self.recovered.retain(|recovered| now.since(recovered.at) < ENDED_KEPT);
+        if now.since(self.first_recovered) >= ENDED_KEPT {
+            self.recovered.retain(|recovered| now.since(recovered.at) < ENDED_KEPT);
+            let first = self.recovered.iter().map(|recovered| recovered.at).min();
+            self.first_recovered = first.unwrap_or(now);
+        }
         if is_new_frame {
             // A frame has a cell for every node that its source knows.
             self.known.clear();
             self.overdue.clear();
             self.slow = slow_pairs(row, places).filter(|_| !self.quality.is_empty());
+            self.expires = row.frame().secured().map(|secured| secured.expires);
+            self.unsteady.begin_frame();
             self.unsteady.set_same_ports(same_ports(row, places), framed_at);
         }
         let (mut old, mut all) = (0, 0);
@@ -288,6 +298,7 @@ impl RowData {
             }
         } else if did_fail && cell.state != State::Unknown {
             let recovered = Recovered { target, at: attempted };
+            self.first_recovered = self.first_recovered.min(attempted);
             match self.recovered_at(target) {
                 Ok(place) => self.recovered[place] = recovered,
                 Err(place) => self.recovered.insert(place, recovered),
