@@ -23,7 +23,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 
-pub use certificate::{Facts, PeerNames};
+pub use certificate::{Facts, PeerNames, Validity};
 use pem::Certificates;
 pub use rustls::pki_types::CertificateDer;
 pub use rustls::pki_types::pem::PemObject;
@@ -278,7 +278,7 @@ impl Materials {
         if self.mode == Mode::Mutual && !whole {
             return Err(TlsError::Incomplete);
         }
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let provider = Arc::new(provider());
         let trusted = self.trusted(adds_system)?;
         let chains = trusted.authorities.clone().map(|roots| {
             WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build()
@@ -442,6 +442,15 @@ struct Trusted {
     facts: Vec<Facts>,
     /// Why other parts of the bundles cannot be used.
     left_out: Vec<String>,
+}
+
+/// The cryptography. It prefers the suite with SHA-256, as browsers and Go do: most processors
+/// compute this hash in hardware, and a resumed handshake consists largely of hashing.
+fn provider() -> CryptoProvider {
+    let mut provider = rustls::crypto::aws_lc_rs::default_provider();
+    let preferred = rustls::CipherSuite::TLS13_AES_128_GCM_SHA256;
+    provider.cipher_suites.sort_by_key(|suite| suite.suite() != preferred);
+    provider
 }
 
 fn dialling(mut config: ClientConfig) -> ClientConfig {

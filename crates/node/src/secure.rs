@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use canary_net::tls::{Facts, Set, check_resumed};
+use canary_net::tls::{Set, Validity, check_resumed};
 use rustls::ClientConfig;
 use rustls::pki_types::{ServerName, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -88,7 +88,7 @@ pub(crate) fn agreed<I>(stream: &Channel<I>) -> Option<canary_core::Secured> {
     let session = stream.get_ref().1;
     let version = session.protocol_version()?.into();
     let group = session.negotiated_key_exchange_group().map_or(0, |group| group.name().into());
-    let shown = Facts::of(session.peer_certificates()?.first()?).ok()?;
+    let shown = Validity::of(session.peer_certificates()?.first()?)?;
     Some(canary_core::Secured { version, group, expires: shown.expires_unix() })
 }
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustls::pki_types::{CertificateDer, UnixTime};
-use x509_parser::certificate::X509Certificate;
+use x509_parser::certificate::{X509Certificate, X509CertificateParser};
 use x509_parser::extensions::GeneralName;
+use x509_parser::nom::Parser as _;
 use x509_parser::prelude::FromDer as _;
 use x509_parser::time::ASN1Time;
 
@@ -82,11 +83,41 @@ impl Facts {
 
     /// When it expires, in Unix seconds. 0 if that was before 1970.
     pub fn expires_unix(&self) -> u64 {
-        self.not_after.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
+        self.validity().expires_unix()
     }
 
     /// Checks that the certificate is valid at this time.
     pub fn valid_at(&self, now: UnixTime) -> Result<(), rustls::CertificateError> {
+        self.validity().check(now)
+    }
+
+    fn validity(&self) -> Validity {
+        Validity { not_before: self.not_before, not_after: self.not_after }
+    }
+}
+
+/// Only the dates of a certificate. Every probe reads them, and all [`Facts`] would cost much more.
+#[derive(Clone, Copy, Debug)]
+pub struct Validity {
+    not_before: SystemTime,
+    not_after: SystemTime,
+}
+
+impl Validity {
+    /// Reads the dates. `None` if the certificate is damaged.
+    pub fn of(der: &CertificateDer<'_>) -> Option<Self> {
+        let mut parser = X509CertificateParser::new().with_deep_parse_extensions(false);
+        let (_, certificate) = parser.parse(der).ok()?;
+        let dates = certificate.validity();
+        Some(Self { not_before: moment(dates.not_before), not_after: moment(dates.not_after) })
+    }
+
+    /// When it expires, in Unix seconds. 0 if that was before 1970.
+    pub fn expires_unix(&self) -> u64 {
+        self.not_after.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
+    }
+
+    pub(super) fn check(&self, now: UnixTime) -> Result<(), rustls::CertificateError> {
         let at = UNIX_EPOCH + Duration::from_secs(now.as_secs());
         if at < self.not_before {
             return Err(rustls::CertificateError::NotValidYet);

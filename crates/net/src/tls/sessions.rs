@@ -14,7 +14,7 @@ use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::StoresServerSessions;
 use rustls::{ClientConfig, CommonState, HandshakeKind, NamedGroup};
 
-use super::Facts;
+use super::Validity;
 
 /// Most sessions that a mesh port keeps, and most targets whose sessions a client keeps. This is
 /// twice the size of the largest supported mesh. At the limit, a client drops all of them.
@@ -175,8 +175,7 @@ pub fn check_resumed(session: &CommonState, now: UnixTime) -> Result<(), rustls:
         return Ok(());
     }
     if let Some(certificate) = session.peer_certificates().and_then(<[_]>::first) {
-        let facts = Facts::of(certificate).map_err(|_| rustls::CertificateError::BadEncoding)?;
-        facts.valid_at(now)?;
+        Validity::of(certificate).ok_or(rustls::CertificateError::BadEncoding)?.check(now)?;
     }
     Ok(())
 }
