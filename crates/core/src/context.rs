@@ -6,9 +6,17 @@
 //! and decides what follows.
 
 mod calls;
+pub(crate) mod counters;
 mod deadlines;
-mod guards;
-mod reports;
+mod dial_limiter;
+pub(crate) mod load;
+mod log;
+pub(crate) mod log_throttle;
+pub(crate) mod member;
+pub(crate) mod members;
+pub(crate) mod output;
+pub(crate) mod probes_in_flight;
+pub(crate) mod request_budget;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,25 +25,25 @@ use fastrand::Rng;
 use tracing::{debug, info};
 
 use self::deadlines::Deadlines;
-use self::guards::Guards;
-use self::reports::Reports;
-use crate::budget::{Budget, Priority};
+use self::dial_limiter::Guards;
+use self::log::Reports;
 use crate::config::Config;
-use crate::hash::{all_runs, rendezvous};
-use crate::identity::{Instance, NodeName, Record, Target};
-use crate::large::LargeTurns;
+use crate::context::counters::{EventKind, Journal, Refusal};
+use crate::context::load::Load;
+use crate::context::member::Member;
+use crate::context::members::{ME, Members, Slot};
+use crate::context::output::{CallId, Outbox, Output, Packets, ProbeId, RequestId};
+use crate::context::probes_in_flight::{Probes, Probing, Purpose};
+use crate::context::request_budget::{Budget, Priority};
+use crate::detector::liveness::{Change, FailedAttempts, Liveness, Status};
+use crate::detector::local_health::LocalHealth;
+use crate::gossip::message::{Request, Response, Suspicion};
 use crate::limits::{DEAD_DIAL_INTERVAL, DEAD_DIAL_INTERVAL_OTHERS, LARGE_ROUND_PAUSE};
-use crate::liveness::{Change, FailedAttempts, Liveness, Status};
-use crate::load::Load;
-use crate::local_health::LocalHealth;
-use crate::member::Member;
-use crate::members::{ME, Members, Slot};
-use crate::message::{Request, Response, Suspicion};
-use crate::orders::{CallId, Outbox, Output, Packets, ProbeId, RequestId};
-use crate::probes::{Probes, Probing, Purpose};
+use crate::measure::mtu::LargeTurns;
+use crate::membership::identity::{Instance, NodeName, Record, Target};
 use crate::row::{Row, Version};
-use crate::tally::{EventKind, Journal, Refusal};
-use crate::time::{Moment, Now, Time};
+use crate::util::hash::{all_runs, rendezvous};
+use crate::util::time::{Moment, Now, Time};
 
 pub(crate) use self::calls::{
     CallPurpose, Calls, Counted, IdentifyOutcome, Leg, RelayedRoute, SentExchange, Succession,

@@ -6,10 +6,10 @@
 //! connects them.
 
 mod exchange;
-mod external;
 mod housekeeping;
 mod probe;
 mod route;
+mod service_check;
 mod snapshot;
 
 use std::sync::Arc;
@@ -18,36 +18,36 @@ use std::time::Duration;
 use fastrand::Rng;
 use tracing::warn;
 
-use crate::cell::Failure;
-use crate::checks::{self, Checks};
 use crate::config::Config;
+use crate::context::counters::{EventKind, Events};
+use crate::context::members::ME;
+use crate::context::output::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
 use crate::context::{CallPurpose, Context, Counted, Due, Fact, Leg, PeerDeadline, Timer};
-use crate::external::External;
+use crate::detector::liveness::Change;
+use crate::detector::{self, Checks};
 use crate::gossip::Gossip;
-use crate::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
+use crate::gossip::message::{Answer, Exchange, Request, Response};
 use crate::limits::{
     HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, INCARNATION_MAX, LEAVE_PEERS, LEAVE_TIME,
 };
-use crate::liveness::Change;
-use crate::member_list::MemberList;
-use crate::members::ME;
+use crate::measure::schedule::{Schedule, TurnReason, dial_dead};
+use crate::membership::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
+use crate::membership::member_list::MemberList;
+use crate::membership::outside_gossip::OutsideGossip;
 use crate::membership::{Listing, Membership, NotRemoved};
-use crate::message::{Answer, Exchange, Request, Response};
-use crate::orders::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
-use crate::outside_gossip::OutsideGossip;
-use crate::own_row::{NotExpected, OwnRow};
-use crate::parallel::ParallelLinks;
-use crate::pending::PendingJoin;
-use crate::refused::RefusedHost;
-use crate::release::Release;
-use crate::routes::Routes;
-use crate::schedule::{Schedule, TurnReason, dial_dead};
-use crate::secured::Secured;
-use crate::sent_alerts::SentAlerts;
-use crate::tally::{EventKind, Events};
-use crate::time::{Now, Time};
+use crate::route::ecmp::ParallelLinks;
+use crate::route::tracer::Routes;
+use crate::row::cell::Failure;
+use crate::row::publisher::{NotExpected, OwnRow};
+use crate::row::section::pending_joins::PendingJoin;
+use crate::row::section::refused_hosts::RefusedHost;
+use crate::row::section::release::Release;
+use crate::row::section::sent_alerts::SentAlerts;
+use crate::row::section::tls::Secured;
+use crate::service_check::schedule::External;
+use crate::util::time::{Now, Time};
 
-pub use self::external::CheckedBy;
+pub use self::service_check::CheckedBy;
 pub use self::snapshot::{MemberView, Snapshot};
 
 /// The first traces for comparison follow this long after the start, plus a random time. Bots that
@@ -185,7 +185,7 @@ impl Core {
                 self.cx.reply(id, Response::Identify(me));
             }
             Request::Exchange(exchange) => self.handle_exchange(id, *exchange),
-            Request::IndirectProbe(about) => checks::probe_for_peer(id, about, &mut self.cx),
+            Request::IndirectProbe(about) => detector::probe_for_peer(id, about, &mut self.cx),
             Request::Route { source, target } => self.route_requested(id, source, target),
         }
         self.follow();
@@ -466,7 +466,7 @@ impl Core {
             }
             PeerDeadline::Repeat(slot) => checks.repeat(slot, cx),
             PeerDeadline::CheckTimeout(slot) => checks.conclude(slot, cx),
-            PeerDeadline::Death(slot) => checks::death_due(slot, cx),
+            PeerDeadline::Death(slot) => detector::death_due(slot, cx),
         }
     }
 

@@ -6,10 +6,14 @@
 //! [`Core`](crate::Core) and the other machines.
 
 mod answer;
+mod anti_entropy;
 mod broadcasts;
 mod calm;
-mod digests;
+pub(crate) mod digest;
+pub(crate) mod message;
 mod neighbours;
+pub(crate) mod reaction;
+pub(crate) mod replication;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -18,25 +22,25 @@ use std::time::Duration;
 use self::broadcasts::{Broadcast, CREDIT_MIN, Waiting};
 use self::calm::Calm;
 use self::neighbours::Neighbours;
-use crate::bucket::Bucket;
-use crate::budget::Priority;
 use crate::config::Config;
+use crate::context::counters::Refusal;
+use crate::context::member::Member;
+use crate::context::members::{ME, Slot};
+use crate::context::request_budget::Priority;
 use crate::context::{CallPurpose, Context, Leg, PeerDeadline, SentExchange, Timer};
-use crate::identity::{Instance, Record};
+use crate::gossip::message::{Exchange, InstanceRange, Request};
+use crate::gossip::replication::Replication;
 use crate::limits::{
     ANSWERS_RATE_SHARE, BUSY_TARGET_WAIT, EXCHANGE_CONTENT_BYTES_MAX, EXCHANGE_TIMEOUT,
     EXCHANGES_TOGETHER_FROM, GOSSIP_PAUSE_MAX, NEIGHBOURS_MAX, ROW_PUSHES, Rate,
 };
-use crate::member::Member;
-use crate::members::{ME, Slot};
-use crate::message::{Exchange, InstanceRange, Request};
-use crate::missing::{digest_of, missing};
-use crate::replication::Replication;
+use crate::membership::identity::{Instance, Record};
+use crate::membership::missing_list::{digest_of, missing};
 use crate::row::Row;
-use crate::tally::Refusal;
-use crate::time::Time;
+use crate::util::time::Time;
+use crate::util::token_bucket::Bucket;
 
-pub(crate) use self::digests::is_accepted_by_peers;
+pub(crate) use self::anti_entropy::is_accepted_by_peers;
 
 /// The rows of all nodes, the peers to exchange them with, and how many bytes gossip may send.
 #[derive(Debug)]
@@ -210,7 +214,7 @@ impl Gossip {
             if advances { self.rows.missing_rosters(cx.now.time) } else { Vec::new() };
         let exchange = Exchange {
             missing_digest: digest_of(&missing(cx)),
-            suspicions: digests::recent_suspicions(cx),
+            suspicions: anti_entropy::recent_suspicions(cx),
             wants_rosters,
             ..self.digest(advances, cx)
         };

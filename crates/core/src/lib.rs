@@ -43,109 +43,64 @@
 //!
 //! `docs/how-it-works.md` explains the terms.
 
-mod bucket;
-mod budget;
-mod cell;
-mod checks;
-mod code;
-mod columns;
 mod config;
 mod context;
 mod core;
-mod delay;
-mod digest;
-mod direction;
-mod end;
-mod external;
-mod external_check;
+mod detector;
 mod gossip;
-mod hash;
-mod identity;
-mod large;
 pub mod limits;
-pub mod liveness;
-mod load;
-mod local_health;
-mod log_throttle;
-mod measured;
-mod member;
-mod member_list;
-mod members;
+mod measure;
 mod membership;
-mod message;
-mod missing;
-mod note;
-mod orders;
-mod outside_gossip;
-mod own_row;
-mod pair;
-mod parallel;
-mod pending;
-mod ports;
-mod probes;
-mod queue;
-mod reaction;
-mod refused;
-mod release;
-mod replication;
-mod roster;
-mod routes;
+mod route;
 mod row;
-mod schedule;
-mod sections;
-mod secured;
-mod sent_alerts;
-mod series;
-mod sorted;
-mod tally;
-mod time;
-mod trace;
-mod usual;
+mod service_check;
+mod util;
 
-pub use bucket::Bucket;
-pub use cell::{Cell, Failure, PackError, State};
-pub use code::{JitterCode, LatencyCode};
 pub use config::{Config, ConfigError, Kind, Setting, Value};
-pub use core::{CheckedBy, Core, MemberView, Snapshot};
-pub use digest::{Entry, Line, Lines, pack_entries, unpack_entries};
-pub use direction::{Delay, Lost};
-pub use end::End;
-pub use external::{CheckReport, PlannedCheck};
-pub use external_check::{
-    CheckId, CheckKind, CheckResult, CheckState, CheckTextError, ExternalCheck, HostChecks,
-};
-pub use hash::{rendezvous, stable_hash};
-pub use identity::{
-    Incarnation, Instance, LabelError, Labels, MeshName, MeshNameError, NameError, NodeName,
-    Record, Target, TargetError, is_invisible,
-};
-pub use liveness::Status;
-pub use log_throttle::LogThrottle;
-pub use measured::{Outcome, RowState, Unmeasured, unmeasured};
-pub use member_list::{ExpectedNode, MemberList};
-pub use membership::{JoinFailure, Listing, NotRemoved, SilentAddress, Standing};
-pub use message::{
-    Answer, Exchange, Heard, InstanceRange, JoinAnswer, Request, Response, RowNews, Suspicion,
-};
-pub use note::Note;
-pub use orders::{
-    BurstId, CallError, CallId, Output, Packets, ProbeId, ProbeReport, RequestId, TraceId,
-};
-pub use outside_gossip::OutsideGossip;
-pub use pair::{Detail, Pair};
-pub use pending::PendingJoin;
-pub use ports::{FailingPorts, PortResult, PortShare};
-pub use refused::{Client, RefusedFor, RefusedHost};
-pub use release::Release;
-pub use roster::{PackedRoster, Roster, RosterId};
-pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
-pub use secured::Secured;
-pub use sent_alerts::{SentAlert, SentAlerts};
-pub use series::{Attempt, BothEnds, KernelTiming, ProbeKind, Series, Timing};
-pub use tally::{
+pub use context::counters::{
     BUCKETS_SECONDS, Event, EventKind, Events, Histogram, NATIVE_SCHEMA, Native, Refusal, Refusals,
     Summary,
 };
-pub use time::{ActiveTime, Moment, Now, Time, Wall};
-pub use trace::{DatedTrace, Flow, Hop, NoTrace, Route, Trace, TraceEnd};
-pub use usual::{Slower, is_slow};
+pub use context::log_throttle::LogThrottle;
+pub use context::output::{
+    BurstId, CallError, CallId, Output, Packets, ProbeId, ProbeReport, RequestId, TraceId,
+};
+pub use core::{CheckedBy, Core, MemberView, Snapshot};
+pub use detector::liveness;
+pub use detector::liveness::Status;
+pub use gossip::digest::{Entry, Line, Lines, pack_entries, unpack_entries};
+pub use gossip::message::{
+    Answer, Exchange, Heard, InstanceRange, JoinAnswer, Request, Response, RowNews, Suspicion,
+};
+pub use measure::baseline::{Slower, is_slow};
+pub use measure::freshness::{Outcome, RowState, Unmeasured, unmeasured};
+pub use measure::loss_direction::{Delay, Lost};
+pub use measure::pair::{Detail, Pair};
+pub use measure::series::{Attempt, BothEnds, KernelTiming, ProbeKind, Series, Timing};
+pub use membership::identity::{
+    Incarnation, Instance, LabelError, Labels, MeshName, MeshNameError, NameError, NodeName,
+    Record, Target, TargetError, is_invisible,
+};
+pub use membership::member_list::{ExpectedNode, MemberList};
+pub use membership::outside_gossip::OutsideGossip;
+pub use membership::{JoinFailure, Listing, NotRemoved, SilentAddress, Standing};
+pub use route::ecmp_ports::{FailingPorts, PortResult, PortShare};
+pub use route::trace::{DatedTrace, Flow, Hop, NoTrace, Route, Trace, TraceEnd};
+pub use row::cell::{Cell, Failure, PackError, State};
+pub use row::latency_code::{JitterCode, LatencyCode};
+pub use row::roster::{PackedRoster, Roster, RosterId};
+pub use row::section::failure_detail::Note;
+pub use row::section::pending_joins::PendingJoin;
+pub use row::section::refused_hosts::{Client, RefusedFor, RefusedHost};
+pub use row::section::release::Release;
+pub use row::section::removal::End;
+pub use row::section::sent_alerts::{SentAlert, SentAlerts};
+pub use row::section::tls::Secured;
+pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
+pub use service_check::result::{
+    CheckId, CheckKind, CheckResult, CheckState, CheckTextError, ExternalCheck, HostChecks,
+};
+pub use service_check::schedule::{CheckReport, PlannedCheck};
+pub use util::hash::{rendezvous, stable_hash};
+pub use util::time::{ActiveTime, Moment, Now, Time, Wall};
+pub use util::token_bucket::Bucket;

@@ -4,36 +4,40 @@
 //! asks others for admission, defends the name of this bot, and remembers missing nodes until they
 //! return or are known to have ended.
 
-mod admit;
-mod ends;
-mod expected;
-mod learn;
-mod listings;
-mod names;
+mod admission;
+mod dns_listings;
+pub(crate) mod identity;
+mod incarnations;
+pub(crate) mod member_list;
+mod missing;
+pub(crate) mod missing_list;
+mod name_conflicts;
+pub(crate) mod outside_gossip;
+mod removal;
 mod row_names;
 mod seeds;
-mod stored;
+mod stored_members;
 mod vouch;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use self::ends::Ends;
-use self::expected::Expected;
-use self::listings::Listings;
-use self::names::Naming;
+use self::dns_listings::Listings;
+use self::missing::Expected;
+use self::name_conflicts::Naming;
+use self::removal::Ends;
 use self::seeds::Seeds;
-use self::stored::Stored;
+use self::stored_members::Stored;
+use crate::context::members::ME;
 use crate::context::{Context, Fact};
-use crate::end::End;
-use crate::identity::{Incarnation, Instance, Record};
-use crate::members::ME;
-use crate::time::Time;
+use crate::membership::identity::{Incarnation, Instance, Record};
+use crate::row::section::removal::End;
+use crate::util::time::Time;
 
-pub use self::ends::NotRemoved;
-pub(crate) use self::learn::Source;
-pub use self::listings::{Listing, SilentAddress};
-pub use self::names::Standing;
+pub use self::dns_listings::{Listing, SilentAddress};
+pub(crate) use self::incarnations::Source;
+pub use self::name_conflicts::Standing;
+pub use self::removal::NotRemoved;
 pub use self::seeds::JoinFailure;
 
 /// Which nodes belong to the mesh.

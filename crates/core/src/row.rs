@@ -1,6 +1,12 @@
 //! Rows: immutable frames, patches that extend them, and the view that a reader gets.
 
 mod alerts;
+pub(crate) mod cell;
+pub(crate) mod columns;
+pub(crate) mod latency_code;
+pub(crate) mod publisher;
+pub(crate) mod roster;
+pub(crate) mod section;
 mod traces;
 
 use std::borrow::Cow;
@@ -8,22 +14,22 @@ use std::iter;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cell::{Cell, PackError, Reader, put_varint};
-use crate::columns::{Cells, put_cells};
-use crate::direction::{self, Lost};
-use crate::end::End;
-use crate::identity::{Instance, NodeName};
 use crate::limits::{CELLS_BYTES_MAX, MISSING_MAX, PATCHES_MAX, ROSTER_NAMES_MAX};
-use crate::note::{self, Note};
-use crate::pending::PendingJoin;
-use crate::refused::RefusedHost;
-use crate::release::Release;
-use crate::roster::{Roster, RosterId};
-use crate::sections::{Carried, Sections, in_order, section};
-use crate::secured::Secured;
-use crate::series::ProbeKind;
-use crate::time::{Now, Time, Wall};
-use crate::usual::Slower;
+use crate::measure::baseline::Slower;
+use crate::measure::loss_direction::{self, Lost};
+use crate::measure::series::ProbeKind;
+use crate::membership::identity::{Instance, NodeName};
+use crate::row::cell::{Cell, PackError, Reader, put_varint};
+use crate::row::columns::{Cells, put_cells};
+use crate::row::roster::{Roster, RosterId};
+use crate::row::section::failure_detail::{self, Note};
+use crate::row::section::pending_joins::PendingJoin;
+use crate::row::section::refused_hosts::RefusedHost;
+use crate::row::section::release::Release;
+use crate::row::section::removal::End;
+use crate::row::section::tls::Secured;
+use crate::row::section::{Carried, Sections, in_order, kind};
+use crate::util::time::{Now, Time, Wall};
 
 /// Orders the changes of a row within one incarnation of its source. The first version is 1.
 pub type Version = u64;
@@ -76,13 +82,13 @@ impl Frame {
 
     /// The sections for the wire, in ascending order of their kinds.
     pub fn sections(&self) -> impl Iterator<Item = (u32, Cow<'_, [u8]>)> {
-        let cells = self.count.map(|_| (section::COLUMNS, Cow::Borrowed(&*self.packed)));
+        let cells = self.count.map(|_| (kind::COLUMNS, Cow::Borrowed(&*self.packed)));
         let release = self
             .release
             .as_ref()
-            .map(|release| (section::RELEASE, Cow::Borrowed(release.as_str().as_bytes())));
+            .map(|release| (kind::RELEASE, Cow::Borrowed(release.as_str().as_bytes())));
         let pending = (!self.pending.is_empty())
-            .then(|| (section::PENDING, Cow::Owned(PendingJoin::pack(&self.pending))));
+            .then(|| (kind::PENDING, Cow::Owned(PendingJoin::pack(&self.pending))));
         let read = cells.into_iter().chain(release).chain(pending);
         in_order(read, &self.carried)
     }
@@ -90,7 +96,7 @@ impl Frame {
     /// Whether it has a section that the first release does not publish. Every later bot publishes
     /// one as soon as it knows the usual latencies, or measures the services of its host.
     pub(crate) fn is_of_later_release(&self) -> bool {
-        [section::SLOWER, section::EXTERNAL].iter().any(|kind| self.carried.get(*kind).is_some())
+        [kind::SLOWER, kind::EXTERNAL].iter().any(|kind| self.carried.get(*kind).is_some())
     }
 
     /// Adds the release that the source runs.
@@ -108,20 +114,20 @@ impl Frame {
     /// Adds how the connections of the source are secured.
     #[must_use]
     pub fn with_secured(self, secured: Option<Secured>) -> Self {
-        let packed = secured.map(|secured| (section::SECURED, secured.pack().into()));
+        let packed = secured.map(|secured| (kind::SECURED, secured.pack().into()));
         Self { carried: self.carried.and(packed), ..self }
     }
 
     /// Adds the dead nodes that the source removed from the mesh.
     #[must_use]
     pub fn with_ends(self, ends: &[End]) -> Self {
-        let packed = (!ends.is_empty()).then(|| (section::ENDS, End::pack(ends).into()));
+        let packed = (!ends.is_empty()).then(|| (kind::ENDS, End::pack(ends).into()));
         Self { carried: self.carried.and(packed), ..self }
     }
 
     /// Dead nodes that the source removed from the mesh recently, and why.
     pub fn ends(&self) -> Vec<End> {
-        self.carried.get(section::ENDS).map(End::unpack).unwrap_or_default()
+        self.carried.get(kind::ENDS).map(End::unpack).unwrap_or_default()
     }
 
     /// Adds the dead nodes that are no longer listed by the DNS names that define the members of
@@ -132,14 +138,14 @@ impl Frame {
             let some = unlisted.iter().take(MISSING_MAX);
             some.flat_map(|instance| instance.0.to_le_bytes()).collect()
         };
-        let packed = unlisted.map(|unlisted| (section::UNLISTED, pack(unlisted)));
+        let packed = unlisted.map(|unlisted| (kind::UNLISTED, pack(unlisted)));
         Self { carried: self.carried.and(packed), ..self }
     }
 
     /// Dead nodes that are no longer listed by the DNS names that define the members of the mesh.
     /// `None` if the source resolves no such name.
     pub fn unlisted(&self) -> Option<Vec<Instance>> {
-        let packed = self.carried.get(section::UNLISTED)?;
+        let packed = self.carried.get(kind::UNLISTED)?;
         let instances = packed.chunks_exact(8).take(MISSING_MAX);
         let read = |bytes: &[u8]| Some(Instance(u64::from_le_bytes(bytes.try_into().ok()?)));
         Some(instances.filter_map(read).collect())
@@ -148,15 +154,15 @@ impl Frame {
     /// Adds the hosts that the source refuses. The frame is published at `now`.
     #[must_use]
     pub fn with_refused(self, refused: &[RefusedHost], now: Time) -> Self {
-        let packed = (!refused.is_empty())
-            .then(|| (section::REFUSED, RefusedHost::pack(refused, now).into()));
+        let packed =
+            (!refused.is_empty()).then(|| (kind::REFUSED, RefusedHost::pack(refused, now).into()));
         Self { carried: self.carried.and(packed), ..self }
     }
 
     /// Adds packed external checks, unless released bots would not accept another section.
     pub(crate) fn with_packed_checks(self, packed: Vec<u8>) -> Self {
         let is_sent = !packed.is_empty() && self.carried.has_room();
-        let packed = is_sent.then(|| (section::EXTERNAL, packed.into()));
+        let packed = is_sent.then(|| (kind::EXTERNAL, packed.into()));
         Self { carried: self.carried.and(packed), ..self }
     }
 
@@ -167,7 +173,7 @@ impl Frame {
         let pack = |lasting: Duration| {
             let mut packed = Vec::new();
             put_varint(&mut packed, lasting.as_secs());
-            (section::UNRESOLVED, packed.into())
+            (kind::UNRESOLVED, packed.into())
         };
         Self { carried: self.carried.and(unresolved.map(pack)), ..self }
     }
@@ -176,20 +182,20 @@ impl Frame {
     /// source does not know the usual latencies.
     #[must_use]
     pub fn with_slower(self, slower: Option<&[Slower]>) -> Self {
-        let packed = slower.map(|pairs| (section::SLOWER, Slower::pack(pairs)));
+        let packed = slower.map(|pairs| (kind::SLOWER, Slower::pack(pairs)));
         Self { carried: self.carried.and(packed), ..self }
     }
 
     /// Pairs that may be slower than usual. `None` if the source does not know the usual latencies,
     /// or does not publish this.
     pub fn slower(&self) -> Option<Vec<Slower>> {
-        Slower::unpack(self.carried.get(section::SLOWER)?, self.cells_len()).ok()
+        Slower::unpack(self.carried.get(kind::SLOWER)?, self.cells_len()).ok()
     }
 
     /// Adds details of failures, in ascending order of the places of their cells.
     #[must_use]
     pub fn with_notes(self, notes: impl IntoIterator<Item = (u32, Note)>) -> Self {
-        let packed = note::pack(notes).map(|packed| (section::NOTES, packed));
+        let packed = failure_detail::pack(notes).map(|packed| (kind::NOTES, packed));
         Self { carried: self.carried.and(packed), ..self }
     }
 
@@ -197,7 +203,7 @@ impl Frame {
     /// They are left out if released bots would not accept another section.
     #[must_use]
     pub fn with_lost(self, lost: impl IntoIterator<Item = (u32, Lost)>) -> Self {
-        let packed = direction::pack(lost).map(|packed| (section::LOST, packed));
+        let packed = loss_direction::pack(lost).map(|packed| (kind::LOST, packed));
         let packed = packed.filter(|_| self.carried.has_room());
         Self { carried: self.carried.and(packed), ..self }
     }
@@ -207,26 +213,26 @@ impl Frame {
         let numbers = self
             .carried
             .sections()
-            .filter_map(|(kind, _)| u8::try_from(kind.checked_sub(section::SERIES)?).ok());
+            .filter_map(|(kind, _)| u8::try_from(kind.checked_sub(kind::SERIES)?).ok());
         numbers.map(ProbeKind::new).filter(|kind| *kind != ProbeKind::MAIN)
     }
 
     /// The cells of another kind. `None` if there are none, or if they cannot be decoded.
     fn series(&self, kind: ProbeKind) -> Option<Vec<Cell>> {
-        let packed = self.carried.get(section::SERIES + u32::from(kind.number()))?;
+        let packed = self.carried.get(kind::SERIES + u32::from(kind.number()))?;
         Cells::of(packed).ok()?.map(|cell| Ok(cell?.1)).collect::<Result<_, PackError>>().ok()
     }
 
     /// How the connections of the source are secured. `None` if they are not, or if the format is
     /// of a later release.
     pub fn secured(&self) -> Option<Secured> {
-        Secured::unpack(self.carried.get(section::SECURED)?).ok()
+        Secured::unpack(self.carried.get(kind::SECURED)?).ok()
     }
 
     /// For how long the source has used old addresses because host names could not be resolved.
     /// `None` if they are resolved.
     pub fn unresolved(&self) -> Option<Duration> {
-        let seconds = Reader(self.carried.get(section::UNRESOLVED)?).varint().ok()?;
+        let seconds = Reader(self.carried.get(kind::UNRESOLVED)?).varint().ok()?;
         Some(Duration::from_secs(seconds))
     }
 
@@ -323,7 +329,7 @@ impl Patch {
     /// Adds details of failures, in ascending order of the places of their cells.
     #[must_use]
     pub fn with_notes(self, notes: impl IntoIterator<Item = (u32, Note)>) -> Self {
-        let packed = note::pack(notes).map(|packed| (section::NOTES, packed));
+        let packed = failure_detail::pack(notes).map(|packed| (kind::NOTES, packed));
         Self { carried: self.carried.and(packed), ..self }
     }
 
@@ -361,8 +367,8 @@ impl Patch {
     /// The sections for the wire, in ascending order of their kinds.
     pub fn sections(&self) -> impl Iterator<Item = (u32, Cow<'_, [u8]>)> {
         let cells =
-            (!self.packed.is_empty()).then_some((section::COLUMNS, Cow::Borrowed(&*self.packed)));
-        let urgent = self.is_urgent.then_some((section::URGENT, Cow::Borrowed(&[][..])));
+            (!self.packed.is_empty()).then_some((kind::COLUMNS, Cow::Borrowed(&*self.packed)));
+        let urgent = self.is_urgent.then_some((kind::URGENT, Cow::Borrowed(&[][..])));
         in_order(cells.into_iter().chain(urgent), &self.carried)
     }
 
@@ -508,13 +514,13 @@ impl Row {
 
     /// Hosts that its source refused when it published the frame.
     pub fn refused(&self) -> Vec<RefusedHost> {
-        let packed = self.frame.carried.get(section::REFUSED);
+        let packed = self.frame.carried.get(kind::REFUSED);
         packed.map_or_else(Vec::new, |packed| RefusedHost::unpack(packed, self.framed_at))
     }
 
     /// The packed external checks of its source, and when they were published.
     pub(crate) fn packed_checks(&self) -> Option<(&[u8], Time)> {
-        Some((self.frame.carried.get(section::EXTERNAL)?, self.framed_at))
+        Some((self.frame.carried.get(kind::EXTERNAL)?, self.framed_at))
     }
 
     /// The frame.
@@ -596,8 +602,8 @@ impl Row {
         let whole =
             || Some((self.frame.wall, self.frame.cells().nth(position)?, &self.frame.carried));
         let (label, cell, carried) = patched.or_else(whole)?;
-        let note = note::of(&mut carried.notes().peekable(), position);
-        let lost = note::of(&mut self.frame.carried.lost().peekable(), position);
+        let note = failure_detail::of(&mut carried.notes().peekable(), position);
+        let lost = failure_detail::of(&mut self.frame.carried.lost().peekable(), position);
         let (target, wall) = (roster.names().get(position)?, label.back(cell.age()));
         Some(CellView { target, cell, note, wall, lost: lost.unwrap_or_default() })
     }
@@ -630,10 +636,10 @@ impl Row {
             self.frame.cells().enumerate().map(move |(place, cell)| CellNews {
                 place,
                 cell,
-                note: note::of(&mut notes, place),
+                note: failure_detail::of(&mut notes, place),
                 attempted: self.framed_at.back(cell.age()),
                 is_patch: false,
-                lost: note::of(&mut lost, place).unwrap_or_default(),
+                lost: failure_detail::of(&mut lost, place).unwrap_or_default(),
             })
         });
         let patches = self.patches.iter().filter(move |patch| patch.version > since);
@@ -646,7 +652,7 @@ impl Row {
             patch.changes().map(move |(place, cell)| CellNews {
                 place,
                 cell,
-                note: note::of(&mut notes, place),
+                note: failure_detail::of(&mut notes, place),
                 attempted: at.back(cell.age()),
                 is_patch: true,
                 lost: Lost::default(),
@@ -670,8 +676,9 @@ impl Row {
             .zip(self.frame.cells())
             .enumerate()
             .map(|(place, (target, cell))| {
-                let (note, wall) = (note::of(&mut notes, place), label(self.frame.wall, cell));
-                let lost = note::of(&mut lost, place).unwrap_or_default();
+                let (note, wall) =
+                    (failure_detail::of(&mut notes, place), label(self.frame.wall, cell));
+                let lost = failure_detail::of(&mut lost, place).unwrap_or_default();
                 CellView { target, cell, note, wall, lost }
             })
             .collect();
@@ -682,7 +689,7 @@ impl Row {
                 // it, so it is ignored.
                 if let Some(view) = cells.get_mut(position) {
                     view.cell = cell;
-                    view.note = note::of(&mut notes, position);
+                    view.note = failure_detail::of(&mut notes, position);
                     view.wall = label(patch.wall, cell);
                 }
             }

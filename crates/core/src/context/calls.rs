@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::identity::{Instance, NodeName, Record, Target};
+use crate::context::members::Slot;
+use crate::context::output::{CallError, CallId, Order, RequestId};
+use crate::gossip::message::{InstanceRange, Response};
 use crate::limits::EXCHANGE_LEGS_MAX;
-use crate::members::Slot;
-use crate::message::{InstanceRange, Response};
-use crate::orders::{CallError, CallId, Order, RequestId};
-use crate::time::Time;
+use crate::membership::identity::{Instance, NodeName, Record, Target};
+use crate::util::time::Time;
 
 /// Which message of an exchange this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,7 +171,7 @@ pub(crate) enum IdentifyOutcome {
 }
 
 impl IdentifyOutcome {
-    /// Evaluates the answer to [`Request::Identify`](crate::message::Request::Identify) from the
+    /// Evaluates the answer to [`Request::Identify`](crate::gossip::message::Request::Identify) from the
     /// target of `expected`.
     pub(crate) fn evaluate(expected: &Record, result: Result<Response, CallError>) -> Self {
         match result {
@@ -200,8 +200,8 @@ impl IdentifyOutcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cell::Failure;
-    use crate::identity::{Incarnation, Labels, MeshName};
+    use crate::membership::identity::{Incarnation, Labels, MeshName};
+    use crate::row::cell::Failure;
 
     #[test]
     fn the_truth_table_of_identify_outcomes() {

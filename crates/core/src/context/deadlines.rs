@@ -1,10 +1,10 @@
 //! All deadlines of a bot, on both of its clocks.
 
-use crate::local_health::LocalHealth;
-use crate::members::Slot;
-use crate::orders::{CallId, ProbeId};
-use crate::queue::Queue;
-use crate::time::{ActiveTime, Time};
+use crate::context::members::Slot;
+use crate::context::output::{CallId, ProbeId};
+use crate::detector::local_health::LocalHealth;
+use crate::util::priority_queue::Queue;
+use crate::util::time::{ActiveTime, Time};
 
 /// Timers for this bot's own actions, on the clock of the driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

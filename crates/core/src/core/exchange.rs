@@ -3,24 +3,24 @@
 use std::sync::Arc;
 
 use super::Core;
-use crate::budget::Priority;
-use crate::cell::Failure;
+use crate::context::counters::Refusal;
+use crate::context::members::{ME, Slot};
+use crate::context::output::{CallError, CallId, RequestId};
+use crate::context::request_budget::Priority;
 use crate::context::{Leg, SentExchange};
-use crate::digest::{Entry, Line, Lines};
+use crate::detector::liveness::Status;
+use crate::gossip::digest::{Entry, Line, Lines};
 use crate::gossip::is_accepted_by_peers;
+use crate::gossip::message::{Exchange, Heard, InstanceRange, Response, RowNews};
+use crate::gossip::reaction::Reaction;
+use crate::gossip::replication::{Outdated, Received};
 use crate::limits::{
     BUSY_RECORDS, ENTRIES_ACCEPTED_MAX, NEIGHBOURS_MAX, NEW_RECORDS_MAX, RECORDS_PER_EXCHANGE_MAX,
     SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
 };
-use crate::liveness::Status;
-use crate::members::{ME, Slot};
+use crate::measure::schedule::TurnReason;
 use crate::membership::Source;
-use crate::message::{Exchange, Heard, InstanceRange, Response, RowNews};
-use crate::orders::{CallError, CallId, RequestId};
-use crate::reaction::Reaction;
-use crate::replication::{Outdated, Received};
-use crate::schedule::TurnReason;
-use crate::tally::Refusal;
+use crate::row::cell::Failure;
 
 impl Core {
     pub(super) fn handle_exchange(&mut self, id: RequestId, exchange: Exchange) {

@@ -3,14 +3,14 @@
 use tracing::{info, warn};
 
 use super::Core;
+use crate::context::counters::EventKind;
+use crate::context::members::Slot;
 use crate::context::{Context, Timer};
+use crate::detector::liveness::Status;
 use crate::limits::{
     HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, LEFT_RETAINED, SILENCE_MAX, UNPROVEN_FORGET_AFTER,
 };
-use crate::liveness::Status;
-use crate::members::Slot;
 use crate::membership::Membership;
-use crate::tally::EventKind;
 
 impl Core {
     pub(super) fn housekeeping(&mut self) {

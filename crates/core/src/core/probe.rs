@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use super::Core;
-use crate::cell::Failure;
-use crate::checks::confirm_death;
 use crate::context::PeerDeadline;
-use crate::message::{Answer, Response};
-use crate::note::Note;
-use crate::orders::{ProbeId, ProbeReport};
-use crate::pair::Urgency;
-use crate::probes::{ProbeOutcome, Purpose};
-use crate::schedule::TurnReason;
-use crate::tally::Refusal;
+use crate::context::counters::Refusal;
+use crate::context::output::{ProbeId, ProbeReport};
+use crate::context::probes_in_flight::{ProbeOutcome, Purpose};
+use crate::detector::confirm_death;
+use crate::gossip::message::{Answer, Response};
+use crate::measure::pair::Urgency;
+use crate::measure::schedule::TurnReason;
+use crate::row::cell::Failure;
+use crate::row::section::failure_detail::Note;
 
 impl Core {
     /// Handles a probe that has been unanswered for longer than usual.

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use super::Core;
-use crate::cell::State;
+use crate::context::member::Member;
+use crate::context::members::{ME, Slot};
+use crate::context::output::{BurstId, CallError, ProbeId, RequestId, TraceId};
 use crate::context::{CallPurpose, Context, Counted, RelayedRoute};
-use crate::identity::{Instance, NodeName};
+use crate::gossip::message::{Request, Response};
 use crate::limits::{ROUTE_RELAYS_MAX, ROUTE_TIMEOUTS, ROUTES_PASSED_ON_MAX};
-use crate::member::Member;
-use crate::members::{ME, Slot};
-use crate::message::{Request, Response};
-use crate::orders::{BurstId, CallError, ProbeId, RequestId, TraceId};
-use crate::ports::PortResult;
-use crate::time::Now;
-use crate::trace::{Flow, NoTrace, Trace};
+use crate::membership::identity::{Instance, NodeName};
+use crate::route::ecmp_ports::PortResult;
+use crate::route::trace::{Flow, NoTrace, Trace};
+use crate::row::cell::State;
+use crate::util::time::Now;
 
 impl Core {
     /// Sets the connection of a probe that failed. Call this before [`Core::handle_probe`], so that

@@ -5,19 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Core;
-use crate::hash::all_runs;
-use crate::identity::{Instance, NodeName, Record, Target};
+use crate::context::counters::{Events, Histogram, Refusals};
+use crate::context::member::Member;
+use crate::context::members::{ME, Slot};
+use crate::detector::liveness::Status;
 use crate::limits::ENDS_STORED_MAX;
-use crate::liveness::Status;
-use crate::member::Member;
-use crate::member_list::{ExpectedNode, MemberList};
-use crate::members::{ME, Slot};
+use crate::measure::pair::Pair;
+use crate::membership::identity::{Instance, NodeName, Record, Target};
+use crate::membership::member_list::{ExpectedNode, MemberList};
 use crate::membership::{JoinFailure, SilentAddress, Standing};
-use crate::pair::Pair;
-use crate::pending::PendingJoin;
+use crate::row::section::pending_joins::PendingJoin;
 use crate::row::{Row, Version};
-use crate::tally::{Events, Histogram, Refusals};
-use crate::time::{Now, Time};
+use crate::util::hash::all_runs;
+use crate::util::time::{Now, Time};
 
 /// If a node outside gossip measures at all, a new row of it is published within this time.
 const MEASURES_WITHIN: Duration = Duration::from_secs(30);

@@ -1,17 +1,17 @@
 //! Answers to gossip messages.
 
-use super::{Gossip, digests};
-use crate::bucket::Bucket;
+use super::{Gossip, anti_entropy};
 use crate::context::Context;
+use crate::context::counters::Refusal;
+use crate::context::members::{ME, Slot};
+use crate::gossip::message::Exchange;
+use crate::gossip::reaction::Reaction;
 use crate::limits::{
     ASKER_RATE_SHARE, BUSY_RECORDS, BUSY_ROW_BYTES, EXCHANGE_CONTENT_BYTES_MAX, RECORD_BYTES_MAX,
     RECORDS_PER_EXCHANGE_MAX, Rate,
 };
-use crate::members::{ME, Slot};
-use crate::message::Exchange;
-use crate::missing::{digest_of, missing};
-use crate::reaction::Reaction;
-use crate::tally::Refusal;
+use crate::membership::missing_list::{digest_of, missing};
+use crate::util::token_bucket::Bucket;
 
 impl Gossip {
     /// The answer to a message of a member, as far as the limits allow. `is_pushed` is true if the
@@ -36,7 +36,7 @@ impl Gossip {
             }
             answer = self.fill_answer(reaction, credit, for_rows, cx);
             if !is_pushed {
-                answer.suspicions = digests::recent_suspicions(cx);
+                answer.suspicions = anti_entropy::recent_suspicions(cx);
                 answer.missing_digest = digest_of(&missing(cx));
             }
         } else {

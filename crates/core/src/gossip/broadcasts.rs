@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use super::Gossip;
-use crate::budget::Priority;
+use crate::context::counters::Refusal;
+use crate::context::members::Slot;
+use crate::context::request_budget::Priority;
 use crate::context::{Context, Leg, Timer};
-use crate::identity::Instance;
+use crate::detector::liveness::Status;
+use crate::gossip::message::Exchange;
 use crate::limits::{
     BROADCASTS_MAX, EXCHANGE_CONTENT_BYTES_MAX, PUSH_FANOUT, PUSH_INTERVAL, PUSHES_PER_BROADCAST,
     PUSHES_PER_ROW, RECORDS_PER_EXCHANGE_MAX, ROWS_PER_PUSH, SUSPICIONS_MAX,
 };
-use crate::liveness::Status;
-use crate::members::Slot;
-use crate::message::Exchange;
+use crate::membership::identity::Instance;
 use crate::row::Version;
-use crate::tally::Refusal;
 
 /// No exchange begins below this credit: its digest alone would exceed the rate.
 pub(super) const CREDIT_MIN: f64 = 0.0;

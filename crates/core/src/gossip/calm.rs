@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::limits::{
     CALM_AFTER, CALM_PARTNERS, CALM_PROBE_RATE_MIN, CALM_PUBLISH_INTERVALS, GOSSIP_PAUSE_MAX,
 };
-use crate::time::Time;
+use crate::util::time::Time;
 
 /// When something last happened.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 //! A bot that gossips with all members in turn needs a new connection for nearly every message. So
 //! each bot chooses some neighbours at random. News still reaches all bots in a few hops.
 
+use crate::context::members::{ME, Members, Slot};
 use crate::limits::NEIGHBOURS_MAX;
-use crate::members::{ME, Members, Slot};
 
 /// Selects the neighbours. All partners stand on a ring, in an order that differs from bot to bot.
 /// The neighbours are those that follow a position on it.

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Membership;
-use crate::cell::State;
+use crate::context::member::Member;
 use crate::context::{Context, PartnerRows, ROWS_READ_MAX};
-use crate::hash::stable_hash;
-use crate::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
+use crate::detector::liveness::Status;
 use crate::limits::UNPROVEN_FORGET_AFTER;
-use crate::liveness::Status;
-use crate::member::Member;
+use crate::membership::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
+use crate::row::cell::State;
+use crate::util::hash::stable_hash;
 
 /// How long others have to report a node before its name is taken from their rows.
 const REPORT_WAIT: Duration = Duration::from_secs(10);

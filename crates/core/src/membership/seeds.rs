@@ -6,21 +6,21 @@ use std::time::Duration;
 use tracing::{debug, info, warn};
 
 use super::Membership;
-use super::learn::Source;
-use crate::budget::Priority;
-use crate::cell::Failure;
+use super::incarnations::Source;
+use crate::context::counters::{EventKind, Refusal};
+use crate::context::members::{ME, Slot};
+use crate::context::output::{CallError, Output};
+use crate::context::request_budget::Priority;
 use crate::context::{CallPurpose, Context, Fact, IdentifyOutcome, Timer};
-use crate::identity::{Instance, NodeName, Record, Target};
+use crate::detector::liveness::Status;
+use crate::gossip::message::{Heard, JoinAnswer, Request, Response};
 use crate::limits::{
     BUSY_TARGET_WAIT, CHECK_AFTER, JOIN_BACKOFF_MIN, JOIN_PAUSE_PER_NODE, JOIN_TIMEOUT,
     NEIGHBOURS_MAX, SEEDS_MAX, SELF_SEED_INTERVAL,
 };
-use crate::liveness::Status;
-use crate::members::{ME, Slot};
-use crate::message::{Heard, JoinAnswer, Request, Response};
-use crate::orders::{CallError, Output};
-use crate::tally::{EventKind, Refusal};
-use crate::time::Time;
+use crate::membership::identity::{Instance, NodeName, Record, Target};
+use crate::row::cell::Failure;
+use crate::util::time::Time;
 
 /// How soon a seed that is a living member is checked again.
 const KNOWN_SEED_INTERVAL: Duration = Duration::from_secs(5);
@@ -140,7 +140,7 @@ impl Seeds {
     }
 
     /// Listed targets that do not admit this bot and that may be wrong. Nodes that cannot admit
-    /// this bot for now are left out: [`PendingJoin`](crate::pending::PendingJoin) reports those.
+    /// this bot for now are left out: [`PendingJoin`](crate::row::section::pending_joins::PendingJoin) reports those.
     pub(crate) fn wrong(&mut self) -> impl Iterator<Item = &mut Seed> {
         let is_wrong = |seed: &Seed| seed.problem.is_some() && !seed.is_deferred;
         self.all.iter_mut().filter(move |seed| seed.listed && !seed.watched && is_wrong(seed))

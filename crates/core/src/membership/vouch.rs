@@ -4,11 +4,11 @@
 use tracing::info;
 
 use super::Membership;
-use crate::cell::State;
+use crate::context::counters::EventKind;
+use crate::context::members::Slot;
 use crate::context::{Context, Fact, PartnerRows, ROWS_READ_MAX};
 use crate::limits::VOUCHED_MIN;
-use crate::members::Slot;
-use crate::tally::EventKind;
+use crate::row::cell::State;
 
 /// How many names are searched for in the rows at a time.
 const VOUCHERS_SOUGHT_MAX: usize = 8;

@@ -1,9 +1,9 @@
 //! The alerts that a receiver already has, in a row.
 
 use super::{Frame, Row};
-use crate::sections::section;
-use crate::sent_alerts::SentAlerts;
-use crate::time::Time;
+use crate::row::section::kind;
+use crate::row::section::sent_alerts::SentAlerts;
+use crate::util::time::Time;
 
 impl Frame {
     /// Adds the alerts that a receiver already has. The frame is published at `now`. They are left
@@ -11,7 +11,7 @@ impl Frame {
     #[must_use]
     pub fn with_sent_alerts(self, alerts: Option<&SentAlerts>, now: Time) -> Self {
         let alerts = alerts.filter(|_| self.carried.has_room());
-        let packed = alerts.map(|alerts| (section::SENT_ALERTS, alerts.pack(now).into()));
+        let packed = alerts.map(|alerts| (kind::SENT_ALERTS, alerts.pack(now).into()));
         Self { carried: self.carried.and(packed), ..self }
     }
 }
@@ -20,6 +20,6 @@ impl Row {
     /// The alerts that a receiver has, as its source knew them when it published the frame. `None`
     /// if the source sends no alerts.
     pub fn sent_alerts(&self) -> Option<SentAlerts> {
-        SentAlerts::unpack(self.frame.carried.get(section::SENT_ALERTS)?, self.framed_at)
+        SentAlerts::unpack(self.frame.carried.get(kind::SENT_ALERTS)?, self.framed_at)
     }
 }

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use super::{Frame, Row};
-use crate::cell::{Reader, put_varint};
 use crate::limits::ROUTE_ENTRIES_MAX;
-use crate::ports::{FailingPorts, PortShare};
-use crate::sections::section;
-use crate::time::Time;
-use crate::trace::{DatedTrace, Trace};
+use crate::route::ecmp_ports::{FailingPorts, PortShare};
+use crate::route::trace::{DatedTrace, Trace};
+use crate::row::cell::{Reader, put_varint};
+use crate::row::section::kind;
+use crate::util::time::Time;
 
 /// The kinds of entries.
 const TRACE: u8 = 1;
@@ -39,7 +39,7 @@ impl Frame {
             packed.extend(entry);
         }
         let fits = !packed.is_empty() && self.carried.has_room();
-        let packed = fits.then(|| (section::ROUTES, packed.into()));
+        let packed = fits.then(|| (kind::ROUTES, packed.into()));
         Self { carried: self.carried.and(packed), ..self }
     }
 }
@@ -69,7 +69,7 @@ impl Row {
 
     /// The place, the age and the rest of each entry of one kind, up to the first malformed one.
     fn route_entries(&self, wanted: u8) -> impl Iterator<Item = (usize, Duration, &[u8])> {
-        let mut reader = Reader(self.frame.carried.get(section::ROUTES).unwrap_or_default());
+        let mut reader = Reader(self.frame.carried.get(kind::ROUTES).unwrap_or_default());
         let entries = std::iter::from_fn(move || {
             let length = usize::try_from(reader.varint().ok()?).ok()?;
             reader.take(length).ok().map(Reader)

@@ -1,0 +1,137 @@
+//! Limits how often this bot dials unproven addresses, at which no node has answered yet. Otherwise
+//! peers could direct its traffic at a third party.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::limits::{
+    ADDRESS_GUARDS_MAX, Backoff, JOINER_BACKOFF_MAX, Rate, UNPROVEN_BACKOFF, UNPROVEN_DIALS,
+};
+use crate::membership::identity::Target;
+use crate::util::time::Time;
+use crate::util::token_bucket::Bucket;
+
+/// Limit on failed dial-backs to joiners. Successful ones are free, so a mesh of a thousand may
+/// join at three seeds at once.
+const JOIN_DIALS: Rate = Rate { per_second: 20.0, burst: 512.0 };
+
+/// An unproven address that failed when it was dialled, or that has not answered yet.
+#[derive(Debug)]
+struct Guard {
+    backoff: Duration,
+    not_before: Time,
+    /// Why a joiner could not be reached there. Until `not_before`, the same answer is given again
+    /// without a new dial.
+    why: Option<Arc<str>>,
+}
+
+/// The limits on dials of unproven addresses.
+#[derive(Debug)]
+pub(crate) struct Guards {
+    addresses: BTreeMap<Target, Guard>,
+    /// Budget for failed dials of unproven members.
+    unproven: Bucket,
+    /// Budget for failed dials of joiners.
+    joiners: Bucket,
+}
+
+impl Guards {
+    pub(crate) fn new(now: Time) -> Self {
+        Self {
+            addresses: BTreeMap::new(),
+            unproven: Bucket::new(UNPROVEN_DIALS, now),
+            joiners: Bucket::new(JOIN_DIALS, now),
+        }
+    }
+
+    /// Charges a dial of an unproven address to the budget. If the dial is not allowed now, returns
+    /// the earliest time for it.
+    pub(crate) fn admit(&mut self, target: &Target, now: Time) -> Result<(), Time> {
+        let guard = self.addresses.get(target);
+        if let Some(guard) = guard.filter(|guard| guard.not_before > now) {
+            return Err(guard.not_before);
+        }
+        if self.unproven.take(1.0, now) {
+            // Until the address answers, further claims to it cause no new dial.
+            let backoff = guard.map_or(UNPROVEN_BACKOFF.first, |guard| guard.backoff);
+            self.insert(target, Guard { backoff, not_before: now + backoff, why: None });
+            return Ok(());
+        }
+        Err(now + self.unproven.wait(1.0, now).max(Duration::from_millis(50)))
+    }
+
+    /// Charges a dial of an unproven member that other members reach to the budget, without a pause
+    /// of its address. Returns false if the budget is used up.
+    pub(crate) fn charge_unproven(&mut self, now: Time) -> bool {
+        self.unproven.take(1.0, now)
+    }
+
+    /// Refunds the dial of an unproven address that answered.
+    pub(crate) fn refund_unproven(&mut self) {
+        self.unproven.refund(1.0);
+    }
+
+    /// Charges a dial-back to a joiner to the budget. Returns false if the budget is used up.
+    pub(crate) fn may_dial_joiner(&mut self, now: Time) -> bool {
+        self.joiners.take(1.0, now)
+    }
+
+    /// Refunds the dial-back to a joiner that answered.
+    pub(crate) fn refund_joiner(&mut self) {
+        self.joiners.refund(1.0);
+    }
+
+    /// Why a joiner could not be reached at this address a moment ago. `None` if the address may be
+    /// dialled.
+    pub(crate) fn why_unreachable(&self, target: &Target, now: Time) -> Option<String> {
+        let guard = self.addresses.get(target).filter(|guard| guard.not_before > now)?;
+        guard.why.as_ref().map(ToString::to_string)
+    }
+
+    /// Blocks an unproven address for a while after a failed dial. The time doubles with every
+    /// failure.
+    pub(crate) fn failed(&mut self, target: &Target, why: Option<&str>, now: Time) {
+        let Backoff { first, longest } = UNPROVEN_BACKOFF;
+        let longest = if why.is_some() { JOINER_BACKOFF_MAX } else { longest };
+        let backoff =
+            self.addresses.get(target).map_or(first, |guard| (guard.backoff * 2).min(longest));
+        self.insert(target, Guard { backoff, not_before: now + backoff, why: why.map(Arc::from) });
+    }
+
+    /// Handles a dial of an unproven address that this host could not carry out in time. This is no
+    /// evidence about the address, so the next turn of the pair, at `turn`, does not wait for the
+    /// guard. An address that failed before stays blocked.
+    pub(crate) fn probe_discarded(&mut self, target: &Target, turn: Time) {
+        let guard = self
+            .addresses
+            .get_mut(target)
+            .filter(|guard| guard.backoff <= UNPROVEN_BACKOFF.first && guard.why.is_none());
+        if let Some(guard) = guard {
+            guard.not_before = guard.not_before.min(turn);
+        }
+    }
+
+    fn insert(&mut self, target: &Target, guard: Guard) {
+        if self.addresses.len() >= ADDRESS_GUARDS_MAX && !self.addresses.contains_key(target) {
+            let soonest = self
+                .addresses
+                .iter()
+                .min_by_key(|(_, guard)| guard.not_before)
+                .map(|(target, _)| target.clone());
+            if let Some(soonest) = soonest {
+                self.addresses.remove(&soonest);
+            }
+        }
+        self.addresses.insert(target.clone(), guard);
+    }
+
+    /// Unblocks an address at which a node answered.
+    pub(crate) fn remove(&mut self, target: &Target) {
+        self.addresses.remove(target);
+    }
+
+    pub(crate) fn expire(&mut self, now: Time) {
+        self.addresses.retain(|_, guard| guard.not_before + UNPROVEN_BACKOFF.longest > now);
+    }
+}

@@ -1,0 +1,474 @@
+//! All known nodes, including this bot. Each has a slot, which stays the same as long as the name
+//! is known.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::context::counters::Refusal;
+use crate::context::member::Member;
+use crate::detector::liveness::{Liveness, Status};
+use crate::gossip::digest::Entry;
+use crate::gossip::message::InstanceRange;
+use crate::limits::{HEARD_PER_INTRODUCER_MAX, MEMBERS_MAX, RETIRED_MAX, UNPROVEN_MAX};
+use crate::membership::identity::{Instance, NodeName, Record, Target};
+use crate::membership::outside_gossip::OutsideGossip;
+use crate::util::sorted_map::Sorted;
+use crate::util::time::{Moment, Time};
+
+/// The position of a member in [`Members`]. If the position is reused for another name, its
+/// generation changes, so an old slot finds no member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Slot {
+    index: u32,
+    /// How often the position was reused.
+    generation: u32,
+}
+
+impl Slot {
+    pub(crate) fn index(self) -> usize {
+        self.index as usize
+    }
+}
+
+/// The slot of this bot itself.
+pub(crate) const ME: Slot = Slot { index: 0, generation: 0 };
+
+/// A position that holds at most one member.
+#[derive(Debug, Default)]
+struct Place {
+    generation: u32,
+    member: Option<Member>,
+    /// The member's part of the totals: 0 or 1 each, in the order of [`Members::count`].
+    counted: [usize; 4],
+}
+
+/// The order in which members are evicted, the first ones first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Left,
+    NeverAnswered,
+    Dead,
+}
+
+#[derive(Debug)]
+pub(crate) struct Members {
+    places: Vec<Place>,
+    free: Vec<Slot>,
+    by_name: Sorted<NodeName, Slot>,
+    by_instance: Sorted<Instance, Slot>,
+    /// Former instances of known nodes. They let this bot recognize entries of outdated digests,
+    /// instead of requesting their records. The queue orders them by age.
+    retired: BTreeMap<Instance, Slot>,
+    retired_order: std::collections::VecDeque<Instance>,
+    /// How many unproven members each introducer reported first.
+    introduced: BTreeMap<Instance, usize>,
+    /// How many other members are alive or suspected.
+    present: usize,
+    /// How many of them are known: they answered this bot once, or other members reach them.
+    present_known: usize,
+    /// How many of these take part in gossip.
+    present_gossipers: usize,
+    /// How many other members have not answered in their present incarnation.
+    unproven: usize,
+    /// The facts about members that take no part in gossip.
+    pub(crate) outside_gossip: OutsideGossip,
+}
+
+impl Members {
+    pub(crate) fn new(me: Arc<Record>, now: Moment) -> Self {
+        let mut members = Self {
+            places: Vec::new(),
+            free: Vec::new(),
+            by_name: Sorted::default(),
+            by_instance: Sorted::default(),
+            retired: BTreeMap::new(),
+            retired_order: std::collections::VecDeque::new(),
+            introduced: BTreeMap::new(),
+            present: 0,
+            present_known: 0,
+            present_gossipers: 0,
+            unproven: 0,
+            outside_gossip: OutsideGossip::NONE,
+        };
+        members.put(ME, me, Liveness::new(1, Duration::ZERO, now), None, now.time);
+        members
+    }
+
+    /// How long the successes of a member stay valid if it measures at intervals of its own.
+    pub(crate) fn results_valid_for(&self, member: &Member) -> Option<Duration> {
+        (!member.can_gossip).then(|| (self.outside_gossip.results_valid_for)(self.len() - 1))
+    }
+
+    fn put(
+        &mut self,
+        slot: Slot,
+        record: Arc<Record>,
+        liveness: Liveness,
+        introducer: Option<Instance>,
+        now: Time,
+    ) {
+        if let Some(introducer) = introducer {
+            *self.introduced.entry(introducer).or_default() += 1;
+        }
+        self.by_name.insert(record.name.clone(), slot);
+        self.by_instance.insert(record.instance, slot);
+        let can_gossip = !(self.outside_gossip.contains)(&record);
+        let member = Member::new(record, can_gossip, liveness, introducer, now);
+        if slot.index() == self.places.len() {
+            self.places.push(Place::default());
+        }
+        self.places[slot.index()].member = Some(member);
+        self.count(slot);
+    }
+
+    /// Updates the totals for the member in this slot. Call it when the member is new, is removed,
+    /// or changes its status.
+    pub(crate) fn count(&mut self, slot: Slot) {
+        let Some(place) = self.places.get_mut(slot.index()) else { return };
+        if place.generation != slot.generation || slot == ME {
+            return;
+        }
+        let now = place.member.as_ref().map_or([0; 4], |member| {
+            let present = member.is_present();
+            let known = present && member.known;
+            [present, known, known && member.can_gossip, !member.proven].map(usize::from)
+        });
+        let before = std::mem::replace(&mut place.counted, now);
+        let totals = [
+            &mut self.present,
+            &mut self.present_known,
+            &mut self.present_gossipers,
+            &mut self.unproven,
+        ];
+        for ((total, before), now) in totals.into_iter().zip(before).zip(now) {
+            *total = *total + now - before;
+        }
+    }
+
+    /// Adds a member with a new name. `introducer` is `None` if its address is already proven.
+    /// Returns its slot, and the member that was evicted for it, if any.
+    pub(crate) fn insert(
+        &mut self,
+        record: Arc<Record>,
+        liveness: Liveness,
+        introducer: Option<Instance>,
+        now: Time,
+    ) -> Result<(Slot, Option<(Slot, Member)>), Refusal> {
+        if let Some(introducer) = introducer
+            && self
+                .introduced
+                .get(&introducer)
+                .is_some_and(|count| *count >= HEARD_PER_INTRODUCER_MAX)
+        {
+            return Err(Refusal::IntroducerFull);
+        }
+        if introducer.is_some() && self.unproven >= UNPROVEN_MAX {
+            return Err(Refusal::UnprovenFull);
+        }
+        let evicted = if self.by_name.len() >= MEMBERS_MAX {
+            let victim = self.dispensable(introducer.is_none()).ok_or(Refusal::MembersFull)?;
+            self.remove(victim).map(|member| (victim, member))
+        } else {
+            None
+        };
+        let slot =
+            self.free.pop().unwrap_or(Slot { index: self.places.len() as u32, generation: 0 });
+        self.put(slot, record, liveness, introducer, now);
+        Ok((slot, evicted))
+    }
+
+    /// The member to evict: one that left, else one that never answered, else a dead one. The
+    /// oldest of each kind goes first. An unproven newcomer replaces only members that left, or
+    /// died without ever answering.
+    fn dispensable(&self, newcomer_proven: bool) -> Option<Slot> {
+        let rank = |member: &Member| match member.liveness.status() {
+            Status::Left => Some(Rank::Left),
+            _ if !member.known && (newcomer_proven || !member.is_present()) => {
+                Some(Rank::NeverAnswered)
+            }
+            Status::Dead if newcomer_proven => Some(Rank::Dead),
+            _ => None,
+        };
+        self.others()
+            .filter_map(|(slot, member)| Some((rank(member)?, member.liveness.since(), slot)))
+            .min()
+            .map(|(_, _, slot)| slot)
+    }
+
+    /// Replaces the incarnation of a known name.
+    pub(crate) fn replace(
+        &mut self,
+        slot: Slot,
+        record: Arc<Record>,
+        liveness: Liveness,
+        introducer: Option<Instance>,
+        now: Time,
+    ) {
+        self.unlist_introduction(slot);
+        let Some(former) = self.get(slot).map(|member| member.record.instance) else {
+            return;
+        };
+        self.unlist_instance(former, slot);
+        self.by_instance.insert(record.instance, slot);
+        let can_gossip = !(self.outside_gossip.contains)(&record);
+        let Some(member) = self.get_mut(slot) else {
+            return;
+        };
+        member.can_gossip = can_gossip;
+        if member.record.target != record.target {
+            Arc::make_mut(&mut member.pair).moved();
+        }
+        member.record = record;
+        member.liveness = liveness;
+        member.proven = introducer.is_none();
+        member.known |= introducer.is_none();
+        member.introducer = introducer;
+        (member.exchanging, member.spared_until) = (false, Time::ZERO);
+        member.identifying = false;
+        member.lost_at = None;
+        (member.removed, member.ended_at) = (false, None);
+        (member.reports_missing, member.sent_missing_at) = (false, Time::ZERO);
+        member.changed_at = now;
+        if let Some(introducer) = introducer {
+            *self.introduced.entry(introducer).or_default() += 1;
+        }
+        self.count(slot);
+        self.retire(former, slot);
+    }
+
+    fn retire(&mut self, former: Instance, slot: Slot) {
+        if self.retired.insert(former, slot).is_none() {
+            self.retired_order.push_back(former);
+        }
+        while self.retired_order.len() > RETIRED_MAX {
+            if let Some(oldest) = self.retired_order.pop_front() {
+                self.retired.remove(&oldest);
+            }
+        }
+    }
+
+    pub(crate) fn remove(&mut self, slot: Slot) -> Option<Member> {
+        self.unlist_introduction(slot);
+        let place = self
+            .places
+            .get_mut(slot.index())
+            .filter(|place| place.generation == slot.generation)?;
+        let member = place.member.take()?;
+        self.count(slot);
+        let place = &mut self.places[slot.index()];
+        place.generation += 1;
+        let generation = place.generation;
+        self.by_name.remove(&member.record.name);
+        self.unlist_instance(member.record.instance, slot);
+        self.retired.retain(|_, held| *held != slot);
+        self.retired_order.retain(|instance| self.retired.contains_key(instance));
+        self.free.push(Slot { generation, ..slot });
+        Some(member)
+    }
+
+    fn unlist_instance(&mut self, instance: Instance, slot: Slot) {
+        if self.by_instance.get(&instance) == Some(&slot) {
+            self.by_instance.remove(&instance);
+        }
+    }
+
+    /// The slot of a member with another name that has this instance, or had it in a former
+    /// incarnation.
+    pub(crate) fn holder_elsewhere(&self, record: &Record) -> Option<Slot> {
+        let holder =
+            self.of_instance(record.instance).or_else(|| self.formerly(record.instance))?;
+        self.get(holder).is_some_and(|member| member.record.name != record.name).then_some(holder)
+    }
+
+    /// The slot of the name of a record. The search by instance comes first because it is faster
+    /// than the search by name.
+    pub(crate) fn holder_of(&self, record: &Record) -> Option<Slot> {
+        let of_instance = self
+            .of_instance(record.instance)
+            .filter(|slot| self.get(*slot).is_some_and(|member| member.record.name == record.name));
+        of_instance.or_else(|| self.named(&record.name))
+    }
+
+    /// Marks the address of a member as proven. Returns whether it was not proven before.
+    pub(crate) fn prove(&mut self, slot: Slot) -> bool {
+        self.unlist_introduction(slot);
+        let Some(member) = self.get_mut(slot) else {
+            return false;
+        };
+        member.known = true;
+        member.vouched = false;
+        let is_news = !std::mem::replace(&mut member.proven, true);
+        self.count(slot);
+        is_news
+    }
+
+    /// Marks a member as known because other members reach it.
+    pub(crate) fn vouch(&mut self, slot: Slot) {
+        if let Some(member) = self.get_mut(slot) {
+            member.known = true;
+            member.vouched = true;
+        }
+        self.count(slot);
+    }
+
+    /// Marks a member as known because two other members expect it.
+    pub(crate) fn expect(&mut self, slot: Slot) {
+        if let Some(member) = self.get_mut(slot) {
+            member.known = true;
+        }
+        self.count(slot);
+    }
+
+    fn unlist_introduction(&mut self, slot: Slot) {
+        let Some(introducer) = self.get_mut(slot).and_then(|member| member.introducer.take())
+        else {
+            return;
+        };
+        if let Some(count) = self.introduced.get_mut(&introducer) {
+            *count -= 1;
+            if *count == 0 {
+                self.introduced.remove(&introducer);
+            }
+        }
+    }
+
+    pub(crate) fn get(&self, slot: Slot) -> Option<&Member> {
+        self.places
+            .get(slot.index())
+            .filter(|place| place.generation == slot.generation)?
+            .member
+            .as_ref()
+    }
+
+    pub(crate) fn get_mut(&mut self, slot: Slot) -> Option<&mut Member> {
+        self.places
+            .get_mut(slot.index())
+            .filter(|place| place.generation == slot.generation)?
+            .member
+            .as_mut()
+    }
+
+    pub(crate) fn me(&self) -> &Member {
+        self.places[0].member.as_ref().expect("slot 0 is this bot and is never removed")
+    }
+
+    pub(crate) fn me_mut(&mut self) -> &mut Member {
+        self.places[0].member.as_mut().expect("slot 0 is this bot and is never removed")
+    }
+
+    pub(crate) fn named(&self, name: &NodeName) -> Option<Slot> {
+        self.by_name.get(name).copied()
+    }
+
+    pub(crate) fn of_instance(&self, instance: Instance) -> Option<Slot> {
+        self.by_instance.get(&instance).copied()
+    }
+
+    /// The member that had `instance` in a former incarnation.
+    pub(crate) fn formerly(&self, instance: Instance) -> Option<Slot> {
+        self.retired.get(&instance).copied()
+    }
+
+    /// A member with this target.
+    pub(crate) fn at(&self, target: &Target) -> Option<Slot> {
+        self.others().find(|(_, member)| member.record.target == *target).map(|(slot, _)| slot)
+    }
+
+    /// All members in order of their slots, including this bot.
+    pub(crate) fn all(&self) -> impl Iterator<Item = (Slot, &Member)> {
+        self.places.iter().enumerate().filter_map(|(index, place)| {
+            let slot = Slot { index: index as u32, generation: place.generation };
+            Some((slot, place.member.as_ref()?))
+        })
+    }
+
+    /// All members but this bot, in order of their slots.
+    pub(crate) fn others(&self) -> impl Iterator<Item = (Slot, &Member)> {
+        self.all().filter(|(slot, _)| *slot != ME)
+    }
+
+    /// Members with an instance in `range`, in order of their instances.
+    pub(crate) fn in_range(&self, range: InstanceRange) -> impl Iterator<Item = Slot> + '_ {
+        self.by_instance.range(range.bounds()).iter().map(|(_, slot)| *slot)
+    }
+
+    /// All names in order.
+    pub(crate) fn by_name(&self) -> impl Iterator<Item = (&NodeName, Slot)> {
+        self.by_name.entries().iter().map(|(name, slot)| (name, *slot))
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.by_name.len()
+    }
+
+    /// The slots of all other members, for loops that change members.
+    pub(crate) fn other_slots(&self) -> Vec<Slot> {
+        self.others().map(|(slot, _)| slot).collect()
+    }
+
+    /// Gossip partners that `fit` accepts. Only partners that this bot reaches are returned, or all
+    /// of them if it reaches none.
+    pub(crate) fn partners(&self, fit: impl Fn(&Member) -> bool) -> Vec<Slot> {
+        let partners = || self.others().filter(|(_, member)| member.is_partner() && fit(member));
+        let reached: Vec<_> = partners()
+            .filter(|(_, member)| member.pair.failing_since().is_none())
+            .map(|(slot, _)| slot)
+            .collect();
+        if reached.is_empty() { partners().map(|(slot, _)| slot).collect() } else { reached }
+    }
+
+    /// How many other members are alive or suspected.
+    pub(crate) fn present(&self) -> usize {
+        self.present
+    }
+
+    /// How many of them are known. Names that other members only report must not stretch the pair
+    /// interval.
+    pub(crate) fn present_known(&self) -> usize {
+        self.present_known
+    }
+
+    /// How many of these take part in gossip.
+    pub(crate) fn present_gossipers(&self) -> usize {
+        self.present_gossipers
+    }
+
+    /// How many other members have not answered this bot in their present incarnation.
+    pub(crate) fn unproven(&self) -> usize {
+        self.unproven
+    }
+
+    /// Finds the member of each entry. `entries` must be in order of instances: one pass over both
+    /// lists replaces a search per entry.
+    pub(crate) fn resolve<'a>(&self, entries: &'a [Entry]) -> Vec<(&'a Entry, Option<Slot>)> {
+        let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
+            return Vec::new();
+        };
+        if entries.len() * 8 < self.by_instance.len() {
+            return entries.iter().map(|entry| (entry, self.of_instance(entry.instance))).collect();
+        }
+        let mut held = self.by_instance.range(first.instance..=last.instance).iter().peekable();
+        let slot_of = |entry: &'a Entry| {
+            while held.next_if(|(instance, _)| *instance < entry.instance).is_some() {}
+            let slot = held
+                .peek()
+                .filter(|(instance, _)| *instance == entry.instance)
+                .map(|(_, slot)| *slot);
+            (entry, slot)
+        };
+        entries.iter().map(slot_of).collect()
+    }
+
+    /// Members with an instance in `range` that are not among `entries`, which are in order of
+    /// instances.
+    pub(crate) fn missing_in(&self, entries: &[Entry], range: InstanceRange) -> Vec<Slot> {
+        let mut listed = entries.iter().map(|entry| entry.instance).peekable();
+        let held = self.by_instance.range(range.bounds()).iter();
+        let missing = held.filter(|(instance, _)| {
+            while listed.next_if(|listed| listed < instance).is_some() {}
+            listed.peek() != Some(instance)
+        });
+        missing.map(|(_, slot)| *slot).collect()
+    }
+}

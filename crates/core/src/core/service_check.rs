@@ -1,0 +1,96 @@
+//! Checks of services outside the mesh.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{Core, Snapshot};
+use crate::context::PartnerRows;
+use crate::limits::EXTERNAL_CHECKS_LISTED_MAX;
+use crate::membership::identity::Record;
+use crate::service_check::result::{
+    CheckId, CheckKind, CheckResult, CheckState, ExternalCheck, entries,
+};
+use crate::service_check::schedule::{CheckReport, PlannedCheck};
+use crate::util::time::Now;
+
+/// The results of one check on all hosts that have it.
+#[derive(Clone, Debug, Default)]
+pub struct CheckedBy {
+    /// The hosts that measured it recently, with their results.
+    pub results: Vec<(Arc<Record>, CheckResult)>,
+    /// The hosts without a recent result. Most of them leave the check to others.
+    pub others: Vec<Arc<Record>>,
+}
+
+impl Snapshot {
+    /// Whether any row has a check that fails. This costs much less than [`Self::checks`].
+    pub fn has_failed_check(&self) -> bool {
+        let rows = self.present().filter_map(|member| member.row.as_ref()).chain(&self.own_row);
+        let mut packed = rows.filter_map(|row| row.packed_checks());
+        packed.any(|(packed, _)| entries(packed).any(|(_, fails, _)| fails))
+    }
+
+    /// All checks of services outside the mesh, with the results of the hosts whose rows arrive.
+    pub fn checks(&self) -> BTreeMap<ExternalCheck, CheckedBy> {
+        let heard = self.present().filter(|member| self.row_state(member).is_heard());
+        let others = heard.filter_map(|member| Some((&member.record, member.row.as_ref()?)));
+        let own = self.own_row.as_ref().map(|row| (&self.me, row));
+        let mut all: BTreeMap<ExternalCheck, CheckedBy> = BTreeMap::new();
+        let mut left: Vec<(CheckId, &Arc<Record>)> = Vec::new();
+        let mut results = Vec::new();
+        for (record, row) in own.into_iter().chain(others) {
+            let Some(checks) = row.checks() else { continue };
+            left.extend(checks.others.into_iter().map(|id| (id, record)));
+            results.extend(checks.results.into_iter().map(|result| (record, result)));
+        }
+        // Each node may have a gateway of its own. If the list is full, working gateways are left out.
+        results.sort_by_key(|(_, result)| {
+            result.check.kind() == CheckKind::Gateway && !result.state.is_failed()
+        });
+        for (record, result) in results {
+            if all.len() >= EXTERNAL_CHECKS_LISTED_MAX && !all.contains_key(&result.check) {
+                continue;
+            }
+            let checked = all.entry(result.check.clone()).or_default();
+            match result.state {
+                CheckState::Unmeasured => checked.others.push(Arc::clone(record)),
+                _ => checked.results.push((Arc::clone(record), result)),
+            }
+        }
+        let names: BTreeMap<CheckId, ExternalCheck> =
+            all.keys().map(|check| (check.id(), check.clone())).collect();
+        for (id, record) in left {
+            if let Some(checked) = names.get(&id).and_then(|check| all.get_mut(check)) {
+                checked.others.push(Arc::clone(record));
+            }
+        }
+        for checked in all.values_mut() {
+            checked.results.sort_by(|(one, _), (other, _)| one.name.cmp(&other.name));
+            checked.others.sort_by(|one, other| one.name.cmp(&other.name));
+        }
+        all
+    }
+}
+
+impl Core {
+    /// Replaces the checks of services outside the mesh. Other bots cannot add any.
+    pub fn handle_planned_checks(&mut self, checks: Vec<PlannedCheck>, now: Now) {
+        self.take_input(None, now);
+        self.external.plan(checks, self.cx.now.time);
+    }
+
+    /// Handles the result of a measurement that [`Output::Check`](crate::Output::Check) ordered.
+    /// `None` if this host could not carry it out.
+    pub fn handle_check(&mut self, check: &ExternalCheck, report: Option<CheckReport>, now: Now) {
+        self.take_input(None, now);
+        self.external.measured(check, report, &mut self.cx);
+    }
+
+    /// Orders the measurements that are due, and publishes the latest results.
+    pub(super) fn look_outside(&mut self, rows: &PartnerRows) {
+        if let Some(to_publish) = self.external.look(rows, &mut self.cx) {
+            let (checks, is_urgent) = (to_publish.checks, to_publish.is_urgent);
+            self.own_row.publish_checks(checks, is_urgent, &mut self.cx);
+        }
+    }
+}

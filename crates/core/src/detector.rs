@@ -1,0 +1,460 @@
+//! Failure detection. When an attempt fails, this bot checks at once whether the cause is the node,
+//! the path to it, or this bot itself.
+//!
+//! [`Checks`] owns the running checks. A check ends with a suspicion, or without a verdict if there
+//! is newer evidence that the node is alive.
+
+pub mod liveness;
+pub(crate) mod local_health;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::context::counters::Refusal;
+use crate::context::member::Member;
+use crate::context::members::{ME, Slot};
+use crate::context::output::{Order, RequestId};
+use crate::context::probes_in_flight::{Lane, Purpose};
+use crate::context::{CallPurpose, Context, Fact, PeerDeadline};
+use crate::detector::liveness::{Change, FailedAttempts, Liveness, Status};
+use crate::gossip::message::{Answer, Request, Response, Suspicion};
+use crate::limits::{
+    CHECK_TIME, CHECKS_MAX, CHECKS_MIN, DEATH_AFTER_SILENCE, FEW_SUSPECTS, FLAP_PAUSE,
+    FLAP_PAUSE_MAX, INDIRECT_PROBE_TIMEOUT, INDIRECT_PROBES, INQUIRERS, INQUIRIES, INQUIRY_PAUSE,
+    NODES_PER_CHECK, REPEAT_DELAY,
+};
+use crate::membership::identity::Instance;
+use crate::row::cell::Failure;
+use crate::util::time::{ActiveTime, Time};
+use crate::util::token_bucket::Bucket;
+
+/// A check of a member that failed to answer: this bot and a few peers probe it again.
+#[derive(Debug)]
+pub(crate) struct Check {
+    /// Identifies this check. Answers to an earlier check of the same member are ignored.
+    number: Order,
+    /// The overdue probe or call that started this check, while nothing else has failed. If it is
+    /// answered after all, the check is dropped.
+    raised_by: Option<Order>,
+    first_failure: Time,
+    /// `first_failure` on the active clock, which stops while this bot's loop does not run.
+    first_failure_active: ActiveTime,
+    /// Every attempt so far was refused.
+    refused: bool,
+    /// Own probes without a result, including those that are not sent yet.
+    probes_open: u8,
+    /// Peers that have not answered yet.
+    indirect_open: u8,
+    /// Own probes that this host could not carry out in time. They are no evidence about the
+    /// member.
+    discarded: u8,
+    /// A peer could not reach the member either, or the member's address refused a probe.
+    confirmed: bool,
+}
+
+/// The open checks, and the rate limit for heartbeat requests to nodes that other bots suspect.
+#[derive(Debug)]
+pub(crate) struct Checks {
+    open: BTreeMap<Slot, Check>,
+    inquiries: Bucket,
+    /// Empty while peers suspect many nodes.
+    suspects: Bucket,
+}
+
+impl Checks {
+    pub(crate) fn new(now: Time) -> Self {
+        Self {
+            open: BTreeMap::new(),
+            inquiries: Bucket::new(INQUIRIES, now),
+            suspects: Bucket::new(FEW_SUSPECTS, now),
+        }
+    }
+
+    /// Handles a failed attempt to reach a member.
+    pub(crate) fn attempt_failed(&mut self, slot: Slot, refused: bool, cx: &mut Context) {
+        self.start(slot, refused, None, cx);
+    }
+
+    /// Handles an overdue probe or call, which was ordered under this number.
+    pub(crate) fn attempt_overdue(&mut self, slot: Slot, order: Order, cx: &mut Context) {
+        if !cx.local_health.is_starved(cx.now.time) {
+            self.start(slot, false, Some(order), cx);
+        }
+    }
+
+    fn start(&mut self, slot: Slot, refused: bool, raised_by: Option<Order>, cx: &mut Context) {
+        let now = cx.now;
+        if let Some(check) = self.open.get_mut(&slot) {
+            check.refused &= refused;
+            check.raised_by = check.raised_by.filter(|order| raised_by == Some(*order));
+            return;
+        }
+        let may_check =
+            |member: &&Member| slot != ME && member.is_partner() && !member.is_spared(now.time);
+        let Some(member) = cx.members.get(slot).filter(may_check) else { return };
+        let is_shared = |attempts: FailedAttempts| {
+            !attempts.is_private || cx.local_health.received_nothing_since(attempts.first_failure)
+        };
+        if member.liveness.status() == Status::Suspect
+            && member.liveness.failed_attempts().is_none_or(is_shared)
+        {
+            return;
+        }
+        // Only our own path to this member is broken, so our failures are no news. Bots that can
+        // reach the member will suspect it if it dies. In a mesh of two there is no other bot.
+        if cx.members.present() >= 2 && member.is_behind_a_broken_path(now) {
+            return;
+        }
+        let present = cx.members.present();
+        if !cx.load.keeps_up()
+            && member.flaps(now.time)
+            && now.time.since(member.checked_at) < (FLAP_PAUSE * present as u32).min(FLAP_PAUSE_MAX)
+        {
+            cx.refuse(Refusal::ChecksFull);
+            return;
+        }
+        let full = self.open.len() >= (present / NODES_PER_CHECK).clamp(CHECKS_MIN, CHECKS_MAX);
+        // Keep a place free for the second probe of every open check, and two for this one. The
+        // probes of a check that ended early hold their places until they time out.
+        if full || cx.probes.free(Lane::Check) < self.open.len() + 2 {
+            cx.refuse(Refusal::ChecksFull);
+            return;
+        }
+        let about = member.record.instance;
+        // If no node answers at all, a few checks are enough to find out that peers do not either.
+        let is_futile = self.open.len() >= CHECKS_MIN && cx.receives_nothing();
+        let peers = if is_futile { Vec::new() } else { self.peers_to_ask(slot, cx) };
+        let number = cx.outbox.number();
+        let indirect_open = peers.len() as u8;
+        let check = Check {
+            number,
+            raised_by,
+            first_failure: now.time,
+            first_failure_active: now.active,
+            refused,
+            probes_open: 2,
+            indirect_open,
+            discarded: 0,
+            confirmed: false,
+        };
+        self.open.insert(slot, check);
+        if let Some(member) = cx.members.get_mut(slot) {
+            member.checked_at = now.time;
+        }
+        cx.order_probe(slot, Purpose::Check(number));
+        cx.deadlines.peers.set(PeerDeadline::Repeat(slot), now.active + REPEAT_DELAY);
+        cx.deadlines.peers.set(PeerDeadline::CheckTimeout(slot), now.active + CHECK_TIME);
+        for peer in peers {
+            if let Some(peer) = cx.members.get(peer).map(|member| Arc::clone(&member.record)) {
+                cx.call(
+                    &peer,
+                    CallPurpose::IndirectProbe { about, check: number, sent_at: now.time },
+                    Request::IndirectProbe(about),
+                    INDIRECT_PROBE_TIMEOUT,
+                );
+            }
+        }
+    }
+
+    fn peers_to_ask(&self, about: Slot, cx: &mut Context) -> Vec<Slot> {
+        let may = |(slot, member): &(Slot, &Member)| {
+            *slot != about
+                && member.is_gossip_partner()
+                && member.liveness.status() == Status::Alive
+                && !self.open.contains_key(slot)
+        };
+        let mut peers: Vec<_> = cx.members.others().filter(may).map(|(slot, _)| slot).collect();
+        let chosen = INDIRECT_PROBES.min(peers.len());
+        for index in 0..chosen {
+            let other = cx.rng.usize(index..peers.len());
+            peers.swap(index, other);
+        }
+        peers.truncate(chosen);
+        peers
+    }
+
+    /// Sends the second own probe of a check.
+    pub(crate) fn repeat(&self, slot: Slot, cx: &mut Context) {
+        if let Some(number) = self.open.get(&slot).map(|check| check.number) {
+            cx.order_probe(slot, Purpose::Check(number));
+        }
+    }
+
+    /// Handles the result of an own probe for the check with this number. `failure` is `None` if
+    /// the probe shows nothing about the member.
+    pub(crate) fn probed(
+        &mut self,
+        slot: Slot,
+        number: Order,
+        failure: Option<Failure>,
+        cx: &mut Context,
+    ) {
+        let Some(check) = self.open.get_mut(&slot).filter(|check| check.number == number) else {
+            return;
+        };
+        check.probes_open = check.probes_open.saturating_sub(1);
+        match failure {
+            Some(kind) => {
+                check.refused &= kind.is_refusal();
+                check.confirmed |= kind.is_refusal();
+                check.raised_by = None;
+            }
+            None => check.discarded += 1,
+        }
+        self.answered_enough(slot, cx);
+    }
+
+    /// Handles the answer of a peer that was asked to probe the member.
+    pub(crate) fn peer_answered(
+        &mut self,
+        about: Instance,
+        number: Order,
+        asked_at: Time,
+        answer: Answer,
+        cx: &mut Context,
+    ) {
+        let Some(slot) = cx.members.of_instance(about) else {
+            return;
+        };
+        let asked = |check: &&mut Check| check.number == number;
+        if answer == Answer::Reached {
+            return cx.reached_since(slot, asked_at);
+        }
+        let Some(check) = self.open.get_mut(&slot).filter(asked) else {
+            return;
+        };
+        check.indirect_open = check.indirect_open.saturating_sub(1);
+        if let Answer::Failed(kind) = answer {
+            check.refused &= kind.is_refusal();
+            check.confirmed = true;
+            check.raised_by = None;
+        }
+        self.answered_enough(slot, cx);
+    }
+
+    /// An overdue probe or call was answered. Drops the check that it started, unless another
+    /// attempt has failed.
+    pub(crate) fn overdue_answered(&mut self, slot: Slot, order: Order, cx: &mut Context) {
+        if self.open.get(&slot).is_some_and(|check| check.raised_by == Some(order)) {
+            self.cancel(slot, cx);
+        }
+    }
+
+    fn answered_enough(&mut self, slot: Slot, cx: &mut Context) {
+        if self
+            .open
+            .get(&slot)
+            .is_some_and(|check| check.probes_open == 0 && check.indirect_open == 0)
+        {
+            self.conclude(slot, cx);
+        }
+    }
+
+    /// Ends a check in which no bot reached the member, and suspects the member. Newer evidence can
+    /// refute the suspicion until its deadline. The suspicion is shared unless our own network may
+    /// be at fault.
+    pub(crate) fn conclude(&mut self, slot: Slot, cx: &mut Context) {
+        let now = cx.now;
+        let Some(check) = self.cancel(slot, cx) else {
+            return;
+        };
+        if check.discarded > 0 {
+            // This host could not probe the member properly. Other bots will check it, and so will
+            // this bot, again.
+            return;
+        }
+        let is_unconfirmed = !check.confirmed && cx.members.present() >= 2;
+        if is_unconfirmed && cx.local_health.was_silent_after(check.first_failure) {
+            // The cause may have been our own network: until some time after the failure, this bot
+            // received nothing. Probe the member again, now that other nodes can be reached.
+            return cx.add(Fact::Unclear(slot));
+        }
+        let nothing_open = check.probes_open == 0 && check.indirect_open == 0;
+        let is_private =
+            is_unconfirmed && cx.local_health.received_nothing_since(check.first_failure);
+        let attempts = FailedAttempts {
+            // If our own loop stalled, the first failure counts as that much later. Other bots then
+            // have as long to refute the suspicion as without the stall.
+            first_failure: now.time.back(now.active.since(check.first_failure_active)),
+            first_failure_active: check.first_failure_active,
+            refused: check.refused && nothing_open,
+            is_private,
+        };
+        cx.suspect(slot, attempts);
+    }
+
+    /// Ends the check of a member without a verdict.
+    pub(crate) fn cancel(&mut self, slot: Slot, cx: &mut Context) -> Option<Check> {
+        cx.deadlines.peers.cancel(PeerDeadline::Repeat(slot));
+        cx.deadlines.peers.cancel(PeerDeadline::CheckTimeout(slot));
+        self.open.remove(&slot)
+    }
+
+    /// Ends the checks of members that are alive according to newer evidence.
+    pub(crate) fn settle(&mut self, cx: &mut Context) {
+        let is_settled = |(slot, check): (&Slot, &Check)| {
+            let evidence_at = cx.members.get(*slot).map(|member| member.liveness.evidence_at());
+            (evidence_at > Some(check.first_failure)).then_some(*slot)
+        };
+        let settled: Vec<_> = self.open.iter().filter_map(is_settled).collect();
+        for slot in settled {
+            self.cancel(slot, cx);
+        }
+    }
+
+    /// Handles a suspicion that a peer sent, either in a push (`pushed`) or with its digest.
+    pub(crate) fn suspicion_reported(
+        &mut self,
+        suspicion: Suspicion,
+        pushed: bool,
+        cx: &mut Context,
+    ) {
+        let now = cx.now;
+        let Some(slot) = cx.members.of_instance(suspicion.instance) else {
+            return;
+        };
+        if slot == ME {
+            return cx.add(Fact::Accused);
+        }
+        if cx.local_health.input_is_stale(now.time) {
+            // The message may have waited while our own loop stalled. Its age is unknown, and newer
+            // evidence may have refuted it. If the suspicion still holds, peers send it again.
+            return;
+        }
+        let attempts = FailedAttempts::shared(now.time.back(suspicion.age), suspicion.refused, now);
+        let change = cx.suspect(slot, attempts);
+        // Our own probes are no evidence for other bots. Only a heartbeat that is newer than the
+        // first failure is.
+        let beat_at = cx.members.get(slot).map(|member| member.liveness.heartbeat().1);
+        match change {
+            Change::Refuted if !pushed => {}
+            Change::Refuted if beat_at > Some(attempts.first_failure) => {
+                refute(slot, suspicion, cx);
+            }
+            Change::Refuted | Change::Suspected => self.inquire(slot, suspicion, cx),
+            _ => {}
+        }
+    }
+
+    /// Requests a heartbeat from a node that another bot suspects, if our own probes of it succeed.
+    /// The node may be alive but out of reach for others. Its heartbeat then refutes the suspicion.
+    fn inquire(&mut self, slot: Slot, suspicion: Suspicion, cx: &mut Context) {
+        if cx.local_health.is_starved(cx.now.time) && !cx.load.keeps_up() {
+            return;
+        }
+        let is_reached = |member: &Member| {
+            member.proven
+                && member.pair.main().latest().is_some()
+                && member.pair.failing_since().is_none()
+        };
+        if cx.members.get(slot).is_some_and(is_reached)
+            && is_first_reaction(slot, cx)
+            && self.is_inquirer(cx)
+            && self.inquiries.take(1.0, cx.now.time)
+        {
+            cx.add(Fact::SuspectedByPeers(slot, suspicion));
+        }
+    }
+
+    /// Whether this bot asks a suspected node this time. Usually about [`INQUIRERS`] random bots do.
+    /// If many nodes are suspected, the mesh may be cut, and only few bots may reach both sides. Then
+    /// every bot asks whose host is not overloaded.
+    fn is_inquirer(&mut self, cx: &mut Context) -> bool {
+        let present = cx.members.present_known();
+        let may_be_cut = !self.suspects.take(1.0, cx.now.time) && cx.load.keeps_up();
+        may_be_cut || present <= INQUIRERS || cx.rng.usize(..present) < INQUIRERS
+    }
+
+    /// Handles a member that gave no evidence for [`SILENCE_MAX`](crate::limits::SILENCE_MAX),
+    /// although no probe of it failed.
+    pub(crate) fn member_is_silent(&mut self, slot: Slot, cx: &mut Context) {
+        if cx.members.get(slot).is_some_and(|member| member.proven) {
+            self.attempt_failed(slot, false, cx);
+        } else {
+            cx.suspect(slot, FailedAttempts::shared(cx.now.time, false, cx.now));
+        }
+    }
+}
+
+/// Reports a suspicion that this bot can refute, if the suspicion could still lead to a death.
+fn refute(slot: Slot, suspicion: Suspicion, cx: &mut Context) {
+    if suspicion.age < DEATH_AFTER_SILENCE * 2 && is_first_reaction(slot, cx) {
+        cx.add(Fact::Refuted(slot));
+    }
+}
+
+/// Whether this bot may react to a suspicion of this member: once per [`INQUIRY_PAUSE`], because
+/// peers may repeat the suspicion.
+fn is_first_reaction(slot: Slot, cx: &mut Context) -> bool {
+    let now = cx.now.time;
+    let member = cx.members.get_mut(slot);
+    let Some(member) = member.filter(|member| now.since(member.inquired_at) > INQUIRY_PAUSE) else {
+        return false;
+    };
+    member.inquired_at = now;
+    true
+}
+
+/// Handles the deadline of a suspicion.
+pub(crate) fn death_due(slot: Slot, cx: &mut Context) {
+    let may_be_at_fault = cx.receives_nothing();
+    let Some(member) = cx.members.get_mut(slot) else {
+        return;
+    };
+    if let Some(attempts) = member.liveness.failed_attempts()
+        && let Some(deadline) = member.liveness.deadline()
+        && may_be_at_fault
+        && !attempts.refused
+    {
+        // This bot receives nothing from any node, so the fault is probably its own. Extend the
+        // deadline once, by the same time again.
+        let extended = deadline + attempts.death_after();
+        if extended > cx.now.active {
+            cx.deadlines.peers.set(PeerDeadline::Death(slot), extended);
+            return;
+        }
+    }
+    if cx.change_life(slot, Liveness::expire) == Change::None
+        && let Some(deadline) = cx.members.get(slot).and_then(|member| member.liveness.deadline())
+    {
+        cx.deadlines.peers.set(PeerDeadline::Death(slot), deadline);
+    }
+}
+
+/// Handles a failed probe that was ordered at `ordered_at`. If this bot had contact with other
+/// nodes before and after it, the fault is not its own, and it may share a death that it kept
+/// private.
+pub(crate) fn confirm_death(slot: Slot, ordered_at: Time, cx: &mut Context) {
+    if cx.local_health.received_around(ordered_at)
+        && let Some(member) = cx.members.get_mut(slot)
+        && member.liveness.confirm()
+    {
+        member.changed_at = cx.now.time;
+    }
+}
+
+/// Probes a node for a peer that failed to reach it.
+pub(crate) fn probe_for_peer(id: RequestId, about: Instance, cx: &mut Context) {
+    let answer = match cx.members.of_instance(about) {
+        Some(ME) => Answer::Reached,
+        Some(slot) if may_probe_for_peers(slot, cx) => {
+            let ordered = cx.order_probe(slot, Purpose::IndirectProbe(id));
+            let timeout = cx.config.probe_timeout;
+            let wait = cx.members.get(slot).map(|member| member.pair.check_after(timeout));
+            if let (Some(probe), Some(wait)) = (ordered, wait) {
+                cx.deadlines.peers.set(PeerDeadline::SlowProbe(probe), cx.now.active + wait);
+            }
+            return;
+        }
+        _ => {
+            cx.refuse(Refusal::IndirectProbesFull);
+            Answer::Unknown
+        }
+    };
+    cx.reply(id, Response::IndirectProbe(answer));
+}
+
+fn may_probe_for_peers(slot: Slot, cx: &mut Context) -> bool {
+    cx.members.get(slot).is_some_and(|member| member.proven)
+        && cx.probes.admit(Lane::IndirectProbe, cx.now.time).is_ok()
+}

@@ -1,0 +1,251 @@
+//! The usual latency of a pair: a median over ten minutes, which ignores slow periods. The source
+//! computes it and publishes it with its row. So all bots agree on it, and a restarted bot at once
+//! knows the usual latencies of all other nodes.
+
+use std::time::Duration;
+
+use crate::measure::loss_direction::Delay;
+use crate::row::cell::{PackError, Reader, put_varint};
+use crate::row::latency_code::LatencyCode;
+
+/// Number of attempts of which the median is taken. A host that stalls for a moment spoils only one
+/// or two of them.
+const WINDOW: usize = 5;
+/// Number of medians that are kept. The usual latency is the median of them.
+const KEPT: usize = 40;
+/// Number of medians after which the usual latency is known. That takes 45 s if pairs are measured
+/// every 3 s. A median that was measured during a fault does not count.
+const KNOWN_FROM: u8 = 3;
+/// Number of slow medians after which the usual latency is learned from the start. That takes two
+/// hours if pairs are measured every 3 s. Until then slow medians are ignored.
+const SLOW_MAX: u16 = 480;
+/// One median that is not slow cancels this many slow ones.
+const FAST_MEDIAN: u16 = 8;
+/// A pair is slow if it takes more than this many times its usual latency, and at least
+/// [`SLOW_MIN`] more.
+const SLOW_TIMES: f64 = 1.5;
+/// Smaller differences are noise of the hosts.
+const SLOW_MIN: Duration = Duration::from_millis(5);
+/// How much a slow attempt raises, and a fast one lowers, the suspicion that a pair is slow, in
+/// tenths of a nat (the natural unit of information). On a slow pair nine of ten attempts are slow.
+/// On any other pair one of twenty is slow by chance. Successive attempts are correlated, so each
+/// counts half.
+const SLOW: u8 = 15;
+const FAST: u8 = 11;
+/// Upper limit of the suspicion. More would add no certainty, and would take longer to decay.
+const SUSPICION_MAX: u8 = 240;
+
+/// Whether a latency is slow compared to the usual one.
+pub fn is_slow(now: LatencyCode, usual: LatencyCode) -> bool {
+    now > usual && {
+        let (now, usual) = (now.decode(), usual.decode());
+        now > usual.mul_f64(SLOW_TIMES) && now.saturating_sub(usual) > SLOW_MIN
+    }
+}
+
+/// The usual latency of one pair, and the evidence that the pair is slower now.
+#[derive(Clone, Debug)]
+pub(crate) struct Usual {
+    window: [u16; WINDOW],
+    filled: u8,
+    medians: [u16; KEPT],
+    /// The number of medians in use, and the place of the next one.
+    kept: u8,
+    next: u8,
+    usual: Option<LatencyCode>,
+    /// The number of slow medians, reduced by those that were not slow.
+    slow: u16,
+    suspicion: u8,
+}
+
+impl Default for Usual {
+    fn default() -> Self {
+        Self {
+            window: [0; WINDOW],
+            filled: 0,
+            medians: [0; KEPT],
+            kept: 0,
+            next: 0,
+            usual: None,
+            slow: 0,
+            suspicion: 0,
+        }
+    }
+}
+
+fn median(codes: &mut [u16]) -> u16 {
+    codes.sort_unstable();
+    codes.get(codes.len() / 2).copied().unwrap_or_default()
+}
+
+impl Usual {
+    /// Adds an answered attempt in which no packet was lost.
+    pub(crate) fn measured(&mut self, total: Duration) {
+        let total = LatencyCode::encode(total);
+        if let Some(usual) = self.usual {
+            // A running sum of evidence that never falls below zero (CUSUM, Page 1954). Noise
+            // cancels out, a change adds up. A high sum decays faster, because the slow period may
+            // be over.
+            self.suspicion = if is_slow(total, usual) {
+                self.suspicion.saturating_add(SLOW).min(SUSPICION_MAX)
+            } else {
+                self.suspicion.saturating_sub(FAST.max(self.suspicion / 4))
+            };
+        }
+        self.window[usize::from(self.filled)] = total.get();
+        self.filled += 1;
+        if usize::from(self.filled) == WINDOW {
+            self.filled = 0;
+            let mut window = self.window;
+            self.take(median(&mut window));
+        }
+    }
+
+    fn take(&mut self, median_now: u16) {
+        let now = LatencyCode::from_raw(median_now);
+        if now.zip(self.usual).is_some_and(|(now, usual)| is_slow(now, usual)) {
+            self.slow += 1;
+            if self.slow >= SLOW_MAX {
+                *self = Self::default();
+            }
+            return;
+        }
+        self.slow = self.slow.saturating_sub(FAST_MEDIAN);
+        self.medians[usize::from(self.next)] = median_now;
+        self.next = (self.next + 1) % KEPT as u8;
+        self.kept = (self.kept + 1).min(KEPT as u8);
+        if self.kept >= KNOWN_FROM {
+            let mut medians = self.medians;
+            self.usual = LatencyCode::from_raw(median(&mut medians[..usize::from(self.kept)]));
+        }
+    }
+
+    /// Whether the usual latency is known.
+    pub(crate) fn is_known(&self) -> bool {
+        self.usual.is_some()
+    }
+
+    /// The usual latency.
+    pub(crate) fn latency(&self) -> Option<LatencyCode> {
+        self.usual
+    }
+
+    /// Continues with the usual latency from before a restart of this bot, unless a new one is known
+    /// already.
+    pub(crate) fn resume(&mut self, usual: LatencyCode) {
+        if self.usual.is_none() {
+            *self =
+                Self { kept: KNOWN_FROM, next: KNOWN_FROM, usual: Some(usual), ..Self::default() };
+            self.medians[..usize::from(KNOWN_FROM)].fill(usual.get());
+        }
+    }
+
+    /// The suspicion and the usual latency to publish. `None` while there is no evidence that the
+    /// pair is slow.
+    pub(crate) fn slower(&self) -> Option<(u8, LatencyCode)> {
+        self.usual.filter(|_| self.suspicion > 0).map(|usual| (self.suspicion, usual))
+    }
+}
+
+/// A pair that may be slower than usual, as its source publishes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Slower {
+    /// The position of the target in the roster.
+    pub place: u32,
+    /// The evidence that it is slower, in tenths of a nat.
+    pub suspicion: u8,
+    /// The usual total latency.
+    pub usual: LatencyCode,
+    /// How much longer each way takes. `None` if the direction is not clear.
+    pub delay: Option<Delay>,
+}
+
+/// Marks a packed usual latency that a delay follows. No latency code has this bit.
+const HAS_DELAY: u16 = 1 << 15;
+
+impl Slower {
+    /// Packs pairs in the order of their places.
+    pub(crate) fn pack(pairs: &[Self]) -> Box<[u8]> {
+        let (mut packed, mut next) = (Vec::new(), 0);
+        for pair in pairs {
+            put_varint(&mut packed, u64::from(pair.place - next));
+            packed.push(pair.suspicion);
+            let mark = if pair.delay.is_some() { HAS_DELAY } else { 0 };
+            packed.extend((pair.usual.get() | mark).to_le_bytes());
+            if let Some(delay) = pair.delay {
+                put_varint(&mut packed, delay.to_target_micros.into());
+                put_varint(&mut packed, delay.to_source_micros.into());
+            }
+            next = pair.place + 1;
+        }
+        packed.into()
+    }
+
+    /// Reads the packed form. Fails if a place is not below `places`.
+    pub(crate) fn unpack(packed: &[u8], places: usize) -> Result<Vec<Self>, PackError> {
+        let (mut reader, mut pairs, mut next) = (Reader(packed), Vec::new(), 0_u64);
+        while !reader.0.is_empty() {
+            let place = next.checked_add(reader.varint()?).ok_or(PackError::Range)?;
+            if place >= places as u64 {
+                return Err(PackError::Range);
+            }
+            next = place + 1;
+            let suspicion = reader.byte()?;
+            let marked = reader.u16()?;
+            let usual = LatencyCode::from_raw(marked & !HAS_DELAY).ok_or(PackError::Range)?;
+            let mut micros = || u32::try_from(reader.varint()?).map_err(|_| PackError::Range);
+            let delay = match marked & HAS_DELAY {
+                0 => None,
+                _ => Some(Delay { to_target_micros: micros()?, to_source_micros: micros()? }),
+            };
+            pairs.push(Self { place: place as u32, suspicion, usual, delay });
+        }
+        Ok(pairs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    fn measure(usual: &mut Usual, millis: u64, minutes: u64) {
+        // Each pair is measured every 3 s.
+        (0..minutes * 20).for_each(|_| usual.measured(Duration::from_millis(millis)));
+    }
+
+    fn known(usual: &Usual) -> Option<u128> {
+        usual.usual.map(|code| (code.decode().as_micros() + 500) / 1000)
+    }
+
+    #[test]
+    fn the_usual_latency_is_known_within_a_minute_and_ignores_slow_periods() {
+        let mut pair = Usual::default();
+        pair.measured(Duration::from_millis(2));
+        assert!(!pair.is_known());
+        measure(&mut pair, 2, 1);
+        assert_eq!((known(&pair), pair.slower()), (Some(2), None));
+        measure(&mut pair, 80, 60);
+        assert_eq!((known(&pair), pair.slower().unwrap().0), (Some(2), SUSPICION_MAX));
+        measure(&mut pair, 2, 1);
+        assert_eq!((known(&pair), pair.slower()), (Some(2), None));
+        // A new latency that persists becomes the usual one after some hours.
+        measure(&mut pair, 80, 3 * 60);
+        assert_eq!((known(&pair), pair.slower()), (Some(80), None));
+    }
+
+    #[test]
+    fn pairs_travel_as_they_are_and_what_is_cut_or_beyond_the_roster_is_refused() {
+        let usual = LatencyCode::encode(Duration::from_millis(2));
+        let pair = |place| Slower { place, suspicion: place as u8 + 1, usual, delay: None };
+        let delay = Some(Delay { to_target_micros: 10_000, to_source_micros: 0 });
+        let delayed = |place| Slower { delay, ..pair(place) };
+        assert_eq!([pair(0), delayed(0)].map(|pair| Slower::pack(&[pair]).len()), [4, 7]);
+        let pairs = [pair(0), delayed(1), pair(2), delayed(200)];
+        let packed = Slower::pack(&pairs);
+        assert_eq!(Slower::unpack(&packed, 201), Ok(pairs.to_vec()));
+        assert_eq!(Slower::unpack(&packed, 200), Err(PackError::Range));
+        assert_eq!(Slower::unpack(&packed[..packed.len() - 1], 201), Err(PackError::Short));
+        assert_eq!(Slower::unpack(&[], 201), Ok(Vec::new()));
+    }
+}

@@ -1,0 +1,242 @@
+//! Finds the direction in which a slow pair takes longer than usual.
+//!
+//! The answer to a probe contains the arrival time of the request, by the clock of the target. The
+//! clocks of two hosts differ and drift, so only a change between two probes has a direction: if
+//! the round trip grows by 10 ms and the request arrives 10 ms later, the way to the target takes
+//! longer. Drift makes each such step inexact, so the result is a range. A wide range names no
+//! direction. A delay that grows as slowly as clocks drift therefore never has one.
+//!
+//! All rules assume that one way does not become faster while the other one becomes slower. That
+//! looks the same as a clock that was changed, and makes the direction unknown.
+
+use std::time::Duration;
+
+use crate::measure::baseline::{Usual, is_slow};
+use crate::measure::loss_direction::Delay;
+use crate::measure::series::Timing;
+use crate::row::latency_code::LatencyCode;
+use crate::util::time::Time;
+
+/// The largest drift between two clocks, in parts per million. Each quartz may be wrong by 100.
+const DRIFT_MAX_PPM: i64 = 250;
+/// A direction is clear if at most one in this many parts of the delay could belong to either way.
+const UNCLEAR_PARTS: i64 = 4;
+/// A way with at most one in this many parts of the delay counts as unchanged. A clear range cannot
+/// tell so little from nothing.
+const UNCHANGED_PARTS: i64 = 6;
+/// Two delays are on the same level if they differ by at most one in this many parts.
+const LEVEL_PARTS: i64 = 8;
+/// After this many probes in a row on another level, the delay has changed. Fewer are outliers.
+const OFF_LEVEL_MAX: u8 = 4;
+/// After this many changes of its level, a delay must still be on the ways where it began. If a clock
+/// drifts too fast, each change moves a part of the delay to the wrong way.
+const CHANGES_MAX: u8 = 3;
+/// One in this many parts of a delay may vary without a change of the path.
+const NOISE_PARTS: i64 = 16;
+/// Probes over which the jitter is smoothed.
+const JITTER_OVER: i64 = 8;
+/// A probe has up to four round trips. If its total grew by more than this many times the delay of
+/// its request, a host is slow and not the network.
+const ROUND_TRIPS_MAX: i64 = 5;
+
+/// The microseconds that a time is known to lie between.
+#[derive(Clone, Copy, Debug)]
+struct Range {
+    low: i64,
+    high: i64,
+}
+
+impl Range {
+    /// The possible changes of one way, if the round trip changed by `change`.
+    fn part_of(change: i64) -> Self {
+        Self { low: change.min(0), high: change.max(0) }
+    }
+
+    fn plus(self, other: Self) -> Self {
+        Self { low: self.low + other.low, high: self.high + other.high }
+    }
+
+    /// The part within `bounds`. `None` if the two are more than `noise` apart.
+    fn within(self, bounds: Self, noise: i64) -> Option<Self> {
+        let is_near = self.low <= bounds.high + noise && self.high >= bounds.low - noise;
+        let [low, high] = [self.low, self.high].map(|end| end.clamp(bounds.low, bounds.high));
+        is_near.then_some(Self { low, high })
+    }
+}
+
+/// How the delay of one probe divides between the two ways.
+#[derive(Clone, Copy, Debug)]
+struct Split {
+    /// Microseconds by which the round trip was longer than usual.
+    both: i64,
+    /// The part of them on the way to the target.
+    to_target: Range,
+}
+
+impl Split {
+    fn unknown(both: i64) -> Self {
+        Self { both, to_target: Range::part_of(both) }
+    }
+
+    fn is_clear(self, noise: i64) -> bool {
+        (self.to_target.high - self.to_target.low + noise) * UNCLEAR_PARTS < self.both
+    }
+
+    fn delay(self) -> Option<Delay> {
+        let to_target = match i64::midpoint(self.to_target.low, self.to_target.high) {
+            part if part * UNCHANGED_PARTS <= self.both => 0,
+            part if (self.both - part) * UNCHANGED_PARTS <= self.both => self.both,
+            part => part,
+        };
+        Some(Delay {
+            to_target_micros: to_target.try_into().ok()?,
+            to_source_micros: (self.both - to_target).try_into().ok()?,
+        })
+    }
+}
+
+/// A probe in which no packet was lost.
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    at: Time,
+    round_trip: i64,
+    /// As in [`BothEnds`](crate::BothEnds).
+    transit_micros: u32,
+}
+
+/// A clear split that later probes are compared with. While the round trip stays on its level, the
+/// split stays the same. So the errors of the steps do not add up, however long the delay lasts.
+#[derive(Clone, Copy, Debug)]
+struct Level {
+    split: Split,
+    /// Probes in a row with another delay.
+    off: u8,
+    /// The delay of the first level, and how often the level has changed since.
+    first: Delay,
+    changes: u8,
+}
+
+impl Level {
+    /// The level after another probe.
+    fn after(self, split: Split) -> Self {
+        if (split.both - self.split.both).abs() * LEVEL_PARTS <= self.split.both {
+            Self { off: 0, ..self }
+        } else if self.off + 1 < OFF_LEVEL_MAX {
+            Self { off: self.off + 1, ..self }
+        } else {
+            Self { split, off: 0, changes: self.changes.saturating_add(1), ..self }
+        }
+    }
+}
+
+/// A probe, and what is known about its delay.
+#[derive(Clone, Copy, Debug)]
+struct Point {
+    sample: Sample,
+    split: Split,
+    /// `None` if the split is not clear.
+    level: Option<Level>,
+}
+
+impl Point {
+    /// Derives the split of a later probe whose delay is `both`. `None` if it is not clear, or if
+    /// the times contradict each other.
+    fn next(&self, sample: Sample, both: i64, jitter: i64) -> Option<Self> {
+        let drift = micros(sample.at.since(self.sample.at)) * DRIFT_MAX_PPM / 1_000_000;
+        // After a long pause, drift could hide that the delay has moved to the other way.
+        if drift * UNCLEAR_PARTS >= both {
+            return None;
+        }
+        let noise = 2 * jitter + both.max(self.split.both) / NOISE_PARTS;
+        let later = sample.transit_micros.wrapping_sub(self.sample.transit_micros).cast_signed();
+        let later = Range { low: i64::from(later) - drift, high: i64::from(later) + drift };
+        let longer = sample.round_trip - self.sample.round_trip;
+        let change = later.within(Range::part_of(longer), noise)?;
+        // If the usual round trip has changed, the direction of that change is not known.
+        let rebased = Range::part_of(both - self.split.both - longer);
+        let mut to_target = self.split.to_target.plus(change).plus(rebased);
+        if let Some(Level { split, .. }) = self.level {
+            let bounds = split.to_target.plus(Range::part_of(both - split.both));
+            to_target = to_target.within(bounds, noise)?;
+        }
+        let split = Split { both, to_target: to_target.within(Range::part_of(both), noise)? };
+        let delay = split.delay().filter(|_| split.is_clear(jitter))?;
+        let first = Level { split, off: 0, first: delay, changes: 0 };
+        let level = self.level.map_or(first, |level| level.after(split));
+        let is_credible = level.changes <= CHANGES_MAX || level.first.has_same_ways(delay);
+        is_credible.then_some(Self { sample, split, level: Some(level) })
+    }
+}
+
+/// Follows the delay of both ways of one pair.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DelayTracker {
+    /// The usual round trip of a request. It is learned while the pair is not slow.
+    usual: Usual,
+    /// Smoothed difference between successive round trips while the pair is not slow, in
+    /// microseconds.
+    jitter: i64,
+    /// The latest two probes, the newer one first. The older one helps if the newer one is an
+    /// outlier.
+    recent: [Option<Point>; 2],
+    /// The delay of the previous probe.
+    latest: Option<Delay>,
+    /// The latest delay that two probes in a row found on the same ways.
+    confirmed: Option<Delay>,
+}
+
+fn micros(time: Duration) -> i64 {
+    u32::try_from(time.as_micros()).unwrap_or(u32::MAX).into()
+}
+
+impl DelayTracker {
+    /// `None` while the pair is not slow, or the direction is not clear.
+    pub(crate) fn delay(&self) -> Option<Delay> {
+        self.confirmed
+    }
+
+    /// Adds an answered probe with small packets that began `at`.
+    pub(crate) fn measured(&mut self, timing: &Timing, at: Time, usual_total: Option<LatencyCode>) {
+        let (Some(ends), Some(request)) = (timing.both_ends, timing.request) else {
+            (self.latest, self.confirmed) = (None, None);
+            return;
+        };
+        if timing.has_retransmissions() || ends.peer_retransmissions > 0 {
+            return;
+        }
+        let sample =
+            Sample { at, round_trip: micros(request), transit_micros: ends.transit_micros };
+        let total = timing.total();
+        let slower_by = usual_total
+            .filter(|usual| is_slow(LatencyCode::encode(total), *usual))
+            .map(|usual| micros(total.saturating_sub(usual.decode())));
+        if slower_by.is_none() {
+            self.usual.measured(request);
+            if let Some(previous) = self.recent[0].filter(|_| self.latest.is_none()) {
+                let difference = (sample.round_trip - previous.sample.round_trip).abs();
+                self.jitter += (difference - self.jitter) / JITTER_OVER;
+            }
+        }
+        let delay = self
+            .follow(sample)
+            .filter(|split| slower_by.is_some_and(|total| total <= split.both * ROUND_TRIPS_MAX))
+            .and_then(Split::delay);
+        if delay.is_none_or(|now| self.latest.is_some_and(|before| before.has_same_ways(now))) {
+            self.confirmed = delay;
+        }
+        self.latest = delay;
+    }
+
+    /// Returns the split of a probe, if it is clear.
+    fn follow(&mut self, sample: Sample) -> Option<Split> {
+        let usual = self.usual.latency().map(|usual| micros(usual.decode()));
+        let both = usual.map_or(0, |usual| sample.round_trip - usual);
+        let clear =
+            self.recent.iter().flatten().find_map(|point| point.next(sample, both, self.jitter));
+        // An unclear range is not kept, because a clock that drifts too fast could narrow it step
+        // by step.
+        let point = clear.unwrap_or(Point { sample, split: Split::unknown(both), level: None });
+        self.recent = [Some(point), self.recent[0]];
+        clear.map(|point| point.split)
+    }
+}

@@ -1,0 +1,55 @@
+//! Decides when probes use large packets: rarely while they arrive, at once after a hint, and often
+//! while they are lost.
+
+use crate::context::output::Packets;
+use crate::limits::{LARGE_EVERY, LARGE_EVERY_LOST};
+use crate::measure::pair::Pair;
+use crate::util::time::Time;
+
+/// The schedule of large packets for one pair.
+#[derive(Debug, Default)]
+pub(crate) struct LargeTurns {
+    /// Turns since the start.
+    turn: u32,
+    /// When large packets were last tried.
+    tried_at: Time,
+    /// Whether an operation other than a probe hung, possibly because large packets are lost.
+    is_hinted: bool,
+}
+
+impl LargeTurns {
+    /// The packets of the next scheduled probe. `spread` differs between pairs, so that they do not
+    /// all try large packets at the same time. Large packets are also due if they were last tried
+    /// before `round`.
+    pub(crate) fn next(&mut self, pair: &Pair, spread: u64, round: Time, now: Time) -> Packets {
+        self.turn = self.turn.wrapping_add(1);
+        let is_every =
+            |turns: u32| spread.wrapping_add(self.turn.into()).is_multiple_of(turns.into());
+        let is_due = if pair.loses_large() {
+            is_every(LARGE_EVERY_LOST)
+        } else {
+            is_every(LARGE_EVERY) || self.is_hinted || self.tried_at < round
+        };
+        if !is_due {
+            return Self::between(pair);
+        }
+        (self.tried_at, self.is_hinted) = (now, false);
+        if pair.loses_large() { Packets::Again } else { Packets::Full }
+    }
+
+    /// The packets of a probe outside the schedule.
+    pub(crate) fn between(pair: &Pair) -> Packets {
+        match (pair.loses_large(), pair.hangs()) {
+            (true, _) => Packets::Small,
+            // The node accepted the connection and then did not answer. With TLS, the cause may be
+            // that the large packets of the handshake are lost.
+            (false, true) => Packets::Full,
+            (false, false) => Packets::Usual,
+        }
+    }
+
+    /// Records that an operation with this node hung that may have needed large packets.
+    pub(crate) fn hint(&mut self) {
+        self.is_hinted = true;
+    }
+}

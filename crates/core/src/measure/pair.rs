@@ -1,0 +1,344 @@
+//! A pair: the measurements of one other node by this bot.
+
+use std::time::Duration;
+
+use crate::context::output::Packets;
+use crate::limits::CHECK_AFTER;
+use crate::measure::baseline::Usual;
+use crate::measure::delay_direction::DelayTracker;
+use crate::measure::loss_direction::{Delay, Lost, UsualTransit};
+use crate::measure::series::{Attempt, KernelTiming, ProbeKind, Series, Timing};
+use crate::row::cell::{Cell, Failure, State};
+use crate::row::latency_code::LatencyCode;
+use crate::row::section::failure_detail::Note;
+use crate::util::time::{Moment, Now, Time, Wall};
+
+/// The measurements of one other node by this bot.
+#[derive(Clone, Debug, Default)]
+pub struct Pair {
+    main: Series,
+    /// The longest recent total of the main series. It decays by a sixteenth with every success.
+    usual_max: Duration,
+    /// The latest total of the main series without lost packets. A total with lost packets contains
+    /// the retransmission timeouts of the kernel, and does not show the latency of the path.
+    pace: Option<Duration>,
+    /// The usual latency of the main kind.
+    usual: Usual,
+    /// Since when attempts of the main kind have failed, and how many did. `None` while the latest
+    /// one was answered.
+    failing: Option<(Time, u32)>,
+    /// Send time of the latest answered probe, even if its result was not recorded.
+    answered_at: Time,
+    /// The detail of the latest failure of the main kind.
+    note: Option<Note>,
+    /// `None` while large packets arrive, as far as they were tried.
+    large_lost: Option<LargeLost>,
+    /// Finds the direction of lost packets.
+    transit: UsualTransit,
+    /// Lost packets whose direction is known, since the start and since the latest frame.
+    lost: Lost,
+    lost_lately: Lost,
+    /// Finds the direction in which the pair is slow.
+    delay: DelayTracker,
+}
+
+/// The state while small packets reach a node and large ones are lost.
+#[derive(Clone, Copy, Debug)]
+struct LargeLost {
+    /// When the first large one was lost.
+    since: Time,
+    /// The size of the largest packets that arrive, once it is known.
+    bytes_max: Option<u16>,
+}
+
+/// Details of a pair since its source started. Only the source has them: they are too large to
+/// publish for every pair, so it sends them on request.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Detail {
+    /// The latest attempt with its phases. `None` if it failed, or before the first one.
+    pub latest: Option<Timing>,
+    /// How long attempts have failed without a success. `None` while the latest one was answered.
+    pub failing_for: Option<Duration>,
+    /// When an attempt last succeeded, by the source's clock.
+    pub last_success: Option<Wall>,
+    /// Successful attempts.
+    pub successes: u64,
+    /// Failed attempts, by the code of their kind.
+    pub failures: [u64; Failure::ALL.len()],
+    /// Segments that the kernel sent under the successful attempts.
+    pub segments: u64,
+    /// Segments that the kernel retransmitted.
+    pub retransmissions: u64,
+    /// Lost packets whose direction is known.
+    pub lost: Lost,
+}
+
+/// How urgently peers need to learn the result of an attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Urgency {
+    /// The pair changed between success and failure or to another kind of failure, or its first
+    /// attempt failed.
+    State,
+    /// The first attempt was answered.
+    First,
+    /// The detail of a failure changed.
+    Detail,
+    /// The latency jumped.
+    Jump,
+    /// The result can wait for the next regular publication.
+    None,
+}
+
+/// The result of a probe of the main kind, and the packets that it used.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Probe {
+    pub(crate) attempt: Attempt,
+    pub(crate) note: Option<Note>,
+    pub(crate) packets: Packets,
+}
+
+/// A jump halves or doubles the latency, and changes it by more than this. Smaller changes are
+/// noise of the hosts.
+const JUMP_MIN: Duration = Duration::from_millis(5);
+
+impl Pair {
+    /// Creates a pair from attempts of the main kind, each with the moment at which it began and
+    /// ended. For tests of code that displays pairs.
+    pub fn measured(attempts: impl IntoIterator<Item = (Attempt, Now)>) -> Self {
+        let mut pair = Self::default();
+        for (attempt, now) in attempts {
+            let moment = Moment { time: now.time, wall: now.wall, ..Moment::default() };
+            let probe = Probe { attempt, note: None, packets: Packets::Usual };
+            pair.record(probe, now.time, now.time, moment);
+        }
+        pair
+    }
+
+    /// The results of the main kind of probe.
+    pub fn main(&self) -> &Series {
+        &self.main
+    }
+
+    /// The results of this kind of probe. `None` if this release does not measure it.
+    pub fn series(&self, kind: ProbeKind) -> Option<&Series> {
+        (kind == ProbeKind::MAIN).then_some(&self.main)
+    }
+
+    /// Details of the main kind that are not published.
+    pub fn detail(&self, now: Time) -> Detail {
+        let Series { last_success, successes, failures, segments, retransmissions, .. } = self.main;
+        let latest = self.main.latest().and_then(|(attempt, _)| match attempt {
+            Attempt::Ok(timing) => Some(timing),
+            Attempt::Failed(_) => None,
+        });
+        let large_lost = self.large_lost.map(|lost| lost.since);
+        let failing_for = self.failing_since().or(large_lost).map(|since| now.since(since));
+        let lost = self.lost;
+        Detail {
+            latest,
+            failing_for,
+            last_success,
+            successes,
+            failures,
+            segments,
+            retransmissions,
+            lost,
+        }
+    }
+
+    /// The latest attempt of the main kind as it is published, with the time it began. While large
+    /// packets are lost, the pair counts as failed, even if small packets are answered.
+    pub fn latest(&self) -> Option<(Attempt, Wall)> {
+        let (attempt, wall) = self.main.latest()?;
+        let is_answered = matches!(attempt, Attempt::Ok(_));
+        let is_lost = is_answered && self.large_lost.is_some();
+        Some((if is_lost { Attempt::Failed(Failure::Timeout) } else { attempt }, wall))
+    }
+
+    /// The detail of the failure of [`latest`](Self::latest).
+    pub fn note(&self) -> Option<Note> {
+        match self.main.latest()?.0 {
+            Attempt::Ok(_) => self.large_lost.map(|lost| Note::LargeLost(lost.bytes_max)),
+            Attempt::Failed(_) => self.note,
+        }
+    }
+
+    /// Whether large packets are known to be lost.
+    pub(crate) fn loses_large(&self) -> bool {
+        self.large_lost.is_some()
+    }
+
+    /// Whether the latest attempt got a connection but no answer.
+    pub(crate) fn hangs(&self) -> bool {
+        self.note() == Some(Note::Accepted)
+    }
+
+    /// Stores the size of the largest packet that arrives. Returns whether it changed.
+    pub(crate) fn found_largest(&mut self, bytes_max: u16) -> bool {
+        let Some(lost) = &mut self.large_lost else { return false };
+        lost.bytes_max.replace(bytes_max) != Some(bytes_max)
+    }
+
+    /// The cell to publish. Its age is relative to `label`, the time of publication.
+    pub(crate) fn cell(&self, label: Time) -> Cell {
+        let cell = self.main.cell(label);
+        let is_lost = self.large_lost.is_some() && matches!(cell.state, State::Ok { .. });
+        if is_lost { Cell { state: State::Failed(Failure::Timeout), ..cell } } else { cell }
+    }
+
+    /// The usual latency of the main kind.
+    pub(crate) fn usual(&self) -> &Usual {
+        &self.usual
+    }
+
+    /// Continues with the usual latency from before a restart of this bot.
+    pub(crate) fn resume_usual(&mut self, usual: LatencyCode) {
+        self.usual.resume(usual);
+    }
+
+    /// Call this when the address of the node changed. The usual latencies of the old address are
+    /// then dropped.
+    pub(crate) fn moved(&mut self) {
+        (self.usual, self.transit, self.delay) = Default::default();
+    }
+
+    /// How much longer than usual each way takes. `None` while the pair is not slow, while it
+    /// fails, and if the direction is not clear.
+    pub fn delay(&self) -> Option<Delay> {
+        self.delay.delay().filter(|_| matches!(self.latest(), Some((Attempt::Ok(_), _))))
+    }
+
+    /// Lost packets whose direction is known, since the start.
+    pub fn lost(&self) -> Lost {
+        self.lost
+    }
+
+    /// Lost packets whose direction is known, since the latest frame.
+    pub fn lost_lately(&self) -> Lost {
+        self.lost_lately
+    }
+
+    /// Whether packets were lost since the latest frame.
+    pub(crate) fn has_lost(&self) -> bool {
+        self.main.sent_again() > 0 || !self.lost_lately.is_none()
+    }
+
+    /// Resets the counters of lost packets after their values were published.
+    pub(crate) fn reset_lost(&mut self) {
+        self.main.reset_retransmissions();
+        self.lost_lately = Lost::default();
+    }
+
+    /// Records an attempt of the main kind and returns what changed. `begun` is `ordered_at` plus
+    /// the time for which our own loop has stalled since.
+    pub(crate) fn record(
+        &mut self,
+        Probe { attempt, note, packets }: Probe,
+        ordered_at: Time,
+        begun: Time,
+        now: Moment,
+    ) -> Urgency {
+        let before = (self.latest().map(|(attempt, _)| attempt), self.note());
+        let is_jump = self.is_jump(&attempt);
+        let usual = self.usual.latency();
+        self.note = note;
+        if packets.are_large() && matches!(attempt, Attempt::Ok(_)) {
+            let lost = self.large_lost.unwrap_or(LargeLost { since: begun, bytes_max: None });
+            self.large_lost = note.is_some_and(Note::is_large_lost).then_some(lost);
+        }
+        match attempt {
+            Attempt::Ok(timing) => {
+                self.usual_max = timing.total().max(self.usual_max - self.usual_max / 16);
+                if !timing.has_retransmissions() {
+                    self.pace = Some(timing.total());
+                    self.usual.measured(timing.total());
+                }
+            }
+            Attempt::Failed(_) => {
+                let (_, count) = self.failing.get_or_insert((begun.max(self.answered_at), 0));
+                *count = count.saturating_add(1);
+            }
+        }
+        if let Attempt::Ok(timing) = &attempt
+            && !packets.are_large()
+        {
+            let lost = self.transit.locate(timing);
+            self.lost += lost;
+            self.lost_lately += lost;
+            self.delay.measured(timing, ordered_at, usual);
+        }
+        // The pair was slow for so long that its usual latency is learned again.
+        if usual.is_some() && !self.usual.is_known() {
+            self.delay = DelayTracker::default();
+        }
+        // If a path now only carries smaller packets, the kernel detects this by losing a few. Such
+        // a loss is not a fault, so it is not counted.
+        let uncounted = |kernel: KernelTiming| KernelTiming { retransmissions: 0, ..kernel };
+        let counted = match attempt {
+            Attempt::Ok(timing) if packets.are_large() => {
+                Attempt::Ok(Timing { kernel: timing.kernel.map(uncounted), ..timing })
+            }
+            attempt => attempt,
+        };
+        self.main.record(counted, ordered_at, now);
+        match (before, self.latest().map(|(attempt, _)| attempt)) {
+            ((None, _), Some(Attempt::Ok(_))) => Urgency::First,
+            ((Some(Attempt::Ok(_)), _), Some(Attempt::Ok(_))) if is_jump => Urgency::Jump,
+            ((Some(Attempt::Ok(_)), _), Some(Attempt::Ok(_))) => Urgency::None,
+            ((Some(Attempt::Failed(before)), note), Some(Attempt::Failed(after)))
+                if before == after =>
+            {
+                if note == self.note() {
+                    Urgency::None
+                } else {
+                    Urgency::Detail
+                }
+            }
+            _ => Urgency::State,
+        }
+    }
+
+    /// Whether the latency jumped. An attempt with lost packets does not count.
+    fn is_jump(&self, attempt: &Attempt) -> bool {
+        let Attempt::Ok(timing) = attempt else { return false };
+        let after = Some(timing.total()).filter(|_| !timing.has_retransmissions());
+        self.pace.zip(after).is_some_and(|(before, after)| {
+            let (low, high) = (before.min(after), before.max(after));
+            high > low * 2 && high - low > JUMP_MIN
+        })
+    }
+
+    /// Records that an attempt that was sent at `sent_at` was answered, even if its result is not
+    /// recorded. Failures from before that time are over.
+    pub(crate) fn answered(&mut self, sent_at: Time) {
+        self.answered_at = self.answered_at.max(sent_at);
+        self.failing = self.failing.filter(|(since, _)| *since > sent_at);
+    }
+
+    /// Whether an attempt was answered that was sent after this time.
+    pub(crate) fn was_answered_after(&self, at: Time) -> bool {
+        self.answered_at > at
+    }
+
+    /// Since when our attempts have failed: the start of the first failure in a row or, if later,
+    /// of the latest attempt that was answered. `None` while the latest attempt was answered.
+    pub fn failing_since(&self) -> Option<Time> {
+        self.failing.map(|(since, _)| since)
+    }
+
+    /// Whether the latest recorded attempt failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self.main.latest(), Some((Attempt::Failed(_), _)))
+    }
+
+    /// Whether more than one attempt failed in a row. A single lost packet rarely causes that.
+    pub(crate) fn failed_again(&self) -> bool {
+        self.failing.is_some_and(|(_, count)| count > 1)
+    }
+
+    /// How long a probe may be unanswered before the bot checks the node. The time is longer for a
+    /// pair that is usually slow.
+    pub(crate) fn check_after(&self, probe_timeout: Duration) -> Duration {
+        CHECK_AFTER.max(self.usual_max + self.usual_max / 2).min(probe_timeout)
+    }
+}

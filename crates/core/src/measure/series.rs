@@ -1,0 +1,248 @@
+//! The exact measurements of one pair by one kind of probe.
+
+use std::time::Duration;
+
+use crate::context::counters::{Histogram, Native, Summary};
+use crate::limits::LOSS_WINDOW;
+use crate::row::cell::{Cell, Failure, State, TICK};
+use crate::row::latency_code::{JitterCode, LatencyCode};
+use crate::util::time::{Moment, Time, Wall};
+
+/// A kind of probe. Bots only measure [`Self::MAIN`]. The type exists for the library API:
+/// [`Pair::series`](crate::Pair::series) and [`Row::series`](crate::Row::series) take it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ProbeKind(u8);
+
+impl ProbeKind {
+    /// The kind that every node answers: a connection and a request. Only this kind shows whether a
+    /// node is alive.
+    pub const MAIN: Self = Self(0);
+
+    /// Another kind. `number` identifies its cells on the wire.
+    pub const fn new(number: u8) -> Self {
+        Self(number)
+    }
+
+    /// Its number.
+    pub const fn number(self) -> u8 {
+        self.0
+    }
+}
+
+/// The times that the prober measured for each phase of a probe.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Timing {
+    /// Resolving the host name of the target. Zero if the target is an address.
+    pub resolve: Duration,
+    /// Connecting.
+    pub connect: Duration,
+    /// The TLS handshake. `None` on a plain connection.
+    pub tls: Option<Duration>,
+    /// The first request, including the time that the other node needed to answer.
+    pub first_request: Duration,
+    /// The round trip of a request alone. It is the first request without the time that the other
+    /// node needed, if that node reports this time, and otherwise a second request on the same
+    /// connection. `None` if it is not known.
+    pub request: Option<Duration>,
+    /// The kernel's own statistics of the connection, where it offers them.
+    pub kernel: Option<KernelTiming>,
+    /// Counters that show the direction of packet loss. `None` if the other node does not report its part.
+    pub both_ends: Option<BothEnds>,
+}
+
+/// The kernel's own measurement of one connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KernelTiming {
+    /// Its smoothed round-trip time.
+    pub rtt: Duration,
+    /// Segments that it retransmitted.
+    pub retransmissions: u32,
+    /// Segments that it sent.
+    pub segments: u32,
+}
+
+/// Counters of both hosts for the connection of a probe. They show the direction in which packets
+/// were lost.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BothEnds {
+    /// Segments that this host retransmitted before it sent the request.
+    pub handshake_retransmissions: u32,
+    /// Segments that the other host retransmitted before it answered.
+    pub peer_retransmissions: u32,
+    /// Microseconds from the sending of the request, by this host's clock, to its arrival, by the
+    /// other host's clock, modulo 2^32. The clocks have different origins, so a single value has no
+    /// meaning. Two values show whether a request took longer than another one.
+    pub transit_micros: u32,
+}
+
+impl Timing {
+    /// Connect, TLS and first request.
+    pub fn total(&self) -> Duration {
+        self.connect + self.tls.unwrap_or_default() + self.first_request
+    }
+
+    /// Whether the kernel retransmitted packets during the attempt.
+    pub(crate) fn has_retransmissions(&self) -> bool {
+        self.kernel.is_some_and(|kernel| kernel.retransmissions > 0)
+    }
+}
+
+/// How the latest attempt ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Attempt {
+    /// It was answered. The timing shows how long it took.
+    Ok(Timing),
+    /// It failed.
+    Failed(Failure),
+}
+
+/// The attempts of one kind to reach one node.
+#[derive(Clone, Debug, Default)]
+pub struct Series {
+    /// The latest attempt with the time at which it began. `None` before the first one.
+    latest: Option<(Attempt, Time, Wall)>,
+    /// One bit for each recent attempt, 1 if it failed. The lowest bit is the newest attempt.
+    losses: u64,
+    /// Number of attempts in the loss window.
+    attempts: u32,
+    /// Smoothed difference between successive totals in nanoseconds (RFC 3550 section 6.4.1).
+    jitter: Option<f64>,
+    /// Segments that the kernel retransmitted since the latest frame.
+    retransmissions_in_frame: u32,
+    /// The previous total, for the jitter.
+    previous: Option<Duration>,
+    /// When an attempt last succeeded, by our clock.
+    pub last_success: Option<Wall>,
+    /// Successful attempts.
+    pub successes: u64,
+    /// Failed attempts, by kind.
+    pub failures: [u64; Failure::ALL.len()],
+    /// Totals of the successful attempts.
+    pub total: Histogram,
+    /// Round trips of requests alone.
+    pub request: Histogram,
+    /// The same as `total`, with finer buckets.
+    pub native_total: Native,
+    /// The same as `request`, with finer buckets.
+    pub native_request: Native,
+    /// Phases of the successful attempts: resolve, connect, tls, first request.
+    pub phases: [Summary; 4],
+    /// Segments that the kernel sent during the successful attempts.
+    pub segments: u64,
+    /// Segments that the kernel retransmitted during the successful attempts. They show lost
+    /// packets that did not make an attempt fail.
+    pub retransmissions: u64,
+}
+
+impl Series {
+    /// The latest attempt, with the wall-clock time it began.
+    pub fn latest(&self) -> Option<(Attempt, Wall)> {
+        self.latest.map(|(attempt, _, wall)| (attempt, wall))
+    }
+
+    /// When the latest attempt began, if it was answered.
+    pub(crate) fn answered_latest(&self) -> Option<Time> {
+        self.latest
+            .and_then(|(attempt, begun, _)| matches!(attempt, Attempt::Ok(_)).then_some(begun))
+    }
+
+    /// How the latest attempt failed, if it did.
+    pub(crate) fn latest_failure(&self) -> Option<Failure> {
+        self.latest.and_then(|(attempt, ..)| match attempt {
+            Attempt::Failed(kind) => Some(kind),
+            Attempt::Ok(_) => None,
+        })
+    }
+
+    /// Records an attempt that was ordered at `ordered_at`.
+    pub(crate) fn record(&mut self, attempt: Attempt, ordered_at: Time, now: Moment) {
+        let wall = now.wall.back(now.time.since(ordered_at));
+        self.losses = self.losses << 1 | u64::from(matches!(attempt, Attempt::Failed(_)));
+        self.attempts = (self.attempts + 1).min(LOSS_WINDOW);
+        match attempt {
+            Attempt::Ok(timing) => self.book_success(timing, now),
+            Attempt::Failed(kind) => {
+                if let Some(count) = self.failures.get_mut(usize::from(kind.code())) {
+                    *count += 1;
+                }
+            }
+        }
+        self.latest = Some((attempt, ordered_at, wall));
+    }
+
+    fn book_success(&mut self, timing: Timing, now: Moment) {
+        let total = timing.total();
+        if let Some(previous) = self.previous {
+            let difference = total.abs_diff(previous).as_nanos() as f64;
+            self.jitter = Some(
+                self.jitter.map_or(difference, |jitter| jitter + (difference - jitter) / 16.0),
+            );
+        }
+        self.previous = Some(total);
+        self.last_success = Some(now.wall);
+        self.successes += 1;
+        self.total.observe(total);
+        self.native_total.observe(total);
+        if let Some(request) = timing.request {
+            self.request.observe(request);
+            self.native_request.observe(request);
+        }
+        let [resolve, connect, tls, first_request] = &mut self.phases;
+        resolve.observe(timing.resolve);
+        connect.observe(timing.connect);
+        if let Some(duration) = timing.tls {
+            tls.observe(duration);
+        }
+        first_request.observe(timing.first_request);
+        if let Some(kernel) = timing.kernel {
+            self.segments += u64::from(kernel.segments);
+            self.retransmissions += u64::from(kernel.retransmissions);
+            self.retransmissions_in_frame =
+                self.retransmissions_in_frame.saturating_add(kernel.retransmissions);
+        }
+    }
+
+    /// Segments that the kernel retransmitted since the latest frame.
+    pub fn sent_again(&self) -> u32 {
+        self.retransmissions_in_frame
+    }
+
+    /// Resets the retransmission counter after its value was published.
+    pub(crate) fn reset_retransmissions(&mut self) {
+        self.retransmissions_in_frame = 0;
+    }
+
+    /// Attempts in the loss window, and how many of them failed.
+    pub fn loss(&self) -> (u32, u32) {
+        let mask = u64::MAX >> (64 - self.attempts.max(1));
+        (self.attempts, if self.attempts == 0 { 0 } else { (self.losses & mask).count_ones() })
+    }
+
+    /// Smoothed difference between successive totals. `None` before the second success.
+    pub fn jitter(&self) -> Option<Duration> {
+        self.jitter.map(|nanos| Duration::from_nanos(nanos as u64))
+    }
+
+    /// The cell to publish. Its age is relative to `label`, the time of publication.
+    pub(crate) fn cell(&self, label: Time) -> Cell {
+        let Some((attempt, begun, _)) = self.latest else {
+            return Cell::default();
+        };
+        let state = match attempt {
+            Attempt::Ok(timing) => State::Ok {
+                total: LatencyCode::encode(timing.total()),
+                request: timing.request.map(LatencyCode::encode),
+                jitter: self.jitter().map(JitterCode::encode),
+            },
+            Attempt::Failed(kind) => State::Failed(kind),
+        };
+        let (attempts, lost) = self.loss();
+        let ticks = |time: Time| time.micros() / TICK.as_micros() as u64;
+        Cell {
+            state,
+            age_ticks: u32::try_from(ticks(label).saturating_sub(ticks(begun))).unwrap_or(u32::MAX),
+            loss: u8::try_from((lost * 255).div_ceil(attempts.max(1))).unwrap_or(u8::MAX),
+            retransmissions: u8::try_from(self.retransmissions_in_frame).unwrap_or(u8::MAX),
+        }
+    }
+}

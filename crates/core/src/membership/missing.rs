@@ -1,0 +1,377 @@
+//! Missing nodes: dead nodes that the mesh still expects. A bot that started after their death
+//! learns of them from others.
+//!
+//! Every digest carries a hash of the missing nodes that its sender has on record. Two bots whose
+//! hashes differ send each other their lists. A bot accepts a missing node if two members report
+//! it. Reports of a single member are accepted for a few nodes only, which limits how many nodes a
+//! malicious member can invent.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::info;
+
+use super::Membership;
+use crate::context::counters::{EventKind, Refusal};
+use crate::context::member::{Member, Reporters};
+use crate::context::members::{ME, Slot};
+use crate::context::{Context, Fact, Timer};
+use crate::detector::liveness::{Liveness, Status};
+use crate::gossip::digest::{Entry, Line};
+use crate::gossip::reaction::Reaction;
+use crate::limits::{
+    ENDED_MAX, ENDED_RETAINED, JOINED_AFTER, MEMBERS_MAX, MISSING_MAX, SETTLED_AFTER,
+    UNCONFIRMED_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
+};
+use crate::measure::series::Attempt;
+use crate::membership::identity::{Instance, NodeName, Record};
+use crate::membership::missing_list::{digest_of, missing};
+use crate::row::roster::RosterId;
+use crate::util::hash::all_runs;
+use crate::util::time::Time;
+
+/// Shortest pause between two lists to the same peer. The hashes of bots that retain nodes for
+/// different times always differ.
+const LIST_PAUSE: Duration = Duration::from_secs(20);
+/// How many rosters are remembered.
+const ROSTERS_MAX: usize = 64;
+/// Others may list a node for this long after this bot has forgotten it. Bots forget a node within
+/// seconds of each other, and then publish new rows.
+const LISTED_AFTER_END: Duration = Duration::from_secs(600);
+/// A missing node that others reported is dialled for the first time within this time.
+const FIRST_DIAL: Duration = Duration::from_secs(2);
+
+/// Missing nodes that others reported, and nodes that are known to have ended.
+#[derive(Debug)]
+pub(crate) struct Expected {
+    started: Time,
+    /// The members that reported each missing node whose record has not arrived yet.
+    reported: BTreeMap<Instance, Reporters>,
+    /// When `reported` was last cleared.
+    reported_since: Time,
+    /// Members whose missing nodes were compared with our own since the start.
+    read: Reporters,
+    /// Former members that left or were removed, with the time of the latest evidence of each. If a
+    /// peer still expects one, this bot reports the end to it. Each has a second entry for all its
+    /// runs, because a peer that was away may expect an earlier one.
+    ended: Arc<BTreeMap<Instance, Time>>,
+    /// Rosters of other bots that contain only known names.
+    rosters: BTreeSet<RosterId>,
+    /// When this bot forgot nodes, by the instance that stands for all runs of each.
+    forgotten: BTreeMap<Instance, Time>,
+}
+
+impl Expected {
+    pub(crate) fn new(now: Time) -> Self {
+        Self {
+            started: now,
+            reported: BTreeMap::new(),
+            reported_since: now,
+            read: Reporters::default(),
+            ended: Arc::default(),
+            rosters: BTreeSet::new(),
+            forgotten: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn started(&self) -> Time {
+        self.started
+    }
+
+    /// Whether all names of this roster were known at the last check.
+    pub(crate) fn is_known(&self, roster: RosterId) -> bool {
+        self.rosters.contains(&roster)
+    }
+
+    pub(crate) fn note_known(&mut self, roster: RosterId) {
+        // A settled mesh has few rosters. In a mesh that changes, they are checked again.
+        if self.rosters.len() >= ROSTERS_MAX {
+            self.rosters.clear();
+        }
+        self.rosters.insert(roster);
+    }
+
+    pub(crate) fn note_forgotten(&mut self, all_runs: Instance, now: Time) {
+        // More nodes than a bot can know are forgotten only if names change all the time.
+        if self.forgotten.len() >= MEMBERS_MAX {
+            self.forgotten.clear();
+        }
+        self.forgotten.insert(all_runs, now);
+    }
+
+    /// Whether this bot forgot the node with this name lately.
+    pub(crate) fn has_forgotten(&self, name: &NodeName) -> bool {
+        self.forgotten.contains_key(&all_runs(name))
+    }
+
+    /// Removes and returns the members that reported this missing node. Returns `None` if there are
+    /// none.
+    pub(crate) fn take_reporters(&mut self, instance: Instance) -> Option<Reporters> {
+        self.reported.remove(&instance)
+    }
+
+    /// Remembers that a node left, with the time of the latest evidence of it.
+    pub(crate) fn remember_end(&mut self, instance: Instance, at: Time) {
+        let ended = Arc::make_mut(&mut self.ended);
+        if ended.len() >= ENDED_MAX {
+            let oldest = ended.iter().min_by_key(|(_, at)| **at).map(|(instance, _)| *instance);
+            oldest.and_then(|oldest| ended.remove(&oldest));
+        }
+        let latest = ended.entry(instance).or_insert(at);
+        *latest = at.max(*latest);
+    }
+
+    /// Nodes that left or were removed, with the time of the latest evidence of each.
+    pub(crate) fn ended(&self) -> Arc<BTreeMap<Instance, Time>> {
+        Arc::clone(&self.ended)
+    }
+
+    /// Whether the missing nodes of this member were compared with our own.
+    pub(crate) fn has_read(&self, member: Instance) -> bool {
+        self.read.has(member)
+    }
+
+    /// Whether this node is known to have left or to have been removed.
+    pub(crate) fn has_ended(&self, instance: Instance) -> bool {
+        self.ended.contains_key(&instance)
+    }
+}
+
+impl Membership {
+    /// Compares the missing nodes that a peer reports with our own. `is_whole` is true if the
+    /// message is a digest, which has the hash.
+    pub(crate) fn compare_missing(
+        &mut self,
+        from: Slot,
+        (digest, reported): (u64, &[Instance]),
+        is_whole: bool,
+        reaction: &mut Reaction,
+        cx: &mut Context,
+    ) {
+        let now = cx.now;
+        let Some(peer) = cx.members.get(from).filter(|peer| peer.proven && peer.can_gossip) else {
+            return;
+        };
+        let (reporter, sent_at) = (peer.record.instance, peer.sent_missing_at);
+        for instance in reported.iter().take(MISSING_MAX) {
+            self.missing_reported(*instance, reporter, reaction, cx);
+        }
+        if !is_whole {
+            return;
+        }
+        if digest == 0 {
+            // A bot of the first release reports no missing nodes. Its rows list them, so it still
+            // knows better than a stored list if it ran all the time.
+            self.stored.compared_with(reporter);
+            return;
+        }
+        if let Some(peer) = cx.members.get_mut(from) {
+            peer.reports_missing = true;
+        }
+        let missing = missing(cx);
+        let differs = digest != digest_of(&missing);
+        if !differs || !reported.is_empty() {
+            self.expected.read.add(reporter);
+            self.stored.compared_with(reporter);
+        }
+        if differs && !missing.is_empty() && now.time.since(sent_at) > LIST_PAUSE {
+            reaction.answer.missing = missing;
+            if let Some(peer) = cx.members.get_mut(from) {
+                peer.sent_missing_at = now.time;
+            }
+        }
+    }
+
+    /// Handles a report that a member expects this node and considers it dead.
+    fn missing_reported(
+        &mut self,
+        instance: Instance,
+        reporter: Instance,
+        reaction: &mut Reaction,
+        cx: &mut Context,
+    ) {
+        let now = cx.now;
+        match cx.members.of_instance(instance) {
+            Some(ME) => {}
+            Some(slot) => {
+                let Some(member) = cx.members.get_mut(slot) else { return };
+                if member.liveness.status() == Status::Left {
+                    reaction.answer.entries.push(member.entry(0, now.time));
+                } else if !member.known {
+                    member.missed_by.add(reporter);
+                    member.missed_at = now.time;
+                    self.confirm_missing(slot, cx);
+                }
+            }
+            None if self.expected.has_ended(instance) => self.report_end(instance, reaction),
+            None => {
+                // The node runs again under the same name. Send its current record.
+                if let Some(slot) = cx.members.formerly(instance) {
+                    reaction.records.insert(slot);
+                    return;
+                }
+                let reported = &mut self.expected.reported;
+                if reported.len() >= MISSING_MAX && !reported.contains_key(&instance) {
+                    return cx.refuse(Refusal::UnprovenFull);
+                }
+                reported.entry(instance).or_default().add(reporter);
+                if reaction.answer.wants_records.len() < WANTS_MAX {
+                    reaction.answer.wants_records.push(instance);
+                }
+            }
+        }
+    }
+
+    /// Reports to a peer that a node has ended, if this bot knows that.
+    pub(crate) fn report_end(&self, instance: Instance, reaction: &mut Reaction) {
+        if self.expected.has_ended(instance) {
+            let line = Line { left: true, ..Line::default() };
+            reaction.answer.entries.push(Entry { instance, line });
+        }
+    }
+
+    /// Whether a node left or was removed after the run that a peer still expects.
+    pub(super) fn ended_later(&self, record: &Record, evidence_at: Time, cx: &Context) -> bool {
+        let member = cx.members.named(&record.name).and_then(|slot| cx.members.get(slot));
+        let left = member.filter(|member| member.liveness.status() == Status::Left);
+        let forgotten = self.expected.ended.get(&all_runs(&record.name)).copied();
+        let ended_at = left.map(|member| member.liveness.evidence_at()).max(forgotten);
+        // A peer that knows only the name does not know when the node died. So every end counts,
+        // unless the node came back after it.
+        let is_back = member.is_some() && left.is_none();
+        let has_time = !record.target.is_unknown();
+        ended_at.is_some_and(|at| if has_time { at > evidence_at } else { !is_back })
+    }
+
+    /// Starts to hold a missing node. It is dialled soon, so that this bot can report how its own
+    /// probes fail.
+    pub(crate) fn hold_missing(&mut self, slot: Slot, cx: &mut Context) {
+        let now = cx.now;
+        if let Some(member) = cx.members.get_mut(slot) {
+            member.lost_at = Some(member.liveness.since());
+            // This is no recent change, so digests need not carry it.
+            member.changed_at = Time::ZERO;
+        }
+        let soon = FIRST_DIAL.mul_f64(cx.rng.f64());
+        cx.deadlines.timers.set(Timer::Dial(slot), now.time + soon);
+    }
+
+    /// Makes a dead node an expected member if enough others report it as missing: two members, or
+    /// the only other one. A single report is also enough for a few nodes that this bot dialled
+    /// without success: if several bots restart at once, perhaps only one is left that has the node
+    /// on record.
+    pub(crate) fn confirm_missing(&mut self, slot: Slot, cx: &mut Context) {
+        let is_missing =
+            |member: &&Member| !member.known && member.liveness.status() == Status::Dead;
+        let Some(member) = cx.members.get(slot).filter(is_missing) else { return };
+        let fails_here = matches!(member.pair.latest(), Some((Attempt::Failed(_), _)));
+        let is_believed = match member.missed_by.count() {
+            0 => false,
+            1 => cx.members.present() < 2 || fails_here && self.believes_one(cx),
+            _ => true,
+        };
+        if is_believed {
+            self.believe_missing(slot, cx);
+        }
+    }
+
+    /// Whether a missing node may be accepted on the report of a single member. There is a limit,
+    /// because a malicious member can invent nodes.
+    fn believes_one(&self, cx: &Context) -> bool {
+        let is_unseen = |member: &Member| {
+            member.known
+                && member.liveness.status() == Status::Dead
+                && member.pair.main().successes == 0
+        };
+        let unseen = cx.members.others().filter(|(_, member)| is_unseen(member));
+        unseen.take(UNCONFIRMED_MAX).count() < UNCONFIRMED_MAX
+    }
+
+    /// Adds a dead node that this bot has not reached since its start, and that the mesh expects.
+    pub(super) fn expect_absent(
+        &mut self,
+        record: Arc<Record>,
+        evidence_at: Time,
+        cx: &mut Context,
+    ) -> Option<Slot> {
+        let now = cx.now;
+        let slot = match cx.members.named(&record.name) {
+            Some(slot) => slot,
+            None if cx.members.holder_elsewhere(&record).is_some() => return None,
+            None => {
+                let liveness = Liveness::missing(0, now.time.since(evidence_at), now);
+                let introducer = Some(cx.record().instance);
+                match cx.members.insert(record, liveness, introducer, now.time) {
+                    Ok((slot, evicted)) => {
+                        if let Some((former, evicted)) = evicted {
+                            cx.forgotten(former, &evicted);
+                        }
+                        self.hold_missing(slot, cx);
+                        slot
+                    }
+                    Err(refusal) => {
+                        cx.refuse(refusal);
+                        return None;
+                    }
+                }
+            }
+        };
+        self.believe_missing(slot, cx);
+        Some(slot)
+    }
+
+    pub(crate) fn believe_missing(&self, slot: Slot, cx: &mut Context) {
+        let Some(member) = cx.members.get(slot) else { return };
+        let Record { name, target, labels, .. } = &*member.record;
+        info!(node = %name, %target, %labels, "a node is missing: the mesh expects it, and it is dead");
+        cx.note(EventKind::Missing(name.clone()));
+        cx.members.expect(slot);
+        cx.add(Fact::NamesChanged);
+    }
+
+    /// Whether this bot knows which nodes the mesh expects. It does once it has compared its
+    /// missing nodes with two members, or with all if there are fewer. After a timeout it continues
+    /// without them.
+    pub(crate) fn is_settled(&self, now: Time, cx: &Context) -> bool {
+        let asked = self.expected.read.count();
+        let can_tell = |member: &Member| member.known && member.is_present() && member.can_gossip;
+        let others = cx.members.others().filter(|(_, member)| can_tell(member)).take(2).count();
+        let has_targets = self.seeds.listed().next().is_some();
+        let wait_max = match others {
+            0 if has_targets => JOINED_AFTER,
+            0 => Duration::ZERO,
+            _ => SETTLED_AFTER,
+        };
+        let has_waited =
+            (others > 0 && asked >= others) || now.since(self.expected.started) >= wait_max;
+        has_waited && !self.waits_for_stored(cx)
+    }
+
+    /// How many nodes are reported as missing by a single member. The count has a limit, because a
+    /// malicious member can invent nodes.
+    pub(crate) fn unconfirmed(&self, cx: &Context) -> usize {
+        let unconfirmed =
+            cx.members.others().filter(|(_, member)| !member.known && member.missed_by.count() > 0);
+        unconfirmed.take(UNCONFIRMED_MAX).count()
+    }
+
+    /// Forgets ended nodes that no bot can still expect, and reported nodes whose records never
+    /// arrived.
+    pub(crate) fn expire_ends(&mut self, cx: &Context) {
+        let now = cx.now.time;
+        let longest = cx.config.retain_nodes + ENDED_RETAINED;
+        let expected = &mut self.expected;
+        let is_old = |at: &Time| now.since(*at) > longest;
+        // Readers share the table, so that a change copies it.
+        if expected.ended.values().any(is_old) {
+            Arc::make_mut(&mut expected.ended).retain(|_, at| !is_old(at));
+        }
+        expected.forgotten.retain(|_, at| now.since(*at) <= LISTED_AFTER_END);
+        // Peers report the nodes again that are still missing.
+        if now.since(expected.reported_since) > UNPROVEN_FORGET_AFTER {
+            expected.reported.clear();
+            expected.reported_since = now;
+        }
+    }
+}

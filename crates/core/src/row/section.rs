@@ -1,0 +1,125 @@
+//! The sections of frames and patches. Each section has a kind.
+
+pub(crate) mod failure_detail;
+pub(crate) mod kind;
+pub(crate) mod pending_joins;
+pub(crate) mod refused_hosts;
+pub(crate) mod release;
+pub(crate) mod removal;
+pub(crate) mod sent_alerts;
+pub(crate) mod tls;
+
+use std::borrow::Cow;
+
+use crate::limits::{FRAME_BYTES_MAX, SECTIONS_CARRIED_MAX};
+use crate::measure::loss_direction::{self, Lost};
+use crate::row::cell::PackError;
+use crate::row::section::failure_detail::Note;
+use crate::row::section::pending_joins::PendingJoin;
+use crate::row::section::release::Release;
+
+/// Sections that are stored and passed on unchanged: those that are only decoded on request, and
+/// those that this release does not know. So a later release can add data and kinds, and older bots
+/// pass them on completely.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Carried(Box<[(u32, Box<[u8]>)]>);
+
+impl Carried {
+    pub(crate) fn len(&self) -> usize {
+        self.0.iter().map(|(_, packed)| packed.len() + 8).sum()
+    }
+
+    pub(crate) fn sections(&self) -> impl Iterator<Item = (u32, Cow<'_, [u8]>)> {
+        self.0.iter().map(|(kind, packed)| (*kind, Cow::Borrowed(&**packed)))
+    }
+
+    /// Whether released bots accept another section.
+    pub(crate) fn has_room(&self) -> bool {
+        self.0.len() < SECTIONS_CARRIED_MAX
+    }
+
+    pub(crate) fn get(&self, kind: u32) -> Option<&[u8]> {
+        self.0.iter().find(|(held, _)| *held == kind).map(|(_, packed)| &**packed)
+    }
+
+    pub(crate) fn and(self, more: impl IntoIterator<Item = (u32, Box<[u8]>)>) -> Self {
+        Self(self.0.into_iter().chain(more).collect())
+    }
+
+    /// Details of failures, in ascending order of the places of their cells.
+    pub(crate) fn notes(&self) -> impl Iterator<Item = (usize, Note)> + '_ {
+        failure_detail::unpack(self.get(kind::NOTES).unwrap_or_default())
+    }
+
+    /// Lost packets whose direction is known, in ascending order of the places of their cells.
+    pub(crate) fn lost(&self) -> impl Iterator<Item = (usize, Lost)> + '_ {
+        loss_direction::unpack(self.get(kind::LOST).unwrap_or_default())
+    }
+}
+
+/// All sections in ascending order of their kinds, both decoded and unchanged ones.
+pub(crate) fn in_order<'a>(
+    read: impl Iterator<Item = (u32, Cow<'a, [u8]>)>,
+    carried: &'a Carried,
+) -> impl Iterator<Item = (u32, Cow<'a, [u8]>)> {
+    let mut all: Vec<_> = read.chain(carried.sections()).collect();
+    all.sort_unstable_by_key(|(kind, _)| *kind);
+    all.into_iter()
+}
+
+/// The received sections of a frame or a patch, split into those that this release decodes and
+/// those that it passes on unchanged.
+pub(crate) struct Sections<'a> {
+    pub(crate) cells: Option<&'a [u8]>,
+    pub(crate) is_urgent: bool,
+    pub(crate) release: Option<Release>,
+    pub(crate) pending: Vec<PendingJoin>,
+    pub(crate) carried: Carried,
+}
+
+impl<'a> Sections<'a> {
+    pub(crate) fn read(
+        sections: impl IntoIterator<Item = (u32, &'a [u8])>,
+        in_frame: bool,
+    ) -> Result<Self, PackError> {
+        let mut read = Self {
+            cells: None,
+            is_urgent: false,
+            release: None,
+            pending: Vec::new(),
+            carried: Carried::default(),
+        };
+        let (mut carried, mut bytes, mut last) = (Vec::new(), 0, 0);
+        for (kind, packed) in sections {
+            if kind <= last {
+                return Err(PackError::Order);
+            }
+            last = kind;
+            bytes += packed.len();
+            if bytes > FRAME_BYTES_MAX {
+                return Err(PackError::Long);
+            }
+            // A section with an unknown format is passed on unchanged.
+            let is_read = match kind {
+                kind::RELEASE if in_frame => {
+                    read.release = Release::unpack(packed);
+                    read.release.is_some()
+                }
+                kind::PENDING if in_frame => {
+                    read.pending = PendingJoin::unpack(packed).unwrap_or_default();
+                    !read.pending.is_empty()
+                }
+                _ => false,
+            };
+            match kind {
+                _ if is_read => {}
+                kind::COLUMNS => read.cells = Some(packed),
+                kind::URGENT if !in_frame && packed.is_empty() => read.is_urgent = true,
+                _ if carried.len() < SECTIONS_CARRIED_MAX => carried.push((kind, packed.into())),
+                _ => return Err(PackError::Count),
+            }
+        }
+        read.carried = Carried(carried.into());
+        Ok(read)
+    }
+}

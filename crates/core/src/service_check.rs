@@ -1,0 +1,4 @@
+//! Checks of services outside the mesh, such as name servers.
+
+pub(crate) mod result;
+pub(crate) mod schedule;

@@ -1,0 +1,7 @@
+//! Small types that know nothing about a mesh.
+
+pub(crate) mod hash;
+pub(crate) mod priority_queue;
+pub(crate) mod sorted_map;
+pub(crate) mod time;
+pub(crate) mod token_bucket;
