@@ -1,16 +1,23 @@
 //! The input of the model: for each layer, the bad pairs with their weights, and the good pairs.
 
+pub(crate) mod ended;
+pub(crate) mod loss_chances;
+pub(crate) mod low_loss;
+pub(crate) mod matrix;
+pub(crate) mod quality;
+pub(crate) mod unsteady;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::{Failure, Note, Time};
 use fixedbitset::FixedBitSet;
 
+use crate::evidence::loss_chances::Chances;
+use crate::evidence::matrix::{Failing, Index, Matrix, Node, Recovered, attempts};
+use crate::evidence::quality::{Quality, Slow};
+use crate::evidence::unsteady::{STEADY_AFTER, Unsteady};
 use crate::limits::{ALIVE_AFTER, ATTEMPT, BROKEN_STREAK, CAUSES_MAX, HOLD, PROPAGATION, TOGETHER};
-use crate::loss_chances::Chances;
-use crate::matrix::{Failing, Index, Matrix, Node, Recovered, attempts};
-use crate::quality::{Quality, Slow};
-use crate::unsteady::{STEADY_AFTER, Unsteady};
 
 /// Nearly all nodes have reported if at most one in this many has not.
 const NEARLY: usize = 10;
@@ -176,7 +183,7 @@ impl<'a> Evidence<'a> {
     ) -> Option<Self> {
         let chances =
             if layer == Layer::LowLoss { Chances::of(matrix) } else { Chances::default() };
-        let is_bad = |row_data: &crate::matrix::RowData| match layer {
+        let is_bad = |row_data: &matrix::RowData| match layer {
             Layer::Failing => !row_data.failing.is_empty(),
             Layer::Large => !row_data.large_lost.is_empty(),
             Layer::Unsteady => row_data.unsteady.is_any(),

@@ -1,5 +1,11 @@
 //! Incidents, and the events of their life.
 
+pub(crate) mod assess;
+pub(crate) mod finding;
+pub(crate) mod kind;
+pub(crate) mod summary;
+pub(crate) mod tracker;
+
 use std::fmt;
 
 use canary_core::{NodeName, Wall, stable_hash};

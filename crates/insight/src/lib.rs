@@ -28,39 +28,15 @@
 //! connections are broken.
 
 mod alerts;
-mod alone;
-mod block;
-mod cause;
-mod certificates;
-mod clocks;
-mod ended;
+mod detail;
 mod evidence;
-mod external;
-mod finding;
-mod groups;
 mod incident;
-mod judge;
-mod kind;
 pub mod limits;
-mod listed;
-mod loss_chances;
-mod low_loss;
-mod matrix;
-mod one_way;
-mod parallel;
-mod place;
-mod quality;
-mod quorum;
-mod refused;
 mod reported;
-mod route;
 mod search;
-mod summary;
+mod service_checks;
 mod text;
-mod track;
-mod unsteady;
 mod verdict;
-mod words;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -68,22 +44,22 @@ use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Time, Wall};
 
-use crate::cause::Cause;
-use crate::clocks::Clocks;
-use crate::ended::EndedCauses;
+use crate::evidence::ended::EndedCauses;
+use crate::evidence::matrix::Matrix;
 use crate::evidence::{Evidence, Layer};
-use crate::finding::Finding;
-use crate::groups::Groups;
-use crate::matrix::Matrix;
+use crate::incident::finding::Finding;
+use crate::incident::tracker::Tracker;
+use crate::reported::clocks::Clocks;
 use crate::search::Search;
-use crate::track::Tracker;
+use crate::search::cause::Cause;
+use crate::search::groups::Groups;
 use crate::verdict::Counted;
 
 pub use alerts::{AlertMessage, AlertPlanner, MessageKind};
 pub use incident::{
     Change, Confidence, Culprit, Event, Group, Id, Incident, Kind, Pairs, Severity, Subkind,
 };
-pub use route::route_text;
+pub use text::route::route_text;
 pub use verdict::{Coverage, Sight};
 
 /// Explains the snapshots of one bot. It stores which pairs lost packets, and which incidents are
@@ -93,7 +69,7 @@ pub struct Insight {
     matrix: Matrix,
     clocks: Clocks,
     ended: EndedCauses,
-    services: external::Services,
+    services: service_checks::Services,
     tracker: Tracker,
     /// Layers of degraded pairs in which a search found no cause, and when they are searched again.
     resting: BTreeMap<Layer, Time>,
@@ -165,20 +141,20 @@ impl Insight {
 
     fn explain(&mut self, snapshot: &Snapshot) -> Report {
         self.matrix.read(snapshot);
-        let mut findings = judge::unreliable(&self.matrix);
+        let mut findings = incident::assess::unreliable(&self.matrix);
         findings.extend(self.clocks.findings());
-        let mut cut_off: Vec<_> = alone::cut_off(snapshot).into_iter().collect();
-        findings.extend(certificates::expiring(&self.matrix, snapshot));
+        let mut cut_off: Vec<_> = reported::alone::cut_off(snapshot).into_iter().collect();
+        findings.extend(reported::certificates::expiring(&self.matrix, snapshot));
         findings.extend(reported::findings(snapshot, !cut_off.is_empty()));
         if cut_off.is_empty() {
-            findings.extend(listed::findings(snapshot));
+            findings.extend(reported::dns_listings::findings(snapshot));
         }
         // Nodes whose own certificate or configuration is the known reason.
-        let mut known = certificates::expired(&self.matrix, snapshot);
-        let mut refused = refused::findings(snapshot);
-        refused::claim(&mut known, &mut refused);
+        let mut known = reported::certificates::expired(&self.matrix, snapshot);
+        let mut refused = reported::refused_hosts::findings(snapshot);
+        reported::refused_hosts::claim(&mut known, &mut refused);
         known.extend(refused);
-        refused::claim(&mut known, &mut cut_off);
+        reported::refused_hosts::claim(&mut known, &mut cut_off);
         findings.extend(cut_off);
         let mut worse = Vec::new();
         let stated = self.tracker.incumbents(Layer::Failing);
@@ -220,11 +196,15 @@ impl Insight {
                 fruitless.push(layer);
             }
             for cause in causes {
-                if let Some(finding) = judge::finding(&cause, &evidence, &groups, snapshot) {
+                if let Some(finding) =
+                    incident::assess::finding(&cause, &evidence, &groups, snapshot)
+                {
                     let (block, is_stated) =
                         (cause.cause.block(&evidence), incumbents.contains(&cause.cause));
                     let is_fading = match layer {
-                        Layer::LowLoss => !low_loss::goes_on(&block, &evidence, is_stated),
+                        Layer::LowLoss => {
+                            !evidence::low_loss::goes_on(&block, &evidence, is_stated)
+                        }
                         _ => is_stated && block.is_fading(&evidence),
                     };
                     // An intermittent path sometimes fails completely for a moment. Only a failure
@@ -249,7 +229,7 @@ impl Insight {
                 let causes = found.iter().filter_map(|finding| finding.cause.clone());
                 found_failing =
                     causes.map(|(_, cause)| (cause.clone(), cause.block(&evidence))).collect();
-                refused::claim(&mut known, &mut found);
+                reported::refused_hosts::claim(&mut known, &mut found);
             }
             // Of two findings with one key, keep the one of the worse layer, which comes first.
             found.retain(|found| findings.iter().all(|finding| finding.key != found.key));

@@ -1,11 +1,17 @@
 //! Problems that nodes report, and that no pair shows: names, targets, releases.
 
+pub(crate) mod alone;
+pub(crate) mod certificates;
+pub(crate) mod clocks;
+pub(crate) mod dns_listings;
+pub(crate) mod refused_hosts;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use canary_core::{NodeName, Release, Row, Snapshot, Target};
 
-use crate::finding::Finding;
+use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Group, Kind, Subkind};
 use crate::limits::{HOLD_QUALITY, SKEW_HOLD, SOON_HOLD, STUCK_HOLD};
 use crate::text::{Sentence, count, list};

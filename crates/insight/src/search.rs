@@ -5,14 +5,17 @@ use std::collections::BTreeSet;
 
 use fixedbitset::FixedBitSet;
 
-use crate::block::Score;
-use crate::cause::Cause;
+use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, Layer};
-use crate::groups::Groups;
 use crate::limits::INCUMBENT_PRICE;
-use crate::matrix::Index;
+use crate::search::block::Score;
+use crate::search::cause::Cause;
+use crate::search::groups::Groups;
 
+pub(crate) mod block;
 mod candidates;
+pub(crate) mod cause;
+pub(crate) mod groups;
 mod shape;
 
 use candidates::candidates;

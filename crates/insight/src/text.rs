@@ -1,5 +1,8 @@
 //! Parts of sentences: times, numbers and lists of names.
 
+pub(crate) mod route;
+pub(crate) mod sentence;
+
 use std::time::{Duration, UNIX_EPOCH};
 
 use canary_core::Wall;

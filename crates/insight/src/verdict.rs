@@ -9,11 +9,11 @@ use std::time::Duration;
 use canary_core::{NodeName, Snapshot, Status, Target, Unmeasured, Wall};
 use fixedbitset::FixedBitSet;
 
-use crate::alone;
-use crate::ended::EndedCauses;
 use crate::evidence::empty;
+use crate::evidence::ended::EndedCauses;
+use crate::evidence::matrix::{Index, Matrix, Node};
 use crate::incident::{Culprit, Incident, Kind, Subkind};
-use crate::matrix::{Index, Matrix, Node};
+use crate::reported::alone;
 use crate::text;
 
 /// How much of the mesh a bot sees.

@@ -6,12 +6,12 @@ use canary_core::{Failure, Time};
 use fixedbitset::FixedBitSet;
 
 use super::{Explained, RIVAL_SHARE};
-use crate::block::Block;
-use crate::cause::Cause;
+use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, empty};
-use crate::groups::{Group, Groups};
 use crate::limits::{CANDIDATES_MAX, TOGETHER};
-use crate::matrix::Index;
+use crate::search::block::Block;
+use crate::search::cause::Cause;
+use crate::search::groups::{Group, Groups};
 
 /// Causes that could explain some of the remaining pairs.
 pub(super) fn candidates(

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use fixedbitset::FixedBitSet;
 
 use super::{Explained, ScoredCause, Search, mark};
-use crate::block::Block;
-use crate::cause::Cause;
-use crate::groups::Group;
+use crate::evidence::matrix::Index;
 use crate::limits::{BRIDGES_MAX, CANDIDATES_MAX, INCUMBENT_PRICE, PARTS_MAX, REFINEMENTS_MAX};
-use crate::matrix::Index;
+use crate::search::block::Block;
+use crate::search::cause::Cause;
+use crate::search::groups::Group;
 
 impl Search<'_> {
     /// Extends a stated block to all other nodes, if that explains the evidence as well. Some pairs

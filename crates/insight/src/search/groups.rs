@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use fixedbitset::FixedBitSet;
 
-use crate::block::Block;
 use crate::evidence::Evidence;
 use crate::limits::{ALL_GROUPS_MAX, GROUPS_MAX};
+use crate::search::block::Block;
 
 /// Groups by label.
 #[derive(Debug)]

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use canary_core::{Events, Now, Time, Wall};
 
-use crate::cause::Cause;
 use crate::evidence::Layer;
-use crate::finding::{Finding, wall};
+use crate::incident::finding::{Finding, wall};
 use crate::incident::{Change, Event, Id, Incident, Kind, Severity, Subkind};
 use crate::limits::{
     CLOSE_AFTER, CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, HOLD, HOLD_QUALITY,
     OPEN_MAX, REOPENED_WITHIN, RESUMED_WITHIN, UNSETTLED_FACTOR,
 };
+use crate::search::cause::Cause;
 use crate::text::count;
 
 /// Added to the summary of an incident that will be closed if there is no new evidence soon.

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use fixedbitset::FixedBitSet;
 
-use crate::block::Block;
 use crate::evidence::{Evidence, Layer};
+use crate::search::block::Block;
 
 /// How many lost packets must have a known direction. If both directions lose equally many, fewer
 /// than one in a thousand such samples look like a loss in one direction.

@@ -9,9 +9,9 @@ use canary_core::{
 use fixedbitset::FixedBitSet;
 
 use super::{Index, UNKNOWN_NODE, attempts};
+use crate::evidence::quality::{Quality, RecentlyLost, Slow, Suspicion};
+use crate::evidence::unsteady::{SamePorts, Unsteadiness};
 use crate::limits::{ENDED_KEPT, PROPAGATION, REPEATED_WITHIN};
-use crate::quality::{Quality, RecentlyLost, Slow, Suspicion};
-use crate::unsteady::{SamePorts, Unsteadiness};
 
 /// The contents of the row of one node.
 #[derive(Debug, Default)]

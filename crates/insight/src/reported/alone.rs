@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use canary_core::{Failure, JoinFailure, Snapshot, Status, Target};
 
-use crate::finding::{Finding, wall};
+use crate::incident::finding::{Finding, wall};
 use crate::incident::{Confidence, Culprit, Kind};
 use crate::limits::ALONE_HOLD;
 use crate::text::{Sentence, count};

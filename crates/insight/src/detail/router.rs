@@ -9,10 +9,10 @@ use std::net::IpAddr;
 
 use canary_core::{DatedTrace, Failure, NodeName, Snapshot, Trace, TraceEnd};
 
-use crate::finding::Finding;
+use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Pairs};
-use crate::route::{Next, next_router};
 use crate::text::list;
+use crate::text::route::{Next, next_router};
 
 /// At least this many traces must agree until an incident names a router.
 const TRACES_MIN: usize = 3;

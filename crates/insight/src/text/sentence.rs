@@ -5,14 +5,14 @@ use std::ops::RangeInclusive;
 
 use canary_core::{Failure, NodeName, Note, PortShare};
 
-use crate::block::Block;
+use crate::detail::one_way::{self, losing_side};
+use crate::evidence::matrix::{Index, Node};
+use crate::evidence::quality::ONE_WAY_FACTOR;
 use crate::evidence::{Evidence, Layer};
+use crate::incident::summary::FailureSummary;
 use crate::incident::{Culprit, Group, Kind, Pairs, Subkind};
 use crate::limits::{ALIVE_AFTER, NAMES_LISTED};
-use crate::matrix::{Index, Node};
-use crate::one_way::{self, losing_side};
-use crate::quality::ONE_WAY_FACTOR;
-use crate::summary::FailureSummary;
+use crate::search::block::Block;
 use crate::text::{Sentence, count, grouped, list, rounded_latency};
 
 /// The input of a sentence.

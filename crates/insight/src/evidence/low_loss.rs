@@ -6,10 +6,10 @@
 
 use std::ops::Range;
 
-use crate::block::Block;
+use crate::detail::one_way::losing_side;
 use crate::evidence::Evidence;
-use crate::one_way::losing_side;
-use crate::quality::{FRAMES, ONE_WAY_FACTOR, PACKETS};
+use crate::evidence::quality::{FRAMES, ONE_WAY_FACTOR, PACKETS};
+use crate::search::block::Block;
 
 /// A smaller loss is no incident.
 const LOSS_MIN: f64 = 0.02;

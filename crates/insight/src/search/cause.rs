@@ -7,10 +7,10 @@
 
 use fixedbitset::FixedBitSet;
 
-use crate::block::Block;
 use crate::evidence::Evidence;
-use crate::groups::Groups;
-use crate::matrix::Index;
+use crate::evidence::matrix::Index;
+use crate::search::block::Block;
+use crate::search::groups::Groups;
 
 /// A possible cause of bad pairs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,9 +3,9 @@
 use canary_core::{NodeName, Time};
 use fixedbitset::FixedBitSet;
 
+use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, Layer};
 use crate::limits::LOSING_STILL;
-use crate::matrix::Index;
 
 /// Bad pairs that are sampled per source to estimate when a fault began.
 const SAMPLED: usize = 8;

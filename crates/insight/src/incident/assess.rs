@@ -4,21 +4,21 @@
 use canary_core::{NodeName, Snapshot, Status};
 use fixedbitset::FixedBitSet;
 
-use crate::block::{Block, Score};
-use crate::cause::Cause;
+use crate::detail::quorum::majorities;
+use crate::detail::router;
+use crate::evidence::matrix::{Index, Matrix, Node};
 use crate::evidence::{Evidence, Layer, Results};
-use crate::finding::{Finding, wall};
-use crate::groups::Groups;
+use crate::incident::finding::{Finding, wall};
+use crate::incident::kind::{classify, is_last_witness_of, subkind_of};
+use crate::incident::summary::{FailureSummary, summarize};
 use crate::incident::{Culprit, Kind, Pairs, Severity, Subkind};
-use crate::kind::{classify, is_last_witness_of, subkind_of};
 use crate::limits::{CONTRADICTED, HOLD_QUALITY};
-use crate::matrix::{Index, Matrix, Node};
-use crate::place;
-use crate::quorum::majorities;
 use crate::search::ScoredCause;
-use crate::summary::{FailureSummary, summarize};
+use crate::search::block::{Block, Score};
+use crate::search::cause::Cause;
+use crate::search::groups::Groups;
 use crate::text::Sentence;
-use crate::words::Case;
+use crate::text::sentence::Case;
 
 mod confidence;
 mod wait;
@@ -118,7 +118,7 @@ pub(crate) fn finding(
         is_due: lasting >= wait::lasting(&facts),
     };
     if evidence.layer == Layer::Failing || subkind == Some(Subkind::SomeConnectionsFail) {
-        place::add(&mut finding, summary.main(), snapshot);
+        router::add(&mut finding, summary.main(), snapshot);
     }
     Some(finding)
 }

@@ -1,8 +1,8 @@
 //! How often frames report a loss in a healthy and in a faulty pair. This weighs the pairs of the
 //! layer for a low loss.
 
-use crate::matrix::Matrix;
-use crate::quality::FRAMES;
+use crate::evidence::matrix::Matrix;
+use crate::evidence::quality::FRAMES;
 
 /// The shares of attempts that lose a packet: the least and the most that count as the usual state of
 /// a mesh, and that of the fault to find. They follow from a loss of 0.1 % and of 1 % in both

@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
-use crate::block::Block;
-use crate::cause::Cause;
+use crate::evidence::matrix::{Failing, Index, Matrix};
 use crate::limits::{ENDED_KEPT, ENDED_MAX, HOLD};
-use crate::matrix::{Failing, Index, Matrix};
+use crate::search::block::Block;
+use crate::search::cause::Cause;
 
 /// Stated causes, and causes that have ended.
 #[derive(Debug, Default)]

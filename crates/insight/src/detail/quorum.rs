@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 
 use canary_core::{NodeName, Snapshot, Time};
 
-use crate::block::Block;
+use crate::evidence::matrix::{Index, Node};
 use crate::evidence::{Evidence, Layer};
 use crate::incident::{Culprit, Kind};
 use crate::limits::{QUORUMS_LISTED, TOGETHER};
-use crate::matrix::{Index, Node};
+use crate::search::block::Block;
 use crate::text::{count, list};
 
 /// The key of the label.

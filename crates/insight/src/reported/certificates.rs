@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use canary_core::{Failure, Snapshot, Wall};
 
-use crate::finding::Finding;
+use crate::evidence::matrix::{Failing, Index, Matrix, Node};
+use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Kind, Severity, Subkind};
 use crate::limits::{EXPIRY_CRITICAL, EXPIRY_WARNING, HOLD, SOON_HOLD};
-use crate::matrix::{Failing, Index, Matrix, Node};
 use crate::text::{Sentence, clock};
 
 /// Certificates that expire within two weeks, or have expired without a failure so far.

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, Note, PortShare, Time};
 
-use crate::block::Block;
+use crate::detail::ecmp;
+use crate::evidence::low_loss;
+use crate::evidence::matrix::{Index, attempts};
+use crate::evidence::unsteady::{STEADY_AFTER, Unsteady};
 use crate::evidence::{Evidence, Layer};
-use crate::low_loss;
-use crate::matrix::{Index, attempts};
-use crate::parallel;
-use crate::unsteady::{STEADY_AFTER, Unsteady};
+use crate::search::block::Block;
 
 /// A summary of the bad pairs of a cause.
 pub(crate) struct FailureSummary {
@@ -93,7 +93,7 @@ pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
         Layer::Unsteady | Layer::Lossy => failing_share(block, evidence),
         Layer::Failing | Layer::Large | Layer::LowLoss | Layer::Slow => (0.0, false),
     };
-    let same_ports = (fails > 0.0).then(|| parallel::failing_share(block, evidence)).flatten();
+    let same_ports = (fails > 0.0).then(|| ecmp::failing_share(block, evidence)).flatten();
     FailureSummary {
         kinds,
         note,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use canary_core::{SilentAddress, Snapshot};
 
-use crate::finding::{Finding, wall};
+use crate::incident::finding::{Finding, wall};
 use crate::incident::{Culprit, Kind};
 use crate::limits::{LEFT_LISTED_HOLD, SOON_HOLD};
 use crate::text::Sentence;

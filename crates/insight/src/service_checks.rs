@@ -11,7 +11,7 @@ use canary_core::{
 };
 
 use crate::evidence::Layer;
-use crate::finding::{Finding, wall};
+use crate::incident::finding::{Finding, wall};
 use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
 use crate::limits::{
     CHECK_ATTEMPT, CHECKS_EXACT, CHECKS_MISSING_MAX, CHECKS_READ, ENDED_KEPT, EXPIRY_CRITICAL,

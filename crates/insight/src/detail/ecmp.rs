@@ -3,9 +3,9 @@
 
 use canary_core::PortShare;
 
-use crate::block::Block;
 use crate::evidence::Evidence;
-use crate::unsteady::SamePorts;
+use crate::evidence::unsteady::SamePorts;
+use crate::search::block::Block;
 
 /// With this much evidence, an incident says that a parallel link is broken. One pair needs 20 s.
 const CLEAR: f64 = 8.0;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::{Client, NodeName, RefusedFor, RefusedHost, Snapshot, Status};
 
-use crate::finding::{Finding, wall};
+use crate::incident::finding::{Finding, wall};
 use crate::incident::{Culprit, Kind, Severity, Subkind};
 use crate::text::{Sentence, clock, list};
 

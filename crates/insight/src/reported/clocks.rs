@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use canary_core::{NodeName, Now, Snapshot, Wall};
 
-use crate::finding::Finding;
+use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Kind, Subkind};
 use crate::limits::{CLOCK_WRONG, CLOCKS_MIN, HOLD_QUALITY};
 use crate::text::{Sentence, rounded_time};

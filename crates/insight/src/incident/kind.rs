@@ -4,14 +4,14 @@
 use canary_core::{Failure, Note, Snapshot};
 use fixedbitset::FixedBitSet;
 
-use crate::block::Block;
-use crate::cause::Cause;
+use crate::evidence::matrix::Index;
 use crate::evidence::{Bad, Evidence, Layer};
-use crate::groups::{Groups, Named};
+use crate::incident::summary::FailureSummary;
 use crate::incident::{Culprit, Group, Kind, Subkind};
 use crate::limits::FAILS_OFTEN;
-use crate::matrix::Index;
-use crate::summary::FailureSummary;
+use crate::search::block::Block;
+use crate::search::cause::Cause;
+use crate::search::groups::{Groups, Named};
 
 /// Finds the kind of problem from the shape of the cause and from the rows of the nodes concerned.
 pub(crate) fn classify(

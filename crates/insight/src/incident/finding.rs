@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use canary_core::{Now, Time, Wall};
 
-use crate::cause::Cause;
 use crate::evidence::Layer;
 use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
 use crate::limits::{HOLD, UNSETTLED_FACTOR};
+use crate::search::cause::Cause;
 use crate::text::Sentence;
 
 /// A problem that one observation found.
