@@ -18,18 +18,18 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::clock::{self, StallWatch};
-use crate::describe::{DescribeError, Described, Describer};
+use crate::connect::resolve::Resolver;
 use crate::discovery::{Seed, discover};
+use crate::driver::channels::{Command, End, Identity};
+use crate::driver::clock::{self, StallWatch};
 use crate::driver::{Driver, NodeStats, Parts};
-use crate::external::{Check, Checker};
-use crate::history::{Historian, Mark, Recall, RecallError, Recaller};
-use crate::parts::{Command, End, Identity};
+use crate::old_bots::{self, Bridge, Protocol};
 use crate::prober::Prober;
-use crate::resolve::Resolver;
-use crate::traffic::Traffic;
+use crate::query::history::{Historian, Mark, Recall, RecallError, Recaller};
+use crate::query::pair_details::{DescribeError, Described, Describer};
+use crate::service_check::{Check, Checker};
+use crate::transport::traffic::Traffic;
 use crate::transport::{IncomingRequest, Links, MeshService, serve};
-use crate::v1::{self, Bridge, Protocol};
 
 pub use way_back::WayBack;
 
@@ -199,7 +199,7 @@ impl Builder {
         let listener = TcpListener::bind(self.listen).await.map_err(listen_error)?;
         if self.listen.is_ipv6() {
             // The answers to one source port must always take the same one of several links.
-            crate::kernel::fix_flow_label(&listener);
+            crate::prober::tcp_info::fix_flow_label(&listener);
         }
         let address = listener.local_addr().map_err(listen_error)?;
         let core = self.core(address)?;
@@ -282,7 +282,7 @@ impl Builder {
             snapshots,
             me,
             refused,
-            refused_pause: crate::refused::pause(self.config.join_interval),
+            refused_pause: crate::driver::refused_clients::pause(self.config.join_interval),
             tasks,
         });
         let driving = tokio::spawn(drive(driver, stop.clone()));
@@ -297,9 +297,9 @@ impl Builder {
         driver: mpsc::Sender<IncomingRequest>,
         commands: mpsc::Sender<Command>,
     ) -> Option<Bridge> {
-        let (events, events_out) = mpsc::channel(v1::bridge::EVENTS_WAITING_MAX);
+        let (events, events_out) = mpsc::channel(old_bots::bridge::EVENTS_WAITING_MAX);
         self.uses_v1().then(|| {
-            let network = v1::Network {
+            let network = old_bots::Network {
                 links: Arc::clone(links),
                 snapshot: snapshot.clone(),
                 events,
@@ -327,7 +327,7 @@ impl Builder {
         let seed = getrandom::u64().map_err(StartError::Random)?;
         let (config, name, labels) = (self.config.clone(), self.name.clone(), self.labels.clone());
         let core = Core::new(config, name, target, labels, seed, clock::now())
-            .with_outside_gossip(v1::outside_gossip(&self.config));
+            .with_outside_gossip(old_bots::outside_gossip(&self.config));
         let core = if self.restores { core.awaiting_stored() } else { core };
         let can_trace = self.routes && cfg!(target_os = "linux");
         let core = if can_trace { core.with_routes() } else { core };

@@ -2,6 +2,10 @@
 //! parallel (RFC 8305). So an unreachable address does not hide a working one, and a slow attempt
 //! is not abandoned.
 
+pub(crate) mod failure;
+pub(crate) mod resolve;
+pub(crate) mod tls;
+
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -131,7 +135,7 @@ pub(crate) fn open(address: SocketAddr) -> io::Result<Socket> {
     #[cfg(not(target_os = "linux"))]
     let socket = open(Type::STREAM).and_then(|new| new.set_nonblocking(true).map(|()| new))?;
     if address.is_ipv6() {
-        crate::kernel::fix_flow_label(&socket);
+        crate::prober::tcp_info::fix_flow_label(&socket);
     }
     Ok(socket)
 }
@@ -175,7 +179,7 @@ fn speak_first(socket: &Socket) {
 /// proxy behaves like this: it connects to the host behind it only after that packet.
 fn complete_handshake(stream: &TcpStream) {
     #[cfg(target_os = "linux")]
-    if crate::kernel::window(stream) == Some(0) {
+    if crate::prober::tcp_info::window(stream) == Some(0) {
         let _ = socket2::SockRef::from(stream).set_tcp_quickack(true);
     }
     #[cfg(not(target_os = "linux"))]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::{Listing, Target, TargetError};
 
-use crate::resolve::Resolver;
+use crate::connect::resolve::Resolver;
 
 /// How often a name is resolved again while it has addresses.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);

@@ -1,6 +1,10 @@
 //! The task that owns the core. It feeds inputs to the core, carries out the outputs, and publishes
 //! snapshots.
 
+pub(crate) mod channels;
+pub(crate) mod clock;
+pub(crate) mod refused_clients;
+
 use std::collections::HashMap;
 use std::pin::pin;
 use std::sync::Arc;
@@ -16,15 +20,13 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
-use crate::clock;
 use crate::discovery::Discovery;
-use crate::external::Checker;
-use crate::parts::{Command, End, Identity};
+use crate::driver::channels::{Command, End, Identity};
+use crate::old_bots;
 use crate::prober::{Probed, Prober};
-use crate::refused;
-use crate::traffic::Traffic;
+use crate::service_check::Checker;
+use crate::transport::traffic::Traffic;
 use crate::transport::{Impostor, IncomingRequest, Links, MeshService, Refused};
-use crate::v1;
 
 /// Shortest time between two snapshots. A change in between is part of the next snapshot.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(250);
@@ -90,7 +92,7 @@ pub(crate) struct Parts {
     pub(crate) prober: Arc<Prober>,
     pub(crate) links: Arc<Links>,
     /// Client for old bots. `None` if this bot does not speak their protocol.
-    pub(crate) old_bots: Option<v1::Host>,
+    pub(crate) old_bots: Option<old_bots::Host>,
     /// Measures services outside the mesh. `None` if this bot has no such checks.
     pub(crate) checker: Option<Arc<Checker>>,
     pub(crate) commands: mpsc::Receiver<Command>,
@@ -229,8 +231,12 @@ impl Driver {
     fn report_refused(&mut self) {
         let Parts { refused, refused_pause, prober, snapshots, .. } = &self.parts;
         let clients = refused.lasting(*refused_pause);
-        let hosts =
-            refused::hosts(&clients, &snapshots.borrow(), &prober.resolver, &prober.guard.proxies);
+        let hosts = refused_clients::hosts(
+            &clients,
+            &snapshots.borrow(),
+            &prober.resolver,
+            &prober.guard.proxies,
+        );
         self.parts.core.handle_refused(hosts, clock::now());
     }
 
@@ -392,12 +398,15 @@ impl Driver {
                 let prober = Arc::clone(&self.parts.prober);
                 let old_bots = self.parts.old_bots.clone();
                 self.run(async move {
-                    Done::Probe(id, v1::probe(&prober, old_bots.as_ref(), &peer, packets).await)
+                    Done::Probe(
+                        id,
+                        old_bots::probe(&prober, old_bots.as_ref(), &peer, packets).await,
+                    )
                 });
             }
             Output::Call { id, target, peer, request, timeout } => {
                 let links = Arc::clone(&self.parts.links);
-                if v1::may_reach_old_bot(peer.as_deref(), &request)
+                if old_bots::may_reach_old_bot(peer.as_deref(), &request)
                     && let Some(old_bots) = self.parts.old_bots.clone()
                 {
                     let heartbeat =

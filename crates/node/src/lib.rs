@@ -9,34 +9,25 @@
 //! in this crate exits the process, prints, or changes global state.
 
 mod bot;
-mod clock;
 mod connect;
-mod describe;
 mod discovery;
 mod driver;
-mod external;
-mod failure;
 #[doc(hidden)]
 pub mod fuzz;
-mod history;
-mod kernel;
-mod parts;
+mod old_bots;
 mod prober;
-mod refused;
-mod resolve;
-mod secure;
-mod traffic;
+mod query;
+mod service_check;
 mod transport;
-mod v1;
 
 pub use bot::{Bot, Builder, Reader, StartError, WayBack};
-pub use describe::{DescribeError, Described};
 pub use discovery::Seed;
 pub use driver::NodeStats;
-pub use external::guard::Forbidden;
-pub use external::{Check, CheckError, ChecksError};
-pub use history::{Historian, Mark, Recall, RecallError};
-pub use parts::End;
+pub use driver::channels::End;
+pub use old_bots::Protocol;
 pub use prober::{Once, PacketSizes, Prober, TraceError, Unmeasured};
-pub use traffic::{Direction, Kind, Traffic};
-pub use v1::Protocol;
+pub use query::history::{Historian, Mark, Recall, RecallError};
+pub use query::pair_details::{DescribeError, Described};
+pub use service_check::address_policy::Forbidden;
+pub use service_check::{Check, CheckError, ChecksError};
+pub use transport::traffic::{Direction, Kind, Traffic};

@@ -8,14 +8,15 @@
 //!
 //! Some probes send a request that fills a whole packet ([`large`]).
 
-mod burst;
 pub(crate) mod codec;
 mod dial;
+mod ecmp;
 mod fallback;
 mod fast_probe;
 mod http2;
-mod large;
+mod mtu;
 mod route;
+pub(crate) mod tcp_info;
 #[cfg(test)]
 mod tests;
 
@@ -33,17 +34,17 @@ use canary_rpc::ErrorCode;
 use canary_rpc::client::CallError;
 use http::StatusCode;
 
-use crate::clock::StallWatch;
 use crate::connect::LatestFlow;
-use crate::failure::{ErrorSource, error_source};
-use crate::resolve::{LookupError, Resolver};
-use crate::secure::SecureError;
+use crate::connect::failure::{ErrorSource, error_source};
+use crate::connect::resolve::{LookupError, Resolver};
+use crate::connect::tls::SecureError;
+use crate::driver::clock::StallWatch;
 use dial::ProbeTarget;
 use fallback::Http2Fallback;
 use fast_probe::fast_probe;
-use large::{Sent, deliver, fast_probe_full_packet, is_size_to_blame, shows_slow_handshake};
+use mtu::{Sent, deliver, fast_probe_full_packet, is_size_to_blame, shows_slow_handshake};
 
-pub use large::PacketSizes;
+pub use mtu::PacketSizes;
 pub use route::TraceError;
 
 /// If this bot's own event loop is later than this during a probe, the probe is discarded: it would
@@ -254,7 +255,7 @@ impl Prober {
     /// cannot be reached. This takes some seconds if large packets are lost.
     pub async fn packet_sizes(&self, target: &Target) -> Option<PacketSizes> {
         let peer = ProbeTarget::find(target, self.timeout, &self.resolver).await.ok()?;
-        large::largest(&peer, &self.guard).await
+        mtu::largest(&peer, &self.guard).await
     }
 
     /// Probes `peer` once. With `old_bot`, it uses the protocol of the Go program.

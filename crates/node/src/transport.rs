@@ -2,11 +2,12 @@
 
 mod client;
 mod detail;
-pub(crate) mod foreign;
+pub(crate) mod fuzz;
+mod history;
 mod port;
-mod recall;
 mod route;
 mod server;
+pub(crate) mod traffic;
 mod wire;
 
 pub(crate) use client::{Link, Links};

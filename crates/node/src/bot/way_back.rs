@@ -12,10 +12,10 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::{Builder, StartError};
-use crate::clock;
-use crate::parts::Identity;
-use crate::resolve::Resolver;
-use crate::traffic::{Direction, Kind, Traffic};
+use crate::connect::resolve::Resolver;
+use crate::driver::channels::Identity;
+use crate::driver::clock;
+use crate::transport::traffic::{Direction, Kind, Traffic};
 use crate::transport::{Links, MeshService, serve};
 
 /// The name with which the mesh port answers. The log of the other node shows it.

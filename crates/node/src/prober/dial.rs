@@ -16,11 +16,11 @@ use tokio::net::TcpStream;
 use tokio_util::either::Either;
 
 use super::{ProbeError, Progress};
+use crate::connect::failure::connect_error_source;
+use crate::connect::resolve::Resolver;
+use crate::connect::tls;
 use crate::connect::{LatestFlow, connect_with};
-use crate::failure::connect_error_source;
-use crate::kernel;
-use crate::resolve::Resolver;
-use crate::secure;
+use crate::prober::tcp_info;
 
 /// The target of a probe, and its addresses.
 #[derive(Clone, Debug)]
@@ -79,7 +79,7 @@ impl<'a> ProbeTarget<'a> {
         guard: &Guard,
     ) -> Result<Dialled, ProbeError> {
         note_arrivals(&stream);
-        let stamps = Stamps { kernel: kernel::timing(&stream), ..Stamps::default() };
+        let stamps = Stamps { kernel: tcp_info::timing(&stream), ..Stamps::default() };
         let clock = Arc::new(Mutex::new(stamps));
         let stamped = Stamped { stream, waiting: BytesMut::new(), clock: Arc::clone(&clock) };
         // The TLS settings may be replaced at any time. One probe uses the same ones from start to
@@ -89,19 +89,19 @@ impl<'a> ProbeTarget<'a> {
         let host = self.target.host();
         let shared = || set.resuming(host, self.target.port());
         let client = self.client.clone().or_else(shared);
-        let stream = secure::secure(client, host, stamped).await?;
+        let stream = tls::secure(client, host, stamped).await?;
         let tls = set.client.is_some().then(|| begun.elapsed());
-        let secured = secure::agreed(&stream);
+        let secured = tls::agreed(&stream);
         // Discard the timestamps of the handshake: they do not belong to the request.
         take_lap(&clock);
-        Ok(Dialled { stream, clock, scheme: secure::scheme(&set), connect, tls, secured })
+        Ok(Dialled { stream, clock, scheme: tls::scheme(&set), connect, tls, secured })
     }
 }
 
 /// A connection to be measured on.
 #[derive(Debug)]
 pub(super) struct Dialled {
-    pub(super) stream: secure::Channel<Stamped>,
+    pub(super) stream: tls::Channel<Stamped>,
     pub(super) clock: Arc<Mutex<Stamps>>,
     pub(super) scheme: &'static str,
     pub(super) connect: Duration,
@@ -170,7 +170,7 @@ impl AsyncRead for Stamped {
         let arrival = ready!(arrival::poll_read(&self.stream, cx, buf))?;
         if buf.filled().len() > before {
             let (read, ago) = (Instant::now(), arrival.elapsed());
-            let kernel = kernel::timing(&self.stream);
+            let kernel = tcp_info::timing(&self.stream);
             let mut stamps = canary_net::lock(&self.clock);
             let arrived = read.checked_sub(ago);
             // If the arrival is before the send, the wall clock was changed in between. Use the

@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, ReadBuf};
 use super::codec::{self, ParsedResponse, ProbeRequest};
 use super::dial::{Dialled, ProbeTarget, take_lap};
 use super::{ProbeAnswer, ProbeError, Progress};
-use crate::clock;
+use crate::driver::clock;
 use crate::transport::decode_probe_response;
 
 /// Initial buffer size for the answer to a fast probe: about 150 bytes and a name.

@@ -11,9 +11,9 @@ use canary_rpc::client::{self, EMPTY_MESSAGE, Head};
 use super::codec::PROBE_PATH;
 use super::dial::{Dialled, ProbeTarget, take_lap};
 use super::{ProbeAnswer, ProbeError, Progress};
-use crate::failure::first_failure;
+use crate::connect::failure::first_failure;
+use crate::old_bots::RTT_PATH;
 use crate::transport::read_probe_response;
-use crate::v1::RTT_PATH;
 
 /// Largest answer to a probe in bytes: a name and two numbers.
 const ANSWER_BYTES_MAX: usize = 4096;

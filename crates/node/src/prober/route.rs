@@ -93,7 +93,7 @@ mod system {
     use socket2::{SockRef, Socket};
     use tokio::net::TcpStream;
 
-    use super::super::burst::FINISH_TIMEOUT;
+    use super::super::ecmp::FINISH_TIMEOUT;
     use super::*;
     use crate::connect::{any_address, begin, open_from};
 

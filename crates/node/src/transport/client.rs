@@ -23,10 +23,10 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{MESSAGE_BYTES_MAX, detail, pb, wire};
 use crate::connect::connect_any;
-use crate::failure::{ErrorSource, connect_error_source, error_source, first_failure};
-use crate::resolve::{LookupError, Resolver};
-use crate::secure;
-use crate::traffic::{Direction, Kind, Traffic};
+use crate::connect::failure::{ErrorSource, connect_error_source, error_source, first_failure};
+use crate::connect::resolve::{LookupError, Resolver};
+use crate::connect::tls;
+use crate::transport::traffic::{Direction, Kind, Traffic};
 
 /// Most warm connections. At this limit, the one that was idle for longest is closed first.
 const LINKS_MAX: usize = 512;
@@ -383,7 +383,7 @@ impl Links {
         let set = self.guard.tls.get();
         // Do not resume a session here. Many exchanges share a connection, so a full handshake
         // costs little, and a peer that refuses it reports the reason.
-        let stream = secure::secure(set.client.clone(), host, stream)
+        let stream = tls::secure(set.client.clone(), host, stream)
             .await
             .map_err(|error| fail(Failure::Tls, &error))?;
         let stream = HttpStream::new(stream, COALESCED_BYTES_MAX);
@@ -408,7 +408,7 @@ impl Links {
             }
         });
         let driver = Arc::new(Driver { task, _open: open.drop_guard() });
-        let (tokens, scheme) = (self.guard.tokens.clone(), secure::scheme(&set));
+        let (tokens, scheme) = (self.guard.tokens.clone(), tls::scheme(&set));
         Ok(Link { caller, tokens, scheme, since: Instant::now(), first_error, driver })
     }
 
@@ -442,7 +442,7 @@ fn explain(target: &Target, error: &client::CallError) -> CallError {
                     ErrorSource::Network(failure) => failure,
                     ErrorSource::ThisHost => Failure::Timeout,
                 };
-                (failure, format!("the connection to {target} failed: {}", secure::words(io)))
+                (failure, format!("the connection to {target} failed: {}", tls::words(io)))
             }
             None => (Failure::Reset, format!("{target} closed the connection without an answer")),
         },

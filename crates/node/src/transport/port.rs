@@ -18,8 +18,8 @@ use tokio_util::sync::CancellationToken;
 use tower_service::Service as _;
 
 use super::server::{MeshService, SHORT_REQUEST_BYTES_MAX, late, later, long, services};
+use crate::old_bots;
 use crate::prober::codec::ProbeRequest;
-use crate::v1;
 
 /// Time limit from the headers of a request to its answer. It is longer than the limit for the
 /// driver, and longer than the transfer of half a megabyte on a slow path.
@@ -62,7 +62,7 @@ fn limits(proxies: Arc<[IpNet]>) -> canary_net::Limits {
 pub(crate) async fn serve(
     listener: TcpListener,
     service: Arc<MeshService>,
-    old_bots: Option<Arc<v1::OldBotService>>,
+    old_bots: Option<Arc<old_bots::OldBotService>>,
     guard: Guard,
     stats: Arc<canary_net::Stats>,
     stop: CancellationToken,
@@ -97,7 +97,7 @@ pub(crate) async fn serve(
 struct Port {
     service: Arc<MeshService>,
     services: Service,
-    old_bots: Option<Arc<v1::OldBotService>>,
+    old_bots: Option<Arc<old_bots::OldBotService>>,
     guard: Guard,
     /// The first fast probe without a token. Nearly all others have the same bytes, and need not be
     /// decoded.
@@ -173,7 +173,8 @@ impl Port {
     /// The quota that counts the messages of a request to this path, if they can be long. Pushes
     /// of old bots have their own limit, so that they cannot fill this quota and block probes.
     fn quota(&self, path: &str, most: usize) -> Option<&Arc<Quota>> {
-        (path != v1::PUSH_PATH && most > SHORT_REQUEST_BYTES_MAX).then_some(&self.service.quota)
+        (path != old_bots::PUSH_PATH && most > SHORT_REQUEST_BYTES_MAX)
+            .then_some(&self.service.quota)
     }
 }
 

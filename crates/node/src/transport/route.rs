@@ -14,7 +14,7 @@ use http::StatusCode;
 use super::client::{Link, Links};
 use super::server::{MeshService, malformed, unexpected};
 use super::{pb, wire};
-use crate::traffic::{Direction, Kind};
+use crate::transport::traffic::{Direction, Kind};
 
 type TraceResult = Result<Box<Route>, NoTrace>;
 

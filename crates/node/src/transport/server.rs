@@ -24,12 +24,12 @@ use canary_rpc::{
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{MESSAGE_BYTES_MAX, detail, pb, wire};
-use crate::clock;
-use crate::history::Historian;
-use crate::parts::Identity;
+use crate::driver::channels::Identity;
+use crate::driver::clock;
+use crate::old_bots;
 use crate::prober::codec;
-use crate::traffic::{Direction, Kind, Traffic};
-use crate::v1;
+use crate::query::history::Historian;
+use crate::transport::traffic::{Direction, Kind, Traffic};
 
 /// Most memory for the decoded elements of one message, in bytes. Entries of a few bytes become
 /// structs.
@@ -164,10 +164,10 @@ impl MeshService {
         match path {
             "/mesh.v2.MeshService/Exchange" => MESSAGE_BYTES_MAX + 5,
             "/mesh.v2.MeshService/Join" => JOIN_BYTES_MAX,
-            v1::PUSH_PATH => v1::MESSAGE_BYTES_MAX + 5,
+            old_bots::PUSH_PATH => old_bots::MESSAGE_BYTES_MAX + 5,
             HEALTH_CHECK => SHORT_REQUEST_BYTES_MAX,
             path if path.starts_with("/mesh.v2.") => SHORT_REQUEST_BYTES_MAX,
-            _ => v1::SHORT_BYTES_MAX,
+            _ => old_bots::SHORT_BYTES_MAX,
         }
     }
 
@@ -473,7 +473,7 @@ impl MeshService {
         let request: pb::JoinRequest = call.request()?;
         let node = request.node.into_option().ok_or_else(|| malformed("the node is missing"))?;
         let record = wire::record(node).map_err(malformed)?;
-        if v1::is_old_bot(&record) {
+        if old_bots::is_old_bot(&record) {
             return Err(malformed("an old (Go) bot does not speak this protocol"));
         }
         // A member can send this request, too, for example if this bot cannot reach its target.
@@ -592,7 +592,7 @@ const PROTOCOLS: &[&str] = &["mesh.v1.MeshService", "mesh.v2.MeshService"];
 /// supports it and the driver runs.
 pub(super) fn services(
     service: Arc<MeshService>,
-    old_bots: Option<Arc<v1::OldBotService>>,
+    old_bots: Option<Arc<old_bots::OldBotService>>,
 ) -> Service {
     let (snapshot, hosts_old_bots) = (service.snapshot.clone(), old_bots.is_some());
     let health = Health::new(Box::new(move |service| {
@@ -604,7 +604,7 @@ pub(super) fn services(
     let mut services: Vec<(_, _, Arc<dyn Calls>)> =
         vec![(PROTOCOLS[1], METHODS, service), (HEALTH_SERVICE, Health::METHODS, health)];
     if let Some(old_bots) = old_bots {
-        services.push((PROTOCOLS[0], v1::METHODS, old_bots));
+        services.push((PROTOCOLS[0], old_bots::METHODS, old_bots));
     }
     Service::new(services, PROTOCOLS)
 }

@@ -26,7 +26,8 @@ use canary_rpc::client::message_of;
 
 use super::pb;
 use super::pb::__buffa::oneof::exchange_response::Result as ExchangeResult;
-use crate::{clock, kernel};
+use crate::driver::clock;
+use crate::prober::tcp_info;
 
 /// Why a peer's message was rejected. This text follows "the message is malformed: ".
 pub(crate) type Malformed = String;
@@ -81,7 +82,7 @@ pub(super) fn fast_probe_response(
     socket: BorrowedFd<'_>,
 ) -> pb::ProbeResponse {
     let answer = probe_response(record);
-    match (kernel::timing(&socket), arrival.known_elapsed()) {
+    match (tcp_info::timing(&socket), arrival.known_elapsed()) {
         (Some(kernel), Some(waited)) => pb::ProbeResponse {
             // 0 means that the time is not known.
             arrived_us: clock::micros_ago(waited).max(1),

@@ -10,8 +10,8 @@ use canary_net::Boxed;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
+use crate::old_bots;
 use crate::transport::Links;
-use crate::v1;
 
 /// Most requests under way. A matrix of the past needs one for each node.
 const UNDER_WAY_MAX: usize = 32;
@@ -110,7 +110,7 @@ impl Recaller {
         F: Future<Output = Result<T, Unanswered>> + Send + 'static,
     {
         let name = &record.name;
-        if v1::is_old_bot(record) {
+        if old_bots::is_old_bot(record) {
             return Err(RecallError::None(name.clone()));
         }
         let unanswered = |why: &str| RecallError::Unanswered(name.clone(), why.to_owned());

@@ -8,7 +8,7 @@
 
 pub(crate) mod bridge;
 mod events;
-pub(crate) mod foreign;
+pub(crate) mod fuzz;
 mod network;
 mod samples;
 mod server;

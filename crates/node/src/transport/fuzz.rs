@@ -10,7 +10,7 @@ use canary_core::{
 };
 
 use super::{mesh_v1, pb, wire};
-use crate::v1;
+use crate::old_bots;
 
 const MEMBER: Instance = Instance(2);
 const OTHER: Instance = Instance(3);
@@ -100,7 +100,7 @@ pub(crate) fn mesh_message(bytes: &[u8]) {
         6 => {
             let Some(old_bot) = core.record_of(MEMBER).map(Arc::clone) else { return };
             let Ok(samples) = mesh_v1::SamplesView::decode_view(body) else { return };
-            for request in v1::foreign::pushed(&samples, &old_bot, core.record(), now.wall) {
+            for request in old_bots::fuzz::pushed(&samples, &old_bot, core.record(), now.wall) {
                 core.handle_request(RequestId(9), request, now);
             }
         }
@@ -108,7 +108,7 @@ pub(crate) fn mesh_message(bytes: &[u8]) {
             let Ok(answer) = mesh_v1::JoinMeshResponse::decode_from_slice(body) else {
                 return;
             };
-            for request in v1::foreign::joined(answer, &core) {
+            for request in old_bots::fuzz::joined(answer, &core) {
                 core.handle_request(RequestId(9), request, now);
             }
         }

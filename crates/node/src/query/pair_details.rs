@@ -9,8 +9,8 @@ use canary_core::{Detail, Instance, MemberView, NodeName};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
+use crate::old_bots;
 use crate::transport::Links;
-use crate::v1;
 
 /// Most requests under way. Only a few people look at details at the same time, and each request
 /// may wait for a node that is gone.
@@ -73,7 +73,7 @@ impl Describer {
         target: &NodeName,
     ) -> Result<Described, DescribeError> {
         let name = &source.record.name;
-        if v1::is_old_bot(&source.record) {
+        if old_bots::is_old_bot(&source.record) {
             return Err(DescribeError::OldBot(name.clone()));
         }
         let key = (source.record.instance, target.clone());

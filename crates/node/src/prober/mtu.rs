@@ -21,7 +21,7 @@ use tokio::time::timeout;
 use super::dial::{Dialled, ProbeTarget};
 use super::fast_probe::{encode_request, exchange};
 use super::{Late, ProbeAnswer, ProbeError, Progress};
-use crate::kernel;
+use crate::prober::tcp_info;
 
 /// How long to wait for the acknowledgement of a large packet, in addition to two round trips. By
 /// then the kernel has sent the packet three times.
@@ -75,7 +75,7 @@ pub(super) async fn fast_probe_full_packet(
     let mut exchanged = pin!(exchange(peer, dialled, request));
     let answer = match timeout(ack_timeout(), &mut exchanged).await {
         Ok(answer) => answer?,
-        Err(_) if !kernel::segments(&watched).is_none_or(|sent| sent.have_arrived) => {
+        Err(_) if !tcp_info::segments(&watched).is_none_or(|sent| sent.have_arrived) => {
             return Err(unanswered(true));
         }
         // The packet arrived, and the other bot is slow to answer.
@@ -94,7 +94,7 @@ pub(super) fn shows_slow_handshake(timing: &Timing) -> bool {
 
 /// The number of bytes with which a request fills one packet.
 fn room(dialled: &Dialled) -> usize {
-    let data_max = kernel::segments(dialled.socket()).map_or(0, |segments| segments.data_max);
+    let data_max = tcp_info::segments(dialled.socket()).map_or(0, |segments| segments.data_max);
     let records = if dialled.tls.is_some() { RECORD_BYTES } else { 0 };
     data_max.saturating_sub(records).min(canary_net::SHORTCUT_BYTES_MAX)
 }
@@ -119,7 +119,7 @@ pub(super) async fn deliver(peer: &ProbeTarget<'_>, guard: &Guard, bytes: Option
         let request = encode_request(peer, guard, &dialled, Some(bytes)).unwrap_or_default();
         dialled.stream.write_all(&request).await?;
         dialled.stream.flush().await?;
-        while !kernel::segments(dialled.socket()).is_none_or(|sent| sent.have_arrived) {
+        while !tcp_info::segments(dialled.socket()).is_none_or(|sent| sent.have_arrived) {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
         Ok::<_, ProbeError>(())
@@ -133,7 +133,7 @@ pub(super) async fn deliver(peer: &ProbeTarget<'_>, guard: &Guard, bytes: Option
 
 /// The size of the largest packet that a connection sends, in bytes.
 fn packet_bytes(stream: &TcpStream) -> Option<u16> {
-    let segments = kernel::segments(stream)?;
+    let segments = tcp_info::segments(stream)?;
     let headers = headers(stream.peer_addr().ok()?.is_ipv6());
     let data = segments.data_max.min(canary_net::SHORTCUT_BYTES_MAX);
     u16::try_from(data + segments.options + usize::from(headers)).ok()

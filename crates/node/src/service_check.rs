@@ -4,8 +4,8 @@
 //! Other bots cannot add a check: a measurement is only carried out if the service is in the settings
 //! of this bot or in the configuration of its host. [`guard`] limits the addresses.
 
+pub(crate) mod address_policy;
 mod dns;
-pub(crate) mod guard;
 mod host;
 
 use std::collections::BTreeMap;
@@ -27,11 +27,11 @@ use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
 
 use crate::connect::connect_any;
-use crate::failure::{ErrorSource, connect_error_source, error_source};
-use crate::parts::Command;
-use crate::resolve::Resolver;
+use crate::connect::failure::{ErrorSource, connect_error_source, error_source};
+use crate::connect::resolve::Resolver;
+use crate::driver::channels::Command;
+use address_policy::{DNS_PORT, Forbidden, Purpose, allow};
 use dns::{DnsAnswer, Record};
-use guard::{DNS_PORT, Forbidden, Purpose, allow};
 use host::{HostConfig, NAME_SERVERS_MAX, ResolverConfig};
 
 /// How long a measurement may take.
@@ -129,7 +129,7 @@ impl FromStr for Check {
             }
             _ => return Err(CheckError::Form),
         };
-        guard::allow_host(&host).map_err(CheckError::Forbidden)?;
+        address_policy::allow_host(&host).map_err(CheckError::Forbidden)?;
         // This text may be longer than the given one.
         Service::Given(check.clone()).text().parse::<ExternalCheck>()?;
         Ok(check)
