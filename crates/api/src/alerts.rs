@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::push::request::{Connection, Delivered, FailureThrottle, Post, Problem};
-use crate::state::Api;
+use crate::server::state::Api;
 use counts::AlertCounts;
 
 /// The path of the API that accepts alerts.

@@ -3,7 +3,7 @@
 
 use http::{HeaderMap, header};
 
-use crate::form::Form;
+use crate::metrics::format::Form;
 
 /// Parses `Accept` and converts metrics to the chosen format. The input is the value of the header,
 /// a zero byte, and the metrics.

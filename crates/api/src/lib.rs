@@ -2,27 +2,17 @@
 //! state of the mesh itself.
 
 mod alerts;
-mod auth;
-mod exposition;
-mod form;
 #[doc(hidden)]
 pub mod fuzz;
-mod mesh_metrics;
 mod metrics;
+mod page;
 mod pair_matrix;
-mod process;
 mod push;
-mod refusals;
-mod requests;
-mod routes;
-mod rpc;
-mod state;
-mod tagged;
+mod server;
 #[cfg(test)]
 mod tests;
 mod v1;
 mod v2;
-mod web;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -323,7 +313,7 @@ pub async fn serve(
     let live = Arc::new(v2::live::Live::default());
     canary_net::spawn(watch(Arc::clone(&live), Arc::clone(&source), stop.clone()));
     let (pushes, alerts) = (config.content.pushes.clone(), config.content.alerts.clone());
-    let api = Arc::new(state::Api::new(config, source, live, Arc::clone(&port)));
+    let api = Arc::new(server::state::Api::new(config, source, live, Arc::clone(&port)));
     let mut pushing = tokio::task::JoinSet::new();
     for (push, counts) in pushes.into_iter().zip(api.pushes.iter()) {
         let push: Boxed<_> =
@@ -335,7 +325,7 @@ pub async fn serve(
             Box::pin(alerts::run(Arc::clone(&api), receiver, counts, stop.clone()));
         pushing.spawn(alerts);
     }
-    let router = routes::router(api);
+    let router = server::routes::router(api);
     let service = move |mut request: Accepted| {
         let peer = request
             .extensions()

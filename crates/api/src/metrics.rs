@@ -6,9 +6,13 @@
 //! every pair is written for a few nodes at a time, so that a client that is slow or stops reading
 //! uses little memory.
 
+pub(crate) mod all_pairs;
+pub(crate) mod exposition;
+pub(crate) mod format;
 mod of_bot;
 mod of_mesh;
 mod of_pair;
+pub(crate) mod process;
 mod share;
 
 use std::convert::Infallible;
@@ -24,12 +28,12 @@ use canary_net::Guard;
 use http::{HeaderMap, header};
 
 use crate::alerts::counts::AlertCounts;
-use crate::exposition::{Exposition, Kind, MetricFamily};
-use crate::form::Form;
-use crate::process::Process;
+use crate::metrics::exposition::{Exposition, Kind, MetricFamily};
+use crate::metrics::format::Form;
+use crate::metrics::process::Process;
 use crate::push::counts::Counts;
-use crate::state::Api;
-use crate::state::Key;
+use crate::server::state::Api;
+use crate::server::state::Key;
 use crate::{HistoryState, Metrics, MetricsLevel, Transport};
 pub(crate) use of_bot::is_of_process;
 

@@ -24,9 +24,9 @@ use canary_net::{Live, LogThrottle, Tokens};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use crate::exposition::MetricFamily;
+use crate::metrics::exposition::MetricFamily;
 use crate::metrics::families;
-use crate::state::Api;
+use crate::server::state::Api;
 use counts::Counts;
 pub use counts::PushProtocol;
 use otlp::Otlp;

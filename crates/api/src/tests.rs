@@ -31,10 +31,10 @@ use serde_json::Value;
 use tower::ServiceExt as _;
 
 use crate::push::counts::Counts;
+use crate::server::routes;
 use crate::v2::live::Live as Journal;
 use crate::{
     Config, Content, DetailFuture, HistoryState, Messages, Push, PushProtocol, Source, Transport,
-    routes,
 };
 
 const TOKEN: &str = "a-token-for-tests";
@@ -282,7 +282,8 @@ impl Api {
         let config = Config { guard, content, version: "1.2.3" };
         let journal = Arc::new(Journal::default());
         let source = Arc::clone(&mesh) as Arc<dyn Source>;
-        let api = crate::state::Api::new(config, source, Arc::clone(&journal), Arc::default());
+        let api =
+            crate::server::state::Api::new(config, source, Arc::clone(&journal), Arc::default());
         let pushes = Arc::clone(&api.pushes);
         let router = routes::router(Arc::new(api));
         Self { mesh, journal, pushes, router }

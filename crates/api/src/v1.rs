@@ -1,5 +1,7 @@
 //! The REST API of old (Go) bots. It is frozen: its names, order, types and spelling never change.
 
+pub(crate) mod rpc;
+
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,7 +16,7 @@ use canary_core::{Attempt, MemberView, NodeName, Row, Snapshot, Wall};
 use http::header;
 use serde::Serialize;
 
-use crate::state::Api;
+use crate::server::state::Api;
 
 /// One sample in the format of old (Go) bots. Every value is a string.
 #[derive(Debug, PartialEq, Serialize)]

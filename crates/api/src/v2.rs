@@ -7,10 +7,7 @@
 
 #![cfg_attr(test, allow(unused_qualifications, reason = "generated code names types in full"))]
 
-mod answer;
 mod checks;
-#[cfg(test)]
-mod document;
 mod events;
 mod history;
 mod incidents;
@@ -18,12 +15,15 @@ pub(crate) mod live;
 mod matrix;
 mod mesh;
 mod nodes;
-mod notes;
+#[cfg(test)]
+mod openapi;
 mod paging;
 mod pairs;
 mod past;
 mod removal;
+mod response;
 mod route;
+mod stored_events;
 mod stream;
 pub(crate) mod views;
 
@@ -35,10 +35,10 @@ use axum::routing::{MethodRouter, get, post};
 use http::HeaderMap;
 use serde_json::Value;
 
-use crate::state::Api;
-use crate::tagged::{JSON, tagged};
-pub(crate) use answer::{BODY_BYTES_MAX, Problem, refuse};
-pub use notes::{marks, open_at_end};
+use crate::server::etag::{JSON, tagged};
+use crate::server::state::Api;
+pub(crate) use response::{BODY_BYTES_MAX, Problem, refuse};
+pub use stored_events::{marks, open_at_end};
 
 /// The OpenAPI document of API v2.
 pub const OPENAPI: &str = include_str!("../../../docs/openapi.json");
@@ -68,7 +68,7 @@ pub(crate) fn router() -> Router<Arc<Api>> {
     let router = endpoints()
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler));
-    router.layer(axum::middleware::from_fn(answer::negotiate))
+    router.layer(axum::middleware::from_fn(response::negotiate))
 }
 
 /// The parsed OpenAPI document, for the documentation page and the list of endpoints.

@@ -10,8 +10,8 @@ use super::of_mesh::described;
 use super::{Scrape, counters, gauges, histograms};
 use crate::HistoryState;
 use crate::alerts::counts::AlertCounts;
-use crate::exposition::{Exposition, Kind};
-use crate::process::Process;
+use crate::metrics::exposition::{Exposition, Kind};
+use crate::metrics::process::Process;
 use crate::push::counts::Counts;
 
 /// Whether a counter belongs to the process, and therefore continues when a bot restarts in the

@@ -5,7 +5,7 @@ use canary_insight::{Coverage, Incident, Kind, Report, Severity, Subkind};
 
 use super::{Nodes, Scrape, counters, gauges, histograms};
 use crate::Messages;
-use crate::exposition::{Exposition, Kind as Type};
+use crate::metrics::exposition::{Exposition, Kind as Type};
 use crate::pair_matrix::pair_interval;
 
 /// The maximum number of join targets that have series if bots share the series of nodes.

@@ -3,7 +3,7 @@
 use canary_core::{BUCKETS_SECONDS, Failure, Lost, Pair, Snapshot};
 
 use super::{Nodes, counters, gauges, histograms, pairs, present, rebucket};
-use crate::exposition::{Exposition, Kind};
+use crate::metrics::exposition::{Exposition, Kind};
 
 /// The bucket bounds of old (Go) bots in seconds. All of them are also in [`BUCKETS_SECONDS`].
 const LEGACY_BUCKETS_SECONDS: [f64; 11] =

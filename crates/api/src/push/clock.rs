@@ -3,7 +3,7 @@
 use std::sync::{LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::process::Process;
+use crate::metrics::process::Process;
 
 /// How far timestamps may be ahead of the clock after it was set back. Prometheus rejects samples
 /// that are further in the future, so it has none from a clock that was wrong by more than this.

@@ -10,7 +10,7 @@ use prost::{Message, Oneof};
 use super::Round;
 use super::queue::Batch;
 use super::remote_write::ENDED;
-use crate::exposition::{Kind, Metric as Series, MetricFamily};
+use crate::metrics::exposition::{Kind, Metric as Series, MetricFamily};
 use crate::metrics::is_of_process;
 
 /// The maximum number of data points in one request.

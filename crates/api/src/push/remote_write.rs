@@ -8,7 +8,7 @@ use prost::Message;
 
 use super::queue::Batch;
 use super::{Round, bound};
-use crate::exposition::{Metric, MetricFamily};
+use crate::metrics::exposition::{Metric, MetricFamily};
 
 /// The maximum number of samples in one request, which is also the default of Prometheus.
 const SAMPLES_MAX: usize = 2_000;

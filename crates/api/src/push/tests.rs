@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 
 use super::request::{moved_to, retry_after};
 use super::*;
-use crate::exposition::{Bucket, Histogram, Kind, Label, Metric, MetricFamily, Value};
+use crate::metrics::exposition::{Bucket, Histogram, Kind, Label, Metric, MetricFamily, Value};
 
 const ROUND: Round<'_> = Round { mesh: "", node: "owl", version: "1.2.3", unix_millis: 61_000 };
 

@@ -11,9 +11,9 @@ use serde::Serialize;
 #[cfg(test)]
 use utoipa::ToSchema;
 
-use super::answer::answer;
+use super::response::answer;
 use super::views::time;
-use crate::state::Api;
+use crate::server::state::Api;
 
 /// The checks of services outside the mesh, such as name servers.
 #[derive(Debug, Serialize)]

@@ -16,13 +16,13 @@ use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
-use super::answer::answer;
 use super::live::{Marked, Topic};
-use super::notes::{self, MARK_CHARS_MAX, is_label};
 use super::paging::Limit;
 use super::past::{notes_of, period_of};
+use super::response::answer;
+use super::stored_events::{self, MARK_CHARS_MAX, is_label};
 use super::views::Event;
-use crate::state::Api;
+use crate::server::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
@@ -103,7 +103,7 @@ async fn recorded(
 ) -> Value {
     let me = api.source.snapshot().me.name.clone();
     let notes = notes_of(api, &me, (from, to), 0).await;
-    let events = notes::events(&notes).filter(|(at, _)| (from..=to).contains(at));
+    let events = stored_events::events(&notes).filter(|(at, _)| (from..=to).contains(at));
     let events = events.filter_map(|(at, event)| Some((event["sequence"].as_u64()?, at, event)));
     // The history has no events of paths, because it has their changes with the measurements.
     let paths = api.live.after(after).into_iter().filter(|event| Topic::of(event) == Topic::Pair);

@@ -18,12 +18,12 @@ use serde_json::Value;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
-use super::answer::answer;
 use super::past::{Episode, Past, episodes, minutes, period_of};
+use super::response::answer;
 use super::views::{Gap, time};
-use super::{Problem, notes};
+use super::{Problem, stored_events};
 use crate::Recalled;
-use crate::state::Api;
+use crate::server::state::Api;
 
 /// The period if the request names none.
 const USUAL_PERIOD: Duration = Duration::from_secs(3600);
@@ -243,7 +243,7 @@ pub(super) async fn history(
         None => (period, span),
     };
     let records: Vec<_> = there.records.iter().chain(&back.records).cloned().collect();
-    let events = || notes::events(&records);
+    let events = || stored_events::events(&records);
     let stops = events()
         .filter(|(_, event)| event["kind"] == "node_left" && event["node"] == target.as_str());
     histories.0.stops = stops.map(|(at, _)| at).collect();

@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
-use super::answer::answer;
 use super::past::{Episode, Past, incidents_at, incidents_of, period_of, time_of};
+use super::response::answer;
 use super::views::{Gap, Incident, Verdict};
-use crate::state::Api;
+use crate::server::state::Api;
 
 /// Which incidents.
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]

@@ -15,11 +15,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
-use super::answer::{PACKED, prefers_packed};
 use super::past::{Past, PastCell, time_of};
+use super::response::{PACKED, prefers_packed};
 use super::views::{labels_of, state_code, time};
 use crate::pair_matrix::{Cell, MeasuredTime, PairMatrix};
-use crate::state::Api;
+use crate::server::state::Api;
 
 /// The first bytes of the packed form. The last byte is the version.
 const MAGIC: &[u8; 4] = b"CBM1";

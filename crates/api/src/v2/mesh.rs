@@ -10,10 +10,10 @@ use serde::Serialize;
 #[cfg(test)]
 use utoipa::ToSchema;
 
-use super::answer::answer;
+use super::response::answer;
 use super::views::{Verdict, time};
 use crate::pair_matrix::pair_interval;
-use crate::state::Api;
+use crate::server::state::Api;
 
 /// The mesh and the answering bot.
 #[derive(Debug, Serialize)]

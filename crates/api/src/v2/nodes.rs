@@ -14,11 +14,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
-use super::answer::answer;
 use super::paging::{self, Limit};
+use super::response::answer;
 use super::views::{Measured, labels_of, time};
 use crate::pair_matrix::{self, PairMatrix};
-use crate::state::Api;
+use crate::server::state::Api;
 
 /// The state of a node.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::Problem;
 use super::views::{Earlier, Gap, Incident};
-use crate::state::Api;
+use crate::server::state::Api;
 
 /// The longest period of one request. A store rarely has more.
 const PERIOD_MAX: Duration = Duration::from_secs(31 * 24 * 3600);

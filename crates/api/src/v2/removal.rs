@@ -12,8 +12,8 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::Problem;
-use crate::auth::is_operator;
-use crate::state::Api;
+use crate::server::auth::is_operator;
+use crate::server::state::Api;
 
 /// The maximum length of the author's name in characters, because the name is part of a sentence.
 const BY_CHARS_MAX: usize = 80;

@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
-use super::answer::answer;
+use super::response::answer;
 use super::views::time;
-use crate::state::Api;
+use crate::server::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]

@@ -18,7 +18,7 @@ use utoipa::IntoParams;
 use super::Problem;
 use super::live::{Message, Topic, WATCHERS_MAX, spell};
 use super::views::Verdict;
-use crate::state::Api;
+use crate::server::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]

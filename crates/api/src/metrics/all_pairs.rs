@@ -19,11 +19,11 @@ use bytes::Bytes;
 use canary_core::{CheckedBy, ExternalCheck, LatencyCode, NodeName, Snapshot};
 use http::{HeaderMap, StatusCode, header};
 
-use crate::exposition::Exposition;
-use crate::form::Form;
+use crate::metrics::exposition::Exposition;
+use crate::metrics::format::Form;
 use crate::metrics::{END, gauges, without_heads};
 use crate::pair_matrix::{Cell, PairMatrix};
-use crate::state::Api;
+use crate::server::state::Api;
 
 /// The number of pairs in one piece of the response, which is about 60 kB.
 const PAIRS_PER_PIECE: usize = 512;

@@ -10,8 +10,8 @@ use canary_net::Tokens;
 use canary_net::token::Verdict;
 use http::{HeaderMap, HeaderName, header};
 
-use crate::refusals::{Dialect, Refusal};
-use crate::state::Api;
+use crate::server::refusals::{Dialect, Refusal};
+use crate::server::state::Api;
 
 /// Carries the token when a proxy in front of the bot needs `Authorization` for itself, for example
 /// because it asks browsers for a password. The page always uses this header. Its value has the

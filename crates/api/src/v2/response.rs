@@ -9,7 +9,7 @@ use serde::Serialize;
 #[cfg(test)]
 use utoipa::ToSchema;
 
-use crate::tagged::{JSON, tagged};
+use crate::server::etag::{JSON, tagged};
 
 const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");
 

@@ -11,11 +11,14 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
 
-use crate::refusals::{Dialect, Refusal};
-use crate::state::{Api, STUCK_AFTER};
-use crate::tagged::{JSON, tagged};
-use crate::web::Listed;
-use crate::{auth, mesh_metrics, metrics, requests, rpc, v1, v2, web};
+use crate::metrics::{self, all_pairs};
+use crate::page::Listed;
+use crate::server::etag::{JSON, tagged};
+use crate::server::refusals::{Dialect, Refusal};
+use crate::server::state::{Api, STUCK_AFTER};
+use crate::server::{auth, request_counts};
+use crate::v1::{self, rpc};
+use crate::{page, v2};
 
 /// Level 1 uses fixed Huffman codes, which do not compress latencies. Higher levels derive the
 /// codes from the data.
@@ -35,8 +38,8 @@ fn endpoint(path: &'static str, about: &'static str, handler: MethodRouter<Arc<A
 /// The paths that need no token.
 fn open() -> Vec<Endpoint> {
     vec![
-        endpoint("/", "The page, for browsers", get(web::index)),
-        endpoint("/docs", "The documentation of the API", get(web::docs)),
+        endpoint("/", "The page, for browsers", get(page::index)),
+        endpoint("/docs", "The documentation of the API", get(page::docs)),
         endpoint("/openapi.json", "API v2 as OpenAPI 3.1", get(v2::serve_document)),
         endpoint("/v1/api.swagger.json", "API v1 as OpenAPI 2", get(swagger)),
         endpoint("/livez", "Whether the loop of this bot runs", get(alive)),
@@ -64,7 +67,7 @@ fn guarded() -> Vec<(Dialect, Endpoint)> {
         text(
             "/metrics/mesh",
             "The last values of all pairs, for a Prometheus that scrapes one bot alone",
-            get(mesh_metrics::metrics),
+            get(all_pairs::metrics),
         ),
         v1("/version", "The version of the program", get(program_version)),
     ]
@@ -76,7 +79,7 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
         routes.layer(from_fn_with_state((Arc::clone(&api), dialect), auth::require_token))
     };
     let mut listed = Vec::new();
-    let mut pages = web::router(api.has_page);
+    let mut pages = page::router(api.has_page);
     for Endpoint { path, about, handler } in open() {
         listed.push(Listed { path, about, is_open: true });
         pages = pages.route(path, handler);
@@ -106,7 +109,7 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
     let pages = pages.layer(Extension::<Arc<[Listed]>>(listed.into()));
     router
         .merge(pages.method_not_allowed_fallback(no_such_method(Dialect::Text)).layer(packed))
-        .layer(from_fn_with_state(Arc::clone(&api), requests::count))
+        .layer(from_fn_with_state(Arc::clone(&api), request_counts::count))
         .layer(map_response(harden))
         .with_state(api)
 }
@@ -121,7 +124,7 @@ async fn harden(mut response: Response) -> Response {
 }
 
 async fn swagger(headers: HeaderMap) -> Response {
-    tagged(&headers, JSON, include_str!("../assets/api.swagger.json"))
+    tagged(&headers, JSON, include_str!("../../assets/api.swagger.json"))
 }
 
 /// Liveness: reports whether the main loop of the bot runs. An orchestrator restarts a bot that is

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use canary_core::{NATIVE_SCHEMA, Native};
 use prost::{Enumeration, Message};
 
-use crate::form::Form;
+use crate::metrics::format::Form;
 
 /// The width of the zero bucket of native histograms. No measured duration is as short. The width
 /// is itself a bucket boundary (2^-30), so that readers can merge histograms.

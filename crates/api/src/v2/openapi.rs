@@ -6,7 +6,7 @@
 use utoipa::OpenApi;
 use utoipa::openapi::{Content, RefOr};
 
-use super::answer::PACKED;
+use super::response::PACKED;
 use super::{
     checks, events, history, incidents, matrix, mesh, nodes, pairs, removal, route, stream,
 };
