@@ -1,5 +1,10 @@
 //! The command line.
 
+pub(crate) mod args;
+pub(crate) mod completion;
+pub(crate) mod error;
+pub(crate) mod manual;
+
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -10,25 +15,28 @@ use canary_net::tls::{Material, Materials, Mode};
 use canary_node::Prober;
 use clap::ArgMatches;
 
-use crate::ask::{AskError, Server, query};
-use crate::commands::command;
-use crate::demo::Demo;
-use crate::doctor::FindingWriter;
-use crate::error::RunError;
-use crate::grid::Grid;
-use crate::here::Access;
-use crate::list::{self, Form, List};
-use crate::names::folded;
-use crate::past::{Cause, PairPast, with_whole_times};
-use crate::ping::Ping;
-use crate::route::PairRoute;
-use crate::run::Ended;
-use crate::secrets::Secrets;
-use crate::services::Services;
+use crate::cli::args::command;
+use crate::cli::error::RunError;
+use crate::client::local_bot;
+use crate::client::local_bot::Access;
+use crate::client::{AskError, Server, query};
+use crate::command::demo::Demo;
+use crate::command::doctor::FindingWriter;
+use crate::command::history::{Cause, PairPast, with_whole_times};
+use crate::command::list::{self, Form, List};
+use crate::command::probe::Ping;
+use crate::command::route::PairRoute;
+use crate::command::status::{Status, escaped};
+use crate::command::{assets, config, credentials, demo, top};
+use crate::daemon::Ended;
+use crate::daemon::{self, log};
+use crate::render::matrix::Grid;
+use crate::render::service_checks::Services;
+use crate::render::short_names::folded;
 use crate::settings::Settings;
-use crate::sources::{Problem, Sources};
-use crate::status::{Status, escaped};
-use crate::{assets, completion, demo, effective, flags, here, issue, logs, manual, run, top};
+use crate::settings::flags;
+use crate::settings::secrets::Secrets;
+use crate::settings::sources::{Problem, Sources};
 
 const FAILED: u8 = 1;
 const USAGE: u8 = 2;
@@ -115,7 +123,7 @@ fn credentials(matches: &ArgMatches) -> Result<(Materials, Option<Token>), AskEr
     let file = |name: &str| matches.get_one::<String>(name).map(|path| Material::File(path.into()));
     let token = matches.get_one::<String>("mesh-token-file");
     if token.is_none() && file("ca-cert-path").is_none() {
-        let (materials, token) = here::credentials().unwrap_or_else(|problems| {
+        let (materials, token) = local_bot::credentials().unwrap_or_else(|problems| {
             let _ = writeln!(
                 io::stderr(),
                 "without the certificates and the mesh token of the bot on this host: {problems}"
@@ -151,7 +159,7 @@ fn credentials(matches: &ArgMatches) -> Result<(Materials, Option<Token>), AskEr
 
 /// Whether the bot on this host knows a node at each of the targets.
 fn are_known(matches: &ArgMatches) -> bool {
-    let known = request(list::node_targets(&here::server(Access::Read)));
+    let known = request(list::node_targets(&local_bot::server(Access::Read)));
     let targets = matches.get_many::<Target>("target").into_iter().flatten();
     known.is_ok_and(|known| targets.map(ToString::to_string).all(|target| known.contains(&target)))
 }
@@ -287,7 +295,7 @@ fn events(matches: &ArgMatches) -> Result<ExitCode, RunError> {
                 Err(error) if !is_broken => {
                     is_broken = true;
                     let error = canary_net::with_causes(&error);
-                    logs::say(format!("canary-bot: {error}; trying again"));
+                    log::say(format!("canary-bot: {error}; trying again"));
                 }
                 Err(_) => {}
             }
@@ -307,7 +315,7 @@ fn show_top(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         if matches.get_flag("once") || !is_terminal {
             return top::once(&server, metric, at, room()).await;
         }
-        top::run(server, metric, at, logs::colours(&io::stdout())).await
+        top::run(server, metric, at, log::colours(&io::stdout())).await
     })?;
     Ok(ExitCode::SUCCESS)
 }
@@ -353,20 +361,20 @@ fn author() -> String {
 
 fn refuse(problems: &[Problem]) -> ExitCode {
     let lines: Vec<_> = problems.iter().map(|problem| format!("canary-bot: {problem}")).collect();
-    logs::say(lines.join("\n"));
+    log::say(lines.join("\n"));
     ExitCode::from(USAGE)
 }
 
 fn config(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     match matches.subcommand() {
-        Some(("init", _)) => print(|out| out.write_all(effective::sample().as_bytes()))?,
+        Some(("init", _)) => print(|out| out.write_all(config::sample().as_bytes()))?,
         Some(("show", matches)) => {
             let mut problems = Vec::new();
-            let sources = here::sources(matches, &mut problems);
+            let sources = local_bot::sources(matches, &mut problems);
             if !problems.is_empty() {
                 return Ok(refuse(&problems));
             }
-            return put(&effective::list(&sources), form(matches));
+            return put(&config::list(&sources), form(matches));
         }
         Some((_, matches)) => return start(matches, true),
         None => return Ok(ExitCode::from(USAGE)),
@@ -378,7 +386,7 @@ fn config(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn start(matches: &ArgMatches, checks: bool) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
     let sources = match checks {
-        true => here::sources(matches, &mut problems),
+        true => local_bot::sources(matches, &mut problems),
         false => Sources::collect(matches, std::env::vars_os(), &mut problems),
     };
     let settings = match Settings::parse(&sources, problems) {
@@ -387,8 +395,8 @@ fn start(matches: &ArgMatches, checks: bool) -> Result<ExitCode, RunError> {
         // start.
         Err(problems) if !checks && logs_json(&sources) => {
             let lines: Vec<_> =
-                problems.iter().map(|problem| logs::as_json(&problem.to_string())).collect();
-            logs::say(lines.join("\n"));
+                problems.iter().map(|problem| log::as_json(&problem.to_string())).collect();
+            log::say(lines.join("\n"));
             return Ok(ExitCode::from(USAGE));
         }
         Err(problems) => return Ok(refuse(&problems)),
@@ -399,19 +407,19 @@ fn start(matches: &ArgMatches, checks: bool) -> Result<ExitCode, RunError> {
             settings.warnings.iter().map(|warning| format!("canary-bot: warning: {warning}"));
         let lines: Vec<_> =
             warnings.chain(["canary-bot: the configuration works".to_owned()]).collect();
-        logs::say(lines.join("\n"));
+        log::say(lines.join("\n"));
         return Ok(ExitCode::SUCCESS);
     }
     let json = settings.log.json;
     let ended = {
-        let _logs = logs::start(settings.log).map_err(RunError::Thread)?;
-        drive(run::run(settings))
+        let _logs = log::start(settings.log).map_err(RunError::Thread)?;
+        drive(daemon::run(settings))
     };
     match ended {
         Ok(Ended::Well) => Ok(ExitCode::SUCCESS),
         Ok(Ended::NameTaken) => Ok(ExitCode::from(NAME_TAKEN)),
         Err(error) if json => {
-            logs::say(logs::as_json(&canary_net::with_causes(&error)));
+            log::say(log::as_json(&canary_net::with_causes(&error)));
             Ok(ExitCode::from(FAILED))
         }
         Err(error) => Err(error),
@@ -421,17 +429,17 @@ fn start(matches: &ArgMatches, checks: bool) -> Result<ExitCode, RunError> {
 /// Whether the settings ask for a JSON log. Other settings may be invalid.
 fn logs_json(sources: &Sources) -> bool {
     let given = sources.get("log-format").and_then(|given| given.values.last());
-    given.is_some_and(|format| logs::is_json(format))
+    given.is_some_and(|format| log::is_json(format))
 }
 
 fn doctor(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
-    let sources = here::sources(matches, &mut problems);
+    let sources = local_bot::sources(matches, &mut problems);
     let mut out = io::stdout().lock();
     let findings = FindingWriter::new(&mut out, matches.get_flag("json"), room());
     let is_well = match Settings::parse(&sources, problems) {
         Ok(settings) => {
-            let settings = here::with_kept_token(settings).with_tested_directory();
+            let settings = local_bot::with_kept_token(settings).with_tested_directory();
             drive(findings.examine(settings, !matches.get_flag("no-join")))?
         }
         Err(problems) => findings.refuse(&problems)?,
@@ -441,7 +449,7 @@ fn doctor(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn alert_test(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
-    let sources = here::sources(matches, &mut problems);
+    let sources = local_bot::sources(matches, &mut problems);
     let settings = match Settings::parse(&sources, problems) {
         Ok(settings) => settings,
         Err(problems) => return Ok(refuse(&problems)),
@@ -463,7 +471,7 @@ fn alert_test(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             Ok(ExitCode::SUCCESS)
         }
         Err(why) => {
-            logs::say(format!("canary-bot: {url} did not accept the test alert: {why}"));
+            log::say(format!("canary-bot: {url} did not accept the test alert: {why}"));
             Ok(ExitCode::from(FAILED))
         }
     }
@@ -489,8 +497,8 @@ fn server(matches: &ArgMatches, access: Access) -> Result<Server, AskError> {
     // If the user gives a token, do not look for another one.
     let access = if path.is_some() { Access::Open } else { access };
     let server = match value("server") {
-        Some(text) => here::named(text, access)?,
-        None => here::server(access),
+        Some(text) => local_bot::named(text, access)?,
+        None => local_bot::server(access),
     };
     let server = match value("ca-cert-path") {
         Some(path) => server.trusting(vec![Material::File(path.into())]),
@@ -554,7 +562,7 @@ fn mark(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn tls_dev(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let hosts: Vec<String> = matches.get_many("host").into_iter().flatten().cloned().collect();
     let directory = matches.get_one::<String>("directory").map_or("tls", String::as_str);
-    for path in issue::tls_dev(directory.as_ref(), &hosts)? {
+    for path in credentials::tls_dev(directory.as_ref(), &hosts)? {
         writeln!(io::stdout(), "{}", path.display()).map_err(RunError::Stdout)?;
     }
     Ok(ExitCode::SUCCESS)
@@ -562,7 +570,7 @@ fn tls_dev(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn token_new(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let path = matches.get_one::<String>("path").map_or("", String::as_str);
-    issue::token_new(path.as_ref())?;
+    credentials::token_new(path.as_ref())?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -586,7 +594,7 @@ fn complete(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn man(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let names = matches.get_many::<String>("command").into_iter().flatten();
     let Some(chosen) = manual::find(command(), names.map(String::as_str)) else {
-        logs::say("canary-bot: there is no such command; see canary-bot --help".to_owned());
+        log::say("canary-bot: there is no such command; see canary-bot --help".to_owned());
         return Ok(ExitCode::from(USAGE));
     };
     let page = manual::page(chosen).map_err(RunError::Stdout)?;
@@ -611,5 +619,5 @@ fn drive<T>(task: impl Future<Output = Result<T, RunError>>) -> Result<T, RunErr
 fn report(error: &RunError) {
     let text = format!("canary-bot: {}", canary_net::with_causes(error));
     let room = io::IsTerminal::is_terminal(&io::stderr()).then(columns).flatten();
-    logs::say(folded(&text, room));
+    log::say(folded(&text, room));
 }

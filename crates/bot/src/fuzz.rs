@@ -16,7 +16,7 @@ pub use canary_api::fuzz::accept;
 pub use canary_node::fuzz::{fast_probe, mesh_message};
 
 use crate::settings::Settings;
-use crate::sources::Sources;
+use crate::settings::sources::Sources;
 
 /// A function that reads untrusted bytes.
 pub type Take = fn(&[u8]);

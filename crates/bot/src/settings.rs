@@ -1,10 +1,14 @@
 //! Parses settings. The result is always valid, and all mistakes are reported together.
 
-pub(crate) mod api;
+pub(crate) mod api_address;
+pub(crate) mod flags;
 mod lint;
-mod read;
-mod shown;
-mod trust;
+mod output;
+mod parse;
+pub(crate) mod secrets;
+mod security;
+pub(crate) mod sources;
+pub(crate) mod tokens;
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -18,11 +22,12 @@ use canary_net::origin::Origin;
 use canary_net::tls::Materials;
 use canary_node::{Check, Protocol, Seed};
 
-use crate::archive::test_directory;
-use crate::sources::{Given, Problem, Sources};
-use crate::tokens::{Purpose, TokenSource};
-use crate::{AlertReceiver, Content, PushProtocol, flags, outbound};
-pub(crate) use read::{check_host, target, time};
+use crate::daemon::history::test_directory;
+use crate::daemon::own_address;
+use crate::settings::sources::{Given, Problem, Sources};
+use crate::settings::tokens::{Purpose, TokenSource};
+use crate::{AlertReceiver, Content, PushProtocol};
+pub(crate) use parse::{check_host, target, time};
 
 /// The level and the format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,7 +166,7 @@ impl Settings {
         let mode = parser.mode();
         let seeds = parser.seeds(mode);
         let remove_unlisted = parser.switch("remove-unlisted");
-        let outbound = outbound::address(&seeds);
+        let outbound = own_address::address(&seeds);
         let reachable = listen_ip.filter(|ip| !ip.is_unspecified());
         let join = parser.join(reachable.unwrap_or(outbound));
         let derived = DerivedAddresses {
@@ -171,7 +176,7 @@ impl Settings {
         };
         // Without a network, this host has no address yet that its certificate could name.
         let is_offline =
-            derived.join && outbound.is_loopback() && !outbound::any_on_loopback(&seeds);
+            derived.join && outbound.is_loopback() && !own_address::any_on_loopback(&seeds);
         let tls = parser.tls(mode, (!is_offline).then_some(&join));
         let labels = parser.labels();
         let kubernetes_node = parser.given("kubernetes-node").map(|(_, name)| name);
@@ -183,11 +188,11 @@ impl Settings {
         let proxies = parser.each(
             "proxy-address",
             "write an address, or a network such as 10.0.0.0/8",
-            read::network,
+            parse::network,
         );
         let content = parser.content();
         let (destinations, alerts) = (parser.destinations(), parser.alerts());
-        let checks = parser.each("check", "write host, dns:NAME or tcp:HOST:PORT", read::check);
+        let checks = parser.each("check", "write host, dns:NAME or tcp:HOST:PORT", parse::check);
         if let Err(error) = Check::verify_all(&checks) {
             parser.problem_of("check", error);
         }
@@ -330,7 +335,7 @@ impl Parser<'_> {
                         error if error.contains(';') => error,
                         error => format!("{error}; {remedy}"),
                     };
-                    let value = read::shown(value);
+                    let value = parse::shown(value);
                     self.problem(&given, format!("{value:?} does not work: {advice}"));
                 }
             }
@@ -366,16 +371,16 @@ impl Parser<'_> {
     /// One of the few values that the table lists.
     fn choice<T>(&mut self, name: &str, parse: impl Fn(&str) -> Option<T>) -> T {
         self.value(name, |value| {
-            parse(read::choice(name, value).unwrap_or(value)).ok_or_else(|| flags::choose(name))
+            parse(parse::choice(name, value).unwrap_or(value)).ok_or_else(|| flags::choose(name))
         })
     }
 
     fn port(&mut self, name: &str) -> u16 {
-        self.value(name, |value| read::whole::<u16>(value).ok_or("write a number from 0 to 65535"))
+        self.value(name, |value| parse::whole::<u16>(value).ok_or("write a number from 0 to 65535"))
     }
 
     fn address(&mut self, name: &str) -> Option<IpAddr> {
-        self.one(name, read::address)
+        self.one(name, parse::address)
     }
 
     fn join(&mut self, reachable: IpAddr) -> Join {
@@ -426,14 +431,14 @@ impl Parser<'_> {
                     .one(name, |value| value.parse().map_err(|_| "write a number such as 12.5"))
                     .map(Value::Number),
                 Kind::Count => self
-                    .one(name, |value| read::whole::<u64>(value).ok_or("write a whole number"))
+                    .one(name, |value| parse::whole::<u64>(value).ok_or("write a whole number"))
                     .map(|n| Value::Number(n as f64)),
             };
             value.into_iter().for_each(|value| config.set(name, value));
         }
         for error in config.problems() {
             if let Some((given, value)) = self.given(error.name()) {
-                let unit = read::unit_to_check(&value);
+                let unit = parse::unit_to_check(&value);
                 let unit = unit.map(|words| format!("; {words}")).unwrap_or_default();
                 self.problem(&given, format!("{}{unit}", error.why()));
             }

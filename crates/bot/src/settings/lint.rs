@@ -6,12 +6,12 @@ use std::path::Path;
 use canary_net::tls::{ClientAuth, Materials, Mode};
 
 use super::Parser;
-use super::read::unit_to_check;
-use crate::effective::SECRETS;
-use crate::flags::{FLAGS, FlagValues};
-use crate::sources::Origin;
-use crate::sources::text::{is_unreplaced, variable};
-use crate::tokens::TokenSource;
+use super::parse::unit_to_check;
+use crate::command::config::SECRETS;
+use crate::settings::flags::{FLAGS, FlagValues};
+use crate::settings::sources::Origin;
+use crate::settings::sources::text::{is_unreplaced, variable};
+use crate::settings::tokens::TokenSource;
 
 /// Placeholders of `config init` that would be valid values.
 const PLACEHOLDERS: [&str; 4] = ["NAME", "KEY=VALUE", "SOURCE/TARGET", "TOKEN"];

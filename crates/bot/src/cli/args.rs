@@ -1,0 +1,368 @@
+//! The commands and their arguments, as the help shows them.
+
+use clap::builder::{PossibleValuesParser, Str, StyledStr};
+use clap::{Arg, Command, value_parser};
+
+use crate::command::demo::BOTS_MAX;
+use crate::command::{assets, demo};
+use crate::render::matrix::METRICS;
+use crate::settings::flags;
+use crate::settings::{target, time};
+
+const EXIT_CODES: &str = "Examples:\n  \
+     canary-bot demo\n  \
+     canary-bot --name eagle --target bird-owl:8081 --target bird-hawk:8081\n  \
+     canary-bot status\n  \
+     canary-bot status --server bird-owl:8080 --token-file token\n\n\
+     Exit codes: 0 success, 1 failure, 2 usage or configuration error, \
+     4 another running node has this name.\n\
+     Order of precedence: flag, environment variable, configuration file, default. \
+     An empty variable counts as unset.\n\
+     Documentation: https://github.com/canary-bot/canary-bot/tree/main/docs";
+
+/// The whole command line.
+pub(crate) fn command() -> Command {
+    Command::new("canary-bot")
+        .version(crate::VERSION)
+        .about(
+            "Measures the network between the hosts of a distributed system by a communicating mesh",
+        )
+        .after_help(EXIT_CODES)
+        .args(settings())
+        .args_conflicts_with_subcommands(true)
+        .max_term_width(110)
+        .subcommands([running(), demonstration(), status(), history(), routing(), marking()])
+        .subcommands(asking())
+        .subcommands([forgetting(), probing(), doctor(), alerting(), config(), certificates()])
+        .subcommands([tokens(), files(), completion(), manual()])
+}
+
+fn settings() -> impl Iterator<Item = Arg> {
+    flags::with_headings().map(|(heading, flag)| flag.arg().help_heading(heading))
+}
+
+fn running() -> Command {
+    let run = Command::new("run").about("Run the bot (the default)");
+    run.args(settings()).after_help(EXIT_CODES)
+}
+
+fn demonstration() -> Command {
+    let count = option("bots", "NUMBER", format!("How many bots, from 2 to {BOTS_MAX}"));
+    let ends = "Exit after this time, such as 60s. The exit code is 0 if the matrix was complete, \
+        otherwise 1";
+    let fault = "Inject a fault after a few seconds and show how the bots report it";
+    Command::new("demo")
+        .about("Run a mesh of several bots in one process on loopback, and show it")
+        .arg(count.default_value("5").value_parser(bots))
+        .arg(option("for", "TIME", ends).value_parser(time))
+        .arg(option("fault", "FAULT", fault).value_parser(value_parser!(demo::Fault)))
+}
+
+fn status() -> Command {
+    Command::new("status")
+        .about("Show the state of the mesh: the verdict, the counts and every open incident")
+        .args(server_args())
+        .arg(at())
+        .arg(switch("json", "Write JSON"))
+        .after_help(
+            "Exit codes: 0 no critical incident is open, 1 the request to the bot failed, \
+             2 usage error, 3 a critical incident is open, 5 there is no record of the time of --at.",
+        )
+}
+
+fn history() -> Command {
+    Command::new("history")
+        .about("Show whether the network between two nodes was the cause of a problem")
+        .args(pair())
+        .args(period())
+        .arg(switch("json", "Write JSON"))
+        .args(server_args())
+        .after_help(
+            "Examples:\n  canary-bot history payments-7 db-1 --from 02:40 --to 02:55\n  \
+             canary-bot history payments-7 db-1 --from -2h\n\n\
+             Exit codes: 0 not the network, 1 the request to the bot failed, 2 usage error, \
+             3 it was the network, 5 there is no record of a part of the time.",
+        )
+}
+
+fn routing() -> Command {
+    Command::new("route")
+        .about("Show which routers packets pass between two nodes, and where they end")
+        .args(pair())
+        .arg(switch("json", "Write JSON"))
+        .args(server_args())
+        .after_help(
+            "Both nodes trace their direction now. The bots need no privileges for this, but Linux.\n\n\
+             Exit codes: 0 packets arrive, 1 the request to the bot failed, 2 usage error, \
+             3 packets do not arrive, 5 a direction could not be traced.",
+        )
+}
+
+fn marking() -> Command {
+    let text = Arg::new("text").required(true).num_args(1..).value_name("TEXT");
+    Command::new("mark")
+        .about("Record a change that people made, such as a deployment, on every bot")
+        .arg(text.help("What was done: at most 200 characters"))
+        .args(server_args())
+}
+
+/// How to write a time, for the help.
+const TIME: &str = "such as 10:42, \"yesterday 10:42\", -2h or RFC 3339, in UTC";
+
+/// An earlier time.
+fn at() -> Arg {
+    option("at", "TIME", format!("Show an earlier time, {TIME}")).allow_hyphen_values(true)
+}
+
+/// The two nodes of a pair.
+fn pair() -> [Arg; 2] {
+    let node = |name: &'static str| Arg::new(name).required(true).value_name(name.to_uppercase());
+    [node("source").help("One node"), node("target").help("The other node")]
+}
+
+/// The begin and the end of a period.
+fn period() -> [Arg; 2] {
+    let from = option("from", "TIME", format!("Begin of the period, {TIME}"));
+    let to = option("to", "TIME", "End of the period [default: now]");
+    [from, to].map(|arg| arg.allow_hyphen_values(true))
+}
+
+fn doctor() -> Command {
+    Command::new("doctor")
+        .about(
+            "Check what the bot needs on this host: settings, addresses, ports, targets, \
+             and connections from other hosts",
+        )
+        .args(settings())
+        .arg(switch("no-join", "Do not ask the targets to connect to this host"))
+        .arg(switch("json", "Write a JSON object for each finding"))
+        .after_help(
+            "This command reads the same flags, variables and files as the bot. \
+             If that bot is already running, the command uses its results. \
+             Otherwise the command asks the targets to connect to this host, and does not join them.\n\
+             Exit codes: 0 no problem, 1 the check failed to run, 2 usage error, \
+             3 a problem was found.",
+        )
+}
+
+fn alerting() -> Command {
+    group("alert", "Test the receiver of alerts").subcommand(
+        Command::new("test")
+            .about("Send a test alert and its end to the --alert-url of the bot on this host")
+            .args(settings())
+            .after_help(
+                "This command reads the same flags, variables and files as the bot.\n\
+                     Exit codes: 0 the receiver accepted the alert, 1 it did not, \
+                     2 usage or configuration error.",
+            ),
+    )
+}
+
+fn config() -> Command {
+    group("config", "Write, check or show the configuration of a bot")
+        .subcommand(
+            Command::new("init")
+                .about("Write a configuration file to stdout, with every setting commented out"),
+        )
+        .subcommand(
+            Command::new("check")
+                .about(
+                    "Check the whole configuration, report all errors, and exit. Same as --dry-run",
+                )
+                .args(settings())
+                .after_help("Exit codes: 0 the configuration is valid, 2 it is not."),
+        )
+        .subcommand(
+            Command::new("show")
+                .about("Show every setting with its value and its source. Secrets are hidden")
+                .args(settings())
+                .args(form_args())
+                .after_help("Exit codes: 0 success, 2 a setting cannot be read."),
+        )
+}
+
+fn certificates() -> Command {
+    let names = "Names and addresses of one host. The files get the first name";
+    let hosts = Arg::new("host").required(true).num_args(1..).value_name("NAME[,NAME]").help(names);
+    group("tls", "Make certificates to try TLS with").subcommand(
+        Command::new("dev")
+            .about("Make a certificate authority for development, and a certificate for each host")
+            .arg(hosts)
+            .arg(option("directory", "PATH", "Where to write").default_value("tls")),
+    )
+}
+
+fn tokens() -> Command {
+    let path = Arg::new("path").required(true).value_name("PATH");
+    group("token", "Make tokens").subcommand(
+        Command::new("new")
+            .about("Write a random token to a new file that only its owner can read")
+            .arg(path.help("New file for the token; it must not exist. Use - for stdout")),
+    )
+}
+
+fn files() -> Command {
+    let kinds = PossibleValuesParser::new(assets::kinds().collect::<Vec<_>>());
+    let kind = Arg::new("kind").required(true).value_name("KIND").help("What to write");
+    let directory = Arg::new("directory").value_name("PATH").default_value(".");
+    Command::new("assets")
+        .about(
+            "Write files that the program contains: dashboards, alerts, a systemd unit, \
+             the definitions of the interfaces",
+        )
+        .arg(kind.value_parser(kinds))
+        .arg(directory.help("Where to write it"))
+        .arg(switch("force", "Overwrite existing files"))
+}
+
+fn completion() -> Command {
+    let shell = Arg::new("shell").required(true);
+    Command::new("completion")
+        .about("Write a completion script for a shell")
+        .arg(shell.value_parser(value_parser!(clap_complete::Shell)))
+}
+
+fn manual() -> Command {
+    let command = Arg::new("command").num_args(0..=2).value_name("COMMAND");
+    Command::new("man")
+        .about("Write the manual page of canary-bot or of one command")
+        .arg(command.help("Command to describe, such as status or tls dev"))
+}
+
+fn bots(text: &str) -> Result<u64, String> {
+    let count = text.parse().ok().filter(|count| (2..=BOTS_MAX as u64).contains(count));
+    count.ok_or_else(|| format!("choose from 2 to {BOTS_MAX}"))
+}
+
+/// The commands that send requests to a bot, besides `status`.
+fn asking() -> [Command; 7] {
+    let command = |name: &'static str, about: &'static str| {
+        Command::new(name).about(about).args(server_args())
+    };
+    let one_of = |name: &'static str, help: &'static str, values: &'static [&'static str]| {
+        option(name, name.to_uppercase(), help).value_parser(PossibleValuesParser::new(values))
+    };
+    let metric = || one_of("metric", "What to show", &METRICS).default_value("total");
+    [
+        command("nodes", "List all known nodes, including dead ones").args(form_args()).arg(
+            one_of("state", "Only nodes in this state", &["alive", "suspect", "dead", "left"]),
+        ),
+        command("pairs", "List all pairs of nodes. Each direction is its own pair")
+            .args(form_args())
+            .arg(option("source", "NODE", "Only pairs from this node"))
+            .arg(option("target", "NODE", "Only pairs to this node"))
+            .arg(one_of(
+                "state",
+                "Only pairs in this state",
+                &["ok", "failed", "unknown", "stale"],
+            )),
+        command("matrix", "Print the matrix: each row is a source, each column a target")
+            .arg(metric())
+            .arg(at())
+            .arg(switch("json", "Write JSON")),
+        command("checks", "List the checks of services outside the mesh, such as name servers")
+            .args(form_args()),
+        command("events", "List events of nodes, paths and incidents, and marks")
+            .args(form_args())
+            .args(period().map(|arg| arg.conflicts_with("follow")))
+            .arg(switch("follow", "Continue, and print each new event").short('f')),
+        command("top", "Show the matrix, the verdict and the incidents live")
+            .arg(metric())
+            .arg(at())
+            .arg(switch("once", "Print everything once, and exit"))
+            .arg(switch("json", "Write everything once as JSON, and exit")),
+        command(
+            "check",
+            "Check that one bot works, for health checks of containers. Ignores other bots",
+        )
+        .arg(switch("json", "Write JSON"))
+        .after_help(
+            "Exit codes: 0 the bot works, 2 usage error, 3 it does not work or does not answer.",
+        ),
+    ]
+}
+
+fn forgetting() -> Command {
+    Command::new("forget")
+        .about("Remove a dead node from the mesh, which ends its incident")
+        .arg(Arg::new("node").required(true).value_name("NODE").help("Name of the node"))
+        .arg(Arg::new("by").long("by").value_name("WHO").help(
+            "Who removes the node. Every bot shows this in its events \
+                     [default: USER at HOST]",
+        ))
+        .args(server_args())
+        .after_help(
+            "The token must be in the --operator-token-file of the bot. \
+             If the bot of the removed node starts again, the node is back in the mesh.\n\
+             Exit codes: 0 the node is removed, 1 it is not, 2 usage error.",
+        )
+}
+
+fn probing() -> Command {
+    let path = |name, help| option(name, "PATH", help);
+    let length =
+        |name, default, help| option(name, "TIME", help).default_value(default).value_parser(time);
+    let targets = Arg::new("target").required(true).num_args(1..).value_name("HOST:PORT");
+    let count = option("count", "NUMBER", "Exit after this number of attempts [default: none]");
+    Command::new("probe")
+        .about("Measure the round-trip time to bots, like ping, without joining the mesh")
+        .arg(targets.value_parser(target).help("Mesh ports of bots"))
+        .arg(count.short('c').value_parser(value_parser!(u64).range(1..)))
+        .arg(switch("size", "Find the largest packets that arrive, instead of the round-trip time"))
+        .arg(length("interval", "1s", "Time between two attempts").short('i'))
+        .arg(length("timeout", "3s", "How long to wait for an answer"))
+        .arg(path("ca-cert-path", "PEM file with the authorities to trust. Enables TLS"))
+        .arg(
+            path("server-cert-path", "PEM file with the certificate to present")
+                .requires("server-key-path")
+                .requires("ca-cert-path"),
+        )
+        .arg(
+            path("server-key-path", "PEM file with the key of that certificate")
+                .requires("server-cert-path"),
+        )
+        .arg(path("mesh-token-file", "File whose first line is a mesh token"))
+        .arg(switch("json", "Write a JSON object for each attempt"))
+        .after_help(
+            "Without certificates and --mesh-token-file, the command presents those of the bot on \
+             this host, if it may read them. Without mutual TLS, only known nodes get the mesh token.\n\n\
+             Exit codes: 0 every target answered at least once, 1 a target did not answer, \
+             2 usage error. With --size, 1 means that large packets do not reach a target. \
+             Ctrl-C stops the command and prints the summary.",
+        )
+}
+
+/// A command that only has subcommands.
+fn group(name: &'static str, about: &'static str) -> Command {
+    Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
+}
+
+/// A flag that takes a value.
+fn option(name: &'static str, value_name: impl Into<Str>, help: impl Into<StyledStr>) -> Arg {
+    Arg::new(name).long(name).value_name(value_name.into()).help(help.into())
+}
+
+fn switch(name: &'static str, help: &'static str) -> Arg {
+    Arg::new(name).long(name).action(clap::ArgAction::SetTrue).help(help)
+}
+
+fn form_args() -> [Arg; 2] {
+    [
+        switch("json", "Write JSON").conflicts_with("plain"),
+        switch("plain", "Write lines with tabs between columns, without a header"),
+    ]
+}
+
+/// Flags that select the bot to ask, its token, and the authorities to trust.
+fn server_args() -> [Arg; 3] {
+    let server = "API of the bot to ask, such as owl:8080 or https://owl/canary \
+        [default: the bot on this host]";
+    let token = "File whose first line is a token for that API \
+        [default: the token of the bot on this host]";
+    let ca = "PEM file with the authorities to trust for https [default: the system's]";
+    [
+        option("server", "URL", server).env("CANARY_SERVER"),
+        option("token-file", "PATH", token).env("CANARY_TOKEN_FILE"),
+        option("ca-cert-path", "PATH", ca).env("CANARY_CA_CERT_PATH"),
+    ]
+}

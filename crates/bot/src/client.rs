@@ -1,0 +1,520 @@
+//! Sends requests to the API of a running bot, for the commands that people use.
+
+pub(crate) mod local_bot;
+
+use std::fmt;
+use std::io;
+use std::net::{Ipv6Addr, SocketAddr};
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use canary_net::Token;
+use canary_net::origin::{DialError, Origin};
+use canary_net::tls::{Material, Materials, Mode, TlsError};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode, header};
+use http_body_util::{BodyExt as _, Collected, Full, LengthLimitError, Limited};
+use hyper::body::Incoming;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::settings::flags;
+use crate::settings::tokens::TokenSource;
+
+/// The longest time until a response is complete, and its largest size.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const ANSWER_BYTES_MAX: usize = 256 << 20;
+
+/// The API of a bot, and how to connect to it.
+#[derive(Debug)]
+pub(crate) struct Server {
+    /// Addresses at which the bot may listen. The first one that accepts a connection is used.
+    places: Vec<Place>,
+    /// The index of that place. All later requests go there, and no other place gets the token.
+    listening: OnceLock<usize>,
+    token: Option<Token>,
+    /// User and password for a proxy in front of the bot, as a value of `Authorization`.
+    proxy_login: Option<HeaderValue>,
+    /// Advice for the user if the bot does not accept the token, or requires one.
+    advice: String,
+    /// The authorities to trust with `https`; the system's authorities if empty.
+    ca: Vec<Material>,
+    /// Other possible reasons why no bot was found.
+    warnings: Vec<String>,
+}
+
+/// An address at which a bot may listen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Place {
+    /// `http://HOST:PORT` or `https://HOST:PORT`, without a slash at its end. A path follows if the
+    /// API is below one.
+    pub(crate) url: String,
+    /// Connect to this address instead of the URL's host. The certificate must match the URL's
+    /// host.
+    pub(crate) address: Option<SocketAddr>,
+    /// Whether the token is sent there.
+    pub(crate) gets_token: bool,
+}
+
+/// Carries the bot's token if a proxy in front of the bot needs `Authorization`.
+const TOKEN_BEHIND_PROXY: HeaderName = HeaderName::from_static("canary-authorization");
+
+/// Advice for a user without a token.
+const WANTS_TOKEN: &str = "wants a token; give it by --token-file";
+
+/// Why a request to a bot failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AskError {
+    #[error(
+        "{0} is no address of a bot's API; write HOST:PORT, http://HOST:PORT or https://HOST:PORT"
+    )]
+    Url(String),
+    #[error("{0}")]
+    Token(String),
+    #[error("cannot connect to {url}: {why}; does a bot run there, and is that its API port?")]
+    Connect { url: String, why: io::Error },
+    #[error("no bot answers on this host; start it, or name another by --server HOST:PORT{tried}")]
+    Nowhere { tried: String },
+    #[error(
+        "no secure channel to {url}: {why}; does its API speak TLS, is its certificate for this name, and does --ca-cert-path name its authority?"
+    )]
+    Tls { url: String, why: io::Error },
+    #[error(transparent)]
+    Trust(#[from] TlsError),
+    #[error("{url} did not answer within {} s: the bot hangs, or its host is overloaded; ask another one by --server HOST:PORT", TIMEOUT.as_secs())]
+    Late { url: String },
+    #[error("no answer from {url}: {why}; is that its API port, and is it https?")]
+    Broken { url: String, why: Box<dyn std::error::Error + Send + Sync> },
+    #[error("the answer of {url} has more than {} MB; look at a mesh of this size in the page", ANSWER_BYTES_MAX >> 20)]
+    Large { url: String },
+    #[error("{0} does not speak plain HTTP; write https://HOST:PORT")]
+    Plain(String),
+    #[error("{url} {advice}")]
+    Unauthorized { url: String, advice: String },
+    #[error("a proxy in front of {url} refuses the request: {advice}")]
+    Proxy { url: String, advice: &'static str },
+    #[error("{0} is the mesh port of a bot; give its API port, which is usually {port}", port = flags::default("api-port"))]
+    MeshPort(String),
+    #[error(
+        "{url} answered {status}; is that the API port of a bot, and is its path right, and http or https?"
+    )]
+    Status { url: String, status: StatusCode },
+    #[error("the answer of {0} cannot be read; is it a bot of this release?")]
+    Answer(String),
+    #[error("{node} stays in the mesh: {why}")]
+    Kept { node: String, why: String },
+    #[error("no node is called {0}; canary-bot nodes lists all")]
+    Node(String),
+    /// The bot explains why it does not accept a parameter.
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl Server {
+    /// Creates a server at one of these places. There must be at least one.
+    pub(crate) fn new(places: Vec<Place>) -> Self {
+        Self {
+            places,
+            listening: OnceLock::new(),
+            token: None,
+            proxy_login: None,
+            advice: WANTS_TOKEN.to_owned(),
+            ca: Vec::new(),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// The server that a user names: a URL, or a host with a port.
+    pub(crate) fn named(text: &str) -> Result<Self, AskError> {
+        let text = text.trim().trim_matches(canary_core::is_invisible);
+        let (scheme, rest) =
+            text.split_once("://").map_or(("", text), |(scheme, rest)| (scheme, rest));
+        // An address that is copied from a browser may also have a query and a fragment. They
+        // follow a slash, and may contain any character.
+        let query = rest.find('/').and_then(|path| Some(path + rest[path..].find(['?', '#'])?));
+        let rest = &rest[..query.unwrap_or(rest.len())];
+        // A password may contain any character, and no message may show it.
+        let (login, rest) =
+            rest.rsplit_once('@').map_or((None, rest), |(login, rest)| (Some(login), rest));
+        let rest = rest.split(['?', '#']).next().unwrap_or_default();
+        let url = if scheme.is_empty() { with_scheme(rest) } else { format!("{scheme}://{rest}") };
+        let url = url.trim_end_matches('/').to_owned();
+        if url.parse::<Origin>().is_err() {
+            return Err(AskError::Url(if scheme.is_empty() { rest.to_owned() } else { url }));
+        }
+        let server = Self::new(vec![Place { url, address: None, gets_token: true }]);
+        Ok(Self { proxy_login: login.map(basic), ..server })
+    }
+
+    /// Whether the user named a proxy in front of the bot.
+    pub(crate) fn has_proxy(&self) -> bool {
+        self.proxy_login.is_some()
+    }
+
+    /// Keeps only the place with this URL, if it gets the token and its URL has an address; `None`
+    /// if there is no such place. A name may lead to other hosts.
+    pub(crate) fn only_at(mut self, url: &str) -> Option<Self> {
+        self.places.retain(|place| {
+            place.gets_token && place.url == url && place.url.starts_with("http://")
+        });
+        (!self.places.is_empty()).then_some(self)
+    }
+
+    /// Sets the token. `advice` tells the user what to do if the bot does not accept it.
+    #[must_use]
+    pub(crate) fn with_token(self, token: Option<Token>, advice: String) -> Self {
+        Self { token, advice, ..self }
+    }
+
+    /// Sets the token from a file that the user named. It is sent to every place.
+    pub(crate) fn with_token_from(mut self, path: &str) -> Result<Self, AskError> {
+        let token = Self::token_from(path)?;
+        self.places.iter_mut().for_each(|place| place.gets_token = true);
+        let odd = TokenSource::first_warning(path.as_ref());
+        let place = odd.as_deref().unwrap_or(path);
+        let advice = format!("does not accept the token in {place}; give another by --token-file");
+        Ok(self.with_token(Some(token), advice))
+    }
+
+    /// Sets the authorities to trust.
+    #[must_use]
+    pub(crate) fn trusting(self, ca: Vec<Material>) -> Self {
+        Self { ca, ..self }
+    }
+
+    /// Sets other possible reasons why no bot is found.
+    #[must_use]
+    pub(crate) fn with_warnings(self, warnings: Vec<String>) -> Self {
+        Self { warnings, ..self }
+    }
+
+    /// Reads the first token of a file, or of the pipe that a shell creates for `<(COMMAND)`.
+    pub(crate) fn token_from(path: &str) -> Result<Token, AskError> {
+        let first = match std::fs::metadata(path) {
+            Ok(found) if !found.is_file() => std::fs::read_to_string(path)
+                .map_err(|error| error.to_string())
+                .and_then(|text| {
+                    let line = text.lines().map(str::trim).find(|line| !line.is_empty());
+                    Token::new(line.ok_or("it has no token")?).map_err(|why| why.to_string())
+                })
+                .map_err(|why| format!("{path}: {why}")),
+            _ => TokenSource::first(path.as_ref()),
+        };
+        first.map_err(AskError::Token)
+    }
+
+    /// The URL in use, for messages.
+    pub(crate) fn url(&self) -> String {
+        let place = self.places.get(self.listening.get().copied().unwrap_or(0));
+        place.map(|place| place.url.clone()).unwrap_or_default()
+    }
+
+    /// Whether the bot answers and its own loop runs. The result never depends on other bots, and
+    /// the request needs no token.
+    pub(crate) async fn is_alive(&self) -> Result<bool, AskError> {
+        match self.in_time(self.fetch("/livez")).await {
+            Ok(_) => Ok(true),
+            Err(AskError::Status { status: StatusCode::SERVICE_UNAVAILABLE, .. }) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Sends a GET request for `path`, and parses the response as JSON.
+    pub(crate) async fn get(&self, path: &str) -> Result<serde_json::Value, AskError> {
+        let answer = self.in_time(self.fetch(path)).await?;
+        serde_json::from_slice(&answer).map_err(|_| AskError::Answer(self.url()))
+    }
+
+    /// Removes a dead node from the mesh. `by` names the person who removes it.
+    pub(crate) async fn remove(&self, node: &str, by: &str) -> Result<(), AskError> {
+        let path = format!("/api/v2/nodes/{}?by={}", encoded(node), encoded(by));
+        let response = self.in_time(self.send(Method::DELETE, &path, Bytes::new())).await?;
+        match self.with_status(response, StatusCode::NO_CONTENT).await {
+            Err(AskError::Refused(why)) => Err(AskError::Kept { node: node.to_owned(), why }),
+            other => other.map(drop),
+        }
+    }
+
+    /// Sets a mark, which the bot sends to the others.
+    pub(crate) async fn mark(&self, text: &str) -> Result<(), AskError> {
+        let body = Bytes::from(serde_json::json!({ "text": text }).to_string());
+        let response = self.in_time(self.send(Method::POST, "/api/v2/marks", body)).await?;
+        self.with_status(response, StatusCode::CREATED).await.map(drop)
+    }
+
+    async fn in_time<T>(
+        &self,
+        request: impl Future<Output = Result<T, AskError>>,
+    ) -> Result<T, AskError> {
+        let late = |_| AskError::Late { url: self.url() };
+        tokio::time::timeout(TIMEOUT, request).await.map_err(late)?
+    }
+
+    /// Returns the body of a response if it has the expected status.
+    async fn with_status(
+        &self,
+        response: Response<Incoming>,
+        expected: StatusCode,
+    ) -> Result<Incoming, AskError> {
+        match response.status() {
+            status if status == expected => Ok(response.into_body()),
+            StatusCode::UNAUTHORIZED => Err(self.unauthorized(response.headers())),
+            status => {
+                let unexplained = AskError::Status { url: self.url(), status };
+                Err(explained(response).await.map_or(unexplained, AskError::Refused))
+            }
+        }
+    }
+
+    async fn fetch(&self, path: &str) -> Result<Bytes, AskError> {
+        let response = self.send(Method::GET, path, Bytes::new()).await?;
+        let body = self.with_status(response, StatusCode::OK).await?;
+        match Limited::new(body, ANSWER_BYTES_MAX).collect().await {
+            Ok(body) => Ok(body.to_bytes()),
+            Err(why) if why.is::<LengthLimitError>() => Err(AskError::Large { url: self.url() }),
+            Err(why) => Err(AskError::Broken { url: self.url(), why }),
+        }
+    }
+
+    /// Sends a request to the first place that accepts a connection.
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+    ) -> Result<Response<Incoming>, AskError> {
+        let known = self.listening.get().copied();
+        let mut tried = String::new();
+        for (number, place) in self.places.iter().enumerate() {
+            if known.is_some_and(|known| known != number) {
+                continue;
+            }
+            match self.send_to(place, method.clone(), path, body.clone()).await {
+                Err(AskError::Connect { why, .. })
+                    if known.is_none() && place.address.is_some() =>
+                {
+                    tried.push_str(&format!("\n  {place}: {why}"));
+                }
+                answer => {
+                    // This fails if the place was already known.
+                    let _ = self.listening.set(number);
+                    return answer;
+                }
+            }
+        }
+        tried.extend(self.warnings.iter().map(|warning| format!("\n  {warning}")));
+        Err(AskError::Nowhere { tried })
+    }
+
+    async fn send_to(
+        &self,
+        place: &Place,
+        method: Method,
+        path: &str,
+        body: Bytes,
+    ) -> Result<Response<Incoming>, AskError> {
+        let url = || place.url.clone();
+        let origin: Origin = place.url.parse().map_err(|_| AskError::Url(url()))?;
+        let origin = match place.address {
+            Some(address) => origin.at(address),
+            None => origin,
+        };
+        let materials =
+            || Materials { mode: Mode::Edge, ca: self.ca.clone(), ..Materials::default() };
+        let tls = if origin.is_secure() { materials().load()?.client } else { None };
+        let broken =
+            |why: Box<dyn std::error::Error + Send + Sync>| AskError::Broken { url: url(), why };
+        let mut dialled = origin.dial(tls).await.map_err(|error| match error {
+            DialError::Connect { source, .. } => AskError::Connect { url: url(), why: source },
+            DialError::Tls { source, .. } => AskError::Tls { url: url(), why: source },
+            DialError::Http { source, .. } => broken(source.into()),
+        })?;
+        let path = format!("{}{path}", origin.path().trim_end_matches('/'));
+        let mut request =
+            Request::builder().method(method).uri(path).header(header::HOST, origin.authority());
+        if let Some(token) = self.token.as_ref().filter(|_| place.gets_token) {
+            let value = HeaderValue::from_str(&format!("Bearer {}", token.reveal()))
+                .map_err(|error| broken(error.into()))?;
+            let name = if self.has_proxy() { TOKEN_BEHIND_PROXY } else { header::AUTHORIZATION };
+            request = request.header(name, value);
+        }
+        if let Some(login) = &self.proxy_login {
+            request = request.header(header::AUTHORIZATION, login);
+        }
+        if !body.is_empty() {
+            request = request.header(header::CONTENT_TYPE, "application/json");
+        }
+        let request = request.body(Full::new(body)).map_err(|error| broken(error.into()))?;
+        let response = dialled.send_request(request).await.map_err(|error| broken(error.into()))?;
+        // A port with TLS answers plain HTTP in the same way, but with text. A bot refuses a
+        // request with JSON.
+        let kind = response.headers().get(header::CONTENT_TYPE);
+        let is_text = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/"));
+        if response.status() == StatusCode::BAD_REQUEST && is_text && !origin.is_secure() {
+            return Err(AskError::Plain(url()));
+        }
+        unless_mesh_port(response, &place.url).await
+    }
+
+    /// Turns a response with status 401 into an error. Either a proxy or the bot sent it.
+    fn unauthorized(&self, headers: &HeaderMap) -> AskError {
+        let mut wanted =
+            headers.get_all(header::WWW_AUTHENTICATE).iter().map(HeaderValue::as_bytes);
+        let is_basic =
+            |wanted: &[u8]| wanted.get(..5).is_some_and(|kind| kind.eq_ignore_ascii_case(b"basic"));
+        if wanted.any(is_basic) {
+            let advice = match self.has_proxy() {
+                true => "it does not accept the user and the password in --server",
+                false => {
+                    "it wants a user and a password; give them by --server http://USER:PASSWORD@HOST or https://…"
+                }
+            };
+            return AskError::Proxy { url: self.url(), advice };
+        }
+        let place = self.listening.get().and_then(|place| self.places.get(*place));
+        let was_sent = place.is_none_or(|place| place.gets_token);
+        let advice = if was_sent { self.advice.clone() } else { WANTS_TOKEN.to_owned() };
+        AskError::Unauthorized { url: self.url(), advice }
+    }
+}
+
+/// The words with which a bot refuses a request. `None` if the response has none.
+async fn explained(response: Response<Incoming>) -> Option<String> {
+    let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await.ok()?;
+    let said: serde_json::Value = serde_json::from_slice(&body.to_bytes()).ok()?;
+    let detail = said["detail"].as_str()?;
+    Some(detail.chars().filter(|c| !canary_core::is_invisible(*c)).collect())
+}
+
+/// Returns the response, unless it comes from a mesh port. A mesh port answers without any content
+/// if a mesh token is missing. Otherwise it answers that the method is not implemented.
+async fn unless_mesh_port(
+    response: Response<Incoming>,
+    url: &str,
+) -> Result<Response<Incoming>, AskError> {
+    let headers = response.headers();
+    let kind = headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes);
+    match response.status() {
+        StatusCode::UNAUTHORIZED
+            if kind.is_none() && !headers.contains_key(header::WWW_AUTHENTICATE) =>
+        {
+            Err(AskError::MeshPort(url.to_owned()))
+        }
+        // An API port sends errors with another content type.
+        status @ StatusCode::NOT_FOUND if kind == Some(b"application/json") => {
+            let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
+            let said = body.map(Collected::to_bytes).unwrap_or_default();
+            let said: serde_json::Value = serde_json::from_slice(&said).unwrap_or_default();
+            match said["code"] == "unimplemented" {
+                true => Err(AskError::MeshPort(url.to_owned())),
+                false => Err(AskError::Status { url: url.to_owned(), status }),
+            }
+        }
+        _ => Ok(response),
+    }
+}
+
+/// User and password of a URL, encoded for HTTP Basic authentication (RFC 7617).
+fn basic(login: &str) -> HeaderValue {
+    let mut login: Vec<u8> = percent_encoding::percent_decode_str(login).collect();
+    if !login.contains(&b':') {
+        login.push(b':');
+    }
+    let text = format!("Basic {}", STANDARD.encode(login));
+    let mut value =
+        HeaderValue::from_str(&text).expect("base64 has only signs that a header may have");
+    value.set_sensitive(true);
+    value
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.url)?;
+        match self.address {
+            Some(address) if !self.url.ends_with(&address.to_string()) => {
+                write!(f, " at {}", address.ip())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Completes `HOST:PORT` to a URL. Without a port, the usual one is added.
+fn with_scheme(text: &str) -> String {
+    let is_bare = text.parse::<Ipv6Addr>().is_ok();
+    let text = if is_bare { format!("[{text}]") } else { text.to_owned() };
+    let has_port = text.rsplit(']').next().is_some_and(|rest| rest.contains(':'));
+    match has_port || text.contains('/') {
+        true => format!("http://{text}"),
+        false => format!("http://{text}:{}", flags::default("api-port")),
+    }
+}
+
+/// A path with a query. Parameters without a value are left out.
+pub(crate) fn query(path: &str, parameters: &[(&str, Option<&str>)]) -> String {
+    let given = parameters.iter().filter_map(|(name, value)| Some((name, (*value)?)));
+    let given: Vec<_> = given.map(|(name, value)| format!("{name}={}", encoded(value))).collect();
+    if given.is_empty() { path.to_owned() } else { format!("{path}?{}", given.join("&")) }
+}
+
+/// Percent-encodes a part of a URL: every byte except unreserved characters (RFC 3986).
+pub(crate) fn encoded(text: &str) -> String {
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn values_of_a_query_are_encoded() {
+        assert_eq!(encoded("a b&c=é/~"), "a%20b%26c%3D%C3%A9%2F~");
+    }
+
+    #[test]
+    fn a_server_is_named_as_people_write_it() {
+        for (text, url) in [
+            ("http://owl:8080", "http://owl:8080"),
+            ("https://owl:8080/", "https://owl:8080"),
+            ("owl:8080", "http://owl:8080"),
+            ("owl", "http://owl:8080"),
+            ("::1", "http://[::1]:8080"),
+            ("[::1]:9090", "http://[::1]:9090"),
+            (" owl:8080\u{2069}", "http://owl:8080"),
+            ("http://owl/net/canary/", "http://owl/net/canary"),
+            ("owl/net/canary", "http://owl/net/canary"),
+            ("http://owl:8080/?metric=loss#pair", "http://owl:8080"),
+        ] {
+            assert_eq!(Server::named(text).unwrap().url(), url, "{text}");
+        }
+        for text in ["", "ftp://owl", "owl:port", "http://", "a b"] {
+            assert!(matches!(Server::named(text), Err(AskError::Url(_))), "{text}");
+        }
+        for text in ["me:secret@owl:port", "http://me:sec/ret@", "ftp://me:secret@owl"] {
+            let refused = Server::named(text).unwrap_err().to_string();
+            assert!(!refused.contains("sec"), "{refused}");
+        }
+    }
+
+    #[test]
+    fn a_user_and_a_password_are_for_a_proxy_and_never_shown() {
+        for (text, url, login) in [
+            ("http://me:secret@owl:80/canary", "http://owl:80/canary", "me:secret"),
+            ("me:secret@owl", "http://owl:8080", "me:secret"),
+            ("https://me:a%40b%3a/@owl", "https://owl", "me:a@b:/"),
+            ("https://me@owl", "https://owl", "me:"),
+        ] {
+            let server = Server::named(text).unwrap();
+            assert_eq!(server.url(), url, "{text}");
+            let sent = server.proxy_login.clone().unwrap();
+            let expected = format!("Basic {}", STANDARD.encode(login));
+            assert_eq!(sent.to_str().unwrap(), expected, "{text}");
+            assert!(!format!("{server:?}").contains(&expected), "{server:?}");
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! The commands that people run, each in a file of its name. The bot itself is in `daemon`.
+
+pub(crate) mod assets;
+pub(crate) mod config;
+pub(crate) mod credentials;
+pub(crate) mod demo;
+pub(crate) mod doctor;
+pub(crate) mod history;
+pub(crate) mod list;
+pub(crate) mod probe;
+pub(crate) mod route;
+pub(crate) mod status;
+pub(crate) mod top;

@@ -1,0 +1,185 @@
+//! `canary-bot config`: writes a sample file, and shows the settings with which a bot would run.
+
+use std::fmt::Write as _;
+
+use serde_json::{Value, json};
+
+use crate::AlertReceiver;
+use crate::command::list::List;
+use crate::settings::flags::{FLAGS, Flag, FlagValues, with_headings};
+use crate::settings::sources::{Given, Sources};
+
+/// Settings whose values are secrets.
+pub(crate) const SECRETS: [&str; 5] =
+    ["token", "mesh-token", "server-key", "server-cert", "ca-cert"];
+/// The text that replaces a secret.
+const HIDDEN: &str = "(hidden)";
+
+/// A configuration file that contains every setting as a comment.
+pub(crate) fn sample() -> String {
+    let mut text =
+        "# Settings of canary-bot: give this file by --config. A flag goes before a variable, and a variable before this file.\n\
+                    # Remove the # before what you change.\n"
+            .to_owned();
+    let mut last = "";
+    for (heading, flag) in
+        with_headings().filter(|(_, flag)| !matches!(flag.name, "config" | "dry-run"))
+    {
+        if heading != last {
+            let _ = write!(text, "\n# {heading}\n");
+            last = heading;
+        }
+        let example = example(flag);
+        let range =
+            flag.range.map(|(min, max)| format!(". From {min} to {max}")).unwrap_or_default();
+        let default =
+            if is_default(flag) { String::new() } else { format!(" Default: {}.", flag.default) };
+        let _ = write!(
+            text,
+            "\n# {}{range}.{default}\n#{} = {example}\n",
+            flag.help.trim_end_matches('.'),
+            flag.name
+        );
+    }
+    text
+}
+
+/// Whether the default of a setting is a value, and not a description.
+fn is_default(flag: &Flag) -> bool {
+    !matches!(flag.takes, FlagValues::Many) && !flag.default.contains(' ') && flag.default != "none"
+}
+
+/// An example value in the syntax of the file.
+pub(crate) fn example(flag: &Flag) -> String {
+    match (flag.takes, is_default(flag)) {
+        (FlagValues::Many, _) => format!("[\"{}\"]", flag.value_name),
+        (FlagValues::Switch, _) => flag.default.to_owned(),
+        (FlagValues::One, true) if flag.default.parse::<f64>().is_ok() => flag.default.to_owned(),
+        (FlagValues::One, true) => format!("\"{}\"", flag.default),
+        (FlagValues::One, false) => format!("\"{}\"", flag.value_name),
+    }
+}
+
+/// Every setting with its value and its source.
+pub(crate) fn list(sources: &Sources) -> List {
+    let entry = |flag: &Flag| {
+        let given = sources.get(flag.name);
+        let value = given.map_or_else(|| flag.default.to_owned(), |given| shown(flag, given));
+        let origin = given.map_or_else(|| "default".to_owned(), |given| given.origin.to_string());
+        json!({ "setting": flag.name, "value": value, "from": origin })
+    };
+    let entries: Vec<Value> = FLAGS.iter().map(entry).collect();
+    List::of(&["SETTING", "VALUE", "FROM"], &["setting", "value", "from"], entries)
+}
+
+fn shown(flag: &Flag, given: &Given) -> String {
+    if SECRETS.contains(&flag.name) {
+        return HIDDEN.to_owned();
+    }
+    // If a flag is repeated, only the last value counts.
+    let from =
+        if flag.takes == FlagValues::Many { 0 } else { given.values.len().saturating_sub(1) };
+    let values = given.values.iter().skip(from).map(|value| match flag.value_name {
+        // The path of a webhook is a secret.
+        _ if flag.name == "alert-url" => AlertReceiver::new(value)
+            .map_or_else(|_| HIDDEN.to_owned(), |receiver| receiver.url().to_string()),
+        // Without a scheme this is no URL, but it may still contain a password.
+        "URL" if !value.contains("://") => HIDDEN.to_owned(),
+        _ => without_password(value),
+    });
+    values.collect::<Vec<_>>().join(",")
+}
+
+/// Removes the parts of a URL that may be secret: user and password, query and fragment. Any other
+/// text stays as it is.
+fn without_password(text: &str) -> String {
+    let Some((scheme, rest)) = text.split_once("://") else { return text.to_owned() };
+    let (rest, more) = match rest.find(['?', '#']) {
+        Some(end) => (&rest[..end], HIDDEN),
+        None => (rest, ""),
+    };
+    match rest.rsplit_once('@') {
+        Some((_, host)) => format!("{scheme}://{HIDDEN}@{host}{more}"),
+        None => format!("{scheme}://{rest}{more}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn every_default_of_the_sample_is_a_value_that_the_file_may_have() {
+        let values = |line: &str| {
+            line.strip_prefix('#').filter(|line| !line.starts_with(' ')).map(str::to_owned)
+        };
+        let text: String = sample().lines().filter_map(values).map(|line| line + "\n").collect();
+        let table: toml::Table = text.parse().unwrap();
+        assert_eq!(table.len() + 2, FLAGS.len());
+        for (name, value) in table {
+            let flag = FLAGS.iter().find(|flag| flag.name == name).unwrap();
+            assert_eq!(value.is_array(), flag.takes == FlagValues::Many, "{name}");
+        }
+    }
+
+    /// The page that lists all settings.
+    fn reference() -> String {
+        let mut text = "# Settings\n\n\
+            Each setting is a flag, a variable and a key of the TOML file. [configure.md](configure.md) tells how they are written. This page is generated.\n"
+            .to_owned();
+        let mut last = "";
+        for (heading, flag) in with_headings() {
+            if heading != last {
+                let _ = write!(
+                    text,
+                    "\n## {heading}\n\n| setting | default | meaning |\n|---|---|---|\n"
+                );
+                last = heading;
+            }
+            let short = flag.short.map(|short| format!(", `-{short}`")).unwrap_or_default();
+            let range = flag.range.map(|(min, max)| format!(", from {min} to {max}"));
+            let value = match flag.takes {
+                FlagValues::Switch => String::new(),
+                FlagValues::One | FlagValues::Many => format!(" {}", flag.value_name),
+            };
+            let default = if is_default(flag) {
+                format!("`{}`", flag.default)
+            } else {
+                flag.default.to_owned()
+            };
+            let _ = writeln!(
+                text,
+                "| `--{}{value}`{short}<br>`{}` | {default} | {}{} |",
+                flag.name,
+                flag.variable(),
+                flag.help.trim_end_matches('.').replace('|', "\\|"),
+                range.unwrap_or_default()
+            );
+        }
+        text
+    }
+
+    #[test]
+    fn the_manual_lists_every_setting() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/settings.md");
+        if std::env::var_os("UPDATE_GOLDEN").is_some() {
+            std::fs::write(path, reference()).unwrap();
+        }
+        let written = std::fs::read_to_string(path).unwrap_or_default();
+        assert!(written == reference(), "docs/settings.md; UPDATE_GOLDEN=1 writes it again");
+    }
+
+    #[test]
+    fn passwords_in_urls_are_hidden() {
+        assert_eq!(
+            without_password("https://me:secret@host:1/push"),
+            "https://(hidden)@host:1/push"
+        );
+        assert_eq!(without_password("https://me:p/w@r@host/push"), "https://(hidden)@host/push");
+        assert_eq!(without_password("https://host/push?key=secret#x"), "https://host/push(hidden)");
+        assert_eq!(without_password("https://host/push"), "https://host/push");
+        assert_eq!(without_password("owl:8081"), "owl:8081");
+    }
+}

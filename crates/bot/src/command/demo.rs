@@ -1,0 +1,401 @@
+//! Runs a whole mesh in one process on loopback. New users usually run this first.
+
+mod fault;
+
+use std::fmt;
+use std::io::{self, IsTerminal as _, Write};
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use canary_core::{NodeName, Target};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::cli::error::RunError;
+use crate::daemon::diagnosis::{Explained, explain};
+use crate::daemon::{api_source, log};
+use crate::render::matrix::Grid;
+use crate::{Bot, Content, Guard, Labels, Live, Seed, Token, Tokens};
+pub(crate) use fault::Fault;
+use fault::Way;
+
+/// The most bots of a demonstration. More do not fit a terminal.
+pub(crate) const BOTS_MAX: usize = 20;
+
+const NAMES: [&str; BOTS_MAX] = [
+    "owl", "duck", "goose", "swan", "eagle", "heron", "robin", "wren", "finch", "crane", "raven",
+    "stork", "kite", "lark", "swift", "tern", "dove", "gull", "hawk", "ibis",
+];
+
+/// The index of the bot that a fault affects. It is not the first one, which shows the verdict.
+const VICTIM: usize = 1;
+
+/// How often the matrix is drawn again.
+const REDRAW: Duration = Duration::from_millis(250);
+
+/// The options of a demonstration.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Demo {
+    /// The number of bots.
+    pub(crate) bots: usize,
+    /// How long it runs; `None` if it runs until it is stopped.
+    pub(crate) duration: Option<Duration>,
+    /// The fault that is injected after a while.
+    pub(crate) fault: Option<Fault>,
+}
+
+/// One bot of a demonstration.
+struct Shown {
+    bot: Bot,
+    url: String,
+    explained: Explained,
+    /// Stops its API.
+    stop: CancellationToken,
+}
+
+/// Runs the demonstration. Returns whether every bot served the whole matrix at its end.
+pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
+    let mut terminate = signal(SignalKind::terminate()).map_err(RunError::Signal)?;
+    let mut interrupt = signal(SignalKind::interrupt()).map_err(RunError::Signal)?;
+    crate::daemon::toggle_debug_by_signal()?;
+    let token = Token::generate().map_err(|error| RunError::Token(error.to_string()))?;
+    let begun = Instant::now();
+    let (way, ways) = watch::channel(Way::Open);
+    let mut bots: Vec<Shown> = Vec::new();
+    let mut hanging = None;
+    for (place, name) in NAMES.iter().take(demo.bots).enumerate() {
+        let is_victim = place == VICTIM;
+        let earlier: Vec<_> = bots.iter().take(3).map(|shown| shown.bot.address()).collect();
+        match demo.fault.filter(|_| is_victim) {
+            Some(Fault::Pause) => hanging = Some(Hanging::start(name, earlier, token.clone())?),
+            fault => {
+                let ways = fault
+                    .filter(|fault| matches!(fault, Fault::Cut | Fault::Slow))
+                    .map(|_| ways.clone());
+                bots.push(start(name, &earlier, &token, demo.fault, ways).await?);
+            }
+        }
+    }
+    let mut screen = Screen::new(io::stdout());
+    screen.introduce(&bots, hanging.is_some(), demo.fault, &token).map_err(RunError::Stdout)?;
+    let deadline = demo.duration.map(|duration| begun + duration);
+    let mut breaks_at = demo.fault.map(|fault| (begun + fault.after(), fault));
+    let mut tick = tokio::time::interval(REDRAW);
+    loop {
+        tokio::select! {
+            _ = terminate.recv() => break,
+            _ = interrupt.recv() => break,
+            _ = tick.tick() => {}
+        }
+        if let Some((_, fault)) = breaks_at.take_if(|(at, _)| Instant::now() >= *at) {
+            let (seconds, victim) = (begun.elapsed().as_secs_f64(), NAMES[VICTIM]);
+            let line = format!("{seconds:6.2} s  now: {} {victim}", fault.as_str());
+            screen.say(&line).map_err(RunError::Stdout)?;
+            match fault {
+                Fault::Kill if bots.len() > VICTIM => {
+                    let Shown { bot, stop, .. } = bots.remove(VICTIM);
+                    stop.cancel();
+                    drop(bot);
+                }
+                Fault::Kill => {}
+                Fault::Pause => hanging.iter_mut().for_each(Hanging::hang),
+                Fault::Cut => drop(way.send(Way::Cut)),
+                Fault::Slow => drop(way.send(Way::Slow)),
+            }
+        }
+        let progress = Progress::of(&bots, hanging.as_ref());
+        screen.show(&bots, progress, begun.elapsed()).map_err(RunError::Stdout)?;
+        if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            break;
+        }
+    }
+    let progress = Progress::of(&bots, hanging.as_ref());
+    screen.conclude(&bots, progress).map_err(RunError::Stdout)?;
+    let whole = progress.is_whole() && (progress.failing == 0 || demo.fault.is_some());
+    let mut leaving = tokio::task::JoinSet::new();
+    for Shown { bot, stop, .. } in bots {
+        stop.cancel();
+        leaving.spawn(bot.leave());
+    }
+    leaving.join_all().await;
+    Ok(whole)
+}
+
+async fn start(
+    name: &str,
+    earlier: &[SocketAddr],
+    token: &Token,
+    fault: Option<Fault>,
+    ways: Option<watch::Receiver<Way>>,
+) -> Result<Shown, RunError> {
+    let target = |address: SocketAddr| {
+        Target::new(&address.ip().to_string(), address.port())
+            .expect("an address listened on is a target")
+    };
+    let name: NodeName = name.parse().expect("the names of a demonstration are valid");
+    // There are two zones, so that the page can group the nodes.
+    let is_north = NAMES.iter().step_by(2).any(|known| *known == name.as_str());
+    let zone = if is_north { "north" } else { "south" };
+    let labels = Labels::new([("zone".to_owned(), zone.to_owned())])
+        .expect("the labels of a demonstration are valid");
+    let mut builder = Bot::builder(name).labels(labels);
+    if fault.is_some() {
+        builder = builder.config(fault::config());
+    }
+    for seed in earlier {
+        builder = builder.seed(Seed::Fixed(target(*seed)));
+    }
+    let api_error = |source| RunError::Api { address: ([127, 0, 0, 1], 0).into(), source };
+    let bot = match ways {
+        None => builder.start().await?,
+        Some(ways) => {
+            // Other bots connect through a relay, which can block or delay the data.
+            let relay = tokio::net::TcpListener::bind("127.0.0.1:0").await.map_err(api_error)?;
+            let bot =
+                builder.target(target(relay.local_addr().map_err(api_error)?)).start().await?;
+            tokio::spawn(fault::relay(relay, bot.address(), ways));
+            bot
+        }
+    };
+    let guard = Guard { tokens: Live::new(Tokens::new([token.clone()])), ..Guard::default() };
+    let api = tokio::net::TcpListener::bind("127.0.0.1:0").await.map_err(api_error)?;
+    let url = format!("http://{}", api.local_addr().map_err(api_error)?);
+    let stop = CancellationToken::new();
+    let (explained, _) = explain(bot.reader(), stop.clone());
+    let (reader, content) = (bot.reader(), Content::default());
+    tokio::spawn(api_source::serve(reader, explained.clone(), api, guard, content, stop.clone()));
+    Ok(Shown { bot, url, explained, stop })
+}
+
+/// A bot on its own thread, which can be blocked.
+struct Hanging {
+    hang: std::sync::mpsc::Sender<()>,
+    runs: bool,
+}
+
+impl Hanging {
+    fn start(name: &'static str, earlier: Vec<SocketAddr>, token: Token) -> Result<Self, RunError> {
+        let (hang, asked) = std::sync::mpsc::channel::<()>();
+        let body = move || {
+            let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build()
+            else {
+                return;
+            };
+            runtime.block_on(async {
+                let Ok(_shown) = start(name, &earlier, &token, Some(Fault::Pause), None).await
+                else {
+                    return;
+                };
+                let mut tick = tokio::time::interval(REDRAW);
+                while asked.try_recv() == Err(std::sync::mpsc::TryRecvError::Empty) {
+                    tick.tick().await;
+                }
+                // From here on this thread is blocked, until the demonstration ends and drops the
+                // sender.
+                let _ = asked.recv();
+            });
+        };
+        std::thread::Builder::new().name(name.to_owned()).spawn(body).map_err(RunError::Thread)?;
+        Ok(Self { hang, runs: true })
+    }
+
+    fn hang(&mut self) {
+        self.runs = false;
+        // If the bot did not start, the receiver is gone, and there is nothing to block.
+        let _ = self.hang.send(());
+    }
+}
+
+/// Redraws the output on a terminal. Elsewhere it writes lines.
+struct Screen<W> {
+    out: W,
+    terminal: bool,
+    /// How many lines were drawn last. The next picture replaces them.
+    drawn: usize,
+    /// The progress that was last written as a line.
+    said: Option<Progress>,
+    /// Whether the whole matrix was written.
+    pictured: bool,
+    verdict: String,
+}
+
+impl Screen<io::Stdout> {
+    fn new(out: io::Stdout) -> Self {
+        let terminal = out.is_terminal() && log::colours(&out);
+        Self { out, terminal, drawn: 0, said: None, pictured: false, verdict: String::new() }
+    }
+}
+
+impl<W: Write> Screen<W> {
+    fn introduce(
+        &mut self,
+        bots: &[Shown],
+        one_hangs: bool,
+        fault: Option<Fault>,
+        token: &Token,
+    ) -> io::Result<()> {
+        let count = bots.len() + usize::from(one_hangs);
+        writeln!(self.out, "{count} bots on this host; each serves what all of them measure:")?;
+        for Shown { bot, url, .. } in bots {
+            writeln!(self.out, "  {:<8} {url}", bot.snapshot().me.name.as_str())?;
+        }
+        // Show the first bot, because a fault affects another one.
+        let url = bots.first().map(|shown| shown.url.as_str()).unwrap_or_default();
+        writeln!(self.out, "\nopen this in a browser:\n  {url}/#token={}", token.reveal())?;
+        writeln!(self.out, "\nor try:\n  TOKEN={}", token.reveal())?;
+        for path in ["/api/v2/verdict", "/api/v2/pairs", "/metrics"] {
+            writeln!(self.out, "  curl -H \"Authorization: Bearer $TOKEN\" {url}{path}")?;
+        }
+        let program = std::env::args_os().next().unwrap_or_else(|| "canary-bot".into());
+        writeln!(
+            self.out,
+            "  (umask 077; echo $TOKEN > token); {} top --server {url} --token-file token",
+            program.display()
+        )?;
+        if let Some(fault) = fault {
+            let seconds = fault.after().as_secs();
+            writeln!(self.out, "\nafter {seconds} s: {} {}", fault.as_str(), NAMES[VICTIM])?;
+        }
+        writeln!(self.out, "\nCtrl-C ends it\n")
+    }
+
+    /// Writes a line that is not drawn over.
+    fn say(&mut self, line: &str) -> io::Result<()> {
+        if self.drawn > 0 {
+            write!(self.out, "\x1b[{}A\x1b[J", std::mem::take(&mut self.drawn))?;
+        }
+        writeln!(self.out, "{line}")
+    }
+
+    fn show(&mut self, bots: &[Shown], progress: Progress, elapsed: Duration) -> io::Result<()> {
+        let verdict =
+            bots.first().map(|shown| shown.explained.report().verdict.clone()).unwrap_or_default();
+        let seconds = elapsed.as_secs_f64();
+        let line = format!("{seconds:6.2} s  {progress}");
+        let grid = bots.first().map(|shown| Grid::known_to(&shown.bot.snapshot()));
+        let grid = grid.unwrap_or_default();
+        if self.terminal {
+            let size = ratatui::crossterm::terminal::size();
+            // A terminal may not know its size.
+            let known = size.ok().filter(|(wide, high)| *wide > 0 && *high > 0);
+            let (wide, high) = known.map_or((80, 24), |(wide, high)| (wide.into(), high.into()));
+            let picture = fitted(&line, &grid.table(Some(wide)), &verdict, high);
+            if self.drawn > 0 {
+                write!(self.out, "\x1b[{}A", self.drawn)?;
+            }
+            self.drawn = picture.matches('\n').count();
+            // Clear line by line: if the whole screen is cleared, terminals keep a copy of it in
+            // their scrollback. Switch wrapping off, so that each line stays one line on a narrow
+            // terminal.
+            let lines = picture.replace('\n', "\x1b[K\n");
+            write!(self.out, "\x1b[?7l{lines}\x1b[J\x1b[?7h")?;
+        } else {
+            if self.said != Some(progress) {
+                writeln!(self.out, "{line}")?;
+                self.said = Some(progress);
+                if progress.is_whole() && !std::mem::replace(&mut self.pictured, true) {
+                    writeln!(self.out, "\n{}", grid.table(None))?;
+                }
+            }
+            if self.verdict != verdict {
+                writeln!(self.out, "{seconds:6.2} s  {verdict}")?;
+                self.verdict = verdict;
+            }
+        }
+        self.out.flush()
+    }
+
+    fn conclude(&mut self, bots: &[Shown], progress: Progress) -> io::Result<()> {
+        let is_shown =
+            self.terminal || self.pictured && progress.failing == 0 && progress.is_whole();
+        if let Some(shown) = bots.first().filter(|_| !is_shown) {
+            writeln!(self.out, "\n{}", Grid::known_to(&shown.bot.snapshot()).table(None))?;
+        }
+        writeln!(self.out, "{progress}")?;
+        // Report problems that still exist.
+        for shown in bots.iter().take(1).filter(|shown| !shown.explained.report().open.is_empty()) {
+            let name = &shown.bot.snapshot().me.name;
+            writeln!(self.out, "{name} says: {}", shown.explained.report().verdict)?;
+        }
+        Ok(())
+    }
+}
+
+/// How much of the matrix of the running bots every one of them has received.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Progress {
+    bots: usize,
+    /// Pairs known to the bot that knows the fewest.
+    known: usize,
+    /// Failing pairs, at the bot that knows the most of them.
+    failing: usize,
+}
+
+impl Progress {
+    fn of(bots: &[Shown], hanging: Option<&Hanging>) -> Self {
+        let snapshots: Vec<_> = bots.iter().map(|shown| shown.bot.snapshot()).collect();
+        let seen = snapshots.iter().map(|snapshot| snapshot.me.name.as_str());
+        let running: Vec<_> =
+            seen.chain(hanging.filter(|hanging| hanging.runs).map(|_| NAMES[VICTIM])).collect();
+        let known: Vec<_> = snapshots
+            .iter()
+            .map(|snapshot| Grid::known_to(snapshot).known_among(&running))
+            .collect();
+        Self {
+            bots: running.len(),
+            known: known.iter().map(|(known, _)| *known).min().unwrap_or(0),
+            failing: known.iter().map(|(_, failing)| *failing).max().unwrap_or(0),
+        }
+    }
+
+    const fn pairs(self) -> usize {
+        self.bots * self.bots.saturating_sub(1)
+    }
+
+    const fn is_whole(self) -> bool {
+        self.known == self.pairs()
+    }
+}
+
+impl fmt::Display for Progress {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (known, pairs, bots) = (self.known, self.pairs(), self.bots);
+        write!(formatter, "each of the {bots} running bots knows {known} of {pairs} pairs")?;
+        if self.failing > 0 { write!(formatter, ", {} failing", self.failing) } else { Ok(()) }
+    }
+}
+
+/// Shortens the output to the height of the terminal. Further lines would scroll away, and could
+/// not be drawn over.
+fn fitted(line: &str, table: &str, verdict: &str, high: usize) -> String {
+    let rows = table.lines().count();
+    // Reserve the progress line, the verdict, two empty lines, and the line with the cursor.
+    let room = high.saturating_sub(5).max(1);
+    if rows <= room {
+        return format!("{line}\n\n{table}\n{verdict}\n");
+    }
+    let shown: String = table.split_inclusive('\n').take(room - 1).collect();
+    let left = rows + 1 - room;
+    format!("{line}\n\n{shown}… {left} more lines: enlarge the terminal\n\n{verdict}\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_picture_has_fewer_lines_than_the_terminal() {
+        let table: String = (0..30).map(|row| format!("row {row}\n")).collect();
+        for high in [2, 6, 10, 24, 34, 35, 36, 80] {
+            let picture = fitted("0.25 s", &table, "all is well", high);
+            let lines = picture.lines().count();
+            assert!(lines < high.max(7), "{lines} lines of {high}:\n{picture}");
+            let left = picture
+                .lines()
+                .find_map(|line| line.strip_prefix("… ")?.split(' ').next()?.parse::<usize>().ok());
+            let shown = picture.matches("row ").count();
+            assert_eq!(shown + left.unwrap_or(0), 30, "{picture}");
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! The data that the checks read: addresses, the paths between nodes, clocks, and advice for
+//! failures.
+
+use std::net::{IpAddr, SocketAddr};
+
+use canary_core::{Failure, Note, Target};
+use serde_json::Value;
+
+use super::{LINES_MAX, TARGET_TIMEOUT};
+use crate::daemon::own_address::is_here;
+use crate::settings::{Join, Settings};
+
+/// The process that uses the mesh port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Runs {
+    Nothing,
+    /// The bot with these settings.
+    Here,
+    /// The bot with these settings, but it does not answer.
+    Hangs,
+    Another,
+}
+
+/// One direction of a pair.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Way {
+    Unknown,
+    Ok,
+    Failed(String),
+}
+
+/// The failure of a path on which small packets arrive and large ones do not.
+pub(super) const LARGE_LOST: &str = "large packets are lost";
+
+pub(super) fn own_target(settings: &Settings) -> Target {
+    match &settings.join {
+        Join::Target(target) => target.clone(),
+        Join::Host(host) => Target::new(host, settings.listen.port().max(1))
+            .expect("the host others dial was parsed as that of a target"),
+    }
+}
+
+/// Whether a target leads to the bot with these settings, also by another name of this host.
+pub(super) async fn is_own_target(target: &Target, settings: &Settings) -> bool {
+    let own = own_target(settings);
+    if *target == own {
+        return true;
+    }
+    let addresses = resolved(target.host(), target.port()).await.unwrap_or_default();
+    target.port() == own.port() && addresses.iter().any(|address| is_here(address.ip()))
+}
+
+/// The address to which this host connects to reach its own port that listens on `address`.
+pub(super) fn local(address: IpAddr) -> IpAddr {
+    match address {
+        IpAddr::V4(v4) if v4.is_unspecified() => IpAddr::from([127, 0, 0, 1]),
+        IpAddr::V6(v6) if v6.is_unspecified() => IpAddr::from([0, 0, 0, 0, 0, 0, 0, 1]),
+        other => other,
+    }
+}
+
+/// The addresses of a name, or the error as the rest of a sentence.
+pub(super) async fn resolved(host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+    let bare = host.trim_matches(['[', ']']).to_owned();
+    let found = tokio::time::timeout(TARGET_TIMEOUT, tokio::net::lookup_host((bare, port))).await;
+    let found: Vec<_> = match found {
+        Ok(Ok(found)) => found.collect(),
+        Ok(Err(error)) => return Err(format!("cannot be resolved: {error}")),
+        Err(_) => return Err(format!("was not resolved within {} s", TARGET_TIMEOUT.as_secs())),
+    };
+    if found.is_empty() { Err("has no address".to_owned()) } else { Ok(found) }
+}
+
+pub(super) fn joined(addresses: &[SocketAddr]) -> String {
+    let mut list: Vec<_> =
+        addresses.iter().take(LINES_MAX).map(|address| address.ip().to_string()).collect();
+    if addresses.len() > LINES_MAX {
+        list.push(format!("{} more", addresses.len() - LINES_MAX));
+    }
+    list.join(", ")
+}
+
+/// By how many milliseconds the clocks of other nodes are ahead, from a response of a bot's API.
+pub(super) fn offsets(answer: Value) -> Vec<i64> {
+    let nodes = answer["nodes"].as_array().into_iter().flatten();
+    let offset = |node: &Value| Some((node["clock_offset_seconds"].as_f64()? * 1000.0) as i64);
+    nodes.filter(|node| node["is_self"] != true).filter_map(offset).collect()
+}
+
+/// Advice for a failure, based on its kind and its note.
+pub(crate) fn remedy(kind: Failure, note: Option<Note>) -> &'static str {
+    match kind {
+        _ if note == Some(Note::Accepted) => "look at the bot there: it hangs, or gets no CPU",
+        _ if note == Some(Note::Gateway) => "start the bot behind that proxy",
+        Failure::Dns => "correct the name, or this host's resolver (/etc/resolv.conf)",
+        Failure::Refused => {
+            "nothing listens there, or a firewall refuses: start that bot, or correct the port or the firewall"
+        }
+        Failure::Unreachable => {
+            "there is no route, or a firewall refuses: look at the routes of this host and the firewalls on the way"
+        }
+        Failure::Timeout => {
+            "the host is down, or a firewall drops what is sent: open its mesh port to this host"
+        }
+        Failure::Tls => {
+            "the CA, the certificate and the TLS mode of both sides must fit: compare the `started` lines of both"
+        }
+        Failure::Reset => {
+            "something cuts the connection: a proxy or a firewall on the way, or the limits of that bot"
+        }
+        Failure::Protocol => {
+            "give its mesh port, not its API port, and certificates if it uses TLS (--ca-cert-path); an old (Go) bot answers so, too"
+        }
+        Failure::Auth => {
+            "give the mesh token of that mesh by --mesh-token-file; or is that an API port? Give the mesh port, 8081 by default"
+        }
+        Failure::Identity => "another bot answers there: correct the target",
+        Failure::Local | Failure::Other => "this host lacks descriptors, ports or memory",
+    }
+}

@@ -1,0 +1,52 @@
+//! Checks whether the targets reach this host, without joining them.
+
+use std::io::Write;
+
+use canary_core::Target;
+use canary_net::Guard;
+use canary_node::WayBack;
+
+use super::seen::Way;
+use super::{FindingWriter, LINES_MAX};
+use crate::cli::error::RunError;
+use crate::daemon::described;
+use crate::settings::Settings;
+
+impl<W: Write> FindingWriter<'_, W> {
+    /// Asks nodes that answer here to connect to this host. No bot runs on it.
+    pub(super) async fn about_ways_back(
+        &mut self,
+        settings: &Settings,
+        guard: Guard,
+        nodes: Vec<(String, Target)>,
+    ) -> Result<(), RunError> {
+        let (names, targets): (Vec<_>, Vec<_>) = nodes.into_iter().unzip();
+        let found = described(settings, guard).ways_back(&targets, LINES_MAX).await?;
+        let mut ways = Vec::new();
+        for (name, way) in names.into_iter().zip(found) {
+            match way {
+                WayBack::Works => ways.push((name, Way::Ok)),
+                WayBack::Fails(why) => ways.push((name, Way::Failed(why))),
+                WayBack::Refused(why) => {
+                    let found = format!("{name} does not admit this bot: {why}");
+                    let remedy = "docs/troubleshoot.md has the reasons (The mesh does not form)";
+                    self.problem("join", found, remedy).map_err(RunError::Stdout)?;
+                }
+                WayBack::OtherMesh(mesh) => {
+                    let found = format!("{name} belongs to the mesh {:?}", mesh.as_str());
+                    return self
+                        .problem("join", found, "give both the same --mesh-name")
+                        .map_err(RunError::Stdout);
+                }
+                WayBack::NameTaken(holder) => {
+                    let found =
+                        format!("{} is the name of a living node at {holder}", settings.name);
+                    return self
+                        .problem("name", found, "choose another --name, or stop that one")
+                        .map_err(RunError::Stdout);
+                }
+            }
+        }
+        self.ways("ways back", ways).map_err(RunError::Stdout)
+    }
+}

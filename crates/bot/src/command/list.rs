@@ -1,0 +1,536 @@
+//! The data of a bot as a table for people, as lines for scripts, or as JSON.
+
+use std::collections::BTreeSet;
+use std::io::{self, Write};
+
+use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
+use serde_json::{Value, json};
+use unicode_width::UnicodeWidthStr;
+
+use crate::client::{AskError, Server, encoded, query};
+use crate::command::status::{array, escaped, printable, text};
+use crate::render::short_names::{self, Names, folded};
+
+/// How to write a list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Form {
+    /// Columns under a header.
+    Table,
+    /// Columns separated by tabs, without a header.
+    Plain,
+    /// The entries as the API returns them.
+    Json,
+}
+
+/// Entries as rows of text, and as the API returned them.
+#[derive(Debug)]
+pub(crate) struct List {
+    columns: &'static [&'static str],
+    rows: Vec<Vec<String>>,
+    entries: Vec<Value>,
+}
+
+/// Columns with names of nodes. The names are shortened if the table is wider than the terminal.
+const NAMES: [&str; 3] = ["NAME", "SOURCE", "TARGET"];
+/// The smallest width of a name, and of a text that continues in the next line.
+const NAME_MIN: usize = 12;
+const TEXT_MIN: usize = 16;
+/// A longer word of a text may be split.
+const WORD_MAX: usize = 32;
+/// The spaces between two columns.
+const GAP: usize = 2;
+/// The column with the direction of delay and of lost packets. Only a table has it, and only if a
+/// pair has an entry: scripts rely on the number of columns.
+const DIRECTION: &str = "BY DIRECTION";
+/// Columns with numbers, which are aligned to the right.
+const NUMBERS: [&str; 5] = ["TOTAL", "REQUEST", "JITTER", "LOSS", "AGE"];
+
+impl List {
+    /// A list of entries whose values are texts. Each column has a heading and shows one key.
+    pub(crate) fn of(columns: &'static [&'static str], keys: &[&str], entries: Vec<Value>) -> Self {
+        let rows = entries
+            .iter()
+            .map(|entry| keys.iter().map(|key| text(&entry[*key])).collect())
+            .collect();
+        Self { columns, rows, entries }
+    }
+
+    /// All nodes, or those in a state.
+    pub(crate) async fn nodes(server: &Server, state: Option<&str>) -> Result<Self, AskError> {
+        let entries = all(server, "nodes", &[("state", state)]).await?;
+        let row = |node: &Value| {
+            let is_self = node["is_self"] == true;
+            let labels = node["labels"]
+                .as_object()
+                .into_iter()
+                .flatten()
+                .map(|(key, label)| format!("{key}={}", label.as_str().unwrap_or_default()));
+            let published = node["row_age_seconds"].as_f64().filter(|_| !is_self);
+            vec![
+                text(&node["name"]),
+                text(&node["state"]),
+                text(&node["target"]),
+                if is_self { "this bot".to_owned() } else { reached(&node["reached"]) },
+                or_dash(published.map(|age| format!("{} ago", ago(age)))),
+                or_dash(node["version"].as_str().map(printable)),
+                printable(&labels.collect::<Vec<_>>().join(",")),
+            ]
+        };
+        Ok(Self {
+            columns: &["NAME", "STATE", "ADDRESS", "REACHED IN", "PUBLISHED", "RELEASE", "LABELS"],
+            rows: entries.iter().map(row).collect(),
+            entries,
+        })
+    }
+
+    /// All pairs, or those that match the filters.
+    pub(crate) async fn pairs(
+        server: &Server,
+        filters: &[(&str, Option<&str>); 3],
+    ) -> Result<Self, AskError> {
+        let mut entries = all(server, "pairs", filters).await?;
+        if entries.is_empty() && filters.iter().any(|(key, name)| *key != "state" && name.is_some())
+        {
+            // A list shows names without their domain, so such a name is accepted here, too.
+            let nodes = node_names(server).await?;
+            let mut whole = filters.map(|(key, value)| (key, value.map(str::to_owned)));
+            for (_, name) in whole.iter_mut().filter(|(key, _)| *key != "state") {
+                *name = name.take().map(|name| meant(&nodes, name)).transpose()?;
+            }
+            let whole = whole.each_ref().map(|(key, value)| (*key, value.as_deref()));
+            if whole != *filters {
+                entries = all(server, "pairs", &whole).await?;
+            }
+        }
+        let row = |pair: &Value| {
+            let time = |key: &str| or_dash(pair[key].as_f64().map(duration));
+            vec![
+                text(&pair["source"]),
+                text(&pair["target"]),
+                state(pair),
+                time("rtt_seconds"),
+                time("request_seconds"),
+                time("jitter_seconds"),
+                or_dash(pair["loss_ratio"].as_f64().map(|loss| format!("{:.1} %", loss * 100.0))),
+                or_dash(pair["age_seconds"].as_f64().map(ago)),
+                by_direction(pair),
+            ]
+        };
+        let columns =
+            &["SOURCE", "TARGET", "STATE", "TOTAL", "REQUEST", "JITTER", "LOSS", "AGE", DIRECTION];
+        Ok(Self { columns, rows: entries.iter().map(row).collect(), entries })
+    }
+
+    /// The checks of services outside the mesh.
+    pub(crate) async fn checks(server: &Server) -> Result<Self, AskError> {
+        let mut answer = server.get("/api/v2/checks").await?;
+        let entries = taken(&mut answer["checks"]).ok_or_else(|| AskError::Answer(server.url()))?;
+        let row = |check: &Value| {
+            let count = |key: &str| check[key].as_u64().unwrap_or_default();
+            let (ok, failed) = (count("ok"), count("failed"));
+            let hosts = or_dash((ok + failed > 0).then(|| format!("{ok} of {}", ok + failed)));
+            let failed =
+                array(&check["results"]).iter().filter(|result| result["state"] == "failed");
+            let failed: Vec<_> = failed
+                .map(|result| {
+                    let how = match result["status"].as_u64() {
+                        Some(status) => format!("status {status}"),
+                        None if text(&check["check"]).starts_with("closed:") => "open".to_owned(),
+                        None => text(&result["failure"]),
+                    };
+                    format!("{} ({how})", text(&result["node"]))
+                })
+                .collect();
+            let total = or_dash(check["rtt_seconds"].as_f64().map(duration));
+            let state = text(&check["state"]).replace('_', " ");
+            vec![text(&check["check"]), state, hosts, total, failed.join(", ")]
+        };
+        Ok(Self {
+            columns: &["CHECK", "STATE", "WORKS FOR", "TOTAL", "WHAT"],
+            rows: entries.iter().map(row).collect(),
+            entries,
+        })
+    }
+
+    /// The events after this one, and the number to use in the next request. With a period, its
+    /// events come from the history.
+    pub(crate) async fn events(
+        server: &Server,
+        after: u64,
+        [from, to]: [Option<&str>; 2],
+    ) -> Result<(Self, u64), AskError> {
+        let after = after.to_string();
+        let parameters =
+            [("limit", Some("10000")), ("after", Some(&*after)), ("from", from), ("to", to)];
+        let mut answer = server.get(&query("/api/v2/events", &parameters)).await?;
+        let next = answer["next_after"].as_u64().ok_or_else(|| AskError::Answer(server.url()))?;
+        let mut entries =
+            taken(&mut answer["events"]).ok_or_else(|| AskError::Answer(server.url()))?;
+        // The bot numbers events when it learns of them. A mark of another bot may be older. All
+        // times have the same form, so the order of their texts is that of time.
+        entries.sort_by(|a, b| a["at"].as_str().cmp(&b["at"].as_str()));
+        let row = |event: &Value| {
+            let what =
+                [&event["node"], &event["failure"], &event["incident"]["summary"], &event["text"]];
+            let what: Vec<_> = what.into_iter().filter(|part| part.is_string()).map(text).collect();
+            vec![text(&event["at"]), text(&event["kind"]), what.join(": ")]
+        };
+        let rows = entries.iter().map(row).collect();
+        Ok((Self { columns: &["AT", "KIND", "WHAT"], rows, entries }, next))
+    }
+
+    /// Writes the whole list. On a terminal, a table has at most `room` columns.
+    pub(crate) fn write(
+        &self,
+        form: Form,
+        room: Option<usize>,
+        out: &mut impl Write,
+    ) -> io::Result<()> {
+        match form {
+            Form::Json => writeln!(out, "{}", escaped(&format!("{:#}", json!(self.entries)))),
+            Form::Plain => {
+                let columns = self.columns.strip_suffix(&[DIRECTION]).unwrap_or(self.columns).len();
+                self.rows.iter().try_for_each(|row| writeln!(out, "{}", row[..columns].join("\t")))
+            }
+            Form::Table => self.table(room, out),
+        }
+    }
+
+    /// Writes one line for each new entry. There is no header, and each JSON object takes one line.
+    pub(crate) fn follow(
+        &self,
+        form: Form,
+        room: Option<usize>,
+        out: &mut impl Write,
+    ) -> io::Result<()> {
+        match form {
+            Form::Json => self
+                .entries
+                .iter()
+                .try_for_each(|entry| writeln!(out, "{}", escaped(&entry.to_string())))?,
+            Form::Plain => self.write(form, None, out)?,
+            Form::Table => {
+                let lines = self.rows.iter().map(|row| format!("{}\n", row.join("  ")));
+                out.write_all(folded(&lines.collect::<String>(), room).as_bytes())?;
+            }
+        }
+        out.flush()
+    }
+
+    fn table(&self, room: Option<usize>, out: &mut impl Write) -> io::Result<()> {
+        let is_wide = |columns: &[usize]| room.is_some_and(|room| self.width(columns, None) > room);
+        let mut columns: Vec<usize> = (0..self.columns.len()).collect();
+        let is_empty = |column: usize| self.rows.iter().all(|row| row[column].is_empty());
+        columns.retain(|column| self.columns[*column] != DIRECTION || !is_empty(*column));
+        if is_wide(&columns) {
+            columns.retain(|column| !self.is_the_same_for_all(*column));
+        }
+        let names = match room.filter(|_| is_wide(&columns)) {
+            Some(room) => self.names_in(&columns, room),
+            None => Names::default(),
+        };
+        let mut table = Table::new();
+        table
+            .load_style(presets::NOTHING)
+            .set_content_arrangement(ContentArrangement::Disabled)
+            .set_header(columns.iter().map(|column| self.columns[*column]));
+        for row in &self.rows {
+            table.add_row(columns.iter().map(|column| self.shown(row, *column, &names)));
+        }
+        // Only text in the last column can continue in the next line.
+        let kept = room
+            .zip(columns.split_last())
+            .map(|(room, (_, others))| room.saturating_sub(self.width(others, Some(&names)) + GAP));
+        let wraps = room.is_some_and(|room| self.width(&columns, Some(&names)) > room)
+            && kept.is_some_and(|kept| kept >= TEXT_MIN);
+        if wraps {
+            table
+                .set_content_arrangement(ContentArrangement::Dynamic)
+                .set_width(u16::try_from(room.unwrap_or(0)).unwrap_or(u16::MAX));
+        }
+        let last = columns.len().saturating_sub(1);
+        for (number, (column, place)) in table.column_iter_mut().zip(&columns).enumerate() {
+            column.set_padding((0, if number == last { 0 } else { GAP as u16 }));
+            if wraps && number != last {
+                column.set_constraint(ColumnConstraint::ContentWidth);
+            }
+            if self.columns[*place] == "LABELS" {
+                column.set_delimiter(',');
+            }
+            if NUMBERS.contains(&self.columns[*place]) {
+                column.set_cell_alignment(CellAlignment::Right);
+            }
+        }
+        table.lines().try_for_each(|line| writeln!(out, "{}", line.trim_end()))
+    }
+
+    /// Whether a column can be left out, because all nodes run the same release.
+    fn is_the_same_for_all(&self, column: usize) -> bool {
+        let mut cells = self.rows.iter().map(|row| &row[column]);
+        let first = cells.next();
+        self.columns[column] == "RELEASE" && cells.all(|cell| Some(cell) == first)
+    }
+
+    /// A cell as a terminal shows it.
+    fn shown(&self, row: &[String], column: usize, names: &Names) -> String {
+        let cell = &row[column];
+        match self.columns[column] {
+            name if NAMES.contains(&name) => names.of_node(cell).to_owned(),
+            "WHAT" => names.in_text(cell),
+            _ => cell.clone(),
+        }
+    }
+
+    /// The longest names of nodes with which these columns fit the terminal, or else names of
+    /// [`NAME_MIN`] columns.
+    fn names_in(&self, columns: &[usize], room: usize) -> Names {
+        let (named, others): (Vec<usize>, Vec<usize>) =
+            columns.iter().partition(|column| NAMES.contains(&self.columns[**column]));
+        let in_column =
+            |column: &usize| self.rows.iter().map(|row| row[*column].as_str()).collect();
+        let in_columns: Vec<BTreeSet<&str>> = named.iter().map(in_column).collect();
+        let in_events = self.entries.iter().filter_map(|entry| entry["node"].as_str());
+        let all: BTreeSet<&str> = in_columns.iter().flatten().copied().chain(in_events).collect();
+        let longest = all.iter().map(|name| name.width()).max().unwrap_or(0);
+        // If names need the room, the text in the last column continues in the next line.
+        let kept = columns
+            .last()
+            .map_or(0, |last| self.width(&[*last], None).saturating_sub(self.word_width(*last)));
+        let room = (room + kept).saturating_sub(self.width(&others, None) + named.len() * GAP);
+        let fits = |names: &Names| {
+            let widths = in_columns.iter().map(|column| {
+                column.iter().map(|name| names.of_node(name).width()).max().unwrap_or(0)
+            });
+            widths.sum::<usize>() <= room
+        };
+        let fitted = |width| Names::fitted(all.iter().copied(), width);
+        let widths = (NAME_MIN..longest).rev();
+        widths.map(fitted).find(fits).unwrap_or_else(|| fitted(NAME_MIN))
+    }
+
+    /// The width of the longest word in a column with texts, up to a limit.
+    fn word_width(&self, column: usize) -> usize {
+        let name = self.columns[column];
+        if !["WHAT", "LABELS", DIRECTION].contains(&name) {
+            return self.width(&[column], None);
+        }
+        let words = self.rows.iter().flat_map(|row| row[column].split([' ', ',']));
+        words.map(UnicodeWidthStr::width).max().unwrap_or(0).clamp(TEXT_MIN, WORD_MAX)
+    }
+
+    /// The width of these columns on a terminal.
+    fn width(&self, columns: &[usize], names: Option<&Names>) -> usize {
+        let whole = Names::default();
+        let names = names.unwrap_or(&whole);
+        let width = |column: &usize| {
+            let cells = self.rows.iter().map(|row| self.shown(row, *column, names).width());
+            cells.chain([self.columns[*column].width()]).max().unwrap_or(0)
+        };
+        columns.iter().map(width).sum::<usize>() + columns.len().saturating_sub(1) * GAP
+    }
+}
+
+/// The names of all nodes that a bot knows.
+pub(crate) async fn node_names(server: &Server) -> Result<Vec<String>, AskError> {
+    let nodes = all(server, "nodes", &[]).await?;
+    Ok(nodes.iter().filter_map(|node| node["name"].as_str()).map(str::to_owned).collect())
+}
+
+/// The addresses of all nodes that a bot knows, this bot included.
+pub(crate) async fn node_targets(server: &Server) -> Result<Vec<String>, AskError> {
+    let nodes = all(server, "nodes", &[]).await?;
+    Ok(nodes.iter().filter_map(|node| node["target"].as_str()).map(str::to_owned).collect())
+}
+
+/// Finds a node by its name, or by its shortened name in a list, if only one node matches.
+pub(crate) fn meant(nodes: &[String], name: String) -> Result<String, AskError> {
+    if nodes.contains(&name) {
+        return Ok(name);
+    }
+    let mut found = nodes.iter().filter(|node| short_names::is_shown_as(node, &name));
+    match (found.next(), found.next()) {
+        (Some(node), None) => Ok(node.clone()),
+        _ => Err(AskError::Node(name)),
+    }
+}
+
+/// All pages of a list.
+async fn all(
+    server: &Server,
+    list: &str,
+    filters: &[(&str, Option<&str>)],
+) -> Result<Vec<Value>, AskError> {
+    let wanted: String = filters
+        .iter()
+        .filter_map(|(key, value)| Some(format!("&{key}={}", encoded((*value)?))))
+        .collect();
+    let (mut entries, mut token) = (Vec::new(), String::new());
+    loop {
+        let mut answer = server.get(&format!("/api/v2/{list}?limit=10000{wanted}{token}")).await?;
+        entries.extend(taken(&mut answer[list]).ok_or_else(|| AskError::Answer(server.url()))?);
+        match answer["next_page_token"].as_str() {
+            Some(next) => token = format!("&page_token={}", encoded(next)),
+            None => return Ok(entries),
+        }
+    }
+}
+
+fn taken(list: &mut Value) -> Option<Vec<Value>> {
+    match list.take() {
+        Value::Array(entries) => Some(entries),
+        _ => None,
+    }
+}
+
+fn or_dash(cell: Option<String>) -> String {
+    cell.unwrap_or_else(|| "-".to_owned())
+}
+
+/// The state of a pair, with the kind of failure if it fails.
+fn state(pair: &Value) -> String {
+    match pair["failure"].as_str().filter(|_| pair["state"] == "failed") {
+        Some(failure) => {
+            let more = match (pair["failure_note"].as_str(), pair["packet_bytes_max"].as_u64()) {
+                (Some("accepted"), _) => ", its bot hangs".to_owned(),
+                (Some("gateway"), _) => ", its bot is down behind a proxy".to_owned(),
+                (Some("intermittent"), _) => ", other connections work".to_owned(),
+                (Some("large_packets_lost"), Some(bytes)) => {
+                    format!(", packets above {bytes} bytes")
+                }
+                (Some("large_packets_lost"), None) => ", large packets".to_owned(),
+                _ => String::new(),
+            };
+            format!("failed: {}{more}", printable(failure))
+        }
+        None => text(&pair["state"]),
+    }
+}
+
+/// In which direction a pair takes longer than usual, and in which it lost packets.
+fn by_direction(pair: &Value) -> String {
+    let ways = [("target", "there"), ("source", "back")];
+    let delays = ways.iter().filter_map(|(end, way)| {
+        let seconds = pair[format!("delay_to_{end}_seconds")].as_f64()?;
+        (seconds > 0.0).then(|| format!("+{} {way}", duration(seconds)))
+    });
+    let lost = ways.iter().filter_map(|(end, way)| {
+        let count = pair[format!("lost_to_{end}")].as_u64()?;
+        (count > 0).then(|| format!("{count} lost {way}"))
+    });
+    delays.chain(lost).collect::<Vec<_>>().join(", ")
+}
+
+fn reached(measured: &Value) -> String {
+    measured["rtt_seconds"]
+        .as_f64()
+        .filter(|_| measured["state"] == "ok")
+        .map_or_else(|| state(measured), duration)
+}
+
+/// A time in a suitable unit, with three digits.
+pub(crate) fn duration(seconds: f64) -> String {
+    match seconds {
+        s if s >= 10.0 => format!("{s:.1} s"),
+        s if s >= 1.0 => format!("{s:.2} s"),
+        s if s >= 0.1 => format!("{:.0} ms", s * 1e3),
+        s if s >= 0.01 => format!("{:.1} ms", s * 1e3),
+        s if s >= 0.0001 => format!("{:.2} ms", s * 1e3),
+        s => format!("{:.0} µs", s * 1e6),
+    }
+}
+
+/// An age in a suitable unit, without fractions.
+fn ago(seconds: f64) -> String {
+    match seconds {
+        s if s < 90.0 => format!("{s:.0} s"),
+        s if s < 5_400.0 => format!("{:.0} min", s / 60.0),
+        s if s < 172_800.0 => format!("{:.0} h", s / 3_600.0),
+        s => format!("{:.0} d", s / 86_400.0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn written(list: &List, form: Form, room: Option<usize>) -> String {
+        let mut out = Vec::new();
+        list.write(form, room, &mut out).unwrap();
+        String::from_utf8_lossy(&out).into_owned()
+    }
+
+    #[test]
+    fn a_list_is_written_in_three_forms() {
+        let entries = vec![json!({ "name": "o\u{202e}wl" })];
+        let rows = vec![vec!["owl".to_owned(), "5 %".to_owned()]];
+        let list = List { columns: &["NAME", "LOSS"], rows, entries };
+        assert_eq!(written(&list, Form::Table, None), "NAME  LOSS\nowl    5 %\n");
+        assert_eq!(written(&list, Form::Plain, None), "owl\t5 %\n");
+        assert!(written(&list, Form::Json, None).contains("o\\u202ewl"));
+    }
+
+    #[test]
+    fn only_a_table_with_a_known_direction_has_a_column_for_it() {
+        let written = |pair: Value, form| {
+            let rows = vec![vec!["owl".to_owned(), by_direction(&pair)]];
+            written(
+                &List { columns: &["SOURCE", DIRECTION], rows, entries: Vec::new() },
+                form,
+                None,
+            )
+        };
+        let pair = json!({
+            "delay_to_target_seconds": 0.01, "delay_to_source_seconds": 0.0,
+            "lost_to_target": 0, "lost_to_source": 2,
+        });
+        let table = "SOURCE  BY DIRECTION\nowl     +10.0 ms there, 2 lost back\n";
+        assert_eq!(written(pair.clone(), Form::Table), table);
+        assert_eq!(written(pair, Form::Plain), "owl\n");
+        assert_eq!(written(json!({ "lost_to_target": 0 }), Form::Table), "SOURCE\nowl\n");
+    }
+
+    #[test]
+    fn a_narrow_table_shortens_names_and_wraps_texts() {
+        let node = |number: u8| format!("ip-10-0-{number}-34.eu-central-1.compute.internal");
+        let list = List {
+            columns: &["NAME", "KIND", "WHAT"],
+            rows: vec![
+                vec![node(1), "mark".to_owned(), "kernel 6.12 on all hosts of rack 7".to_owned()],
+                vec![node(2), "mark".to_owned(), "short".to_owned()],
+            ],
+            entries: Vec::new(),
+        };
+        let narrow = "\
+NAME          KIND  WHAT
+ip-10-0-1-34  mark  kernel 6.12 on all hosts
+                    of rack 7
+ip-10-0-2-34  mark  short
+";
+        assert_eq!(written(&list, Form::Table, Some(46)), narrow);
+        assert!(written(&list, Form::Table, None).contains(&node(1)));
+    }
+
+    #[test]
+    fn a_node_is_named_as_a_list_shows_it() {
+        let nodes = ["ip-1-34.compute.internal", "ip-2-34.compute.internal", "ip-2-3"];
+        let nodes = nodes.map(str::to_owned);
+        let meant = |name: &str| meant(&nodes, name.to_owned()).ok();
+        for name in ["ip-1-34", "…1-34", "ip-1-34.compute", "i…1-34", "…-1-34…", &nodes[0]]
+        {
+            assert_eq!(meant(name).as_ref(), Some(&nodes[0]), "{name}");
+        }
+        for name in ["ip", "…34", "ip-1-3", "…", "", "owl"] {
+            assert_eq!(meant(name), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn durations_have_three_digits() {
+        let spelled =
+            [12.34, 1.234, 0.1234, 0.01234, 0.001234, 0.0001234, 0.00001234].map(duration);
+        assert_eq!(
+            spelled,
+            ["12.3 s", "1.23 s", "123 ms", "12.3 ms", "1.23 ms", "0.12 ms", "12 µs"]
+        );
+    }
+}

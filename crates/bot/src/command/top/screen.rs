@@ -1,0 +1,653 @@
+//! The content of the screen, and the keys that change it. This module opens no socket, and reads
+//! the clock only to show the age of the data.
+
+use std::collections::VecDeque;
+use std::time::SystemTime;
+
+use canary_core::Wall;
+use canary_history::when;
+use ratatui::Frame;
+use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
+use ratatui::layout::{Constraint, Layout, Rect};
+use ratatui::style::{Color, Modifier, Style};
+use ratatui::text::{Line, Span, Text};
+use ratatui::widgets::{Paragraph, Sparkline};
+use serde_json::Value;
+
+use crate::client::AskError;
+use crate::command::status::{summary, text as clean};
+use crate::render::matrix::{Cell, Grid, METRICS};
+use crate::render::service_checks::Services;
+use crate::render::short_names::{Names, at_left, at_right, folded};
+
+/// The width of a cell, with the space before it.
+const CELL: u16 = 8;
+/// The largest width of a name.
+const NAME_MAX: u16 = 16;
+/// The most results of the selected pair that the sparkline shows.
+const HISTORY_MAX: usize = 200;
+/// The most lines with incidents. The matrix needs the remaining lines.
+const INCIDENTS_MAX: usize = 6;
+
+/// The height of the lowest of nine bars. Smaller values are not drawn.
+const BAR: u64 = 1_000;
+
+const HELP: &str = "q quit  arrows move  m metric  s sort  f failing only  p pause  g/G first/last";
+/// The same if the mesh has checks.
+const HELP_WITH_CHECKS: &str =
+    "q quit  arrows move  m metric  s sort  f failing only  c checks  p pause";
+const HELP_PAST: &str = "q quit  arrows move  m metric  s sort  f failing only  [ ] 1 min  , . 5 s";
+
+/// The data from one request to the bot.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Loaded {
+    verdict: String,
+    severity: Option<String>,
+    /// Whether all expected pairs were measured and work.
+    is_green: bool,
+    counts: String,
+    /// The open incidents. If some pairs are not measured, the reason comes first.
+    incidents: Vec<String>,
+    grid: Grid,
+    services: Services,
+    /// The names at the heads of columns and rows.
+    heads: Names,
+    row_names: Names,
+    /// When the bot made this report.
+    as_of: String,
+    /// The earlier time that this is about. `None` for the present.
+    past: Option<Wall>,
+}
+
+impl Loaded {
+    pub(super) fn new(verdict: &Value, incidents: Value, grid: Grid, services: Services) -> Self {
+        let (nodes, pairs) = (&verdict["nodes"], &verdict["pairs"]);
+        let coverage = &verdict["coverage"];
+        let is_whole = coverage["measured_pairs"] == coverage["expected_pairs"];
+        let coverage = (!is_whole).then(|| clean(&coverage["summary"]));
+        let names = || grid.names.iter().map(String::as_str);
+        let incident =
+            |incident: &Value| format!("{}: {}", clean(&incident["severity"]), summary(incident));
+        let checks = match &verdict["checks"] {
+            Value::Null => String::new(),
+            checks => format!(
+                "; checks: {} ok, {} failed, {} not measured",
+                checks["ok"], checks["failed"], checks["not_measured"]
+            ),
+        };
+        Self {
+            verdict: clean(&verdict["verdict"]),
+            severity: verdict["severity"].as_str().map(str::to_owned),
+            // A bot of the first release does not send this.
+            is_green: verdict["green"].as_bool().unwrap_or(verdict["severity"].is_null()),
+            counts: format!(
+                "{} sees {} of {} nodes; pairs: {} ok, {} failed, {} unknown{checks}",
+                clean(&verdict["node"]),
+                nodes["visible"],
+                nodes["known"],
+                pairs["ok"],
+                pairs["failed"],
+                pairs["unknown"]
+            ),
+            incidents: coverage
+                .into_iter()
+                .chain(incidents.as_array().into_iter().flatten().map(incident))
+                .collect(),
+            as_of: clean(&verdict["as_of"]),
+            heads: Names::fitted(names(), usize::from(CELL - 1)),
+            row_names: Names::fitted(names(), usize::from(NAME_MAX)),
+            grid,
+            services,
+            past: None,
+        }
+    }
+
+    /// Notes whether the answers are about an earlier time.
+    pub(super) fn of_past(mut self, is_past: bool) -> Self {
+        self.past = when::parse(&self.as_of, Wall::default()).ok().filter(|_| is_past);
+        if let Some(at) = self.past {
+            let pairs = self.counts.rsplit("; ").next().unwrap_or_default();
+            self.counts = format!("as it was at {} UTC; {pairs}", when::date_time(at));
+        }
+        self
+    }
+}
+
+/// The action that the loop must take after a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum KeyAction {
+    Nothing,
+    /// Ask the bot at once.
+    Load,
+    Quit,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sort {
+    Name,
+    /// The node with the most failures first, then the slowest.
+    Worst,
+}
+
+/// The columns of the matrix.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Columns {
+    Nodes,
+    Checks,
+}
+
+#[derive(Debug)]
+pub(super) struct Screen {
+    loaded: Loaded,
+    /// By the wall clock, which also counts the time in which this host slept.
+    loaded_at: SystemTime,
+    /// Why the latest request to the bot failed. Then the data on the screen is old.
+    failure: Option<String>,
+    metric: usize,
+    sort: Sort,
+    columns: Columns,
+    failing_only: bool,
+    paused: bool,
+    /// The earlier time that the user has chosen.
+    at: Option<Wall>,
+    /// Names and not indexes, because rows can move.
+    cursor: Option<(String, String)>,
+    history: VecDeque<Option<f64>>,
+    colours: bool,
+}
+
+impl Screen {
+    pub(super) fn new(loaded: Loaded, colours: bool) -> Self {
+        let metric = METRICS.iter().position(|metric| *metric == loaded.grid.metric).unwrap_or(0);
+        let mut screen = Self {
+            loaded: Loaded::default(),
+            loaded_at: SystemTime::now(),
+            failure: None,
+            metric,
+            sort: Sort::Name,
+            columns: Columns::Nodes,
+            failing_only: false,
+            paused: false,
+            at: loaded.past,
+            cursor: None,
+            history: VecDeque::new(),
+            colours,
+        };
+        screen.load(loaded);
+        screen
+    }
+
+    pub(super) fn metric(&self) -> &'static str {
+        METRICS.get(self.metric).copied().unwrap_or("total")
+    }
+
+    pub(super) fn nodes(&self) -> usize {
+        self.loaded.grid.names.len()
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.paused || self.at.is_some()
+    }
+
+    /// The earlier time to ask for.
+    pub(super) fn at(&self) -> Option<String> {
+        self.at.map(|at| at.unix_millis().to_string())
+    }
+
+    /// Moves the earlier time.
+    fn travel(&mut self, seconds: i64) -> KeyAction {
+        let Some(at) = &mut self.at else { return KeyAction::Nothing };
+        *at = Wall::from_unix_millis(at.unix_millis().saturating_add_signed(seconds * 1_000));
+        KeyAction::Load
+    }
+
+    pub(super) fn load(&mut self, loaded: Loaded) {
+        if loaded.grid.metric != self.loaded.grid.metric || loaded.past.is_some() {
+            self.history.clear();
+        }
+        // A bot may answer with data that no longer changes. Then the age of the data must grow.
+        if loaded.as_of.is_empty() || loaded.as_of != self.loaded.as_of {
+            self.loaded_at = SystemTime::now();
+        }
+        self.loaded = loaded;
+        self.failure = None;
+        if self.loaded.services.is_empty() {
+            self.columns = Columns::Nodes;
+        }
+        if let Some((source, target)) = self.selected() {
+            let value = match self.loaded.grid.cell(source, target) {
+                Cell::Ok(value) => *value,
+                Cell::Itself | Cell::Unknown | Cell::Stale | Cell::Failed(_) => None,
+            };
+            self.history.push_back(value);
+            while self.history.len() > HISTORY_MAX {
+                self.history.pop_front();
+            }
+        }
+    }
+
+    pub(super) fn fail(&mut self, error: &AskError) {
+        self.failure = Some(error.to_string());
+        // The bot refuses a time in the future.
+        self.at = self.loaded.past;
+    }
+
+    pub(super) fn press(&mut self, key: KeyEvent) -> KeyAction {
+        if key.kind == KeyEventKind::Release {
+            return KeyAction::Nothing;
+        }
+        match key.code {
+            KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => {
+                return KeyAction::Quit;
+            }
+            KeyCode::Char('q') => return KeyAction::Quit,
+            KeyCode::Esc if self.cursor.is_none() => return KeyAction::Quit,
+            KeyCode::Esc => self.select(None),
+            KeyCode::Char('m') => {
+                self.metric = (self.metric + 1) % METRICS.len();
+                // The history has no other metrics.
+                while self.at.is_some() && !["total", "loss"].contains(&self.metric()) {
+                    self.metric = (self.metric + 1) % METRICS.len();
+                }
+                return KeyAction::Load;
+            }
+            KeyCode::Char('[') => return self.travel(-60),
+            KeyCode::Char(']') => return self.travel(60),
+            KeyCode::Char(',') => return self.travel(-5),
+            KeyCode::Char('.') => return self.travel(5),
+            KeyCode::Char('s') => {
+                self.sort = if self.sort == Sort::Name { Sort::Worst } else { Sort::Name }
+            }
+            KeyCode::Char('c') if self.columns == Columns::Checks => self.columns = Columns::Nodes,
+            KeyCode::Char('c') if !self.loaded.services.is_empty() => {
+                self.columns = Columns::Checks;
+            }
+            KeyCode::Char('f') => self.failing_only = !self.failing_only,
+            KeyCode::Char('p') => {
+                self.paused = !self.paused;
+                return KeyAction::Load;
+            }
+            KeyCode::Up | KeyCode::Char('k') => self.step(-1, 0),
+            KeyCode::Down | KeyCode::Char('j') => self.step(1, 0),
+            KeyCode::Left | KeyCode::Char('h') => self.step(0, -1),
+            KeyCode::Right | KeyCode::Char('l') => self.step(0, 1),
+            KeyCode::PageUp => self.step(-10, 0),
+            KeyCode::PageDown => self.step(10, 0),
+            KeyCode::Home | KeyCode::Char('g') => self.step(isize::MIN / 2, isize::MIN / 2),
+            KeyCode::End | KeyCode::Char('G') => self.step(isize::MAX / 2, isize::MAX / 2),
+            _ => {}
+        }
+        KeyAction::Nothing
+    }
+
+    fn select(&mut self, pair: Option<(String, String)>) {
+        if self.cursor != pair {
+            self.cursor = pair;
+            self.history.clear();
+        }
+    }
+
+    fn step(&mut self, down: isize, right: isize) {
+        let order = self.order();
+        let place = |name: &String| {
+            order.iter().position(|node| self.loaded.grid.names.get(*node) == Some(name))
+        };
+        let (row, column) = match &self.cursor {
+            Some((source, target)) => (place(source), place(target)),
+            None => (None, None),
+        };
+        let moved = |at: Option<usize>, by: isize| match at {
+            Some(at) => at.saturating_add_signed(by).min(order.len().saturating_sub(1)),
+            None if by > 1 => order.len().saturating_sub(1),
+            None => 0,
+        };
+        let name =
+            |at: usize| order.get(at).and_then(|node| self.loaded.grid.names.get(*node)).cloned();
+        let pair = name(moved(row, down)).zip(name(moved(column, right)));
+        self.select(pair);
+    }
+
+    /// The indexes of the selected pair, if both nodes still exist.
+    fn selected(&self) -> Option<(usize, usize)> {
+        let (source, target) = self.cursor.as_ref()?;
+        let place = |name: &String| self.loaded.grid.names.iter().position(|other| other == name);
+        place(source).zip(place(target))
+    }
+
+    /// The indexes of the nodes, in the order of rows and columns.
+    fn order(&self) -> Vec<usize> {
+        let grid = &self.loaded.grid;
+        let mut order = match self.sort {
+            Sort::Name => (0..grid.names.len()).collect(),
+            Sort::Worst => grid.worst_first(),
+        };
+        if self.failing_only {
+            let failures = grid.failures();
+            order.retain(|node| failures.get(*node).is_some_and(|count| *count > 0));
+        }
+        order
+    }
+
+    fn style(&self, colour: Color, modifier: Modifier) -> Style {
+        let style = Style::new().add_modifier(modifier);
+        if self.colours { style.fg(colour) } else { style }
+    }
+
+    pub(super) fn draw(&self, frame: &mut Frame<'_>) {
+        let area = frame.area();
+        let wide = usize::from(area.width.max(1));
+        let lines = |text: &str| -> Vec<Line<'_>> {
+            let text = folded(&self.loaded.row_names.in_text(text), Some(wide));
+            text.lines().map(|line| Line::raw(line.to_owned())).collect()
+        };
+        // The verdict already contains the sentence of the worst incident.
+        let others = self.loaded.incidents.iter();
+        let others = others.filter(|incident| {
+            let first =
+                |text: &str| text.split(" It ended at ").next().unwrap_or_default().to_owned();
+            !first(incident).ends_with(&first(&self.loaded.verdict))
+        });
+        let others: Vec<_> = others.map(|incident| lines(incident)).collect();
+        let mut incidents = Vec::new();
+        for (shown, incident) in others.iter().enumerate() {
+            if incidents.len() + incident.len() > INCIDENTS_MAX {
+                let more = others.len() - shown;
+                incidents.push(Line::raw(format!("and {more} more: canary-bot status")));
+                break;
+            }
+            incidents.extend(incident.iter().cloned());
+        }
+        let height = |lines: &[Line<'_>]| u16::try_from(lines.len()).unwrap_or(u16::MAX).min(4);
+        let verdict = match self.failure {
+            Some(_) => lines(&format!("Last known: {}", self.loaded.verdict)),
+            None => lines(&self.loaded.verdict),
+        };
+        let (status, status_style) = self.status();
+        let status = lines(&status);
+        let [top, middle, matrix, below, pair, help] = Layout::vertical([
+            Constraint::Length(height(&verdict)),
+            Constraint::Length(height(&status)),
+            Constraint::Min(3),
+            Constraint::Length(u16::try_from(incidents.len()).unwrap_or(0)),
+            Constraint::Length(if self.cursor.is_some() { 2 } else { 0 }),
+            Constraint::Length(1),
+        ])
+        .areas(area);
+        frame.render_widget(Paragraph::new(verdict).style(self.verdict_style()), top);
+        frame.render_widget(Paragraph::new(status).style(status_style), middle);
+        let table = match self.columns {
+            Columns::Nodes => self.matrix(matrix),
+            Columns::Checks => {
+                Text::raw(self.loaded.services.table(Some(wide), Some(usize::from(matrix.height))))
+            }
+        };
+        frame.render_widget(table, matrix);
+        frame.render_widget(Text::from(incidents), below);
+        self.draw_pair(frame, pair);
+        let keys = match (self.at, self.loaded.services.is_empty()) {
+            (Some(_), _) => HELP_PAST,
+            (None, true) => HELP,
+            (None, false) => HELP_WITH_CHECKS,
+        };
+        frame.render_widget(
+            Line::styled(keys, self.style(Color::DarkGray, Modifier::empty())),
+            help,
+        );
+    }
+
+    fn verdict_style(&self) -> Style {
+        match self.loaded.severity.as_deref() {
+            Some("critical") => self.style(Color::Red, Modifier::BOLD),
+            None if self.loaded.is_green && self.failure.is_none() => {
+                self.style(Color::Green, Modifier::BOLD)
+            }
+            _ => self.style(Color::Yellow, Modifier::BOLD),
+        }
+    }
+
+    fn status(&self) -> (String, Style) {
+        let age = self.loaded_at.elapsed().unwrap_or_default().as_secs();
+        if let Some(failure) = &self.failure {
+            return (
+                format!("BROKEN, shown is what it knew {age} s ago: {failure}"),
+                self.style(Color::Red, Modifier::BOLD),
+            );
+        }
+        let sort = if self.sort == Sort::Name { "" } else { ", worst first" };
+        let filter = if self.failing_only { ", failing only" } else { "" };
+        let state = if self.paused { "paused, " } else { "" };
+        let age = if self.at.is_some() { String::new() } else { format!("; {state}{age} s ago") };
+        let shown = format!("{}{sort}{filter}{age}", self.loaded.grid.metric);
+        (format!("{shown}; {}", self.loaded.counts), Style::new())
+    }
+
+    fn matrix(&self, area: Rect) -> Text<'_> {
+        let grid = &self.loaded.grid;
+        let order = self.order();
+        if order.is_empty() {
+            return Text::raw(if self.failing_only {
+                "no pair fails (f shows all)"
+            } else {
+                "no node is known"
+            });
+        }
+        let longest = u16::try_from(self.loaded.row_names.width()).unwrap_or(NAME_MAX);
+        let width = longest.clamp(9, NAME_MAX);
+        let columns = usize::from((area.width.saturating_sub(width) / CELL).max(1));
+        let rows = usize::from(area.height.saturating_sub(1).max(1));
+        let selected = self.selected();
+        let place = |node: Option<usize>| {
+            node.and_then(|node| order.iter().position(|other| *other == node)).unwrap_or(0)
+        };
+        let (row, column) =
+            (place(selected.map(|(source, _)| source)), place(selected.map(|(_, target)| target)));
+        let from = |at: usize, room: usize| (at + 1).saturating_sub(room);
+        let (first_row, first_column) = (from(row, rows), from(column, columns));
+        let visible: Vec<_> = order.iter().skip(first_column).take(columns).copied().collect();
+        let name = |node: usize| grid.names.get(node).map_or("", String::as_str);
+        let (wide, cell_wide) = (usize::from(width), usize::from(CELL));
+        let mut head = vec![Span::raw(format!("{:<wide$}", "from \\ to"))];
+        head.extend(visible.iter().map(|target| {
+            let is_cursor = selected.is_some_and(|(_, selected)| selected == *target);
+            let head = self.loaded.heads.of_node(name(*target));
+            let text = format!(" {}", at_right(head, cell_wide - 1));
+            Span::styled(
+                text,
+                Style::new().add_modifier(if is_cursor { Modifier::BOLD } else { Modifier::DIM }),
+            )
+        }));
+        let mut lines = vec![Line::from(head)];
+        for source in order.iter().skip(first_row).take(rows) {
+            let mut spans =
+                vec![Span::raw(at_left(self.loaded.row_names.of_node(name(*source)), wide))];
+            spans.extend(visible.iter().map(|target| {
+                let cell = grid.cell(*source, *target);
+                let mut style = match cell {
+                    Cell::Failed(_) => self.style(Color::Red, Modifier::BOLD),
+                    Cell::Ok(Some(loss)) if grid.metric == "loss" && *loss > 0.0 => {
+                        self.style(Color::Yellow, Modifier::BOLD)
+                    }
+                    Cell::Ok(_) => Style::new(),
+                    Cell::Itself | Cell::Unknown | Cell::Stale => {
+                        self.style(Color::DarkGray, Modifier::empty())
+                    }
+                };
+                if selected == Some((*source, *target)) {
+                    style = style.add_modifier(Modifier::REVERSED);
+                }
+                Span::styled(format!("{:>cell_wide$}", grid.short(cell)), style)
+            }));
+            lines.push(Line::from(spans));
+        }
+        Text::from(lines)
+    }
+
+    fn draw_pair(&self, frame: &mut Frame<'_>, area: Rect) {
+        let (Some((source, target)), Some(names)) = (self.selected(), &self.cursor) else { return };
+        let [words, chart] =
+            Layout::vertical([Constraint::Length(1), Constraint::Length(1)]).areas(area);
+        let grid = &self.loaded.grid;
+        let (there, back) =
+            (grid.long(grid.cell(source, target)), grid.long(grid.cell(target, source)));
+        frame.render_widget(
+            Line::raw(format!(
+                "{} -> {}: {there}; back: {back}",
+                self.loaded.row_names.in_text(&names.0),
+                self.loaded.row_names.in_text(&names.1)
+            )),
+            words,
+        );
+        let most = self.history.iter().flatten().copied().fold(f64::MIN_POSITIVE, f64::max);
+        let skip = self.history.len().saturating_sub(usize::from(chart.width));
+        // A request that returned no value is drawn as a gap. Every value has a visible bar.
+        let bars: Vec<Option<u64>> = self
+            .history
+            .iter()
+            .skip(skip)
+            .map(|value| value.map(|value| BAR + (value / most * (8 * BAR) as f64) as u64))
+            .collect();
+        frame.render_widget(
+            Sparkline::default().data(bars).max(9 * BAR).absent_value_symbol('x'),
+            chart,
+        );
+    }
+}
+
+/// The same content as text for scripts, with all rows and all columns.
+pub(super) fn text(loaded: &Loaded, room: Option<usize>) -> String {
+    let incidents: String =
+        loaded.incidents.iter().map(|incident| format!("{incident}\n")).collect();
+    let head = folded(&format!("{}\n{}\n", loaded.verdict, loaded.counts), room);
+    let tables = loaded.grid.table(room) + &loaded.services.below_matrix(room);
+    format!("{head}\n{tables}\n{}", folded(&incidents, room))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use ratatui::Terminal;
+    use ratatui::backend::TestBackend;
+    use serde_json::json;
+
+    use super::*;
+
+    fn loaded(failing: bool) -> Loaded {
+        let state = |from: usize, to: usize| match to {
+            _ if to == from => "self",
+            1 if failing => "refused",
+            _ => "ok",
+        };
+        let value = |from, to| (state(from, to) == "ok").then_some(0.0003 * (from + to) as f64);
+        let rows = [0, 1, 2].map(|from| {
+            let states = [0, 1, 2].map(|to| state(from, to));
+            json!({ "states": states, "values": ([0, 1, 2].map(|to| value(from, to))) })
+        });
+        let nodes =
+            [json!({ "name": "duck" }), json!({ "name": "goose" }), json!({ "name": "owl" })];
+        let grid = Grid::read(&json!({ "metric": "total", "nodes": nodes, "rows": rows })).unwrap();
+        let sentence = if failing {
+            "goose has been unreachable for all 2 others since 10:42:03 UTC (connection refused): the bot is down, the host is up."
+        } else {
+            "All 3 nodes reach each other."
+        };
+        let verdict = json!({ "verdict": sentence, "severity": failing.then_some("critical"), "node": "owl",
+            "nodes": { "known": 3, "visible": 3 - usize::from(failing) }, "pairs": { "ok": 6, "failed": 0, "unknown": 0 } });
+        let incidents = if failing {
+            json!([{ "severity": "critical", "summary": sentence }])
+        } else {
+            json!([])
+        };
+        Loaded::new(&verdict, incidents, grid, Services::default())
+    }
+
+    fn drawn(screen: &Screen) -> String {
+        let mut terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
+        terminal.draw(|frame| screen.draw(frame)).unwrap();
+        let buffer = terminal.backend().buffer();
+        let line =
+            |y| (0..80).map(|x| buffer[(x, y)].symbol()).collect::<String>().trim_end().to_owned();
+        (0..24).map(line).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
+    }
+
+    #[track_caller]
+    fn assert_drawn(screen: &Screen, text: &str) {
+        assert!(drawn(screen).contains(text), "{}", drawn(screen));
+    }
+
+    fn press(screen: &mut Screen, keys: &[KeyCode]) -> KeyAction {
+        keys.iter().map(|key| screen.press(KeyEvent::from(*key))).last().unwrap()
+    }
+
+    #[test]
+    fn it_fits_a_small_terminal() {
+        let screen = Screen::new(loaded(false), false);
+        let expected = "All 3 nodes reach each other.\n\
+            total; 0 s ago; owl sees 3 of 3 nodes; pairs: 6 ok, 0 failed, 0 unknown\n\
+            from \\ to    duck   goose     owl\n\
+            duck            -    0.30    0.60\n\
+            goose        0.30       -    0.90\n\
+            owl          0.60    0.90       -\n";
+        assert_eq!(drawn(&screen), format!("{expected}{HELP}"));
+    }
+
+    #[test]
+    fn an_earlier_time_is_named_and_only_keys_change_it() {
+        let earlier = Loaded { as_of: "2023-11-14T22:13:20.000Z".to_owned(), ..loaded(false) };
+        let mut screen = Screen::new(earlier.of_past(true), false);
+        let status = "total; as it was at 2023-11-14 22:13:20 UTC; pairs: 6 ok";
+        assert_drawn(&screen, status);
+        assert!(screen.is_paused());
+        assert_eq!(press(&mut screen, &['[', '.', 'm'].map(KeyCode::Char)), KeyAction::Load);
+        assert_eq!((screen.at().unwrap().as_str(), screen.metric()), ("1699999945000", "loss"));
+    }
+
+    #[test]
+    fn keys_select_sort_and_filter() {
+        let mut screen = Screen::new(loaded(true), true);
+        assert_eq!(
+            press(&mut screen, &[KeyCode::Right, KeyCode::Right, KeyCode::Down]),
+            KeyAction::Nothing
+        );
+        screen.load(loaded(true));
+        assert_drawn(&screen, "goose -> goose: itself");
+        press(&mut screen, &[KeyCode::Up]);
+        screen.load(loaded(true));
+        assert_drawn(&screen, "duck -> goose: failed (refused); back: 0.30 ms\nx");
+        press(&mut screen, &[KeyCode::Char('s'), KeyCode::Char('f')]);
+        assert!(drawn(&screen).contains("worst first, failing only"));
+        screen.load(loaded(false));
+        assert!(drawn(&screen).contains("no pair fails (f shows all)"));
+        assert_eq!(press(&mut screen, &[KeyCode::Char('m')]), KeyAction::Load);
+        assert_eq!(screen.metric(), "request");
+        assert_eq!(press(&mut screen, &[KeyCode::Esc, KeyCode::Esc]), KeyAction::Quit);
+    }
+
+    #[test]
+    fn a_key_shows_the_checks_as_columns_if_there_are_any() {
+        let mut screen = Screen::new(loaded(false), false);
+        press(&mut screen, &[KeyCode::Char('c')]);
+        assert_drawn(&screen, "from \\ to");
+        screen.load(Loaded {
+            services: crate::render::service_checks::tests::services(),
+            ..loaded(false)
+        });
+        assert!(drawn(&screen).ends_with(HELP_WITH_CHECKS), "{}", drawn(&screen));
+        press(&mut screen, &[KeyCode::Char('c')]);
+        assert_drawn(&screen, "swan            open HTTP503");
+        press(&mut screen, &[KeyCode::Char('c')]);
+        assert_drawn(&screen, "from \\ to");
+    }
+
+    #[test]
+    fn a_bot_that_does_not_answer_is_shown_as_such() {
+        let mut screen = Screen::new(loaded(false), true);
+        screen.fail(&AskError::Late { url: "http://owl:8080".to_owned() });
+        assert_drawn(
+            &screen,
+            "BROKEN, shown is what it knew 0 s ago: http://owl:8080 did not answer",
+        );
+        screen.load(loaded(false));
+        assert!(!drawn(&screen).contains("BROKEN"));
+    }
+}

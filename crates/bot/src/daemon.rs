@@ -1,0 +1,333 @@
+//! Runs the bot as a process: starts it, serves its API, and leaves the mesh after a signal.
+
+pub(crate) mod api_source;
+pub(crate) mod certificate_expiry;
+pub(crate) mod diagnosis;
+pub(crate) mod history;
+pub(crate) mod kubernetes;
+pub(crate) mod log;
+pub(crate) mod own_address;
+pub(crate) mod systemd;
+
+use std::io::{self, Write as _};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use canary_net::tls::{ClientAuth, Mode};
+
+use crate::{Bot, End, serve_api};
+use canary_net::{Alarm, LogThrottle, Token};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
+use tracing::{error, info, warn};
+
+use crate::Content;
+use crate::cli::error::RunError;
+use crate::settings::secrets::{Receivers, Secrets};
+use crate::settings::{Join, Settings};
+
+/// The longest time to wait until a generated token is written.
+const STDOUT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often the address of this host is checked.
+const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How a run ended, with the exit code.
+#[derive(Debug)]
+pub(crate) enum Ended {
+    /// The bot ended on request: 0.
+    Well,
+    /// Another living node has the name: 4.
+    NameTaken,
+}
+
+/// Why one run of the bot ended.
+enum Stop {
+    Ended(Ended),
+    /// The address of this host has changed.
+    Moved(IpAddr),
+}
+
+struct Signals {
+    terminate: Signal,
+    interrupt: Signal,
+}
+
+/// Runs the bot until a signal arrives, or until it ends by itself. If no address is configured,
+/// the bot starts again when the address of this host changes.
+pub(crate) async fn run(mut settings: Settings) -> Result<Ended, RunError> {
+    raise_file_limit();
+    let mut signals = Signals {
+        terminate: signal(SignalKind::terminate()).map_err(RunError::Signal)?,
+        interrupt: signal(SignalKind::interrupt()).map_err(RunError::Signal)?,
+    };
+    toggle_debug_by_signal()?;
+    for warning in &settings.warnings {
+        warn!("{warning}");
+    }
+    if settings.api_tokens.load().map_err(RunError::Secrets)?.is_empty() {
+        settings.api_tokens.given.push(new_token()?);
+        warn!(
+            "a token for the API was generated and ends with this process; give one by --token-file"
+        );
+    }
+    if let Some(node) = settings.kubernetes_node.take() {
+        settings.labels = tokio::select! {
+            labels = kubernetes::with_labels_of(&node, settings.labels.clone()) => labels,
+            _ = signals.terminate.recv() => return Ok(Ended::Well),
+            _ = signals.interrupt.recv() => return Ok(Ended::Well),
+        };
+    }
+    loop {
+        match run_at(settings.clone(), &mut signals).await? {
+            Stop::Ended(ended) => return Ok(ended),
+            Stop::Moved(address) => settings = settings.moved_to(address),
+        }
+    }
+}
+
+/// Runs the bot at one address of this host.
+async fn run_at(settings: Settings, signals: &mut Signals) -> Result<Stop, RunError> {
+    // Install this handler first: a program that writes certificates may send the signal at once.
+    let hangup = signal(SignalKind::hangup()).map_err(RunError::Signal)?;
+    let (mode, client_auth) = (settings.tls.mode, settings.tls.client_auth);
+    let again = settings.clone();
+    let (secrets, guards, Receivers { pushes, alerts, checks_trusted }) = Secrets::load(&settings)?;
+    let has_mesh_token = !guards.mesh.tokens.get().is_empty();
+    let address = settings.api_listen;
+    let api =
+        std::net::TcpListener::bind(address).map_err(|source| RunError::Api { address, source })?;
+    let api_address = api.local_addr().map_err(|source| RunError::Api { address, source })?;
+    let is_stored = settings.content.history.directory.is_some();
+    let builder = described(&settings, guards.mesh).restores(is_stored);
+    let mut bot = builder.checks(settings.checks.clone(), checks_trusted).start().await?;
+    let targets: Vec<_> = settings.seeds.iter().map(ToString::to_string).collect();
+    let me = bot.snapshot().me.clone();
+    info!(
+        name = %me.name,
+        address = %me.target,
+        targets = targets.join(","),
+        mesh_name = me.mesh.as_str(),
+        tls = %mode_name(mode),
+        mesh_token = if has_mesh_token { "yes" } else { "no" },
+        mesh = %bot.address(),
+        api = %api_address,
+        version = crate::VERSION,
+        "started"
+    );
+    let is_closed = has_mesh_token || (mode == Mode::Mutual && client_auth == ClientAuth::Required);
+    if !is_closed {
+        warn!(
+            "the mesh port is open to anybody who reaches it: give --mesh-token-file, or a CA, a certificate and a key (docs/security.md)"
+        );
+    }
+    if targets.is_empty() {
+        info!(address = %me.target, "no target is given: this bot waits until another one names it as a target");
+    }
+    if (again.derived.listen || again.derived.join) && again.listen.ip().is_loopback() {
+        warn!(
+            "no route to other hosts: listening on loopback only, and trying again; --listen-address sets the address"
+        );
+    }
+    let stop = CancellationToken::new();
+    let serving = serve_api(
+        bot.reader(),
+        api,
+        guards.api,
+        Content { pushes, alerts, operators: guards.operators, ..settings.content },
+        stop.clone(),
+    );
+    let mut serving = run_apart("api", serving).map_err(RunError::Thread)?;
+    let mut watching =
+        run_apart("secrets", secrets.watch(hangup, stop.clone())).map_err(RunError::Thread)?;
+    let _feeding = run_apart("watchdog", systemd::feed(bot.reader(), stop.clone()))
+        .map_err(RunError::Thread)?;
+    systemd::ready();
+    let mut moving =
+        run_apart("address", own_address(again, stop.clone())).map_err(RunError::Thread)?;
+    let leave = async |bot: Bot| {
+        info!("leaving the mesh");
+        systemd::stopping();
+        bot.leave().await
+    };
+    let end = tokio::select! {
+        _ = signals.terminate.recv() => leave(bot).await,
+        _ = signals.interrupt.recv() => leave(bot).await,
+        end = bot.ended() => end,
+        _ = &mut serving => return Err(RunError::Died("api")),
+        _ = &mut watching => return Err(RunError::Died("secrets")),
+        moved = &mut moving => {
+            let address = moved.ok().flatten().ok_or(RunError::Died("address"))?;
+            warn!(from = %me.target, to = %address, "this host has another address: the bot starts again there");
+            // Peers that are still reachable learn that the bot leaves. The others find the new
+            // incarnation by themselves.
+            bot.leave().await;
+            stop.cancel();
+            let _ = serving.await;
+            return Ok(Stop::Moved(address));
+        }
+    };
+    stop.cancel();
+    // The API limits the time that it takes to close. If its thread has failed, this returns at
+    // once.
+    let _ = serving.await;
+    match end {
+        End::Left => {
+            info!("left the mesh");
+            Ok(Stop::Ended(Ended::Well))
+        }
+        End::NameTaken(holder) => {
+            error!(
+                name = %settings.name,
+                target = %holder.target,
+                "the name is taken by a living node; choose another by --name, or stop that one"
+            );
+            Ok(Stop::Ended(Ended::NameTaken))
+        }
+        End::Failed => Err(RunError::Failed),
+    }
+}
+
+/// A builder for the bot with these settings.
+pub(crate) fn described(settings: &Settings, guard: canary_net::Guard) -> crate::Builder {
+    let builder = Bot::builder(settings.name.clone())
+        .listen(settings.listen)
+        .labels(settings.labels.clone())
+        .config(settings.config.clone())
+        .names_decide(settings.remove_unlisted)
+        .protocol(settings.protocol)
+        .routes(settings.routes)
+        .guard(guard);
+    let builder = match &settings.join {
+        Join::Target(target) => builder.target(target.clone()),
+        Join::Host(host) => builder.host(host),
+    };
+    settings.seeds.iter().fold(builder, |builder, seed| builder.seed(seed.clone()))
+}
+
+/// A mode as its flag spells it.
+fn mode_name(mode: Mode) -> &'static str {
+    match mode {
+        Mode::None => "none",
+        Mode::Edge => "edge",
+        Mode::Mutual => "mutual",
+    }
+}
+
+/// Waits until the address of this host changes, if the operator configured none. If a configured
+/// address no longer exists, logs an error.
+async fn own_address(settings: Settings, stop: CancellationToken) -> Option<IpAddr> {
+    let follows = (settings.derived.listen || settings.derived.join)
+        && !own_address::any_on_loopback(&settings.seeds);
+    let listens_on = settings.listen.ip();
+    let announced = match &settings.join {
+        Join::Host(host) if settings.derived.join => host.parse().ok(),
+        Join::Host(_) | Join::Target(_) => None,
+    };
+    let current = announced.unwrap_or(listens_on);
+    let (gone, unusable) = (LogThrottle::new(), LogThrottle::new());
+    let mut alarm = Alarm::default();
+    loop {
+        tokio::select! {
+            () = stop.cancelled() => return None,
+            () = alarm.after(ADDRESS_CHECK_INTERVAL) => {}
+        }
+        let is_lost = current.is_loopback() || !own_address::is_here(current);
+        if follows && is_lost {
+            let found = own_address::address_by_names(&settings.seeds);
+            if found != current && !found.is_loopback() {
+                match settings.clone().moved_to(found).tls.load() {
+                    Ok(_) => return Some(found),
+                    Err(error) => {
+                        if let Some(left_out) = unusable.allows() {
+                            error!(address = %found, %error, left_out, "this host has a new address, but the bot cannot use it there");
+                        }
+                    }
+                }
+            }
+        } else if is_lost
+            && !own_address::is_here(current)
+            && let Some(left_out) = gone.allows()
+        {
+            error!(address = %current, left_out, "this host no longer has the address that this bot was given; other nodes cannot reach it there");
+        }
+    }
+}
+
+/// Runs a task on its own thread, so that it cannot delay a measurement. The receiver returns an
+/// error if the task fails.
+pub(crate) fn run_apart<T: Send + 'static>(
+    name: &str,
+    task: impl Future<Output = T> + Send + 'static,
+) -> io::Result<oneshot::Receiver<T>> {
+    let (done, ended) = oneshot::channel();
+    std::thread::Builder::new().name(name.to_owned()).spawn(move || {
+        let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+            Ok(runtime) => runtime,
+            Err(error) => {
+                error!(%error, "cannot start a thread's runtime");
+                return;
+            }
+        };
+        // The receiver is gone if the process no longer waits for this task.
+        let _ = done.send(runtime.block_on(task));
+    })?;
+    Ok(ended)
+}
+
+/// From now on, each SIGUSR1 raises the log level, or lowers it again.
+pub(crate) fn toggle_debug_by_signal() -> Result<(), RunError> {
+    let mut usr1 = signal(SignalKind::user_defined1()).map_err(RunError::Signal)?;
+    tokio::spawn(async move {
+        while usr1.recv().await.is_some() {
+            log::toggle_debug();
+        }
+    });
+    Ok(())
+}
+
+/// Generates a token and prints it for the operator.
+pub(crate) fn new_token() -> Result<Token, RunError> {
+    if is_null() {
+        return Err(RunError::Unread);
+    }
+    let token = Token::generate().map_err(|error| RunError::Token(error.to_string()))?;
+    let line = format!("token: {}", token.reveal());
+    let (done, written) = std::sync::mpsc::channel();
+    let writing = move || {
+        // The receiver is gone if this took too long.
+        let _ = done.send(writeln!(io::stdout(), "{line}"));
+    };
+    std::thread::Builder::new()
+        .name("stdout".to_owned())
+        .spawn(writing)
+        .map_err(RunError::Thread)?;
+    // If stdout is not read, the bot must report this instead of hanging at its start.
+    let late = |_| Err(io::Error::new(io::ErrorKind::TimedOut, "it is not read"));
+    written.recv_timeout(STDOUT_TIMEOUT).unwrap_or_else(late).map_err(RunError::Unwritten)?;
+    Ok(token)
+}
+
+/// Whether stdout is `/dev/null`. This is also the case if stdout was closed at the start.
+fn is_null() -> bool {
+    let (null, stdout) = (rustix::fs::stat("/dev/null"), rustix::fs::fstat(io::stdout()));
+    matches!((null, stdout), (Ok(null), Ok(stdout)) if null.st_rdev == stdout.st_rdev)
+}
+
+/// Raises the soft limit of open files to the hard limit. A mesh of hundreds of nodes needs more
+/// than the usual 1024. The operator sets the hard limit.
+fn raise_file_limit() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    /// `OPEN_MAX` of macOS, which allows no more whatever the hard limit says.
+    const MACOS_MAX: u64 = 10_240;
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let most = match maximum {
+        hard if cfg!(target_os = "macos") => Some(hard.unwrap_or(MACOS_MAX).min(MACOS_MAX)),
+        hard => hard,
+    };
+    if current.unwrap_or(u64::MAX) < most.unwrap_or(u64::MAX)
+        && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: most, maximum })
+    {
+        tracing::warn!(%error, "cannot raise the limit of open files");
+    }
+}

@@ -1,0 +1,176 @@
+//! Connects a bot with its API.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_api::{
+    Content, DetailFuture, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing,
+    Routing, Source, Transport,
+};
+use canary_core::{MemberView, NodeName, SentAlerts, Snapshot};
+use canary_history::{Note, Wanted};
+use canary_insight::Report;
+use canary_net::Guard;
+use canary_node::{Direction, Kind, Reader};
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+
+use crate::daemon::diagnosis::{Explained, explain};
+use crate::daemon::history::Archive;
+
+/// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
+/// health paths. Clients present one of the tokens of `guard`. `content` selects what the API
+/// shows. The API may run on another runtime than the bot.
+pub async fn serve_api(
+    reader: Reader,
+    listener: std::net::TcpListener,
+    guard: Guard,
+    content: Content,
+    stop: CancellationToken,
+) {
+    // A listener belongs to the runtime that polls it. So it is registered here, no matter where it
+    // was bound.
+    let listener =
+        match listener.set_nonblocking(true).and_then(|()| TcpListener::from_std(listener)) {
+            Ok(listener) => listener,
+            Err(error) => {
+                tracing::error!(%error, "cannot serve the API");
+                return;
+            }
+        };
+    let (explained, explaining) = explain(reader.clone(), stop.clone());
+    let serving = serve(reader, explained, listener, guard, content, stop.clone());
+    tokio::pin!(serving);
+    tokio::select! {
+        () = &mut serving => return,
+        _ = explaining => {}
+    }
+    if stop.is_cancelled() {
+        serving.await;
+    } else {
+        // No answer is better than an outdated one that looks current.
+        tracing::error!(
+            "the API stops, because the analysis of the mesh failed with an internal error; please report it"
+        );
+    }
+}
+
+/// Like [`serve_api`], but other tasks can read the same report.
+pub(crate) async fn serve(
+    reader: Reader,
+    explained: Explained,
+    listener: TcpListener,
+    guard: Guard,
+    content: Content,
+    stop: CancellationToken,
+) {
+    let archive = match Archive::start(reader.clone(), &content.history, explained.clone()) {
+        Ok(archive) => Some(archive),
+        Err(error) => {
+            tracing::error!(%error, "no history is recorded, because its thread cannot be started");
+            None
+        }
+    };
+    let config = canary_api::Config { guard, content, version: crate::VERSION };
+    let source = ReaderSource { reader, explained, archive: archive.clone() };
+    let serving = canary_api::serve(listener, config, Arc::new(source), stop);
+    match archive.clone() {
+        None => serving.await,
+        Some(archive) => tokio::select! {
+            () = serving => {}
+            () = archive.follow_marks() => {}
+        },
+    }
+    if let Some(archive) = archive {
+        archive.close().await;
+    }
+}
+
+struct ReaderSource {
+    reader: Reader,
+    explained: Explained,
+    archive: Option<Arc<Archive>>,
+}
+
+impl Source for ReaderSource {
+    fn snapshot(&self) -> Arc<Snapshot> {
+        self.reader.snapshot()
+    }
+
+    fn report(&self) -> Arc<Report> {
+        self.explained.report()
+    }
+
+    fn snapshot_age(&self) -> Duration {
+        self.reader.snapshot_age()
+    }
+
+    fn describe(&self, source: MemberView, target: NodeName) -> DetailFuture {
+        let reader = self.reader.clone();
+        Box::pin(async move {
+            let described =
+                reader.describe(&source, &target).await.map_err(|error| error.to_string())?;
+            Ok((described.detail, described.age))
+        })
+    }
+
+    fn route(&self, source: NodeName, target: NodeName) -> Routing {
+        let reader = self.reader.clone();
+        Box::pin(async move { reader.route(source, target).await })
+    }
+
+    fn remove(&self, name: NodeName, by: String) -> Removing {
+        let reader = self.reader.clone();
+        Box::pin(async move { reader.remove(name, by).await })
+    }
+
+    fn recall(&self, wanted: Wanted) -> Recalling {
+        let archive = self.archive.clone();
+        Box::pin(async move {
+            let Some(archive) = archive else { return Recalled::default() };
+            let (records, unanswered) = archive.recall(wanted).await;
+            Recalled { records, unanswered }
+        })
+    }
+
+    fn remember(&self, notes: Vec<Note>) {
+        if let Some(archive) = &self.archive {
+            archive.note(notes);
+        }
+    }
+
+    fn history(&self) -> HistoryState {
+        self.archive.as_ref().map(|archive| archive.state()).unwrap_or_default()
+    }
+
+    fn spread_mark(&self, text: &str) {
+        if let Some(archive) = &self.archive {
+            archive.spread(text);
+        }
+    }
+
+    fn peer_marks(&self) -> Vec<PeerMark> {
+        self.archive.as_ref().map(|archive| archive.take_marks()).unwrap_or_default()
+    }
+
+    fn publish_sent_alerts(&self, alerts: SentAlerts) -> bool {
+        self.reader.publish_sent_alerts(alerts)
+    }
+
+    fn transport(&self) -> Transport {
+        let stats = self.reader.stats();
+        let each = |kind: Kind| {
+            Direction::ALL.map(|direction| Messages {
+                kind: kind.as_str(),
+                direction: direction.as_str(),
+                count: stats.traffic.messages(kind, direction),
+                bytes: stats.traffic.bytes(kind, direction),
+            })
+        };
+        Transport {
+            messages: Kind::ALL.iter().flat_map(|kind| each(*kind)).collect(),
+            refused: stats.by_reason(),
+            log_lost: crate::daemon::log::lost().to_vec(),
+        }
+    }
+}

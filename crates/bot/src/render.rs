@@ -1,0 +1,5 @@
+//! Text for terminals that several commands share.
+
+pub(crate) mod matrix;
+pub(crate) mod service_checks;
+pub(crate) mod short_names;

@@ -1,0 +1,348 @@
+//! The matrix of a bot, as text.
+
+use std::time::Duration;
+
+use canary_core::{Attempt, Failure, NodeName, Snapshot, State};
+use serde_json::Value;
+
+use crate::client::{AskError, Server, query};
+use crate::command::list::duration;
+use crate::command::status::{text, time};
+use crate::render::short_names::{Names, at_left, at_right};
+
+/// The metrics that a matrix can show.
+pub(crate) const METRICS: [&str; 4] = ["total", "request", "jitter", "loss"];
+
+/// The state of one pair.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Cell {
+    /// A node does not measure itself.
+    Itself,
+    Unknown,
+    /// The latest result is too old.
+    Stale,
+    Failed(String),
+    /// The latest attempt was answered. The value is in the unit of the metric, if there is a
+    /// value.
+    Ok(Option<f64>),
+}
+
+/// All pairs of the expected nodes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Grid {
+    pub(crate) metric: String,
+    pub(crate) names: Vec<String>,
+    /// A row for every name, with a cell for every name.
+    pub(crate) rows: Vec<Vec<Cell>>,
+    /// The earlier time that it shows. `None` for the present.
+    pub(crate) past: Option<String>,
+}
+
+impl Grid {
+    /// The matrix of a bot, now or at an earlier time.
+    pub(crate) async fn of(
+        server: &Server,
+        metric: &str,
+        at: Option<&str>,
+    ) -> Result<Self, AskError> {
+        let path = query("/api/v2/matrix", &[("metric", Some(metric)), ("at", at)]);
+        let answer = server.get(&path).await?;
+        let grid = Self::read(&answer).ok_or_else(|| AskError::Answer(server.url()))?;
+        Ok(Self { past: at.map(|_| time(&answer["as_of"])), ..grid })
+    }
+
+    /// Whether no pair was recorded at the earlier time that it shows.
+    pub(crate) fn has_no_record(&self) -> bool {
+        let is_known = |cell: &Cell| matches!(cell, Cell::Ok(_) | Cell::Failed(_));
+        self.past.is_some() && !self.rows.iter().flatten().any(is_known)
+    }
+
+    /// Parses a response of the API; `None` if it has another structure.
+    pub(crate) fn read(answer: &Value) -> Option<Self> {
+        let names: Vec<_> =
+            answer["nodes"].as_array()?.iter().map(|node| text(&node["name"])).collect();
+        let cell = |(state, value): (&Value, &Value)| match state.as_str() {
+            Some("self") => Cell::Itself,
+            Some("ok") => Cell::Ok(value.as_f64()),
+            Some("stale") => Cell::Stale,
+            Some("unknown") | None => Cell::Unknown,
+            Some(_) => Cell::Failed(text(state)),
+        };
+        let row = |row: &Value| {
+            let cells: Vec<_> =
+                row["states"].as_array()?.iter().zip(row["values"].as_array()?).map(cell).collect();
+            (cells.len() == names.len()).then_some(cells)
+        };
+        let rows: Vec<_> = answer["rows"].as_array()?.iter().map(row).collect::<Option<_>>()?;
+        let metric = text(&answer["metric"]);
+        (rows.len() == names.len()).then_some(Self { metric, names, rows, past: None })
+    }
+
+    /// All pairs of the present nodes, as known to a bot in this process.
+    pub(crate) fn known_to(snapshot: &Snapshot) -> Self {
+        let present = snapshot.present().map(|member| &member.record.name);
+        let mut names: Vec<_> = present.chain([&snapshot.me.name]).collect();
+        names.sort_unstable();
+        let rows = names.iter().map(|source| row_of(snapshot, source, &names)).collect();
+        let names = names.into_iter().map(|name| name.as_str().to_owned()).collect();
+        Self { metric: "total".to_owned(), names, rows, past: None }
+    }
+
+    /// How many pairs among these nodes have a known state, and how many of those fail.
+    pub(crate) fn known_among(&self, nodes: &[&str]) -> (usize, usize) {
+        let is_among =
+            |place: usize| self.names.get(place).is_some_and(|name| nodes.contains(&name.as_str()));
+        let rows = self.rows.iter().enumerate().filter(|(source, _)| is_among(*source));
+        let cells = rows.flat_map(|(_, row)| row.iter().enumerate());
+        let cells = cells.filter(|(target, _)| is_among(*target)).map(|(_, cell)| cell);
+        cells.fold((0, 0), |(known, failing), cell| match cell {
+            Cell::Ok(_) => (known + 1, failing),
+            Cell::Failed(_) => (known + 1, failing + 1),
+            Cell::Itself | Cell::Unknown | Cell::Stale => (known, failing),
+        })
+    }
+
+    /// How many pairs of each node fail, in either direction.
+    pub(crate) fn failures(&self) -> Vec<usize> {
+        let mut failures = vec![0; self.names.len()];
+        for (source, row) in self.rows.iter().enumerate() {
+            for (target, _) in
+                row.iter().enumerate().filter(|(_, cell)| matches!(cell, Cell::Failed(_)))
+            {
+                failures[source] += 1;
+                failures[target] += 1;
+            }
+        }
+        failures
+    }
+
+    /// The indexes of all nodes, those with the most failures first, then the slowest.
+    pub(crate) fn worst_first(&self) -> Vec<usize> {
+        let failures = self.failures();
+        let slowest: Vec<f64> = self
+            .rows
+            .iter()
+            .map(|row| {
+                let values = row.iter().filter_map(|cell| match cell {
+                    Cell::Ok(value) => *value,
+                    Cell::Itself | Cell::Unknown | Cell::Stale | Cell::Failed(_) => None,
+                });
+                values.fold(0.0, f64::max)
+            })
+            .collect();
+        let mut order: Vec<usize> = (0..self.names.len()).collect();
+        order.sort_by(|a, b| {
+            failures[*b].cmp(&failures[*a]).then(slowest[*b].total_cmp(&slowest[*a]))
+        });
+        order
+    }
+
+    /// The matrix of only these nodes.
+    fn part(&self, nodes: &[usize]) -> Self {
+        let cells =
+            |source: usize| nodes.iter().map(move |target| self.cell(source, *target).clone());
+        Self {
+            metric: self.metric.clone(),
+            names: nodes.iter().map(|node| self.names[*node].clone()).collect(),
+            rows: nodes.iter().map(|source| cells(*source).collect()).collect(),
+            past: self.past.clone(),
+        }
+    }
+
+    pub(crate) fn cell(&self, source: usize, target: usize) -> &Cell {
+        self.rows.get(source).and_then(|row| row.get(target)).unwrap_or(&Cell::Unknown)
+    }
+
+    /// A cell in at most seven characters.
+    pub(crate) fn short(&self, cell: &Cell) -> String {
+        match cell {
+            Cell::Itself => "-".to_owned(),
+            Cell::Unknown => "?".to_owned(),
+            Cell::Stale => "~".to_owned(),
+            Cell::Failed(kind) => kind.chars().take(7).collect(),
+            Cell::Ok(None) => "ok".to_owned(),
+            Cell::Ok(Some(loss)) if self.metric == "loss" => format!("{:.1}%", loss * 100.0),
+            Cell::Ok(Some(seconds)) if *seconds < 0.1 => format!("{:.2}", seconds * 1e3),
+            Cell::Ok(Some(seconds)) => format!("{:.0}", seconds * 1e3),
+        }
+    }
+
+    /// A cell in words.
+    pub(crate) fn long(&self, cell: &Cell) -> String {
+        match cell {
+            Cell::Itself => "itself".to_owned(),
+            Cell::Unknown => "unknown".to_owned(),
+            Cell::Stale => "stale".to_owned(),
+            Cell::Failed(kind) => format!("failed ({kind})"),
+            Cell::Ok(None) => "ok".to_owned(),
+            Cell::Ok(Some(loss)) if self.metric == "loss" => format!("{:.1} % lost", loss * 100.0),
+            Cell::Ok(Some(seconds)) => duration(*seconds),
+        }
+    }
+
+    /// Explains the cells.
+    pub(crate) fn legend(&self) -> &'static str {
+        match self.metric.as_str() {
+            "loss" => "share of failed attempts; ? unknown, ~ stale, a word: how the pair fails",
+            "request" => "ms of a request alone; ? unknown, ~ stale, a word: how the pair fails",
+            "jitter" => "ms of jitter; ? unknown, ~ stale, a word: how the pair fails",
+            _ => "ms to connect and get an answer; ? unknown, ~ stale, a word: how the pair fails",
+        }
+    }
+}
+
+/// One row: this bot's own results, or the results that another node published.
+fn row_of(snapshot: &Snapshot, source: &NodeName, targets: &[&NodeName]) -> Vec<Cell> {
+    let answered = |total: Duration| Cell::Ok(Some(total.as_secs_f64()));
+    let failed = |kind: Failure| Cell::Failed(kind.as_str().to_owned());
+    let mut cells = vec![Cell::Unknown; targets.len()];
+    let mut set = |target: &NodeName, cell| {
+        if let Ok(place) = targets.binary_search(&target) {
+            cells[place] = cell;
+        }
+    };
+    if *source == snapshot.me.name {
+        for member in snapshot.present() {
+            match member.pair.latest() {
+                Some((Attempt::Ok(timing), _)) => {
+                    set(&member.record.name, answered(timing.total()));
+                }
+                Some((Attempt::Failed(kind), _)) => set(&member.record.name, failed(kind)),
+                None => {}
+            }
+        }
+    }
+    let row = snapshot.member(source).and_then(|member| member.row.as_ref());
+    for view in row.map(|row| row.cells()).unwrap_or_default() {
+        match view.cell.state {
+            State::Unknown => {}
+            State::Ok { total, .. } => set(view.target, answered(total.decode())),
+            State::Failed(kind) => set(view.target, failed(kind)),
+        }
+    }
+    set(source, Cell::Itself);
+    cells
+}
+
+impl Grid {
+    /// The matrix as a table. If it is wider than `room`, the columns that do not fit stand below
+    /// the others. If that takes too many blocks, only the worst nodes are shown.
+    pub(crate) fn table(&self, room: Option<usize>) -> String {
+        let side_by_side = room.map(|room| (room.saturating_sub(NAME_MAX) / (CELL + 1)).max(1));
+        match side_by_side.filter(|fitting| self.names.len() > fitting * BLOCKS_MAX) {
+            Some(fitting) => {
+                let mut worst = self.worst_first();
+                worst.truncate(fitting);
+                worst.sort_unstable();
+                let all = self.names.len();
+                let table = self.part(&worst).whole_table(room);
+                format!("{table}the {fitting} worst of {all} nodes; canary-bot top has all\n")
+            }
+            None => self.whole_table(room),
+        }
+    }
+
+    fn whole_table(&self, room: Option<usize>) -> String {
+        let names = || self.names.iter().map(String::as_str);
+        let heads = Names::fitted(names(), CELL);
+        let rows = Names::fitted(names(), if room.is_some() { NAME_MAX } else { usize::MAX });
+        let width = rows.width().max(CORNER.len());
+        let all = self.names.len().max(1);
+        let fitting = room.map_or(all, |room| (room.saturating_sub(width) / (CELL + 1)).max(1));
+        let mut blocks = Vec::new();
+        for first in (0..all).step_by(fitting) {
+            let columns = first..(first + fitting).min(self.names.len());
+            let head = |name: &String| format!(" {}", at_right(heads.of_node(name), CELL));
+            let mut block = format!("{CORNER:<width$}");
+            block.extend(self.names[columns.clone()].iter().map(head));
+            block.push('\n');
+            for (name, row) in self.names.iter().zip(&self.rows) {
+                block += &at_left(rows.of_node(name), width);
+                for cell in &row[columns.clone()] {
+                    block += &format!(" {:>CELL$}", self.short(cell));
+                }
+                block.push('\n');
+            }
+            blocks.push(block);
+        }
+        let left_out = match rows.left_out() {
+            [] => String::new(),
+            domains => format!("left out of names: {}\n", domains.join(", ")),
+        };
+        let past = self.past.as_ref().map(|at| {
+            let values = if self.metric == "loss" { "shares" } else { "medians" };
+            format!("states at {at} UTC; numbers are {values} of that whole minute\n")
+        });
+        let past = past.unwrap_or_default();
+        format!("{}{}\n{past}{left_out}", blocks.join("\n"), self.legend())
+    }
+}
+
+/// The width of a cell.
+const CELL: usize = 8;
+/// The most blocks into which a terminal splits the columns of a matrix.
+const BLOCKS_MAX: usize = 3;
+/// The longest name on a terminal. A longer one would leave little room for the cells.
+const NAME_MAX: usize = 24;
+
+/// The text above the names of the rows and beside the names of the columns.
+const CORNER: &str = "from \\ to";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_that_do_not_fit_a_terminal_stand_below_the_others() {
+        let names: Vec<_> = ["duck", "goose", "owl"].map(str::to_owned).into();
+        let rows = vec![vec![Cell::Stale; 3]; 3];
+        let grid = Grid { metric: "total".to_owned(), names, rows, past: None };
+        let whole = grid.table(None);
+        assert_eq!(grid.table(Some(36)), whole, "it fits");
+        let narrow = "\
+from \\ to     duck    goose
+duck             ~        ~
+goose            ~        ~
+owl              ~        ~
+
+from \\ to      owl
+duck             ~
+goose            ~
+owl              ~
+";
+        assert!(grid.table(Some(35)).starts_with(narrow), "{}", grid.table(Some(35)));
+        assert_eq!(grid.table(Some(0)).matches("from").count(), 3, "one column at least");
+    }
+
+    #[test]
+    fn a_terminal_shows_the_worst_nodes_of_a_large_mesh() {
+        let names: Vec<_> = (0..200).map(|number| format!("node-{number:03}")).collect();
+        let mut rows = vec![vec![Cell::Ok(Some(0.001)); 200]; 200];
+        rows[17][120] = Cell::Failed("refused".to_owned());
+        let grid = Grid { metric: "total".to_owned(), names, rows, past: None };
+        let table = grid.table(Some(80));
+        assert!(table.contains("node-017") && table.contains(" refused"), "{table}");
+        assert!(table.ends_with("the 6 worst of 200 nodes; canary-bot top has all\n"), "{table}");
+        assert_eq!(grid.table(None).lines().count(), 202);
+    }
+
+    #[test]
+    fn every_column_has_a_name_of_its_own() {
+        let name = |number: u8| format!("ip-10-0-{number}-34.eu-central-1.compute.internal");
+        let names = vec![name(1), name(2)];
+        let grid = Grid { names, rows: vec![vec![Cell::Stale; 2]; 2], ..Grid::default() };
+        let table = "\
+from \\ to       …1-34    …2-34
+ip-10-0-1-34        ~        ~
+ip-10-0-2-34        ~        ~
+ms to connect and get an answer; ? unknown, ~ stale, a word: how the pair fails
+left out of names: .eu-central-1.compute.internal
+";
+        assert_eq!(grid.table(Some(80)), table);
+        assert!(
+            grid.table(None).contains(&format!("\n{}        ~", name(2))),
+            "{}",
+            grid.table(None)
+        );
+    }
+}

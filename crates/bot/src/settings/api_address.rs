@@ -1,0 +1,90 @@
+//! The address of a bot's API, for commands that ask the bot on their own host.
+//!
+//! Only the settings that determine it are read. So a command works even if another setting is
+//! invalid, or names a file that only the bot may read.
+
+use std::net::{IpAddr, SocketAddr};
+
+use canary_net::Token;
+use canary_net::tls::{Material, Mode};
+
+use super::{Parser, Settings};
+use crate::daemon::own_address;
+use crate::settings::sources::{Problem, Sources};
+use crate::settings::tokens::TokenSource;
+
+/// How to connect to the API of a bot.
+#[derive(Clone, Debug)]
+pub(crate) struct Api {
+    /// The address on which it listens.
+    pub(crate) listen: SocketAddr,
+    /// Whether the address is not configured. Then it is the address of the outbound route, if
+    /// there is one now.
+    pub(crate) is_derived: bool,
+    /// The host in its certificate, if it uses TLS.
+    pub(crate) certified: Option<String>,
+    /// The authorities that a client must trust in this case.
+    pub(crate) ca: Vec<Material>,
+}
+
+impl Api {
+    /// Reads the address from these settings. Also returns the errors in them.
+    pub(crate) fn read(sources: &Sources) -> (Self, Vec<Problem>) {
+        let mut parser = Parser { sources, problems: Vec::new(), warnings: Vec::new() };
+        let port = parser.port("api-port");
+        let listen_ip = parser.address("listen-address");
+        let api_ip = parser.address("api-address").or(listen_ip);
+        let problems = std::mem::take(&mut parser.problems);
+        let mode = parser.mode();
+        let outbound = || own_address::address(&parser.seeds(mode));
+        let ip = api_ip.unwrap_or_else(outbound);
+        let join = || {
+            let reachable = listen_ip.filter(|ip| !ip.is_unspecified()).unwrap_or(ip);
+            parser.join(reachable)
+        };
+        let certified = (mode == Mode::Mutual).then(join).map(|join| join.host());
+        let paths = sources.get("ca-cert-path").into_iter().flat_map(|given| &given.values);
+        let files = paths.map(|path| Material::File(path.into()));
+        let ca = match certified {
+            Some(_) => files.chain(parser.inline("ca-cert")).collect(),
+            None => Vec::new(),
+        };
+        let api =
+            Self { listen: SocketAddr::new(ip, port), is_derived: api_ip.is_none(), certified, ca };
+        (api, problems)
+    }
+
+    /// The same for valid settings.
+    pub(crate) fn of(settings: &Settings) -> Self {
+        let is_secure = settings.tls.mode == Mode::Mutual;
+        Self {
+            listen: settings.api_listen,
+            is_derived: settings.derived.api,
+            certified: is_secure.then(|| settings.join.host()),
+            ca: if is_secure { settings.tls.ca.clone() } else { Vec::new() },
+        }
+    }
+
+    /// The URL of the API at one of the addresses of this host.
+    pub(crate) fn url(&self, address: IpAddr) -> String {
+        let (scheme, host) = match &self.certified {
+            Some(host) => ("https", host.trim_matches(['[', ']']).to_owned()),
+            None => ("http", address.to_string()),
+        };
+        let host = if host.contains(':') { format!("[{host}]") } else { host };
+        format!("{scheme}://{host}:{}", self.listen.port())
+    }
+}
+
+/// The tokens from the setting that names a file, and from the setting that contains tokens as
+/// values. Invalid values are left out.
+pub(crate) fn tokens(sources: &Sources, file: &str) -> TokenSource {
+    let values =
+        sources.get(file.trim_end_matches("-file")).into_iter().flat_map(|given| &given.values);
+    let path = sources.get(file).and_then(|given| given.values.last());
+    TokenSource {
+        given: values.filter_map(|value| Token::new(value).ok()).collect(),
+        file: path.map(Into::into),
+        ..TokenSource::default()
+    }
+}

@@ -1,0 +1,216 @@
+//! Settings for output: metrics, the page, and the log.
+
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use canary_net::origin::{Origin, OriginError};
+use canary_net::tls::{Material, Materials, Mode};
+
+use super::{Destination, LogSettings, Parser, parse, time};
+use crate::daemon::certificate_expiry;
+use crate::settings::sources::{Given, Problem};
+use crate::settings::tokens::{Purpose, TokenSource};
+use crate::{AlertReceiver, Content, HistoryConfig, Metrics, MetricsLevel, PushProtocol};
+use canary_core::NodeName;
+
+/// The usual size of a history on disk: weeks of 200 hosts.
+const HISTORY_DISK_BYTES: u64 = 256_000_000;
+/// A smaller history would have only minutes of a large mesh.
+const HISTORY_BYTES_MIN: u64 = 1_000_000;
+
+impl Parser<'_> {
+    pub(super) fn content(&mut self) -> Content {
+        let (level, nodes_shared) = self.choice("metrics-level", |value| match value {
+            "minimal" => Some((MetricsLevel::Off, true)),
+            "off" => Some((MetricsLevel::Off, false)),
+            "pairs" => Some((MetricsLevel::Pairs, false)),
+            "histograms" => Some((MetricsLevel::Histograms, false)),
+            _ => None,
+        });
+        let legacy = self.choice("metrics-legacy", on_or_off);
+        let page = self.choice("ui", on_or_off);
+        let pairs_max = self.value("metrics-pairs-max", |value| {
+            parse::whole::<u32>(value).ok_or("write a whole number")
+        });
+        let metrics = Metrics { level, nodes_shared, legacy, pairs_max: pairs_max as usize };
+        let pins =
+            self.each("metrics-pin", "write SOURCE/TARGET, the names of two nodes", |value| {
+                let (source, target) =
+                    value.split_once('/').ok_or_else(|| "it has no /".to_owned())?;
+                let name = |text: &str| text.parse::<NodeName>().map_err(|error| error.to_string());
+                Ok::<_, String>((name(source)?, name(target)?))
+            });
+        let history = self.history();
+        Content { metrics, page, pins, history, ..Content::default() }
+    }
+
+    pub(super) fn routes(&mut self) -> bool {
+        self.choice("routes", on_or_off)
+    }
+
+    fn history(&mut self) -> HistoryConfig {
+        let given = self.given("data-dir").map(|(_, path)| PathBuf::from(path));
+        // Systemd creates this directory for the service and names it in a variable.
+        let of_service =
+            || std::env::var("STATE_DIRECTORY").ok()?.split(':').next().map(Into::into);
+        let directory =
+            given.or_else(of_service).filter(|path: &PathBuf| !path.as_os_str().is_empty());
+        let usual = match directory {
+            Some(_) => HISTORY_DISK_BYTES,
+            None => HistoryConfig::default().bytes_max,
+        };
+        let bytes_max = self.one("history-size", |value| match parse::size(value) {
+            Some(bytes) if bytes >= HISTORY_BYTES_MIN => Ok(bytes),
+            Some(_) => Err("choose at least 1MB"),
+            None => Err("write a size such as 500MB or 2GiB"),
+        });
+        HistoryConfig { directory, bytes_max: bytes_max.unwrap_or(usual) }
+    }
+
+    /// The receivers of metrics.
+    pub(super) fn destinations(&mut self) -> Vec<Destination> {
+        const INTERVALS: RangeInclusive<Duration> =
+            Duration::from_secs(1)..=Duration::from_secs(3600);
+        let interval = self.value("push-interval", |value| match time(value) {
+            Ok(interval) if INTERVALS.contains(&interval) => Ok(interval),
+            Ok(_) => Err("choose from 1s to 1h".to_owned()),
+            Err(error) => Err(error),
+        });
+        let mut destinations = Vec::new();
+        for (protocol, url, file, usual) in [
+            (
+                PushProtocol::RemoteWrite,
+                "remote-write-url",
+                "remote-write-token-file",
+                "/api/v1/write",
+            ),
+            (PushProtocol::Otlp, "otlp-url", "otlp-token-file", "/v1/metrics"),
+        ] {
+            let credentials = self.receiver_credentials(url, file);
+            let Some((given, value)) = self.given(url) else { continue };
+            match value.parse::<Origin>() {
+                Ok(origin) => {
+                    if origin.path().split('?').next() == Some("/") {
+                        self.warnings.push(format!(
+                            "{}: the URL has no path; receivers usually have {usual}",
+                            given.origin
+                        ));
+                    }
+                    self.warn_of_plain_text(file, &credentials, &origin);
+                    destinations.push(Destination { protocol, origin, interval, credentials });
+                }
+                Err(error) => self.no_url(&given, &value, &error, file),
+            }
+        }
+        destinations
+    }
+
+    /// The receiver of alerts, with the credentials for it.
+    pub(super) fn alerts(&mut self) -> Option<(AlertReceiver, TokenSource)> {
+        const FILE: &str = "alert-token-file";
+        let credentials = self.receiver_credentials("alert-url", FILE);
+        let (given, value) = self.given("alert-url")?;
+        match AlertReceiver::new(&value) {
+            Ok(receiver) => {
+                self.warn_of_plain_text(FILE, &credentials, receiver.url());
+                Some((receiver, credentials))
+            }
+            Err(error) => {
+                self.no_url(&given, &value, &error, FILE);
+                None
+            }
+        }
+    }
+
+    /// The credentials in `file` for the server at the setting `url`.
+    fn receiver_credentials(&mut self, url: &str, file: &str) -> TokenSource {
+        let Some((given, path)) = self.given(file) else { return TokenSource::default() };
+        let credentials = TokenSource {
+            file: Some(path.into()),
+            purpose: Purpose::Receiver,
+            ..TokenSource::default()
+        };
+        if self.sources.get(url).is_none() {
+            self.problem(&given, format!("nothing is sent anywhere without --{url}"));
+        }
+        match credentials.read() {
+            Ok(loaded) => {
+                self.warnings.extend(loaded.warnings);
+                credentials
+            }
+            Err(error) => {
+                self.problem(&given, error);
+                TokenSource::default()
+            }
+        }
+    }
+
+    fn warn_of_plain_text(&mut self, file: &str, credentials: &TokenSource, origin: &Origin) {
+        if credentials.file.is_some() && !origin.is_secure() {
+            self.warnings
+                .push(format!("--{file}: the secret goes to {origin} in plain text; use https"));
+        }
+    }
+
+    /// Reports a text that is no URL. It may contain a key, so the message does not repeat it.
+    fn no_url(&mut self, given: &Given, value: &str, error: &OriginError, file: &str) {
+        let why = match error {
+            OriginError::UserInfo => format!("{error}; give them by --{file}"),
+            OriginError::Form => format!("it does not work: {}", parse::why_no_url(value, error)),
+        };
+        self.problem(given, why);
+    }
+
+    /// The authorities to trust at the receivers of metrics and alerts, and at checked URLs. They are
+    /// only needed if a URL has `https`.
+    pub(super) fn push_trust(&mut self, is_needed: bool) -> Materials {
+        let paths = self.sources.get("push-ca-cert-path").cloned();
+        let ca = paths
+            .iter()
+            .flat_map(|given| &given.values)
+            .map(|path| Material::File(path.into()))
+            .collect();
+        let trust = Materials { mode: Mode::Edge, ca, ..Materials::default() };
+        match (paths, is_needed) {
+            (Some(given), _) if given.values.is_empty() => {
+                self.problem(&given, "no path is given; name the file, or leave the setting out");
+            }
+            (Some(given), false) => {
+                self.problem(
+                    &given,
+                    "nothing is sent to https or checked there; remove it, or write https",
+                );
+            }
+            (_, false) => return Materials::default(),
+            (_, true) => match trust.load() {
+                Ok(set) => self.warnings.extend(certificate_expiry::warnings(&set)),
+                Err(error) => self.problems.push(Problem(error.to_string())),
+            },
+        }
+        trust
+    }
+
+    pub(super) fn log(&mut self) -> LogSettings {
+        let is_level_given = self.sources.get("log-level").is_some();
+        let level = self.choice("log-level", |value| value.parse().ok());
+        let json = self.choice("log-format", |value| match value {
+            "text" => Some(false),
+            "json" => Some(true),
+            _ => None,
+        });
+        let debug = self.switch("debug");
+        let libraries = self.switch("debug-grpc");
+        let is_raised = !is_level_given && (debug || libraries);
+        let level = if is_raised { tracing::Level::DEBUG } else { level };
+        LogSettings { level, json, libraries }
+    }
+}
+
+fn on_or_off(text: &str) -> Option<bool> {
+    match text {
+        "on" => Some(true),
+        "off" => Some(false),
+        _ => None,
+    }
+}

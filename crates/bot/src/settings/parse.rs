@@ -1,0 +1,332 @@
+//! One parser for each kind of value that a person writes. The types of the core crate parse the
+//! data of other bots, and accept everything that released bots accept.
+
+use std::borrow::Cow;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
+use std::time::Duration;
+
+use canary_core::Target;
+use canary_net::IpNet;
+use canary_net::origin::OriginError;
+use canary_node::{Check, Seed};
+
+use crate::client::encoded;
+use crate::settings::flags;
+use crate::settings::sources::text::{trimmed, unquoted};
+
+/// Parses a duration, for settings and for arguments of commands.
+pub(crate) fn time(text: &str) -> Result<Duration, String> {
+    let text = trimmed(text);
+    // Units may be in capitals, as in `S` and `MS`. Only `M` is another unit than `m`.
+    let units = text.split_inclusive(|c: char| !c.is_alphabetic()).map(|part| {
+        let unit = part.trim_end_matches(|c: char| !c.is_alphabetic());
+        if unit == "M" { part.replace('M', "months") } else { part.to_lowercase() }
+    });
+    // The library's error is about single characters of the text, so it is replaced.
+    humantime::parse_duration(&units.collect::<String>())
+        .map_err(|_| "it is no length of time; write one such as 3s, 500ms or 24h".to_owned())
+}
+
+/// Advice about a duration whose unit may differ from the one that the user meant.
+pub(super) fn unit_to_check(text: &str) -> Option<&'static str> {
+    let mut units = text.split(|c: char| !c.is_alphabetic());
+    units.any(|unit| unit == "M").then_some("M stands for months; write minutes as 5m")
+}
+
+/// Parses a whole number, which programs also write as `8081.0`.
+pub(super) fn whole<T: TryFrom<u64>>(text: &str) -> Option<T> {
+    let number = text.parse::<u64>().ok().or_else(|| {
+        let number: f64 = text.parse().ok()?;
+        // Above this, floating-point numbers cannot represent every whole number.
+        let is_whole = number.fract() == 0.0 && (0.0..=9e15).contains(&number);
+        is_whole.then_some(number as u64)
+    });
+    number?.try_into().ok()
+}
+
+/// Parses a size in bytes, such as `500MB`, `2 GiB` or `64Mi`.
+pub(super) fn size(text: &str) -> Option<u64> {
+    let text = trimmed(text);
+    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    let (number, unit) = text.split_at(digits);
+    let factor: u64 = match unit.trim().to_ascii_lowercase().as_str() {
+        "" | "b" => 1,
+        "k" | "kb" => 1_000,
+        "m" | "mb" => 1_000_000,
+        "g" | "gb" => 1_000_000_000,
+        "ki" | "kib" => 1 << 10,
+        "mi" | "mib" => 1 << 20,
+        "gi" | "gib" => 1 << 30,
+        _ => return None,
+    };
+    number.parse::<u64>().ok()?.checked_mul(factor)
+}
+
+/// One of the few values of a setting, as the table spells it. YAML turns `off` into `false`.
+pub(super) fn choice(name: &str, text: &str) -> Option<&'static str> {
+    let is_same = |choice: &str| match choice {
+        "on" => flags::boolean(text) == Some(true),
+        "off" => flags::boolean(text) == Some(false),
+        choice => choice.eq_ignore_ascii_case(text),
+    };
+    flags::choices(name).iter().copied().find(|choice| is_same(choice))
+}
+
+/// Whether a URL has a user, and maybe a password.
+fn has_login(text: &str) -> bool {
+    let authority = text.split_once("://").and_then(|(_, rest)| rest.split(['/', '?', '#']).next());
+    authority.is_some_and(|authority| authority.contains('@'))
+}
+
+/// The text of a value for a message. A password must not reach the log.
+pub(super) fn shown(value: &str) -> Cow<'_, str> {
+    match value.split_once("://").zip(value.rsplit_once('@')) {
+        Some(((scheme, _), (_, host))) if has_login(value) => {
+            Cow::Owned(format!("{scheme}://(hidden)@{host}"))
+        }
+        _ => Cow::Borrowed(value),
+    }
+}
+
+/// Refuses a host that the system would read as another address, and a host that cannot exist.
+pub(crate) fn check_host(host: &str) -> Result<(), String> {
+    if !host.is_ascii() {
+        return Err(format!(
+            "{host} has letters that are not ASCII; write the name as DNS has it, which begins with xn--"
+        ));
+    }
+    let labels: Vec<_> = host.trim_end_matches('.').split('.').collect();
+    let is_number = |label: &&str| {
+        let (digits, radix) = label.strip_prefix("0x").map_or((*label, 10), |hex| (hex, 16));
+        !digits.is_empty() && digits.chars().all(|c| c.is_digit(radix))
+    };
+    if !labels.iter().all(is_number) || host.parse::<Ipv4Addr>().is_ok() {
+        return Ok(());
+    }
+    // The system reads a number with a leading zero as octal, but inventories mean a decimal
+    // number.
+    let parts: Option<Vec<u8>> = labels.iter().map(|label| label.parse().ok()).collect();
+    let meant = parts.and_then(|parts| <[u8; 4]>::try_from(parts).ok()).map(Ipv4Addr::from);
+    Err(meant.map_or_else(
+        || format!("{host} is no IPv4 address; write four numbers from 0 to 255, as in 192.0.2.10"),
+        |meant| format!("{host} is no IPv4 address; write {meant}, without zeros before a number"),
+    ))
+}
+
+/// `HOST:PORT`.
+pub(crate) fn target(text: &str) -> Result<Target, String> {
+    match seed(text)? {
+        Seed::Fixed(target) => Ok(target),
+        Seed::Dns(_) => Err("write one host as HOST:PORT".to_owned()),
+    }
+}
+
+/// `HOST:PORT` or `dns:NAME:PORT`.
+pub(super) fn seed(text: &str) -> Result<Seed, String> {
+    let text = unquoted(text);
+    let host = text.rsplit_once(':').map_or("", |(host, _)| host);
+    let is_dns = host.get(..4).is_some_and(|scheme| scheme.eq_ignore_ascii_case("dns:"));
+    let host = if is_dns { &host[4..] } else { host };
+    if !host.contains(':') {
+        check_host(host)?;
+    }
+    text.parse::<Seed>().map_err(|error| error.to_string())
+}
+
+/// Parses a check of a service outside the mesh.
+pub(super) fn check(text: &str) -> Result<Check, String> {
+    if has_login(text) {
+        return Err("it has a user or a password; remove them, a check sends none".to_owned());
+    }
+    let check = text.parse::<Check>().map_err(|error| error.to_string())?;
+    match &check {
+        Check::Tcp(target) | Check::Closed(target) => check_host(target.host())?,
+        Check::Http(origin) => check_host(origin.host())?,
+        Check::Host | Check::Dns(_) => {}
+    }
+    Ok(check)
+}
+
+/// Parses an address to listen on. If a name has several addresses, an IPv4 address is preferred,
+/// as in the Go program.
+pub(super) fn address(text: &str) -> Result<IpAddr, String> {
+    let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+    if let Ok(ip) = bare.parse::<IpAddr>() {
+        return Ok(ip);
+    }
+    if bare.parse::<SocketAddr>().is_ok() {
+        return Err("write the address alone; ports have settings of their own".to_owned());
+    }
+    check_host(bare)?;
+    let found: Vec<_> = (bare, 0)
+        .to_socket_addrs()
+        .map_err(|error| {
+            format!("it is no address, and no name that this host knows ({error}); write an address of this host, or 0.0.0.0 or :: for all")
+        })?
+        .map(|address| address.ip())
+        .collect();
+    let found = found.iter().find(|ip| ip.is_ipv4()).or(found.first());
+    found.copied().ok_or_else(|| "the name has no address".to_owned())
+}
+
+/// Parses an address, or a network with its prefix length.
+pub(super) fn network(text: &str) -> Result<IpNet, String> {
+    check_host(text.split_once('/').map_or(text, |(address, _)| address))?;
+    let address = || text.parse::<IpAddr>().ok().map(IpNet::from);
+    text.parse().ok().or_else(address).ok_or_else(|| "it is no address and no network".to_owned())
+}
+
+/// Explains why a text is no URL of an HTTP server. The rest of the text may be a secret, so the
+/// message has at most the host, the number of a port, and the place of a character.
+pub(crate) fn why_no_url(text: &str, error: &OriginError) -> String {
+    let has_scheme = |(scheme, _): &(&str, &str)| {
+        ["http", "https"].iter().any(|known| known.eq_ignore_ascii_case(scheme))
+    };
+    let Some((_, rest)) = text.split_once("://").filter(has_scheme) else {
+        return format!("it does not begin with http:// or https://; {error}");
+    };
+    if *error != OriginError::Form || rest.contains('@') {
+        return error.to_string();
+    }
+    let is_refused = |c: char| c.is_whitespace() || c.is_ascii_control() || "\"<>\\^`".contains(c);
+    if let Some((place, c)) = text.chars().enumerate().find(|(_, c)| is_refused(*c)) {
+        let spelled = encoded(&c.to_string());
+        return format!("character {} cannot be in a URL; write it as {spelled}", place + 1);
+    }
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let (host, port) = match authority.rsplit_once(']') {
+        Some((host, rest)) => (host.trim_start_matches('['), rest.strip_prefix(':')),
+        None if authority.matches(':').count() > 1 => {
+            return format!("an IPv6 address stands in brackets, as in [::1]; {error}");
+        }
+        None => match authority.split_once(':') {
+            Some((host, port)) => (host, Some(port)),
+            None => (authority, None),
+        },
+    };
+    if let Err(why) = check_host(host) {
+        return why;
+    }
+    let is_number = |port: &str| port.bytes().all(|digit| digit.is_ascii_digit());
+    let mistake = match port {
+        _ if host.is_empty() => "it has no host".to_owned(),
+        Some("") => "it has a colon without a port".to_owned(),
+        Some(port) if !is_number(port) => "its port is no number".to_owned(),
+        Some(port) if port.parse::<u16>().is_ok_and(|port| port > 0) => {
+            format!("{host} is no name of a host")
+        }
+        Some(port) => format!("{port} is no port, which is from 1 to 65535"),
+        None => format!("{host} is no name of a host"),
+    };
+    format!("{mistake}; {error}")
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use canary_net::origin::Origin;
+
+    use super::*;
+
+    #[test]
+    fn an_invalid_address_is_refused_in_every_setting_with_a_host() {
+        let url =
+            |text: &str| text.parse::<Origin>().map(drop).map_err(|error| why_no_url(text, &error));
+        let said = |host: &str| {
+            let by_all = [
+                seed(&format!("{host}:8081")).map(drop),
+                seed(&format!("dns:{host}:8081")).map(drop),
+                target(&format!("{host}:8081")).map(drop),
+                address(host).map(drop),
+                network(host).map(drop),
+                url(&format!("http://{host}:8080/x")),
+            ];
+            let mut said = by_all.map(|read| read.unwrap_err()).to_vec();
+            said.dedup();
+            said
+        };
+        for (host, remedy) in [
+            ("127.0.0.010", "write 127.0.0.10"),
+            ("010.0.0.1", "write 10.0.0.1"),
+            ("10.0.0.256", "from 0 to 255"),
+            ("127.1", "four numbers"),
+            ("2130706433", "four numbers"),
+            ("0x7f.0.0.1", "four numbers"),
+            ("süd.example", "xn--"),
+        ] {
+            let said = said(host);
+            assert!(said.len() == 1 && said[0].contains(remedy), "{host}: {said:?}");
+        }
+        for host in ["127.0.0.10", "node.1", "1a", "owl.example.net.", "[::1]", "0xowl"] {
+            assert!(seed(&format!("{host}:8081")).is_ok(), "{host}");
+        }
+        // In these texts, only the port is wrong.
+        for text in ["8081", "fe80::10:8081"] {
+            assert!(seed(text).unwrap_err().contains("needs a port"), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_mistake_in_a_url_is_named_without_its_secrets() {
+        for (text, mistake) in [
+            ("owl:9093/secret", "does not begin with http://"),
+            ("htps://owl/secret", "does not begin with http://"),
+            ("http:/owl/secret", "does not begin with http://"),
+            ("http:///secret", "it has no host"),
+            ("http://:9093/secret", "it has no host"),
+            ("http://owl:/secret", "a colon without a port"),
+            ("http://owl:x9093/secret", "its port is no number"),
+            ("http://owl:99999/secret", "99999 is no port"),
+            ("http://owl:0/secret", "0 is no port"),
+            ("http://owl..net/secret", "owl..net is no name of a host"),
+            ("http://::1:9093/secret", "in brackets"),
+            ("http://owl/secret hook", "character 18 cannot be in a URL; write it as %20"),
+            ("http://owl:se cret@owl/", "write http://HOST:PORT"),
+            ("http://me:secret@owl/", "no place for a user"),
+        ] {
+            let said = why_no_url(text, &text.parse::<Origin>().unwrap_err());
+            assert!(said.contains(mistake), "{text}: {said}");
+            assert!(!said.contains("secret") && !said.contains("cret@"), "{text}: {said}");
+        }
+    }
+
+    #[test]
+    fn a_whole_number_is_read_as_programs_write_it() {
+        for text in ["8081", "08081", "+8081", "8081.0", "8.081e3"] {
+            assert_eq!(whole::<u16>(text), Some(8081), "{text}");
+        }
+        for text in ["80.81", "8,081", "-1", "65536", "inf", "NaN", "8081/tcp", ""] {
+            assert_eq!(whole::<u16>(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_size_has_the_units_of_kubernetes_and_of_people() {
+        for (text, bytes) in [
+            ("500MB", Some(500_000_000)),
+            (" 2 GiB ", Some(2 << 30)),
+            ("64Mi", Some(64 << 20)),
+            ("1000000", Some(1_000_000)),
+            ("1.5GB", None),
+            ("MB", None),
+            ("-1MB", None),
+            ("99999999999GB", None),
+        ] {
+            assert_eq!(size(text), bytes, "{text}");
+        }
+    }
+
+    #[test]
+    fn no_unit_of_time_is_taken_for_another() {
+        assert_eq!(time("3S").unwrap(), Duration::from_secs(3));
+        assert_eq!(time(" 5 Min\r").unwrap(), Duration::from_secs(300));
+        assert_eq!(time("1h30m").unwrap(), Duration::from_secs(5400));
+        assert_eq!(time("500ms").unwrap(), time("500 MS").unwrap());
+        assert_eq!(time("1M").unwrap(), time("1 month").unwrap());
+        assert_eq!(time("1M 2H").unwrap(), time("1 month 2h").unwrap());
+        for text in ["3", "1,5s", "PT3S", ""] {
+            assert!(time(text).unwrap_err().contains("; write"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,249 @@
+//! Security settings: tokens, certificates, keys, and the TLS mode that follows from them.
+
+use base64::Engine as _;
+use canary_net::Token;
+use canary_net::tls::{ClientAuth, Material, Materials, Mode, TlsError};
+use canary_node::Seed;
+
+use super::{Join, Parser, parse};
+use crate::daemon::certificate_expiry;
+use crate::settings::flags;
+use crate::settings::sources::{Origin, Problem};
+use crate::settings::tokens::{Purpose, TOKEN_LENGTH_MIN, TokenSource};
+
+impl Parser<'_> {
+    pub(super) fn tokens(&mut self, name: &str, file: &str, purpose: Purpose) -> TokenSource {
+        // Even an invalid token is a secret, so messages do not repeat it.
+        let mut source = TokenSource { purpose, ..TokenSource::default() };
+        if let Some(given) = self.sources.get(name).cloned() {
+            if given.values.is_empty() {
+                self.problem(&given, "the token is empty");
+            }
+            for value in &given.values {
+                match source.give(value) {
+                    Ok(odd) => {
+                        self.warnings.extend(odd.map(|odd| format!("{}: {odd}", given.origin)));
+                    }
+                    Err(error) => {
+                        let several = match given.origin {
+                            Origin::File(..) => "[\"A\", \"B\"]",
+                            _ => "A,B",
+                        };
+                        self.problem(&given, format!("{error}; write several tokens as {several}"));
+                    }
+                }
+            }
+        }
+        self.token_file(&mut source, file);
+        source
+    }
+
+    /// Tokens whose holders may change the mesh. Clients that may only read must not have one.
+    pub(super) fn operator_tokens(&mut self, api: &TokenSource) -> TokenSource {
+        let mut source = TokenSource { purpose: Purpose::Operator, ..TokenSource::default() };
+        self.token_file(&mut source, "operator-token-file");
+        let reading = api.load().unwrap_or_default();
+        let is_both =
+            |token: &Token| reading.iter().any(|reading| reading.reveal() == token.reveal());
+        if source.load().is_ok_and(|tokens| tokens.iter().any(is_both)) {
+            self.problem_of("operator-token-file", "it has a token of the API, whose holders may only read; make another by canary-bot token new");
+        }
+        source
+    }
+
+    fn token_file(&mut self, source: &mut TokenSource, file: &str) {
+        if let Some((given, path)) = self.given(file) {
+            source.file = Some(path.into());
+            match source.read() {
+                Ok(loaded) => self.warnings.extend(loaded.warnings),
+                Err(error) => self.problem(&given, error),
+            }
+        }
+        let short = |token: &Token| token.reveal().chars().count() < TOKEN_LENGTH_MIN;
+        if source.load().is_ok_and(|tokens| tokens.iter().any(short)) {
+            let name = file.trim_end_matches("-file");
+            let flags = if source.given.is_empty() {
+                format!("--{file}")
+            } else {
+                format!("--{name}, --{file}")
+            };
+            let words = format!(
+                "{flags}: a token of fewer than {TOKEN_LENGTH_MIN} characters can be guessed; make one by canary-bot token new"
+            );
+            self.warnings.push(words);
+        }
+    }
+
+    /// The targets to join at. A scheme must match the TLS mode, so that data which should be
+    /// encrypted is never sent in plain text.
+    pub(super) fn seeds(&mut self, mode: Mode) -> Vec<Seed> {
+        self.each("target", "write HOST:PORT or dns:NAME:PORT", |value| {
+            let (scheme, rest) = value.split_once("://").map_or((None, value), |(scheme, rest)| (Some(scheme), rest));
+            match (scheme, mode) {
+                (None, _) | (Some("http"), Mode::None) | (Some("https"), Mode::Edge | Mode::Mutual) => {}
+                (Some("https"), Mode::None) => {
+                    return Err("nothing says how to verify it; name a CA by --ca-cert-path, or use --tls edge".to_owned());
+                }
+                (Some("http"), _) => return Err("this bot dials TLS only; remove http://, or the TLS settings".to_owned()),
+                (Some(other), _) => return Err(format!("{other} is no scheme that bots speak")),
+            }
+            parse::seed(rest.trim_end_matches('/'))
+        })
+    }
+
+    /// A value in base64. It may be a key, so messages do not repeat it.
+    pub(super) fn inline(&mut self, name: &str) -> Option<Material> {
+        let (given, value) = self.given(name)?;
+        let bare: String = value.split_whitespace().collect();
+        match base64::engine::general_purpose::STANDARD.decode(bare) {
+            Ok(pem) => Some(Material::Inline { name: given.origin.to_string(), pem }),
+            Err(_) => {
+                self.problem(&given, format!("it is not base64; write the PEM file through base64 -w0, or name the file by --{name}-path"));
+                None
+            }
+        }
+    }
+
+    fn material(&mut self, path: &str, inline: &str) -> Option<Material> {
+        let file = self.given(path).map(|(_, path)| Material::File(path.into()));
+        let text = self.inline(inline);
+        if file.is_some() && text.is_some() {
+            self.problems
+                .push(Problem(format!("--{path} and --{inline} are both given; give one of them")));
+        }
+        file.or(text)
+    }
+
+    /// The TLS mode that the user sets; `None` if it is not set.
+    fn pinned(&mut self) -> Option<Mode> {
+        self.one("tls", |value| match parse::choice("tls", value) {
+            Some("none") => Ok(Mode::None),
+            Some("edge") => Ok(Mode::Edge),
+            Some("mutual") => Ok(Mode::Mutual),
+            _ => Err(flags::choose("tls")),
+        })
+    }
+
+    /// The TLS mode from the flag, or else from the given certificates.
+    pub(super) fn mode(&mut self) -> Mode {
+        let before = self.problems.len();
+        let pinned = self.pinned();
+        // Mistakes in the flag are reported where certificates are read.
+        self.problems.truncate(before);
+        let any = |names: &[&str]| names.iter().any(|name| self.sources.get(name).is_some());
+        let pair = any(&["server-cert-path", "server-cert", "server-key-path", "server-key"]);
+        pinned.unwrap_or(match (any(&["ca-cert-path", "ca-cert"]), pair) {
+            (_, true) => Mode::Mutual,
+            (true, false) => Mode::Edge,
+            (false, false) => Mode::None,
+        })
+    }
+
+    /// Warns about files with secrets that other users of this host may read or change.
+    pub(super) fn exposed_files(&mut self) {
+        for name in [
+            "token-file",
+            "mesh-token-file",
+            "operator-token-file",
+            "remote-write-token-file",
+            "otlp-token-file",
+            "alert-token-file",
+            "server-key-path",
+        ] {
+            if let Some((_, path)) = self.given(name)
+                && let Some(why) = canary_net::files::exposed(path.as_ref())
+            {
+                self.warnings.push(format!("{path}: {why}"));
+            }
+        }
+    }
+
+    /// Reads certificates, keys and the authorities to trust. Any mistake prevents the start. The
+    /// own certificate must be valid for `join`, if that is known.
+    pub(super) fn tls(&mut self, mode: Mode, join: Option<&Join>) -> Materials {
+        let before = self.problems.len();
+        let pinned = self.pinned();
+        let is_auth_given = self.sources.get("client-auth").is_some();
+        let client_auth = self.choice("client-auth", |value| match value {
+            "off" => Some(ClientAuth::Off),
+            "optional" => Some(ClientAuth::Optional),
+            "required" => Some(ClientAuth::Required),
+            _ => None,
+        });
+        let given = self.sources.get("ca-cert-path").cloned();
+        if let Some(given) = given.as_ref().filter(|given| given.values.is_empty()) {
+            // An unset variable of a script must not lead to plain text, or to trust in other
+            // authorities.
+            self.problem(given, "no path is given; name the file, or leave the setting out");
+        }
+        let paths = given.map(|given| given.values).unwrap_or_default();
+        let ca: Vec<_> = paths
+            .into_iter()
+            .map(|path| Material::File(path.into()))
+            .chain(self.inline("ca-cert"))
+            .collect();
+        let certificate = self.material("server-cert-path", "server-cert");
+        let key = self.material("server-key-path", "server-key");
+        let mut say = |what: &str| self.problems.push(Problem(what.to_owned()));
+        if certificate.is_some() != key.is_some() {
+            say(if key.is_some() {
+                "a key is given without its certificate; add --server-cert-path or --server-cert"
+            } else {
+                "a certificate is given without its key; add --server-key-path or --server-key"
+            });
+        }
+        let (authority, pair) = (!ca.is_empty(), certificate.is_some() || key.is_some());
+        match (pinned, authority, pair) {
+            (None, _, false) | (None | Some(Mode::Mutual), true, true) => {}
+            (Some(Mode::None), false, false) | (Some(Mode::Edge), _, false) => {}
+            (None, false, true) => say(
+                "a certificate is given and no CA, so no peer could be verified; add --ca-cert-path, a self-signed certificate may be its own",
+            ),
+            (Some(Mode::None), ..) => say(
+                "--tls none contradicts the certificates that are given; remove one or the other",
+            ),
+            (Some(Mode::Edge), _, true) => say(
+                "with --tls edge the ports are plain and no certificate is presented; remove it, or use --tls mutual",
+            ),
+            (Some(Mode::Mutual), ..) => {
+                let needed = [
+                    (authority, "--ca-cert-path"),
+                    (certificate.is_some(), "--server-cert-path"),
+                    (key.is_some(), "--server-key-path"),
+                ];
+                let missing: Vec<_> =
+                    needed.iter().filter(|(given, _)| !given).map(|(_, flag)| *flag).collect();
+                say(&format!("--tls mutual lacks {}", missing.join(" and ")));
+            }
+        }
+        if is_auth_given && mode != Mode::Mutual {
+            say(
+                "--client-auth sets which clients of the mesh port need a certificate, and only --tls mutual has TLS there; remove it, or add a CA, a certificate and a key",
+            );
+        }
+        let materials =
+            Materials { mode, client_auth, ca, certificate, key, host: join.map(Join::host) };
+        if self.problems.len() == before {
+            match materials.load() {
+                Ok(set) => self.warnings.extend(certificate_expiry::warnings(&set)),
+                Err(error) => self.unusable(&error),
+            }
+        }
+        materials
+    }
+
+    /// Reports certificates that do not work. If a file cannot be read, its value may not be a
+    /// path. Then the name of the setting helps more than the path.
+    fn unusable(&mut self, error: &TlsError) {
+        let is_given = |name: &&&str| {
+            let values = self.sources.get(name).map(|given| given.values.as_slice());
+            let is_it = |value: &String| matches!(error, TlsError::Read { file, .. } if Material::File(value.into()).to_string() == *file);
+            values.unwrap_or_default().iter().any(is_it)
+        };
+        let paths = ["ca-cert-path", "server-cert-path", "server-key-path"];
+        match paths.iter().find(is_given).and_then(|name| self.given(name)) {
+            Some((given, _)) => self.problem(&given, error),
+            None => self.problems.push(Problem(error.to_string())),
+        }
+    }
+}

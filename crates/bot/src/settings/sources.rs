@@ -1,0 +1,220 @@
+//! Collects settings: a flag overrides a variable, a variable overrides the file, and the file
+//! overrides the default.
+
+mod file;
+pub(crate) mod text;
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use clap::ArgMatches;
+use clap::parser::ValueSource;
+
+use crate::settings::flags::{FLAGS, Flag, FlagValues};
+use text::SourceKind;
+
+/// The prefix of all variables of this program.
+const PREFIX: &str = "MESH_";
+
+/// The source of a value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Flag(&'static str),
+    Variable(String),
+    File(PathBuf, &'static str),
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Flag(name) => write!(f, "--{name}"),
+            Self::Variable(name) => f.write_str(name),
+            Self::File(path, key) => write!(f, "{key} in {}", path.display()),
+        }
+    }
+}
+
+/// A mistake in the configuration, and how to correct it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Problem(pub(crate) String);
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// The text of a setting, and its source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Given {
+    pub(crate) values: Vec<String>,
+    pub(crate) origin: Origin,
+}
+
+/// All settings that have a value from any source, as text.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sources {
+    given: BTreeMap<&'static str, Given>,
+    /// Variables that are set to an empty value. They count as unset.
+    empty: Vec<String>,
+    /// Warnings about values that are read differently from how they are written.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Sources {
+    /// Collects the settings of all sources. Errors are added to `problems`.
+    pub(crate) fn collect(
+        matches: &ArgMatches,
+        environment: impl IntoIterator<Item = (OsString, OsString)>,
+        problems: &mut Vec<Problem>,
+    ) -> Self {
+        let mut sources = Self::default();
+        let variables = variables(environment, problems, &mut sources.empty);
+        for flag in FLAGS {
+            let given = of_command_line(flag, matches).or_else(|| of_environment(flag, &variables));
+            if let Some(given) = given {
+                sources.given.insert(flag.name, given);
+            }
+        }
+        if let Some(path) =
+            sources.given.get("config").and_then(|given| given.values.last()).map(PathBuf::from)
+        {
+            match file::read(&path) {
+                Ok(text) => sources.add_text(&path, &text, problems),
+                Err(what) => problems
+                    .push(Problem(format!("the configuration file {} {what}", path.display()))),
+            }
+        }
+        sources
+    }
+
+    /// The settings of a single file.
+    pub(crate) fn of_text(path: &Path, text: &str, problems: &mut Vec<Problem>) -> Self {
+        let mut sources = Self::default();
+        sources.add_text(path, text, problems);
+        sources
+    }
+
+    /// Removes a setting.
+    pub(crate) fn forget(&mut self, name: &str) {
+        self.given.remove(name);
+    }
+
+    /// Adds the settings of a file, except those that another source has set.
+    fn add_text(&mut self, path: &Path, text: &str, problems: &mut Vec<Problem>) {
+        for (flag, values) in file::settings(path, text, problems, &mut self.warnings) {
+            let given = Given { values, origin: Origin::File(path.to_owned(), flag.name) };
+            self.given.entry(flag.name).or_insert(given);
+        }
+    }
+
+    /// The variables of these settings that are set to an empty value.
+    pub(crate) fn empty_variables(&self, names: &[&str]) -> Vec<&str> {
+        let flags = FLAGS.iter().filter(|flag| names.contains(&flag.name));
+        let variables: Vec<_> = flags.flat_map(names_of).collect();
+        self.empty.iter().filter(|name| variables.contains(name)).map(String::as_str).collect()
+    }
+
+    /// The value of a setting, and its source.
+    pub(crate) fn get(&self, name: &str) -> Option<&Given> {
+        self.given.get(name)
+    }
+}
+
+fn of_command_line(flag: &Flag, matches: &ArgMatches) -> Option<Given> {
+    if matches.value_source(flag.name) != Some(ValueSource::CommandLine) {
+        return None;
+    }
+    let values = matches
+        .get_many(flag.name)?
+        .flat_map(|value: &String| values(flag, value, SourceKind::Flag));
+    let values = values.collect();
+    Some(Given { values, origin: Origin::Flag(flag.name) })
+}
+
+/// The variables that are settings of this program. A variable that cannot be read, or that belongs
+/// to no setting, is an error. If it counted as unset, it could open what it should close.
+fn variables(
+    environment: impl IntoIterator<Item = (OsString, OsString)>,
+    problems: &mut Vec<Problem>,
+    empty: &mut Vec<String>,
+) -> BTreeMap<String, String> {
+    let known: Vec<_> = FLAGS.iter().flat_map(names_of).collect();
+    let mut variables = BTreeMap::new();
+    for (name, value) in environment {
+        let name = name.to_string_lossy().into_owned();
+        if !name.starts_with(PREFIX) {
+            continue;
+        }
+        let is_known = known.contains(&name);
+        let Ok(value) = value.into_string() else {
+            problems.push(Problem(format!(
+                "{name}: its value is no UTF-8 text; nothing of it is used"
+            )));
+            continue;
+        };
+        if value.is_empty() {
+            empty.push(name);
+            continue;
+        }
+        if is_service_link(&name, &value) {
+            continue;
+        }
+        if !is_known {
+            let hint = did_you_mean(&name, FLAGS.iter().map(Flag::variable));
+            problems.push(Problem(format!("{name}: no setting has this variable{hint}; unset it")));
+            continue;
+        }
+        variables.insert(name, value);
+    }
+    variables
+}
+
+/// The names of a setting's variable. The chart of the Go program sets MESH_DEBUG-GRPC,
+/// with the dash.
+fn names_of(flag: &Flag) -> [String; 2] {
+    [flag.variable(), format!("{PREFIX}{}", flag.name.to_uppercase())]
+}
+
+/// Whether Kubernetes injected a variable for a Service whose name begins with `mesh`, as in
+/// MESH_PORT=tcp://… and MESH_API_SERVICE_HOST.
+fn is_service_link(name: &str, value: &str) -> bool {
+    let ends = ["_SERVICE_HOST", "_SERVICE_PORT"].iter().any(|end| name.ends_with(end));
+    let of_port = |protocol: &str| name.contains(protocol) && name.contains("_PORT_");
+    ends || name.contains("_SERVICE_PORT_")
+        || (name.ends_with("_PORT") && value.contains("://"))
+        || ["_TCP", "_UDP", "_SCTP"].into_iter().any(of_port)
+}
+
+fn of_environment(flag: &Flag, variables: &BTreeMap<String, String>) -> Option<Given> {
+    let (name, value) = names_of(flag).into_iter().find_map(|name| {
+        let value = variables.get(&name)?;
+        Some((name, value))
+    })?;
+    Some(Given {
+        values: values(flag, value, SourceKind::Variable),
+        origin: Origin::Variable(name),
+    })
+}
+
+/// The values in one text, without the quotes and white space that programs and people leave around
+/// them.
+fn values(flag: &Flag, text: &str, source: SourceKind) -> Vec<String> {
+    match flag.takes {
+        FlagValues::Many => text::entries(flag.value_name, text, source),
+        // An empty value may be valid.
+        FlagValues::One | FlagValues::Switch => vec![text::unquoted(text).to_owned()],
+    }
+}
+
+/// Suggests the known name that is most similar to `name`, if at most three letters differ, and
+/// less than half of them.
+fn did_you_mean(name: &str, known: impl Iterator<Item = String>) -> String {
+    let letters = name.strip_prefix(PREFIX).unwrap_or(name).len();
+    let nearest = known.map(|known| (strsim::osa_distance(&known, name), known)).min();
+    nearest
+        .filter(|(wrong, _)| *wrong <= 3 && wrong * 2 < letters)
+        .map_or_else(String::new, |(_, known)| format!("; did you mean {known}?"))
+}

@@ -1,0 +1,186 @@
+//! The configuration file. Messages never contain a value, because it may be a secret.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use toml::Spanned;
+use toml::de::{DeString, DeTable, DeValue, Error};
+
+use super::text::{SourceKind, trimmed};
+use super::{Problem, did_you_mean, values};
+use crate::command::config::example;
+use crate::settings::flags::{FLAGS, Flag, FlagValues};
+
+/// Largest configuration file in bytes. A larger file is refused, because it is probably not a
+/// configuration file.
+const FILE_BYTES_MAX: u64 = 1024 * 1024;
+/// The most errors of TOML that are reported: an open bracket may cause one in every line after it.
+const MISTAKES_MAX: usize = 8;
+
+pub(super) fn read(path: &Path) -> Result<String, String> {
+    let unreadable = |error: std::io::Error| format!("cannot be read: {error}");
+    let size = std::fs::metadata(path).map_err(unreadable)?.len();
+    if size > FILE_BYTES_MAX {
+        return Err(format!("has {size} bytes; it may have {FILE_BYTES_MAX}"));
+    }
+    let bytes = std::fs::read(path).map_err(unreadable)?;
+    let text = canary_net::files::text(&bytes).map_err(|error| format!("cannot be read: {error}"));
+    text.map(std::borrow::Cow::into_owned)
+}
+
+/// The settings of a file. Errors are added to `problems`, and the remaining settings are still
+/// checked.
+pub(super) fn settings(
+    path: &Path,
+    text: &str,
+    problems: &mut Vec<Problem>,
+    warnings: &mut Vec<String>,
+) -> Vec<(&'static Flag, Vec<String>)> {
+    let mut problem = |what: String| {
+        problems.push(Problem(format!("the configuration file {} {what}", path.display())));
+    };
+    let line_at = |at: usize| 1 + text.get(..at).unwrap_or_default().matches('\n').count();
+    let (table, errors) = DeTable::parse_recoverable(text);
+    if !errors.is_empty() {
+        let mut mistakes = BTreeMap::new();
+        for error in errors {
+            let line = line_at(error.span().map_or(0, |span| span.start));
+            mistakes.entry(line).or_insert_with(|| mistake(text, line, &error));
+        }
+        mistakes.into_values().take(MISTAKES_MAX).for_each(problem);
+        return Vec::new();
+    }
+    let mut settings = Vec::new();
+    for (key, value) in table.into_inner() {
+        let line = line_at(key.span().start);
+        let key = key.into_inner();
+        let Some(flag) = FLAGS.iter().find(|flag| flag.name == key && flag.name != "config") else {
+            let names = FLAGS.iter().map(|flag| flag.name.to_owned());
+            let hint = did_you_mean(&key, names.filter(|name| name != "config"));
+            problem(format!(
+                "has the unknown key {key} in line {line}; its keys are the flags' names{hint}"
+            ));
+            continue;
+        };
+        let is_inline = text.get(value.span().start..).is_some_and(|rest| rest.starts_with('{'));
+        if let DeValue::Table(table) = value.get_ref()
+            && !is_inline
+            && let Some(key) =
+                table.keys().find(|key| FLAGS.iter().any(|flag| flag.name == *key.get_ref()))
+        {
+            // In TOML, all lines below [label] are labels. One of them may be a secret.
+            let (line, key) = (line_at(key.span().start), key.get_ref());
+            problem(format!(
+                "has {key} in line {line} below [{name}]; move the setting above [{name}], or write the label as {name} = [\"{key}=VALUE\"]",
+                name = flag.name
+            ));
+            continue;
+        }
+        match given(flag, value.get_ref()) {
+            Ok(values) => {
+                if let DeValue::Float(number) = value.get_ref()
+                    && flag.value_name == "NAME"
+                    && values.first().is_some_and(|read| read != number.as_str())
+                {
+                    warnings.push(format!(
+                        "{} in {}: TOML reads the number {} as {}; write it in quotes",
+                        flag.name,
+                        path.display(),
+                        number.as_str(),
+                        values[0]
+                    ));
+                }
+                settings.push((flag, values));
+            }
+            Err(what) => {
+                let (name, example) = (flag.name, example(flag));
+                problem(format!("has {what} for {name} in line {line}; write {name} = {example}"));
+            }
+        }
+    }
+    settings
+}
+
+/// The entries of a list, or the value of any other setting. Otherwise returns what is wrong.
+fn given(flag: &Flag, value: &DeValue<'_>) -> Result<Vec<String>, &'static str> {
+    const WRONG_KIND: &str = "a value of the wrong kind";
+    let entries = |value: &DeValue<'_>, source| {
+        let text = scalar(value).ok_or(WRONG_KIND)?;
+        let entries = values(flag, &text, source);
+        if entries.is_empty() { Err("an empty text") } else { Ok(entries) }
+    };
+    match value {
+        DeValue::Array(items) if flag.takes == FlagValues::Many => {
+            let items: Result<Vec<_>, _> =
+                items.iter().map(|item| entries(item.get_ref(), SourceKind::FileEntry)).collect();
+            items.map(|items| items.concat())
+        }
+        DeValue::Table(labels) if flag.value_name == "KEY=VALUE" => {
+            let label = |(key, value): (&Spanned<DeString<'_>>, &Spanned<DeValue<'_>>)| {
+                let value = match value.get_ref() {
+                    // A rack 1.10 is not the rack 1.1.
+                    DeValue::Float(number) => number.as_str().to_owned(),
+                    value => scalar(value).ok_or(WRONG_KIND)?,
+                };
+                Ok(format!("{}={}", key.get_ref(), trimmed(&value)))
+            };
+            labels.iter().map(label).collect()
+        }
+        DeValue::Float(number) if flag.value_name == "NUMBER" => {
+            Ok(vec![number.as_str().to_owned()])
+        }
+        value => entries(value, SourceKind::File),
+    }
+}
+
+/// A value as text. Released bots read `mesh-name = 2026.10` as 2026.1, and all bots of a mesh must
+/// use the same name.
+fn scalar(value: &DeValue<'_>) -> Option<String> {
+    match value {
+        DeValue::String(text) => Some(text.to_string()),
+        DeValue::Integer(number) if number.radix() == 10 => Some(number.as_str().to_owned()),
+        DeValue::Integer(number) => {
+            Some(i64::from_str_radix(number.as_str(), number.radix()).ok()?.to_string())
+        }
+        DeValue::Float(number) => Some(number.as_str().parse::<f64>().ok()?.to_string()),
+        DeValue::Boolean(on) => Some(on.to_string()),
+        DeValue::Datetime(_) | DeValue::Array(_) | DeValue::Table(_) => None,
+    }
+}
+
+/// Describes an error in a line of TOML, and how to correct it.
+fn mistake(text: &str, line: usize, error: &Error) -> String {
+    if error.message().contains("duplicate key") {
+        return format!("has the key of line {line} twice; remove one of the two");
+    }
+    let written = text.lines().nth(line - 1).unwrap_or_default();
+    let value = written.split_once('=').map_or("", |(_, value)| trimmed(value));
+    // In YAML, a colon follows the key.
+    let key = written.split_once(':').map_or("", |(key, _)| trimmed(key));
+    if let Some(flag) = FLAGS.iter().find(|flag| flag.name == key) {
+        let (name, example) = (flag.name, example(flag));
+        return format!(
+            "is no TOML in line {line}; write {name} = {example}, with = in place of :"
+        );
+    }
+    let is_number = |text: &str| text.bytes().all(|c| c.is_ascii_digit()) && !text.is_empty();
+    let remedy = if written.contains(['“', '”', '„', '‘', '’']) {
+        "it has typographic quotes; write \" instead"
+    } else if written.contains(|c: char| c.is_whitespace() && !c.is_ascii()) {
+        "it has a no-break space; write a blank instead"
+    } else if value.split_once(',').is_some_and(|(a, b)| is_number(a) && is_number(b)) {
+        "numbers have a point, as in 12.5"
+    } else if value
+        .strip_prefix('0')
+        .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+    {
+        "numbers begin without zeros, as in 8081; a text with them stands in quotes"
+    } else if value.contains('"') && value.contains('\\') {
+        "a text with backslashes stands in single quotes, as in 'a\\b'"
+    } else if value.starts_with(|c: char| c.is_alphabetic()) {
+        "texts stand in quotes, as in \"on\""
+    } else {
+        "texts stand in quotes, lists in brackets with commas"
+    };
+    format!("is no TOML in line {line}; {remedy}")
+}
