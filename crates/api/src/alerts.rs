@@ -5,6 +5,7 @@
 
 pub(crate) mod counts;
 mod message;
+pub(crate) mod receiver;
 #[cfg(test)]
 mod tests;
 
@@ -13,11 +14,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
-use canary_core::{MeshName, NodeName, SentAlerts, Wall, stable_hash};
+use canary_core::{MeshName, NodeName, SentAlerts, Wall};
 use canary_insight::{AlertMessage, AlertPlanner, MessageKind};
-use canary_net::origin::{Origin, OriginError};
-use canary_net::tls::Set;
-use canary_net::{Live, Tokens};
 use http::{HeaderValue, StatusCode, header};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -25,11 +23,10 @@ use tokio_util::sync::CancellationToken;
 use crate::push::request::{Connection, Delivered, FailureThrottle, Post, Problem};
 use crate::server::state::Api;
 use counts::AlertCounts;
+pub use receiver::{AlertProtocol, AlertReceiver};
 
-/// The path of the API that accepts alerts.
-const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
 /// How often to look for messages. Incidents change once a second at most.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout of one message. It is shorter than the turn of the next bot, which would otherwise
 /// send the same message.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,69 +44,7 @@ struct Reporter<'a> {
     node: &'a NodeName,
 }
 
-/// The kind of a receiver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum AlertProtocol {
-    /// The API v2 of Alertmanager.
-    Alertmanager,
-    /// JSON with a text that chat tools show.
-    Webhook,
-}
-
-/// A receiver of alerts.
-#[derive(Clone, Debug)]
-pub struct AlertReceiver {
-    url: Origin,
-    protocol: AlertProtocol,
-    credentials: Live<Tokens>,
-    tls: Live<Set>,
-}
-
 impl AlertReceiver {
-    /// Reads a URL. If it has no path, or the path of Alertmanager's API, the receiver is an
-    /// Alertmanager. Otherwise it is a webhook, whose path counts as a secret.
-    ///
-    /// # Errors
-    ///
-    /// If the text is no URL of an HTTP server.
-    pub fn new(url: &str) -> Result<Self, OriginError> {
-        let origin: Origin = url.parse()?;
-        let path = origin.path().split('?').next().unwrap_or_default().trim_end_matches('/');
-        let (url, protocol) = if origin.path() == "/" {
-            // A URL that is copied from a browser may also have a fragment.
-            let scheme = if origin.is_secure() { "https" } else { "http" };
-            let whole = format!("{scheme}://{}{ALERTMANAGER_PATH}", origin.authority());
-            (whole.parse()?, AlertProtocol::Alertmanager)
-        } else if path.ends_with(ALERTMANAGER_PATH) {
-            (origin, AlertProtocol::Alertmanager)
-        } else {
-            (origin.with_secret_path(), AlertProtocol::Webhook)
-        };
-        Ok(Self { url, protocol, credentials: Live::default(), tls: Live::default() })
-    }
-
-    /// Adds credentials, of which the first is sent, and the settings for `https`.
-    #[must_use]
-    pub fn secured(self, credentials: Live<Tokens>, tls: Live<Set>) -> Self {
-        Self { credentials, tls, ..self }
-    }
-
-    /// Its URL. The text of a webhook's URL omits the path.
-    pub fn url(&self) -> &Origin {
-        &self.url
-    }
-
-    /// Its kind.
-    pub fn protocol(&self) -> AlertProtocol {
-        self.protocol
-    }
-
-    /// Identifies it among the bots. They do not publish the URL, which may be a secret.
-    fn id(&self) -> u64 {
-        stable_hash(self.url.authority().bytes().chain(self.url.path().bytes()))
-    }
-
     async fn send(
         &self,
         message: &AlertMessage,
@@ -223,7 +158,7 @@ pub(crate) async fn run(
         if !is_known && api.source.publish_sent_alerts(sent.clone()) {
             published = Some(sent);
         }
-        stop.run_until_cancelled(alarm.after(CHECK_INTERVAL)).await;
+        stop.run_until_cancelled(alarm.after(POLL_INTERVAL)).await;
     }
 }
 

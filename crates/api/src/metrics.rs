@@ -87,10 +87,10 @@ impl Scrape {
 
     /// Returns those of `nodes` about which this bot writes series that do not depend on the bot.
     fn reported(&self, nodes: &Nodes) -> impl Iterator<Item = &MemberView> {
-        let is_reported = |place: usize| self.reported.as_ref().is_none_or(|all| all[place]);
-        let places = nodes.start..nodes.end.min(self.snapshot.members.len());
-        let members = places.filter(move |place| is_reported(*place));
-        members.map(|place| &self.snapshot.members[place]).filter(|member| is_known(member))
+        let is_reported = |position: usize| self.reported.as_ref().is_none_or(|all| all[position]);
+        let positions = nodes.start..nodes.end.min(self.snapshot.members.len());
+        let members = positions.filter(move |position| is_reported(*position));
+        members.map(|position| &self.snapshot.members[position]).filter(|member| is_known(member))
     }
 
     /// Writes all families in pieces. A family with a series for each node is written for some

@@ -315,9 +315,9 @@ fn reference(schema: &Value) -> String {
 fn text(value: &Value) -> String {
     let mut html = String::new();
     // Text between backticks is code. Only empty lines and list items start a new line.
-    for (place, part) in escape(value.as_str().unwrap_or_default()).split('`').enumerate() {
+    for (position, part) in escape(value.as_str().unwrap_or_default()).split('`').enumerate() {
         let part = part.replace("\n\n", "<br>").replace("\n*", "<br>*").replace('\n', " ");
-        html.push_str(&if place % 2 == 1 { format!("<code>{part}</code>") } else { part });
+        html.push_str(&if position % 2 == 1 { format!("<code>{part}</code>") } else { part });
     }
     html
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Attempt, CellView, Delay, Failure, JitterCode, LatencyCode, Lost, MemberView, NodeName, Note,
-    Outcome, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time, Unmeasured, Wall,
-    is_slow, unmeasured,
+    Attempt, CellView, Delay, Failure, FailureDetail, JitterCode, LatencyCode, Lost, MemberView,
+    NodeName, Outcome, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time, Unmeasured,
+    Wall, is_slow, unmeasured,
 };
 
 /// The evidence from which a pair is shown as slower than usual, in tenths of a nat. Three slow
@@ -21,7 +21,7 @@ pub(crate) struct PairMatrix {
     /// Sorted by name. Includes the answering bot, but not nodes that left.
     nodes: Vec<Node>,
     /// For each roster, the indexes of its names in `nodes`.
-    places: BTreeMap<RosterId, Vec<Option<u32>>>,
+    indices: BTreeMap<RosterId, Vec<Option<u32>>>,
 }
 
 /// How often this bot measures each pair. A pair skips its turn while its previous probe is still
@@ -84,7 +84,7 @@ impl MeasuredTime {
 pub(crate) struct Cell {
     pub(crate) latest: Outcome,
     /// More about the failure, if it is known.
-    pub(crate) note: Option<Note>,
+    pub(crate) detail: Option<FailureDetail>,
     /// Why the current state of the pair is unknown. `None` if it is known.
     pub(crate) unmeasured: Option<Unmeasured>,
     pub(crate) total: Option<MeasuredTime>,
@@ -147,32 +147,34 @@ impl PairMatrix {
         let me = &snapshot.me.name;
         let before = snapshot.members.partition_point(|member| member.record.name < *me);
         let mut nodes = Vec::with_capacity(snapshot.members.len() + 1);
-        for (place, member) in snapshot.members.iter().enumerate() {
-            if place == before {
+        for (index, member) in snapshot.members.iter().enumerate() {
+            if index == before {
                 nodes.push(Node { member: None, row: RowState::Current });
             }
             if member.known && member.status != Status::Left {
-                nodes.push(Node { member: Some(place), row: snapshot.row_state(member) });
+                nodes.push(Node { member: Some(index), row: snapshot.row_state(member) });
             }
         }
         if before == snapshot.members.len() {
             nodes.push(Node { member: None, row: RowState::Current });
         }
 
-        let mut matrix = Self { snapshot, nodes, places: BTreeMap::new() };
-        matrix.places = matrix.place_rosters();
+        let mut matrix = Self { snapshot, nodes, indices: BTreeMap::new() };
+        matrix.indices = matrix.index_rosters();
         matrix
     }
 
-    fn place_rosters(&self) -> BTreeMap<RosterId, Vec<Option<u32>>> {
-        let mut places = BTreeMap::new();
+    fn index_rosters(&self) -> BTreeMap<RosterId, Vec<Option<u32>>> {
+        let mut indices = BTreeMap::new();
         let rows = self.snapshot.members.iter().filter_map(|member| member.row.as_ref());
         for roster in rows.chain(&self.snapshot.own_row).filter_map(|row| row.roster()) {
-            let place =
-                |name: &NodeName| self.place(name).and_then(|place| u32::try_from(place).ok());
-            places.entry(roster.id()).or_insert_with(|| roster.names().iter().map(place).collect());
+            let index =
+                |name: &NodeName| self.index_of(name).and_then(|index| u32::try_from(index).ok());
+            indices
+                .entry(roster.id())
+                .or_insert_with(|| roster.names().iter().map(index).collect());
         }
-        places
+        indices
     }
 
     pub(crate) fn snapshot(&self) -> &Snapshot {
@@ -184,28 +186,28 @@ impl PairMatrix {
     }
 
     /// Returns the member at an index. `None` for the answering bot itself.
-    pub(crate) fn member(&self, place: usize) -> Option<&MemberView> {
-        self.snapshot.members.get(self.nodes.get(place)?.member?)
+    pub(crate) fn member(&self, index: usize) -> Option<&MemberView> {
+        self.snapshot.members.get(self.nodes.get(index)?.member?)
     }
 
-    pub(crate) fn name(&self, place: usize) -> &NodeName {
-        self.member(place).map_or(&self.snapshot.me.name, |member| &member.record.name)
+    pub(crate) fn name(&self, index: usize) -> &NodeName {
+        self.member(index).map_or(&self.snapshot.me.name, |member| &member.record.name)
     }
 
     /// Returns the value of a label of a node.
-    pub(crate) fn label(&self, place: usize, key: &str) -> Option<&str> {
-        let record = self.member(place).map_or(&self.snapshot.me, |member| &member.record);
+    pub(crate) fn label(&self, index: usize, key: &str) -> Option<&str> {
+        let record = self.member(index).map_or(&self.snapshot.me, |member| &member.record);
         record.labels.value(key)
     }
 
     /// Returns the index of the node with this name.
-    pub(crate) fn place(&self, name: &NodeName) -> Option<usize> {
+    pub(crate) fn index_of(&self, name: &NodeName) -> Option<usize> {
         self.nodes.binary_search_by(|node| self.name_of(*node).cmp(name)).ok()
     }
 
     fn name_of(&self, node: Node) -> &NodeName {
         node.member
-            .and_then(|place| self.snapshot.members.get(place))
+            .and_then(|index| self.snapshot.members.get(index))
             .map_or(&self.snapshot.me.name, |member| &member.record.name)
     }
 
@@ -221,15 +223,15 @@ impl PairMatrix {
                 }
             }
             Some(member) => {
-                let places = member.row.as_ref().and_then(|row| {
-                    let places = self.places.get(&row.roster()?.id())?;
-                    Some((row, places))
+                let indices = member.row.as_ref().and_then(|row| {
+                    let indices = self.indices.get(&row.roster()?.id())?;
+                    Some((row, indices))
                 });
-                if let Some((row, places)) = places {
-                    for (view, place) in row.cells().into_iter().zip(places) {
-                        let Some(place) = place.map(|place| place as usize) else { continue };
-                        if let Some(cell) = cells.get_mut(place) {
-                            *cell = self.other_cell(*node, row, &view, place, member);
+                if let Some((row, indices)) = indices {
+                    for (view, index) in row.cells().into_iter().zip(indices) {
+                        let Some(index) = index.map(|index| index as usize) else { continue };
+                        if let Some(cell) = cells.get_mut(index) {
+                            *cell = self.other_cell(*node, row, &view, index, member);
                         }
                     }
                 }
@@ -249,7 +251,7 @@ impl PairMatrix {
     /// Returns one pair.
     pub(crate) fn cell(&self, source: usize, target: usize) -> Cell {
         let cell = self.result(source, target);
-        let found = self.suspected(source).into_iter().find(|(place, _)| *place == target);
+        let found = self.suspected(source).into_iter().find(|(index, _)| *index == target);
         match found.filter(|(_, slower)| is_slower(&cell, slower.usual)) {
             Some((_, Slower { usual, delay, .. })) => Cell { usual: Some(usual), delay, ..cell },
             None => cell,
@@ -272,11 +274,11 @@ impl PairMatrix {
             None => self.snapshot.own_row.as_ref(),
         };
         let known = row
-            .and_then(|row| Some((row.frame().slower()?, self.places.get(&row.roster()?.id())?)));
-        let Some((pairs, places)) = known else { return Vec::new() };
+            .and_then(|row| Some((row.frame().slower()?, self.indices.get(&row.roster()?.id())?)));
+        let Some((pairs, indices)) = known else { return Vec::new() };
         let slower = pairs.into_iter().filter(|pair| pair.suspicion >= SLOWER_FROM);
-        let place = |place: u32| places.get(place as usize).copied().flatten();
-        slower.filter_map(|pair| Some((place(pair.place)? as usize, pair))).collect()
+        let index = |index: u32| indices.get(index as usize).copied().flatten();
+        slower.filter_map(|pair| Some((index(pair.place)? as usize, pair))).collect()
     }
 
     /// Returns the latest result of a pair, without its usual latency.
@@ -297,9 +299,9 @@ impl PairMatrix {
 
     /// Returns the age of a node's row, or `None` if there is no row. The age is zero for the
     /// answering bot.
-    pub(crate) fn row_age(&self, place: usize) -> Option<Duration> {
+    pub(crate) fn row_age(&self, index: usize) -> Option<Duration> {
         let now = self.snapshot.now.time;
-        match (self.nodes.get(place)?, self.member(place)) {
+        match (self.nodes.get(index)?, self.member(index)) {
             (_, None) => Some(Duration::ZERO),
             (_, Some(member)) => member.row.as_ref().map(|row| row.age(now)),
         }
@@ -320,7 +322,7 @@ impl PairMatrix {
         let within = self.snapshot.success_valid_for(None, Some(member));
         Cell {
             latest,
-            note: member.pair.note(),
+            detail: member.pair.note(),
             unmeasured: unmeasured(latest, age, within, member.status.is_present()),
             total: timing.map(|timing| MeasuredTime::Exact(timing.total())),
             usual: None,
@@ -359,7 +361,7 @@ impl PairMatrix {
         let age = (frame_age + label.since(view.wall)).saturating_sub(view.wall.since(label));
         Cell {
             latest,
-            note: view.note.filter(|_| matches!(latest, Outcome::Failed(_))),
+            detail: view.note.filter(|_| matches!(latest, Outcome::Failed(_))),
             unmeasured: source.row.unmeasured().or_else(of_cell),
             total: total.map(MeasuredTime::Latency),
             usual: None,

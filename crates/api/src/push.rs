@@ -8,6 +8,7 @@ mod clock;
 pub(crate) mod counts;
 mod otlp;
 mod queue;
+pub(crate) mod receiver;
 mod remote_write;
 pub(crate) mod request;
 #[cfg(test)]
@@ -18,9 +19,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use canary_net::origin::Origin;
-use canary_net::tls::Set;
-use canary_net::{Live, LogThrottle, Tokens};
+use canary_net::LogThrottle;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -31,6 +30,7 @@ use counts::Counts;
 pub use counts::PushProtocol;
 use otlp::Otlp;
 use queue::{Batch, Queue};
+pub use receiver::Push;
 use remote_write::RemoteWrite;
 use request::{Connection, FailureThrottle, Post, Problem, words};
 
@@ -46,21 +46,6 @@ const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_sec
 const PAUSE_ASKED_MAX: Duration = Duration::from_secs(3600);
 /// How long a stopping bot continues to send.
 const FAREWELL: Duration = Duration::from_secs(1);
-
-/// A receiver of metrics.
-#[derive(Clone, Debug)]
-pub struct Push {
-    /// The protocol of the receiver.
-    pub protocol: PushProtocol,
-    /// Its URL.
-    pub receiver: Origin,
-    /// How often all metrics are sent.
-    pub interval: Duration,
-    /// The first token is sent to the receiver. If there is none, requests have no credentials.
-    pub credentials: Live<Tokens>,
-    /// The TLS settings for `https`.
-    pub tls: Live<Set>,
-}
 
 /// The origin and the time of one set of metrics.
 #[derive(Clone, Copy, Debug)]

@@ -5,4 +5,5 @@ pub(crate) mod etag;
 pub(crate) mod refusals;
 pub(crate) mod request_counts;
 pub(crate) mod routes;
+pub(crate) mod serve;
 pub(crate) mod state;

@@ -168,12 +168,12 @@ fn snapshot(second: u64, duck_to_goose: State) -> Snapshot {
         jitter: Some(JitterCode::encode(Duration::from_micros(micros / 10))),
     };
     let row = |source: &str, age: Duration| {
-        let cell = |(place, target): (usize, &NodeName)| {
+        let cell = |(index, target): (usize, &NodeName)| {
             let (state, loss, retransmissions) = match (source, target.as_str()) {
                 (source, target) if source == target => return Cell::default(),
                 ("duck", "goose") => (duck_to_goose, 51, 0),
                 ("duck", target) if target == NAMES[3] => (ok(12_000), 0, 1),
-                _ => (ok(400 * (place as u64 + 1)), 0, 1),
+                _ => (ok(400 * (index as u64 + 1)), 0, 1),
             };
             Cell { state, age_ticks: 8, loss, retransmissions }
         };
@@ -181,8 +181,8 @@ fn snapshot(second: u64, duck_to_goose: State) -> Snapshot {
         let frame = Frame::new(second + 1, roster.id(), now.wall.back(age), &cells)
             .with_release(Release::new("1.2.3"));
         // The way from the duck to the owl was slow, but its latest probe was fast.
-        let slower = |place| Slower {
-            place,
+        let slower = |index| Slower {
+            place: index,
             suspicion: 60,
             usual: LatencyCode::encode(Duration::from_millis(2)),
             delay: Some(canary_core::Delay { to_target_micros: 5000, to_source_micros: 0 }),

@@ -22,7 +22,7 @@ use crate::client::local_bot::Access;
 use crate::client::{AskError, Server, query};
 use crate::command::demo::Demo;
 use crate::command::doctor::FindingWriter;
-use crate::command::history::{Cause, PairPast, with_whole_times};
+use crate::command::history::{Answer, PairPast, with_whole_times};
 use crate::command::list::{self, Form, List};
 use crate::command::probe::Ping;
 use crate::command::route::PairRoute;
@@ -531,9 +531,9 @@ fn history(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let is_json = matches.get_flag("json");
     print(|out| if is_json { past.write_json(out) } else { past.write(room(), out) })?;
     Ok(match past.cause() {
-        Cause::NotNetwork => ExitCode::SUCCESS,
-        Cause::Network => ExitCode::from(UNHEALTHY),
-        Cause::Unknown => ExitCode::from(UNKNOWN),
+        Answer::NotNetwork => ExitCode::SUCCESS,
+        Answer::Network => ExitCode::from(UNHEALTHY),
+        Answer::Unknown => ExitCode::from(UNKNOWN),
     })
 }
 

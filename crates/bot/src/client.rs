@@ -30,7 +30,7 @@ const ANSWER_BYTES_MAX: usize = 256 << 20;
 #[derive(Debug)]
 pub(crate) struct Server {
     /// Addresses at which the bot may listen. The first one that accepts a connection is used.
-    places: Vec<Place>,
+    endpoints: Vec<Endpoint>,
     /// The index of that place. All later requests go there, and no other place gets the token.
     listening: OnceLock<usize>,
     token: Option<Token>,
@@ -46,7 +46,7 @@ pub(crate) struct Server {
 
 /// An address at which a bot may listen.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct Endpoint {
     /// `http://HOST:PORT` or `https://HOST:PORT`, without a slash at its end. A path follows if the
     /// API is below one.
     pub(crate) url: String,
@@ -113,9 +113,9 @@ pub(crate) enum AskError {
 
 impl Server {
     /// Creates a server at one of these places. There must be at least one.
-    pub(crate) fn new(places: Vec<Place>) -> Self {
+    pub(crate) fn new(endpoints: Vec<Endpoint>) -> Self {
         Self {
-            places,
+            endpoints,
             listening: OnceLock::new(),
             token: None,
             proxy_login: None,
@@ -143,7 +143,7 @@ impl Server {
         if url.parse::<Origin>().is_err() {
             return Err(AskError::Url(if scheme.is_empty() { rest.to_owned() } else { url }));
         }
-        let server = Self::new(vec![Place { url, address: None, gets_token: true }]);
+        let server = Self::new(vec![Endpoint { url, address: None, gets_token: true }]);
         Ok(Self { proxy_login: login.map(basic), ..server })
     }
 
@@ -155,10 +155,10 @@ impl Server {
     /// Keeps only the place with this URL, if it gets the token and its URL has an address; `None`
     /// if there is no such place. A name may lead to other hosts.
     pub(crate) fn only_at(mut self, url: &str) -> Option<Self> {
-        self.places.retain(|place| {
-            place.gets_token && place.url == url && place.url.starts_with("http://")
+        self.endpoints.retain(|endpoint| {
+            endpoint.gets_token && endpoint.url == url && endpoint.url.starts_with("http://")
         });
-        (!self.places.is_empty()).then_some(self)
+        (!self.endpoints.is_empty()).then_some(self)
     }
 
     /// Sets the token. `advice` tells the user what to do if the bot does not accept it.
@@ -170,10 +170,11 @@ impl Server {
     /// Sets the token from a file that the user named. It is sent to every place.
     pub(crate) fn with_token_from(mut self, path: &str) -> Result<Self, AskError> {
         let token = Self::token_from(path)?;
-        self.places.iter_mut().for_each(|place| place.gets_token = true);
+        self.endpoints.iter_mut().for_each(|endpoint| endpoint.gets_token = true);
         let odd = TokenSource::first_warning(path.as_ref());
-        let place = odd.as_deref().unwrap_or(path);
-        let advice = format!("does not accept the token in {place}; give another by --token-file");
+        let endpoint = odd.as_deref().unwrap_or(path);
+        let advice =
+            format!("does not accept the token in {endpoint}; give another by --token-file");
         Ok(self.with_token(Some(token), advice))
     }
 
@@ -206,8 +207,8 @@ impl Server {
 
     /// The URL in use, for messages.
     pub(crate) fn url(&self) -> String {
-        let place = self.places.get(self.listening.get().copied().unwrap_or(0));
-        place.map(|place| place.url.clone()).unwrap_or_default()
+        let endpoint = self.endpoints.get(self.listening.get().copied().unwrap_or(0));
+        endpoint.map(|endpoint| endpoint.url.clone()).unwrap_or_default()
     }
 
     /// Whether the bot answers and its own loop runs. The result never depends on other bots, and
@@ -286,15 +287,15 @@ impl Server {
     ) -> Result<Response<Incoming>, AskError> {
         let known = self.listening.get().copied();
         let mut tried = String::new();
-        for (number, place) in self.places.iter().enumerate() {
+        for (number, endpoint) in self.endpoints.iter().enumerate() {
             if known.is_some_and(|known| known != number) {
                 continue;
             }
-            match self.send_to(place, method.clone(), path, body.clone()).await {
+            match self.send_to(endpoint, method.clone(), path, body.clone()).await {
                 Err(AskError::Connect { why, .. })
-                    if known.is_none() && place.address.is_some() =>
+                    if known.is_none() && endpoint.address.is_some() =>
                 {
-                    tried.push_str(&format!("\n  {place}: {why}"));
+                    tried.push_str(&format!("\n  {endpoint}: {why}"));
                 }
                 answer => {
                     // This fails if the place was already known.
@@ -309,14 +310,14 @@ impl Server {
 
     async fn send_to(
         &self,
-        place: &Place,
+        endpoint: &Endpoint,
         method: Method,
         path: &str,
         body: Bytes,
     ) -> Result<Response<Incoming>, AskError> {
-        let url = || place.url.clone();
-        let origin: Origin = place.url.parse().map_err(|_| AskError::Url(url()))?;
-        let origin = match place.address {
+        let url = || endpoint.url.clone();
+        let origin: Origin = endpoint.url.parse().map_err(|_| AskError::Url(url()))?;
+        let origin = match endpoint.address {
             Some(address) => origin.at(address),
             None => origin,
         };
@@ -333,7 +334,7 @@ impl Server {
         let path = format!("{}{path}", origin.path().trim_end_matches('/'));
         let mut request =
             Request::builder().method(method).uri(path).header(header::HOST, origin.authority());
-        if let Some(token) = self.token.as_ref().filter(|_| place.gets_token) {
+        if let Some(token) = self.token.as_ref().filter(|_| endpoint.gets_token) {
             let value = HeaderValue::from_str(&format!("Bearer {}", token.reveal()))
                 .map_err(|error| broken(error.into()))?;
             let name = if self.has_proxy() { TOKEN_BEHIND_PROXY } else { header::AUTHORIZATION };
@@ -354,7 +355,7 @@ impl Server {
         if response.status() == StatusCode::BAD_REQUEST && is_text && !origin.is_secure() {
             return Err(AskError::Plain(url()));
         }
-        unless_mesh_port(response, &place.url).await
+        unless_mesh_port(response, &endpoint.url).await
     }
 
     /// Turns a response with status 401 into an error. Either a proxy or the bot sent it.
@@ -372,8 +373,8 @@ impl Server {
             };
             return AskError::Proxy { url: self.url(), advice };
         }
-        let place = self.listening.get().and_then(|place| self.places.get(*place));
-        let was_sent = place.is_none_or(|place| place.gets_token);
+        let endpoint = self.listening.get().and_then(|endpoint| self.endpoints.get(*endpoint));
+        let was_sent = endpoint.is_none_or(|endpoint| endpoint.gets_token);
         let advice = if was_sent { self.advice.clone() } else { WANTS_TOKEN.to_owned() };
         AskError::Unauthorized { url: self.url(), advice }
     }
@@ -428,7 +429,7 @@ fn basic(login: &str) -> HeaderValue {
     value
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.url)?;
         match self.address {

@@ -25,8 +25,8 @@ use fastrand::Rng;
 use tracing::{debug, info};
 
 use self::deadlines::Deadlines;
-use self::dial_limiter::Guards;
-use self::log::Reports;
+use self::dial_limiter::DialLimiter;
+use self::log::Log;
 use crate::config::Config;
 use crate::context::counters::{EventKind, Journal, Refusal};
 use crate::context::load::Load;
@@ -39,7 +39,7 @@ use crate::detector::liveness::{Change, FailedAttempts, Liveness, Status};
 use crate::detector::local_health::LocalHealth;
 use crate::gossip::message::{Request, Response, Suspicion};
 use crate::limits::{DEAD_DIAL_INTERVAL, DEAD_DIAL_INTERVAL_OTHERS, LARGE_ROUND_PAUSE};
-use crate::measure::mtu::LargeTurns;
+use crate::measure::mtu::MtuDiscovery;
 use crate::membership::identity::{Instance, NodeName, Record, Target};
 use crate::row::{Row, Version};
 use crate::util::hash::{all_runs, rendezvous};
@@ -91,7 +91,7 @@ pub(crate) enum Fact {
     NameYielded,
     /// This bot keeps its name. Peers may have another record of it.
     NameKept,
-    /// The check of a member had no result, because this bot may have been the cause.
+    /// The verification of a member had no result, because this bot may have been the cause.
     Unclear(Slot),
     /// Peers suspect this bot.
     Accused,
@@ -125,7 +125,7 @@ pub(crate) struct Context {
     /// How many requests to join it may send. Silent targets must not delay gossip.
     pub(crate) joins: Budget,
     /// Limits on how often this bot dials addresses that have not been proven.
-    pub(crate) guards: Guards,
+    pub(crate) dial_limiter: DialLimiter,
     /// After this time, every pair tries large packets once.
     large_round: Time,
     /// All timers and deadlines.
@@ -139,7 +139,7 @@ pub(crate) struct Context {
     /// Recent events and counters, for API readers.
     pub(crate) journal: Journal,
     /// State of the reports to the log.
-    pub(crate) reports: Reports,
+    pub(crate) log: Log,
     facts: Vec<Fact>,
 }
 
@@ -155,14 +155,14 @@ impl Context {
             load: Load::default(),
             budget: Budget::default(),
             joins: Budget::default(),
-            guards: Guards::new(now.time),
+            dial_limiter: DialLimiter::new(now.time),
             large_round: Time::ZERO,
             deadlines: Deadlines::default(),
             outbox: Outbox::default(),
             calls: Calls::default(),
             probes: Probes::new(&config, now.time),
             journal: Journal::default(),
-            reports: Reports::new(now.time),
+            log: Log::new(now.time),
             facts: Vec::new(),
             config,
         }
@@ -184,8 +184,8 @@ impl Context {
     }
 
     /// Records an event for API readers.
-    pub(crate) fn note(&mut self, event: EventKind) {
-        self.journal.note(self.now, event);
+    pub(crate) fn record_event(&mut self, event: EventKind) {
+        self.journal.record_event(self.now, event);
     }
 
     /// Whether the budget allows another request to a peer. If not, this is counted.
@@ -239,12 +239,12 @@ impl Context {
     pub(crate) fn order_probe(&mut self, slot: Slot, purpose: Purpose) -> Option<ProbeId> {
         let member = self.members.get(slot)?;
         let peer = Arc::clone(&member.record);
-        let check_after = member.pair.check_after(self.config.probe_timeout);
+        let verify_after = member.pair.verify_after(self.config.probe_timeout);
         let packets = self.packets_of(slot, purpose)?;
         let id = ProbeId(self.outbox.number());
         self.probes.insert(id, Probing::new(slot, purpose, packets, self.now));
         if purpose == Purpose::Schedule {
-            self.deadlines.peers.set(PeerDeadline::SlowProbe(id), self.now.active + check_after);
+            self.deadlines.peers.set(PeerDeadline::SlowProbe(id), self.now.active + verify_after);
         }
         self.outbox.push(Output::Probe { id, peer, packets });
         Some(id)
@@ -259,9 +259,10 @@ impl Context {
         Some(match purpose {
             Purpose::Schedule => member.large.next(&member.pair, spread, round, self.now.time),
             Purpose::Largest => Packets::Largest,
-            Purpose::Check(_) | Purpose::Dial | Purpose::IndirectProbe(_) | Purpose::Evidence => {
-                LargeTurns::between(&member.pair)
-            }
+            Purpose::Verification(_)
+            | Purpose::Dial
+            | Purpose::IndirectProbe(_)
+            | Purpose::Evidence => MtuDiscovery::between(&member.pair),
         })
     }
 
@@ -398,14 +399,14 @@ impl Context {
             Change::None | Change::Refuted => {}
             Change::Suspected => {
                 debug!(node = %name, "no node could reach this node; it is suspected");
-                self.note(EventKind::Suspected(name));
+                self.record_event(EventKind::Suspected(name));
                 if let Some(deadline) = deadline {
                     self.deadlines.peers.set(PeerDeadline::Death(slot), deadline);
                 }
             }
             Change::Died => {
                 self.report_death(slot);
-                self.note(EventKind::Died(name));
+                self.record_event(EventKind::Died(name));
                 let interval = self.dial_interval(slot);
                 // Other bots may have detected the death first. The own result has to show it, too.
                 let turn = self.members.get(slot).map(|member| self.probe_interval(member));
@@ -423,7 +424,7 @@ impl Context {
                     }
                     None => debug!(node = %name, "the node is alive; it is no longer suspected"),
                 }
-                self.note(EventKind::Revived(name));
+                self.record_event(EventKind::Revived(name));
                 self.deadlines.peers.cancel(PeerDeadline::Death(slot));
                 self.deadlines.timers.cancel(Timer::Dial(slot));
             }
@@ -436,7 +437,7 @@ impl Context {
                     }
                 } else if is_known {
                     info!(node = %name, "the node left");
-                    self.note(EventKind::Left(name));
+                    self.record_event(EventKind::Left(name));
                 }
                 self.deadlines.peers.cancel(PeerDeadline::Death(slot));
                 if lost_at.is_some() {
@@ -463,7 +464,7 @@ impl Context {
     pub(crate) fn forgotten(&mut self, slot: Slot, member: &Member) {
         self.deadlines.peers.cancel(PeerDeadline::Death(slot));
         self.deadlines.timers.cancel(Timer::Dial(slot));
-        self.note(EventKind::Forgotten(member.record.name.clone()));
+        self.record_event(EventKind::Forgotten(member.record.name.clone()));
         let has_left = member.liveness.status() == Status::Left;
         self.add(Fact::Forgotten {
             slot,

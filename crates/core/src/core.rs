@@ -24,7 +24,7 @@ use crate::context::members::ME;
 use crate::context::output::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
 use crate::context::{CallPurpose, Context, Counted, Due, Fact, Leg, PeerDeadline, Timer};
 use crate::detector::liveness::Change;
-use crate::detector::{self, Checks};
+use crate::detector::{self, Detector};
 use crate::gossip::Gossip;
 use crate::gossip::message::{Answer, Exchange, Request, Response};
 use crate::limits::{
@@ -35,16 +35,16 @@ use crate::membership::identity::{Incarnation, Instance, Labels, NodeName, Recor
 use crate::membership::member_list::MemberList;
 use crate::membership::outside_gossip::OutsideGossip;
 use crate::membership::{Listing, Membership, NotRemoved};
-use crate::route::ecmp::ParallelLinks;
-use crate::route::tracer::Routes;
+use crate::route::ecmp::Ecmp;
+use crate::route::tracer::Tracer;
 use crate::row::cell::Failure;
-use crate::row::publisher::{NotExpected, OwnRow};
+use crate::row::publisher::{NotExpected, Publisher};
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::refused_hosts::RefusedHost;
 use crate::row::section::release::Release;
 use crate::row::section::sent_alerts::SentAlerts;
 use crate::row::section::tls::Secured;
-use crate::service_check::schedule::External;
+use crate::service_check::schedule::ServiceChecks;
 use crate::util::time::{Now, Time};
 
 pub use self::service_check::CheckedBy;
@@ -64,19 +64,19 @@ pub struct Core {
     /// Which nodes belong to the mesh, and which node holds a name.
     membership: Membership,
     /// Checks of nodes that did not answer.
-    checks: Checks,
+    detector: Detector,
     /// When each pair is measured.
     schedule: Schedule,
     /// The row that this bot publishes.
-    own_row: OwnRow,
+    publisher: Publisher,
     /// The rows of all nodes, and their exchange with peers.
     gossip: Gossip,
     /// Traces of routes.
-    routes: Routes,
+    tracer: Tracer,
     /// Source ports that fail while others work.
-    parallel: ParallelLinks,
+    ecmp: Ecmp,
     /// Checks of services outside the mesh.
-    external: External,
+    service_checks: ServiceChecks,
     /// Whether this bot is leaving. It does nothing else then.
     leaving: bool,
 }
@@ -113,13 +113,13 @@ impl Core {
         Self {
             cx,
             membership: Membership::new(time),
-            checks: Checks::new(time),
+            detector: Detector::new(time),
             schedule: Schedule::default(),
-            own_row: OwnRow::new(time),
+            publisher: Publisher::new(time),
             gossip,
-            routes: Routes::default(),
-            parallel: ParallelLinks::default(),
-            external: External::default(),
+            tracer: Tracer::default(),
+            ecmp: Ecmp::default(),
+            service_checks: ServiceChecks::default(),
             leaving: false,
         }
     }
@@ -144,15 +144,15 @@ impl Core {
     #[must_use]
     pub fn with_routes(mut self) -> Self {
         let spread = self.cx.record().instance.0 % ROUTES_START_SPREAD.as_millis() as u64;
-        self.routes.enable(self.cx.now.time + ROUTES_START + Duration::from_millis(spread));
-        self.parallel.enable();
+        self.tracer.enable(self.cx.now.time + ROUTES_START + Duration::from_millis(spread));
+        self.ecmp.enable();
         self
     }
 
     /// Sets the release that this bot publishes to its peers.
     #[must_use]
     pub fn with_release(mut self, release: Release) -> Self {
-        self.own_row.set_release(release);
+        self.publisher.set_release(release);
         self
     }
 }
@@ -194,7 +194,7 @@ impl Core {
     /// Handles the result of a call that [`Output::Call`] ordered.
     pub fn handle_response(&mut self, id: CallId, result: Result<Response, CallError>, now: Now) {
         self.take_input(Some(id.0), now);
-        let Self { cx, membership, checks, .. } = self;
+        let Self { cx, membership, detector, .. } = self;
         cx.deadlines.peers.cancel(PeerDeadline::SlowCall(id));
         let is_busy = matches!(result, Ok(Response::Busy));
         let is_silent = result.as_ref().is_err_and(|error| error.failure == Failure::Timeout);
@@ -220,12 +220,12 @@ impl Core {
                 membership.dial_back_answered(request, joiner, result, cx);
             }
             CallPurpose::Exchange(sent) => self.exchange_answered(id, sent, result),
-            CallPurpose::IndirectProbe { about, check, sent_at } => {
+            CallPurpose::IndirectProbe { about, verification, sent_at } => {
                 let answer = match result {
                     Ok(Response::IndirectProbe(answer)) => answer,
                     _ => Answer::Unknown,
                 };
-                checks.peer_answered(about, check, sent_at, answer, cx);
+                detector.peer_answered(about, verification, sent_at, answer, cx);
             }
             CallPurpose::Identify { slot } => membership.identify_answered(slot, result, cx),
             CallPurpose::Succession { slot, successor, asked } => {
@@ -318,34 +318,34 @@ impl Core {
     /// Sets how connections are secured, as the driver saw it at a handshake. The next frame
     /// publishes it.
     pub fn handle_secured(&mut self, secured: Secured) {
-        self.own_row.set_secured(secured);
+        self.publisher.set_secured(secured);
     }
 
     /// Sets since when this host has failed to resolve host names, so that the driver uses the last
     /// known addresses. `None` if names are resolved. The next frame publishes it.
     pub fn handle_unresolved(&mut self, since: Option<Time>) {
-        self.own_row.set_unresolved(since);
+        self.publisher.set_unresolved(since);
     }
 
     /// Replaces the addresses at which this bot waits to be admitted. The own row publishes them
     /// soon.
     pub fn handle_pending(&mut self, pending: Vec<PendingJoin>, now: Now) {
         self.take_input(None, now);
-        self.own_row.publish_pending(pending, &mut self.cx);
+        self.publisher.publish_pending(pending, &mut self.cx);
     }
 
     /// Replaces the hosts that the driver refuses repeatedly, the most important first. The own row
     /// publishes them soon.
     pub fn handle_refused(&mut self, refused: Vec<RefusedHost>, now: Now) {
         self.take_input(None, now);
-        self.own_row.publish_refused(refused, &mut self.cx);
+        self.publisher.publish_refused(refused, &mut self.cx);
     }
 
     /// Replaces the alerts that this bot knows its receiver to have. The own row publishes them
     /// soon.
     pub fn handle_sent_alerts(&mut self, alerts: SentAlerts, now: Now) {
         self.take_input(None, now);
-        self.own_row.publish_sent_alerts(alerts, &mut self.cx);
+        self.publisher.publish_sent_alerts(alerts, &mut self.cx);
     }
 }
 
@@ -412,7 +412,7 @@ impl Core {
     /// Interval at which the whole own row is published. It is the configured interval, or longer
     /// if the pair interval is longer or the gossip rate does not allow that.
     pub fn publish_interval(&self) -> Duration {
-        self.own_row.interval(&self.cx)
+        self.publisher.interval(&self.cx)
     }
 }
 
@@ -430,8 +430,8 @@ impl Core {
                 ?stall,
                 "this bot's own loop did not run; this time does not count as silence of other nodes"
             );
-            if cx.reports.may_tell_stall(cx.now) {
-                cx.note(EventKind::Stalled(stall));
+            if cx.log.may_tell_stall(cx.now) {
+                cx.record_event(EventKind::Stalled(stall));
             }
         }
     }
@@ -441,12 +441,12 @@ impl Core {
             Timer::Tick => self.tick(),
             Timer::Push if self.membership.yields() => {}
             Timer::Push => self.gossip.push(&mut self.cx),
-            Timer::Publish if self.membership.yields() => self.own_row.postpone(&mut self.cx),
+            Timer::Publish if self.membership.yields() => self.publisher.postpone(&mut self.cx),
             Timer::Publish => self.publish(),
             Timer::Housekeeping => self.housekeeping(),
             Timer::Budget => self.schedule.fire_ready(&mut self.cx),
             Timer::Dial(slot) => dial_dead(slot, &mut self.cx),
-            Timer::Trace => self.routes.trace_next(&mut self.cx),
+            Timer::Trace => self.tracer.trace_next(&mut self.cx),
             Timer::Seed(index) => self.membership.seed_due(index, &mut self.cx),
             Timer::Contest => self.membership.contest_again(&mut self.cx),
             Timer::Leave => self.cx.outbox.push(Output::Left),
@@ -454,18 +454,18 @@ impl Core {
     }
 
     fn peer_deadline_passed(&mut self, deadline: PeerDeadline) {
-        let Self { cx, checks, .. } = self;
+        let Self { cx, detector, .. } = self;
         match deadline {
             PeerDeadline::SlowProbe(id) => self.probe_slow(id),
             PeerDeadline::SlowCall(id) => {
                 if let Some(CallPurpose::Exchange(sent)) = cx.calls.get(id)
                     && let Some(slot) = cx.members.of_instance(sent.instance)
                 {
-                    checks.attempt_overdue(slot, id.0, cx);
+                    detector.attempt_overdue(slot, id.0, cx);
                 }
             }
-            PeerDeadline::Repeat(slot) => checks.repeat(slot, cx),
-            PeerDeadline::CheckTimeout(slot) => checks.conclude(slot, cx),
+            PeerDeadline::Repeat(slot) => detector.repeat(slot, cx),
+            PeerDeadline::VerificationTimeout(slot) => detector.conclude(slot, cx),
             PeerDeadline::Death(slot) => detector::death_due(slot, cx),
         }
     }
@@ -483,7 +483,7 @@ impl Core {
 
     /// Advances this bot's own heartbeat.
     fn advance_heartbeat(&mut self) {
-        let (changed, now) = (self.own_row.changed_in(), self.cx.now);
+        let (changed, now) = (self.publisher.changed_in(), self.cx.now);
         let liveness = &mut self.cx.members.me_mut().liveness;
         let (heartbeat, _) = liveness.heartbeat();
         liveness.handle_heartbeat(heartbeat + 1, changed, Duration::ZERO, now);
@@ -491,12 +491,12 @@ impl Core {
 
     /// Publishes the own row, if it changed or is due.
     fn publish(&mut self) {
-        let Self { cx, membership, own_row, gossip, routes, parallel, .. } = self;
-        own_row.set_routes(routes.published(cx), parallel.published());
+        let Self { cx, membership, publisher, gossip, tracer, ecmp, .. } = self;
+        publisher.set_routes(tracer.published(cx), ecmp.published());
         let not_expected =
             NotExpected { ends: membership.recent_ends(cx), unlisted: membership.unlisted(cx) };
         let share = |roster| gossip.rows.share_roster(roster);
-        let Some(published) = own_row.publish(&not_expected, share, cx) else {
+        let Some(published) = publisher.publish(&not_expected, share, cx) else {
             return;
         };
         gossip.rows.publish(published.row);
@@ -519,7 +519,7 @@ impl Core {
 impl Core {
     /// Updates all machines after one of them has handled something.
     fn follow(&mut self) {
-        self.checks.settle(&mut self.cx);
+        self.detector.settle(&mut self.cx);
         self.follow_facts();
     }
 
@@ -532,20 +532,20 @@ impl Core {
     }
 
     fn follow_fact(&mut self, fact: Fact) {
-        let Self { cx, membership, checks, schedule, own_row, gossip, routes, parallel, .. } = self;
+        let Self { cx, membership, detector, schedule, publisher, gossip, tracer, ecmp, .. } = self;
         if matches!(fact, Fact::LivenessChanged(..)) {
             gossip.calm.disturb(cx.now.time);
         }
         match fact {
             Fact::Added { slot, has_answered } => {
-                if has_answered || own_row.lists_all(cx) {
-                    own_row.roster_changed(cx);
+                if has_answered || publisher.lists_all(cx) {
+                    publisher.request_frame(cx);
                 }
                 gossip.spread_record(slot, cx);
                 schedule.give_turn(slot, TurnReason::New, cx);
             }
             Fact::Restarted(slot) => {
-                checks.cancel(slot, cx);
+                detector.cancel(slot, cx);
                 gossip.rows.forget(slot);
                 gossip.spread_record(slot, cx);
                 schedule.give_turn(slot, TurnReason::New, cx);
@@ -554,8 +554,8 @@ impl Core {
                 if is_first {
                     gossip.partner_found(slot, cx);
                 }
-                if !own_row.will_list(slot) {
-                    own_row.roster_changed(cx);
+                if !publisher.will_list(slot) {
+                    publisher.request_frame(cx);
                 }
             }
             Fact::LivenessChanged(slot, Change::Suspected) => gossip.spread_suspicion(slot, cx),
@@ -566,7 +566,7 @@ impl Core {
             Fact::LivenessChanged(_, Change::None | Change::Refuted) => {}
             Fact::LivenessChanged(slot, change @ (Change::Died | Change::Left)) => {
                 schedule.unschedule(slot, cx);
-                checks.cancel(slot, cx);
+                detector.cancel(slot, cx);
                 if change == Change::Left {
                     gossip.spread_liveness(slot, cx);
                 }
@@ -574,31 +574,31 @@ impl Core {
             Fact::Returned(slot) => gossip.rows.came_back(slot),
             Fact::Forgotten { slot, instance, all_runs, ended_at } => {
                 schedule.unschedule(slot, cx);
-                checks.cancel(slot, cx);
-                parallel.forget(slot, cx);
-                routes.forget(slot, cx);
+                detector.cancel(slot, cx);
+                ecmp.forget(slot, cx);
+                tracer.forget(slot, cx);
                 gossip.rows.forget(slot);
-                membership.note_forgotten(all_runs, cx);
+                membership.record_forgotten(all_runs, cx);
                 if let Some(at) = ended_at {
                     membership.remember_end(instance, at);
                     membership.remember_end(all_runs, at);
                 }
             }
-            Fact::NamesChanged => own_row.roster_changed(cx),
-            Fact::Ended => own_row.publish_ends(cx),
+            Fact::NamesChanged => publisher.request_frame(cx),
+            Fact::Ended => publisher.publish_ends(cx),
             Fact::Reincarnated => {
                 gossip.rows.forget(ME);
-                own_row.restart();
+                publisher.restart();
                 gossip.spread_record(ME, cx);
-                own_row.roster_changed(cx);
+                publisher.request_frame(cx);
             }
             Fact::NameYielded => {
                 gossip.rows.forget(ME);
-                own_row.restart();
+                publisher.restart();
             }
             Fact::NameKept => {
                 gossip.spread_record(ME, cx);
-                own_row.roster_changed(cx);
+                publisher.request_frame(cx);
             }
             Fact::Unclear(slot) => schedule.give_turn(slot, TurnReason::AtOnce, cx),
             Fact::Accused => {
@@ -612,10 +612,10 @@ impl Core {
             }
             Fact::Admitted { slot, waited } => gossip.begin_first_exchange(slot, waited, cx),
             Fact::PortsChanged(slot) => {
-                routes.ports_changed(slot, parallel.flows(slot), cx);
+                tracer.ports_changed(slot, ecmp.flows(slot), cx);
                 // If the survey of this pair has ended, another pair takes its place.
-                if let Some((other, flows)) = parallel.any() {
-                    routes.ports_changed(other, Some(flows), cx);
+                if let Some((other, flows)) = ecmp.any() {
+                    tracer.ports_changed(other, Some(flows), cx);
                 }
             }
         }

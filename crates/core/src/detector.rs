@@ -1,7 +1,7 @@
-//! Failure detection. When an attempt fails, this bot checks at once whether the cause is the node,
+//! Failure detection. When an attempt fails, this bot verifies at once whether the cause is the node,
 //! the path to it, or this bot itself.
 //!
-//! [`Checks`] owns the running checks. A check ends with a suspicion, or without a verdict if there
+//! [`Detector`] owns the running verifications. A verification ends with a suspicion, or without a verdict if there
 //! is newer evidence that the node is alive.
 
 pub mod liveness;
@@ -19,22 +19,22 @@ use crate::context::{CallPurpose, Context, Fact, PeerDeadline};
 use crate::detector::liveness::{Change, FailedAttempts, Liveness, Status};
 use crate::gossip::message::{Answer, Request, Response, Suspicion};
 use crate::limits::{
-    CHECK_TIME, CHECKS_MAX, CHECKS_MIN, DEATH_AFTER_SILENCE, FEW_SUSPECTS, FLAP_PAUSE,
-    FLAP_PAUSE_MAX, INDIRECT_PROBE_TIMEOUT, INDIRECT_PROBES, INQUIRERS, INQUIRIES, INQUIRY_PAUSE,
-    NODES_PER_CHECK, REPEAT_DELAY,
+    DEATH_AFTER_SILENCE, FEW_SUSPECTS, FLAP_PAUSE, FLAP_PAUSE_MAX, INDIRECT_PROBE_TIMEOUT,
+    INDIRECT_PROBES, INQUIRERS, INQUIRIES, INQUIRY_PAUSE, NODES_PER_VERIFICATION, REPEAT_DELAY,
+    VERIFICATION_TIME, VERIFICATIONS_MAX, VERIFICATIONS_MIN,
 };
 use crate::membership::identity::Instance;
 use crate::row::cell::Failure;
 use crate::util::time::{ActiveTime, Time};
 use crate::util::token_bucket::Bucket;
 
-/// A check of a member that failed to answer: this bot and a few peers probe it again.
+/// A verification of a member that failed to answer: this bot and a few peers probe it again.
 #[derive(Debug)]
-pub(crate) struct Check {
-    /// Identifies this check. Answers to an earlier check of the same member are ignored.
+pub(crate) struct Verification {
+    /// Identifies this verification. Answers to an earlier verification of the same member are ignored.
     number: Order,
-    /// The overdue probe or call that started this check, while nothing else has failed. If it is
-    /// answered after all, the check is dropped.
+    /// The overdue probe or call that started this verification, while nothing else has failed. If it is
+    /// answered after all, the verification is dropped.
     raised_by: Option<Order>,
     first_failure: Time,
     /// `first_failure` on the active clock, which stops while this bot's loop does not run.
@@ -52,16 +52,16 @@ pub(crate) struct Check {
     confirmed: bool,
 }
 
-/// The open checks, and the rate limit for heartbeat requests to nodes that other bots suspect.
+/// The open verifications, and the rate limit for heartbeat requests to nodes that other bots suspect.
 #[derive(Debug)]
-pub(crate) struct Checks {
-    open: BTreeMap<Slot, Check>,
+pub(crate) struct Detector {
+    open: BTreeMap<Slot, Verification>,
     inquiries: Bucket,
     /// Empty while peers suspect many nodes.
     suspects: Bucket,
 }
 
-impl Checks {
+impl Detector {
     pub(crate) fn new(now: Time) -> Self {
         Self {
             open: BTreeMap::new(),
@@ -84,14 +84,15 @@ impl Checks {
 
     fn start(&mut self, slot: Slot, refused: bool, raised_by: Option<Order>, cx: &mut Context) {
         let now = cx.now;
-        if let Some(check) = self.open.get_mut(&slot) {
-            check.refused &= refused;
-            check.raised_by = check.raised_by.filter(|order| raised_by == Some(*order));
+        if let Some(verification) = self.open.get_mut(&slot) {
+            verification.refused &= refused;
+            verification.raised_by =
+                verification.raised_by.filter(|order| raised_by == Some(*order));
             return;
         }
-        let may_check =
+        let may_verify =
             |member: &&Member| slot != ME && member.is_partner() && !member.is_spared(now.time);
-        let Some(member) = cx.members.get(slot).filter(may_check) else { return };
+        let Some(member) = cx.members.get(slot).filter(may_verify) else { return };
         let is_shared = |attempts: FailedAttempts| {
             !attempts.is_private || cx.local_health.received_nothing_since(attempts.first_failure)
         };
@@ -108,25 +109,27 @@ impl Checks {
         let present = cx.members.present();
         if !cx.load.keeps_up()
             && member.flaps(now.time)
-            && now.time.since(member.checked_at) < (FLAP_PAUSE * present as u32).min(FLAP_PAUSE_MAX)
+            && now.time.since(member.verified_at)
+                < (FLAP_PAUSE * present as u32).min(FLAP_PAUSE_MAX)
         {
-            cx.refuse(Refusal::ChecksFull);
+            cx.refuse(Refusal::VerificationsFull);
             return;
         }
-        let full = self.open.len() >= (present / NODES_PER_CHECK).clamp(CHECKS_MIN, CHECKS_MAX);
-        // Keep a place free for the second probe of every open check, and two for this one. The
-        // probes of a check that ended early hold their places until they time out.
-        if full || cx.probes.free(Lane::Check) < self.open.len() + 2 {
-            cx.refuse(Refusal::ChecksFull);
+        let full = self.open.len()
+            >= (present / NODES_PER_VERIFICATION).clamp(VERIFICATIONS_MIN, VERIFICATIONS_MAX);
+        // Keep a place free for the second probe of every open verification, and two for this one. The
+        // probes of a verification that ended early hold their places until they time out.
+        if full || cx.probes.free(Lane::Verification) < self.open.len() + 2 {
+            cx.refuse(Refusal::VerificationsFull);
             return;
         }
         let about = member.record.instance;
-        // If no node answers at all, a few checks are enough to find out that peers do not either.
-        let is_futile = self.open.len() >= CHECKS_MIN && cx.receives_nothing();
+        // If no node answers at all, a few verifications are enough to find out that peers do not either.
+        let is_futile = self.open.len() >= VERIFICATIONS_MIN && cx.receives_nothing();
         let peers = if is_futile { Vec::new() } else { self.peers_to_ask(slot, cx) };
         let number = cx.outbox.number();
         let indirect_open = peers.len() as u8;
-        let check = Check {
+        let verification = Verification {
             number,
             raised_by,
             first_failure: now.time,
@@ -137,18 +140,20 @@ impl Checks {
             discarded: 0,
             confirmed: false,
         };
-        self.open.insert(slot, check);
+        self.open.insert(slot, verification);
         if let Some(member) = cx.members.get_mut(slot) {
-            member.checked_at = now.time;
+            member.verified_at = now.time;
         }
-        cx.order_probe(slot, Purpose::Check(number));
+        cx.order_probe(slot, Purpose::Verification(number));
         cx.deadlines.peers.set(PeerDeadline::Repeat(slot), now.active + REPEAT_DELAY);
-        cx.deadlines.peers.set(PeerDeadline::CheckTimeout(slot), now.active + CHECK_TIME);
+        cx.deadlines
+            .peers
+            .set(PeerDeadline::VerificationTimeout(slot), now.active + VERIFICATION_TIME);
         for peer in peers {
             if let Some(peer) = cx.members.get(peer).map(|member| Arc::clone(&member.record)) {
                 cx.call(
                     &peer,
-                    CallPurpose::IndirectProbe { about, check: number, sent_at: now.time },
+                    CallPurpose::IndirectProbe { about, verification: number, sent_at: now.time },
                     Request::IndirectProbe(about),
                     INDIRECT_PROBE_TIMEOUT,
                 );
@@ -173,14 +178,14 @@ impl Checks {
         peers
     }
 
-    /// Sends the second own probe of a check.
+    /// Sends the second own probe of a verification.
     pub(crate) fn repeat(&self, slot: Slot, cx: &mut Context) {
-        if let Some(number) = self.open.get(&slot).map(|check| check.number) {
-            cx.order_probe(slot, Purpose::Check(number));
+        if let Some(number) = self.open.get(&slot).map(|verification| verification.number) {
+            cx.order_probe(slot, Purpose::Verification(number));
         }
     }
 
-    /// Handles the result of an own probe for the check with this number. `failure` is `None` if
+    /// Handles the result of an own probe for the verification with this number. `failure` is `None` if
     /// the probe shows nothing about the member.
     pub(crate) fn probed(
         &mut self,
@@ -189,17 +194,19 @@ impl Checks {
         failure: Option<Failure>,
         cx: &mut Context,
     ) {
-        let Some(check) = self.open.get_mut(&slot).filter(|check| check.number == number) else {
+        let Some(verification) =
+            self.open.get_mut(&slot).filter(|verification| verification.number == number)
+        else {
             return;
         };
-        check.probes_open = check.probes_open.saturating_sub(1);
+        verification.probes_open = verification.probes_open.saturating_sub(1);
         match failure {
             Some(kind) => {
-                check.refused &= kind.is_refusal();
-                check.confirmed |= kind.is_refusal();
-                check.raised_by = None;
+                verification.refused &= kind.is_refusal();
+                verification.confirmed |= kind.is_refusal();
+                verification.raised_by = None;
             }
-            None => check.discarded += 1,
+            None => verification.discarded += 1,
         }
         self.answered_enough(slot, cx);
     }
@@ -216,85 +223,83 @@ impl Checks {
         let Some(slot) = cx.members.of_instance(about) else {
             return;
         };
-        let asked = |check: &&mut Check| check.number == number;
+        let asked = |verification: &&mut Verification| verification.number == number;
         if answer == Answer::Reached {
             return cx.reached_since(slot, asked_at);
         }
-        let Some(check) = self.open.get_mut(&slot).filter(asked) else {
+        let Some(verification) = self.open.get_mut(&slot).filter(asked) else {
             return;
         };
-        check.indirect_open = check.indirect_open.saturating_sub(1);
+        verification.indirect_open = verification.indirect_open.saturating_sub(1);
         if let Answer::Failed(kind) = answer {
-            check.refused &= kind.is_refusal();
-            check.confirmed = true;
-            check.raised_by = None;
+            verification.refused &= kind.is_refusal();
+            verification.confirmed = true;
+            verification.raised_by = None;
         }
         self.answered_enough(slot, cx);
     }
 
-    /// An overdue probe or call was answered. Drops the check that it started, unless another
+    /// An overdue probe or call was answered. Drops the verification that it started, unless another
     /// attempt has failed.
     pub(crate) fn overdue_answered(&mut self, slot: Slot, order: Order, cx: &mut Context) {
-        if self.open.get(&slot).is_some_and(|check| check.raised_by == Some(order)) {
+        if self.open.get(&slot).is_some_and(|verification| verification.raised_by == Some(order)) {
             self.cancel(slot, cx);
         }
     }
 
     fn answered_enough(&mut self, slot: Slot, cx: &mut Context) {
-        if self
-            .open
-            .get(&slot)
-            .is_some_and(|check| check.probes_open == 0 && check.indirect_open == 0)
-        {
+        if self.open.get(&slot).is_some_and(|verification| {
+            verification.probes_open == 0 && verification.indirect_open == 0
+        }) {
             self.conclude(slot, cx);
         }
     }
 
-    /// Ends a check in which no bot reached the member, and suspects the member. Newer evidence can
+    /// Ends a verification in which no bot reached the member, and suspects the member. Newer evidence can
     /// refute the suspicion until its deadline. The suspicion is shared unless our own network may
     /// be at fault.
     pub(crate) fn conclude(&mut self, slot: Slot, cx: &mut Context) {
         let now = cx.now;
-        let Some(check) = self.cancel(slot, cx) else {
+        let Some(verification) = self.cancel(slot, cx) else {
             return;
         };
-        if check.discarded > 0 {
-            // This host could not probe the member properly. Other bots will check it, and so will
+        if verification.discarded > 0 {
+            // This host could not probe the member properly. Other bots will verify it, and so will
             // this bot, again.
             return;
         }
-        let is_unconfirmed = !check.confirmed && cx.members.present() >= 2;
-        if is_unconfirmed && cx.local_health.was_silent_after(check.first_failure) {
+        let is_unconfirmed = !verification.confirmed && cx.members.present() >= 2;
+        if is_unconfirmed && cx.local_health.was_silent_after(verification.first_failure) {
             // The cause may have been our own network: until some time after the failure, this bot
             // received nothing. Probe the member again, now that other nodes can be reached.
             return cx.add(Fact::Unclear(slot));
         }
-        let nothing_open = check.probes_open == 0 && check.indirect_open == 0;
+        let nothing_open = verification.probes_open == 0 && verification.indirect_open == 0;
         let is_private =
-            is_unconfirmed && cx.local_health.received_nothing_since(check.first_failure);
+            is_unconfirmed && cx.local_health.received_nothing_since(verification.first_failure);
         let attempts = FailedAttempts {
             // If our own loop stalled, the first failure counts as that much later. Other bots then
             // have as long to refute the suspicion as without the stall.
-            first_failure: now.time.back(now.active.since(check.first_failure_active)),
-            first_failure_active: check.first_failure_active,
-            refused: check.refused && nothing_open,
+            first_failure: now.time.back(now.active.since(verification.first_failure_active)),
+            first_failure_active: verification.first_failure_active,
+            refused: verification.refused && nothing_open,
             is_private,
         };
         cx.suspect(slot, attempts);
     }
 
-    /// Ends the check of a member without a verdict.
-    pub(crate) fn cancel(&mut self, slot: Slot, cx: &mut Context) -> Option<Check> {
+    /// Ends the verification of a member without a verdict.
+    pub(crate) fn cancel(&mut self, slot: Slot, cx: &mut Context) -> Option<Verification> {
         cx.deadlines.peers.cancel(PeerDeadline::Repeat(slot));
-        cx.deadlines.peers.cancel(PeerDeadline::CheckTimeout(slot));
+        cx.deadlines.peers.cancel(PeerDeadline::VerificationTimeout(slot));
         self.open.remove(&slot)
     }
 
-    /// Ends the checks of members that are alive according to newer evidence.
+    /// Ends the verifications of members that are alive according to newer evidence.
     pub(crate) fn settle(&mut self, cx: &mut Context) {
-        let is_settled = |(slot, check): (&Slot, &Check)| {
+        let is_settled = |(slot, verification): (&Slot, &Verification)| {
             let evidence_at = cx.members.get(*slot).map(|member| member.liveness.evidence_at());
-            (evidence_at > Some(check.first_failure)).then_some(*slot)
+            (evidence_at > Some(verification.first_failure)).then_some(*slot)
         };
         let settled: Vec<_> = self.open.iter().filter_map(is_settled).collect();
         for slot in settled {
@@ -440,7 +445,7 @@ pub(crate) fn probe_for_peer(id: RequestId, about: Instance, cx: &mut Context) {
         Some(slot) if may_probe_for_peers(slot, cx) => {
             let ordered = cx.order_probe(slot, Purpose::IndirectProbe(id));
             let timeout = cx.config.probe_timeout;
-            let wait = cx.members.get(slot).map(|member| member.pair.check_after(timeout));
+            let wait = cx.members.get(slot).map(|member| member.pair.verify_after(timeout));
             if let (Some(probe), Some(wait)) = (ordered, wait) {
                 cx.deadlines.peers.set(PeerDeadline::SlowProbe(probe), cx.now.active + wait);
             }

@@ -172,8 +172,8 @@ impl Gossip {
     /// Adds a new partner to the current round, if that has room.
     pub(crate) fn partner_found(&mut self, slot: Slot, cx: &mut Context) {
         if self.partners.len() < NEIGHBOURS_MAX || visits_all(cx) {
-            let place = cx.rng.usize(..=self.partners.len());
-            self.partners.insert(place, slot);
+            let index = cx.rng.usize(..=self.partners.len());
+            self.partners.insert(index, slot);
         }
         self.schedule_push(cx);
     }
@@ -234,7 +234,7 @@ impl Gossip {
             return;
         };
         let (instance, peer) = (member.record.instance, Arc::clone(&member.record));
-        let check_after = member.pair.check_after(cx.config.probe_timeout);
+        let verify_after = member.pair.verify_after(cx.config.probe_timeout);
         let timeout = if member.is_spared(now.time) { BUSY_TARGET_WAIT } else { EXCHANGE_TIMEOUT };
         exchange.from = Some(from);
         exchange.to = Some(instance);
@@ -248,15 +248,15 @@ impl Gossip {
             sent_at: now.time,
         });
         let id = cx.call(&peer, purpose, Request::Exchange(Box::new(exchange)), timeout);
-        cx.budget.sent(id, now.time + check_after);
-        cx.deadlines.peers.set(PeerDeadline::SlowCall(id), now.active + check_after);
+        cx.budget.sent(id, now.time + verify_after);
+        cx.deadlines.peers.set(PeerDeadline::SlowCall(id), now.active + verify_after);
     }
 
     /// Forgets the requests of a message that is not sent, so that another peer is asked.
     pub(crate) fn withdraw(&mut self, slot: Slot, unsent: &Exchange, cx: &mut Context) {
         for (source, _) in &unsent.wants_rows {
             if let Some(source) = cx.members.of_instance(*source) {
-                self.rows.note_request(source, 0, cx.now.time);
+                self.rows.record_request(source, 0, cx.now.time);
             }
         }
         self.rows.withdraw_rosters(&unsent.wants_rosters);

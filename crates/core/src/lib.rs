@@ -35,7 +35,7 @@
 //!   and [`Patch`]es (changes). A [`Roster`] defines the order of the cells, so a cell needs no
 //!   name and takes a few bytes.
 //! * **External checks.** Bots with the same check of a service outside the mesh, such as a name
-//!   server, share the work ([`ExternalCheck`]).
+//!   server, share the work ([`ServiceCheck`]).
 //! * **Views.** Readers get a [`Snapshot`]. It shares rows and pairs instead of copying them.
 //!
 //! Everything that a peer can make grow has a bound in [`limits`]. [`Refusals`] counts what was
@@ -89,7 +89,7 @@ pub use route::trace::{DatedTrace, Flow, Hop, NoTrace, Route, Trace, TraceEnd};
 pub use row::cell::{Cell, Failure, PackError, State};
 pub use row::latency_code::{JitterCode, LatencyCode};
 pub use row::roster::{PackedRoster, Roster, RosterId};
-pub use row::section::failure_detail::Note;
+pub use row::section::failure_detail::FailureDetail;
 pub use row::section::pending_joins::PendingJoin;
 pub use row::section::refused_hosts::{Client, RefusedFor, RefusedHost};
 pub use row::section::release::Release;
@@ -98,7 +98,7 @@ pub use row::section::sent_alerts::{SentAlert, SentAlerts};
 pub use row::section::tls::Secured;
 pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
 pub use service_check::result::{
-    CheckId, CheckKind, CheckResult, CheckState, CheckTextError, ExternalCheck, HostChecks,
+    CheckId, CheckKind, CheckResult, CheckState, CheckTextError, HostChecks, ServiceCheck,
 };
 pub use service_check::schedule::{CheckReport, PlannedCheck};
 pub use util::hash::{rendezvous, stable_hash};

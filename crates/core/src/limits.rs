@@ -86,11 +86,11 @@ pub const REQUESTS_UNDER_WAY: (f64, f64) = (32.0, 64.0);
 /// Largest number of open checks. A check is a round of direct and indirect probes after an
 /// attempt to reach a node failed. If many attempts fail at once, this host is the likely cause,
 /// and other bots check the nodes as well.
-pub const CHECKS_MAX: usize = 64;
+pub const VERIFICATIONS_MAX: usize = 64;
 /// Number of open checks that is allowed in every mesh, however small.
-pub const CHECKS_MIN: usize = 4;
+pub const VERIFICATIONS_MIN: usize = 4;
 /// Between these two limits, one check may be open for every this many present nodes.
-pub const NODES_PER_CHECK: usize = 4;
+pub const NODES_PER_VERIFICATION: usize = 4;
 /// Probes in flight on behalf of other bots. Above this limit, the answer is "unknown".
 pub const INDIRECT_PROBES_IN_FLIGHT_MAX: usize = 64;
 /// Peers that are asked to probe a node that failed to answer this bot.
@@ -110,12 +110,12 @@ pub const REFUSED_HOSTS_MAX: usize = 16;
 pub const SENT_ALERTS_MAX: usize = 64;
 /// External checks of one bot. Each takes about 40 bytes in the rows of the bots that measure it,
 /// and 5 in all others.
-pub const EXTERNAL_CHECKS_MAX: usize = 32;
+pub const SERVICE_CHECKS_MAX: usize = 32;
 /// Longest text of an external check in bytes: a URL with a path fits.
-pub const EXTERNAL_CHECK_BYTES_MAX: usize = 200;
+pub const SERVICE_CHECK_BYTES_MAX: usize = 200;
 /// Different external checks of all bots that are shown. Each host may have checks of its own, such
 /// as those of its gateway.
-pub const EXTERNAL_CHECKS_LISTED_MAX: usize = 512;
+pub const SERVICE_CHECKS_LISTED_MAX: usize = 512;
 /// Rows and rosters in one exchange, in bytes. The rest of [`EXCHANGE_BYTES_MAX`] is for records,
 /// the digest and framing.
 pub const EXCHANGE_CONTENT_BYTES_MAX: usize = 320 * 1024;
@@ -180,11 +180,11 @@ pub const HOLDINGS_UNKNOWN: (usize, usize) = (4, 64 << 20);
 pub const EVENTS_MAX: usize = 256;
 /// Addresses of unproven nodes that failed and may not be dialled for a while. Above this limit,
 /// the one that may be dialled soonest is dropped.
-pub const ADDRESS_GUARDS_MAX: usize = 4096;
+pub const DIAL_HOLDS_MAX: usize = 4096;
 
 /// A probe or a call that is unanswered for this long makes the bot check the node, unless the pair
 /// usually takes longer.
-pub const CHECK_AFTER: Duration = Duration::from_secs(1);
+pub const VERIFY_AFTER: Duration = Duration::from_secs(1);
 /// Time from the first failure until a node is considered dead, if any attempt got no answer.
 pub const DEATH_AFTER_SILENCE: Duration = Duration::from_secs(3);
 /// The same if every attempt was refused. It is shorter, because a refusal is an answer of the
@@ -197,7 +197,7 @@ pub const LATE_SUSPICION_TIME: Duration = Duration::from_millis(500);
 /// Pause between the two repeated probes of a check.
 pub const REPEAT_DELAY: Duration = Duration::from_millis(200);
 /// A check ends after this time. If no bot has reached the node by then, the node is suspected.
-pub const CHECK_TIME: Duration = Duration::from_millis(1300);
+pub const VERIFICATION_TIME: Duration = Duration::from_millis(1300);
 /// While only our own attempts fail, a node is not suspected if other bots have evidence that is
 /// younger than this. Such evidence may take several hops, and a single node may be the only one
 /// that reaches both sides.
@@ -213,7 +213,7 @@ pub const ISOLATED_AFTER: Duration = Duration::from_secs(2);
 /// A loop that runs this late has stalled. The time of the stall is subtracted from the silence of
 /// every node.
 pub const STALL_MIN: Duration = Duration::from_millis(250);
-/// For this long after a stall of at least [`CHECK_AFTER`], ignore reports about other nodes: they
+/// For this long after a stall of at least [`VERIFY_AFTER`], ignore reports about other nodes: they
 /// may have waited here, and an old heartbeat would revive a dead node.
 pub const CATCHING_UP: Duration = Duration::from_millis(100);
 
@@ -490,23 +490,23 @@ pub const ROUTE_RELAYS_MAX: usize = 8;
 /// without end.
 pub const ROUTES_PASSED_ON_MAX: usize = 8;
 /// How often a bot measures an external check.
-pub const EXTERNAL_INTERVAL: Duration = Duration::from_secs(10);
+pub const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The same for a service of the host that never answered. It is probably not reachable by design.
-pub const EXTERNAL_INTERVAL_UNSEEN: Duration = Duration::from_secs(60);
+pub const CHECK_INTERVAL_UNSEEN: Duration = Duration::from_secs(60);
 /// Pause after a first failure. A second one confirms it.
-pub const EXTERNAL_REPEAT: Duration = Duration::from_secs(1);
+pub const CHECK_REPEAT: Duration = Duration::from_secs(1);
 /// Failures in a row after which an external check counts as failed. One may be a lost packet.
-pub const EXTERNAL_FAILURES_MIN: u32 = 2;
+pub const CHECK_FAILURES_MIN: u32 = 2;
 /// Bots of each zone that measure an external check while it works. If one of them dies, the others
 /// still detect a fault.
-pub const EXTERNAL_CHECKERS: usize = 3;
+pub const SERVICE_CHECKERS: usize = 3;
 /// If an external check fails for any bot, all bots measure it. Then the pause of each is at least
 /// this for each bot, so that a service gets 20 requests per second at most, or twice that after the
 /// first failures.
-pub const EXTERNAL_PAUSE_PER_BOT: Duration = Duration::from_millis(50);
+pub const CHECK_PAUSE_PER_BOT: Duration = Duration::from_millis(50);
 /// After this time without a new result, an external check counts as not measured. It is three
 /// pauses if that is more.
-pub const EXTERNAL_RESULT_MAX: Duration = Duration::from_secs(35);
+pub const CHECK_RESULT_MAX: Duration = Duration::from_secs(35);
 /// Number of latest attempts over which the loss ratio is computed.
 pub const LOSS_WINDOW: u32 = 64;
 /// Interval of housekeeping: it expires old data, finds silent nodes and forgets old ones.
@@ -521,8 +521,12 @@ const _: () = {
     }
     // A check ends before the deadline of the node, whether attempts were refused or got no
     // answer.
-    assert!(before(REPEAT_DELAY, CHECK_TIME) && before(CHECK_TIME, DEATH_AFTER_REFUSAL));
-    assert!(before(DEATH_AFTER_REFUSAL, DEATH_AFTER_SILENCE) && before(CHECK_AFTER, CHECK_TIME));
+    assert!(
+        before(REPEAT_DELAY, VERIFICATION_TIME) && before(VERIFICATION_TIME, DEATH_AFTER_REFUSAL)
+    );
+    assert!(
+        before(DEATH_AFTER_REFUSAL, DEATH_AFTER_SILENCE) && before(VERIFY_AFTER, VERIFICATION_TIME)
+    );
     // A suspicion that arrives late leaves time to ask the node, but not more time than an early
     // one.
     assert!(
@@ -538,7 +542,7 @@ const _: () = {
         before(SUCCESSION_AFTER, BROKEN_PATH_EVIDENCE) && before(BROKEN_PATH_EVIDENCE, SILENCE_MAX)
     );
     // Input that waited for a stalled loop is handled before the next stall can be detected.
-    assert!(before(CATCHING_UP, STALL_MIN) && before(STALL_MIN, CHECK_AFTER));
+    assert!(before(CATCHING_UP, STALL_MIN) && before(STALL_MIN, VERIFY_AFTER));
     // A whole frame, roster or record fits into an exchange together with a digest.
     assert!(
         CELLS_BYTES_MAX < FRAME_BYTES_MAX

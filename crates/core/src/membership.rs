@@ -100,8 +100,8 @@ impl Membership {
 
     /// Remembers for a while that this bot has forgotten the node with this name. Others may still
     /// list it. `all_runs` stands for all its runs.
-    pub(crate) fn note_forgotten(&mut self, all_runs: Instance, cx: &Context) {
-        self.expected.note_forgotten(all_runs, cx.now.time);
+    pub(crate) fn record_forgotten(&mut self, all_runs: Instance, cx: &Context) {
+        self.expected.record_forgotten(all_runs, cx.now.time);
     }
 
     /// Remembers that a node left, when the node itself is forgotten.

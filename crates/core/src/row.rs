@@ -22,7 +22,7 @@ use crate::membership::identity::{Instance, NodeName};
 use crate::row::cell::{Cell, PackError, Reader, put_varint};
 use crate::row::columns::{Cells, put_cells};
 use crate::row::roster::{Roster, RosterId};
-use crate::row::section::failure_detail::{self, Note};
+use crate::row::section::failure_detail::{self, FailureDetail};
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::refused_hosts::RefusedHost;
 use crate::row::section::release::Release;
@@ -96,7 +96,7 @@ impl Frame {
     /// Whether it has a section that the first release does not publish. Every later bot publishes
     /// one as soon as it knows the usual latencies, or measures the services of its host.
     pub(crate) fn is_of_later_release(&self) -> bool {
-        [kind::SLOWER, kind::EXTERNAL].iter().any(|kind| self.carried.get(*kind).is_some())
+        [kind::SLOWER, kind::SERVICE_CHECKS].iter().any(|kind| self.carried.get(*kind).is_some())
     }
 
     /// Adds the release that the source runs.
@@ -162,7 +162,7 @@ impl Frame {
     /// Adds packed external checks, unless released bots would not accept another section.
     pub(crate) fn with_packed_checks(self, packed: Vec<u8>) -> Self {
         let is_sent = !packed.is_empty() && self.carried.has_room();
-        let packed = is_sent.then(|| (kind::EXTERNAL, packed.into()));
+        let packed = is_sent.then(|| (kind::SERVICE_CHECKS, packed.into()));
         Self { carried: self.carried.and(packed), ..self }
     }
 
@@ -178,7 +178,7 @@ impl Frame {
         Self { carried: self.carried.and(unresolved.map(pack)), ..self }
     }
 
-    /// Adds all pairs that may be slower than usual, in the order of their places. `None` while the
+    /// Adds all pairs that may be slower than usual, in the order of their indices. `None` while the
     /// source does not know the usual latencies.
     #[must_use]
     pub fn with_slower(self, slower: Option<&[Slower]>) -> Self {
@@ -192,14 +192,14 @@ impl Frame {
         Slower::unpack(self.carried.get(kind::SLOWER)?, self.cells_len()).ok()
     }
 
-    /// Adds details of failures, in ascending order of the places of their cells.
+    /// Adds details of failures, in ascending order of the indices of their cells.
     #[must_use]
-    pub fn with_notes(self, notes: impl IntoIterator<Item = (u32, Note)>) -> Self {
-        let packed = failure_detail::pack(notes).map(|packed| (kind::NOTES, packed));
+    pub fn with_notes(self, details: impl IntoIterator<Item = (u32, FailureDetail)>) -> Self {
+        let packed = failure_detail::pack(details).map(|packed| (kind::FAILURE_DETAILS, packed));
         Self { carried: self.carried.and(packed), ..self }
     }
 
-    /// Adds lost packets whose direction is known, in ascending order of the places of their cells.
+    /// Adds lost packets whose direction is known, in ascending order of the indices of their cells.
     /// They are left out if released bots would not accept another section.
     #[must_use]
     pub fn with_lost(self, lost: impl IntoIterator<Item = (u32, Lost)>) -> Self {
@@ -326,16 +326,16 @@ impl Patch {
         Self { is_urgent, ..self }
     }
 
-    /// Adds details of failures, in ascending order of the places of their cells.
+    /// Adds details of failures, in ascending order of the indices of their cells.
     #[must_use]
-    pub fn with_notes(self, notes: impl IntoIterator<Item = (u32, Note)>) -> Self {
-        let packed = failure_detail::pack(notes).map(|packed| (kind::NOTES, packed));
+    pub fn with_notes(self, details: impl IntoIterator<Item = (u32, FailureDetail)>) -> Self {
+        let packed = failure_detail::pack(details).map(|packed| (kind::FAILURE_DETAILS, packed));
         Self { carried: self.carried.and(packed), ..self }
     }
 
     /// Whether it reports a pair on which large packets are lost.
     pub(crate) fn tells_of_large_lost(&self) -> bool {
-        self.carried.notes().any(|(_, note)| note.is_large_lost())
+        self.carried.details().any(|(_, detail)| detail.is_large_lost())
     }
 
     /// Whether a pair changed its state: it failed, recovered, now fails in another way, or was
@@ -441,7 +441,7 @@ pub struct CellView<'a> {
     /// The published state of the pair.
     pub cell: Cell,
     /// The detail of its failure.
-    pub note: Option<Note>,
+    pub note: Option<FailureDetail>,
     /// When the latest attempt was made, by the source's clock. Meaningless if the state is
     /// unknown.
     pub wall: Wall,
@@ -457,7 +457,7 @@ pub struct CellNews {
     /// The cell.
     pub cell: Cell,
     /// The detail of its failure.
-    pub note: Option<Note>,
+    pub note: Option<FailureDetail>,
     /// When its latest attempt began, on our clock. It is exact to an eighth of a second, plus the
     /// error of the row's age.
     pub attempted: Time,
@@ -520,7 +520,7 @@ impl Row {
 
     /// The packed external checks of its source, and when they were published.
     pub(crate) fn packed_checks(&self) -> Option<(&[u8], Time)> {
-        Some((self.frame.carried.get(kind::EXTERNAL)?, self.framed_at))
+        Some((self.frame.carried.get(kind::SERVICE_CHECKS)?, self.framed_at))
     }
 
     /// The frame.
@@ -602,10 +602,10 @@ impl Row {
         let whole =
             || Some((self.frame.wall, self.frame.cells().nth(position)?, &self.frame.carried));
         let (label, cell, carried) = patched.or_else(whole)?;
-        let note = failure_detail::of(&mut carried.notes().peekable(), position);
+        let detail = failure_detail::of(&mut carried.details().peekable(), position);
         let lost = failure_detail::of(&mut self.frame.carried.lost().peekable(), position);
         let (target, wall) = (roster.names().get(position)?, label.back(cell.age()));
-        Some(CellView { target, cell, note, wall, lost: lost.unwrap_or_default() })
+        Some(CellView { target, cell, note: detail, wall, lost: lost.unwrap_or_default() })
     }
 
     /// The cells of the latest frame for another kind of probe, each with its target. Empty if
@@ -631,15 +631,15 @@ impl Row {
     /// One position may occur several times.
     pub fn news(&self, since: Version) -> impl Iterator<Item = CellNews> + '_ {
         let frame = (self.frame.version > since).then(|| {
-            let mut notes = self.frame.carried.notes().peekable();
+            let mut details = self.frame.carried.details().peekable();
             let mut lost = self.frame.carried.lost().peekable();
-            self.frame.cells().enumerate().map(move |(place, cell)| CellNews {
-                place,
+            self.frame.cells().enumerate().map(move |(index, cell)| CellNews {
+                place: index,
                 cell,
-                note: failure_detail::of(&mut notes, place),
+                note: failure_detail::of(&mut details, index),
                 attempted: self.framed_at.back(cell.age()),
                 is_patch: false,
-                lost: failure_detail::of(&mut lost, place).unwrap_or_default(),
+                lost: failure_detail::of(&mut lost, index).unwrap_or_default(),
             })
         });
         let patches = self.patches.iter().filter(move |patch| patch.version > since);
@@ -648,11 +648,11 @@ impl Row {
             // The clock of the source may have stepped between frame and patch, so the result is
             // limited.
             let at = (self.framed_at + Duration::from_millis(after)).min(self.changed_at);
-            let mut notes = patch.carried.notes().peekable();
-            patch.changes().map(move |(place, cell)| CellNews {
-                place,
+            let mut details = patch.carried.details().peekable();
+            patch.changes().map(move |(index, cell)| CellNews {
+                place: index,
                 cell,
-                note: failure_detail::of(&mut notes, place),
+                note: failure_detail::of(&mut details, index),
                 attempted: at.back(cell.age()),
                 is_patch: true,
                 lost: Lost::default(),
@@ -668,28 +668,28 @@ impl Row {
             return Vec::new();
         };
         let label = |wall: Wall, cell: Cell| wall.back(cell.age());
-        let mut notes = self.frame.carried.notes().peekable();
+        let mut details = self.frame.carried.details().peekable();
         let mut lost = self.frame.carried.lost().peekable();
         let mut cells: Vec<_> = roster
             .names()
             .iter()
             .zip(self.frame.cells())
             .enumerate()
-            .map(|(place, (target, cell))| {
-                let (note, wall) =
-                    (failure_detail::of(&mut notes, place), label(self.frame.wall, cell));
-                let lost = failure_detail::of(&mut lost, place).unwrap_or_default();
-                CellView { target, cell, note, wall, lost }
+            .map(|(index, (target, cell))| {
+                let (detail, wall) =
+                    (failure_detail::of(&mut details, index), label(self.frame.wall, cell));
+                let lost = failure_detail::of(&mut lost, index).unwrap_or_default();
+                CellView { target, cell, note: detail, wall, lost }
             })
             .collect();
         for patch in &self.patches {
-            let mut notes = patch.carried.notes().peekable();
+            let mut details = patch.carried.details().peekable();
             for (position, cell) in patch.changes() {
                 // An honest source never sends a position beyond the roster. There is no name for
                 // it, so it is ignored.
                 if let Some(view) = cells.get_mut(position) {
                     view.cell = cell;
-                    view.note = failure_detail::of(&mut notes, position);
+                    view.note = failure_detail::of(&mut details, position);
                     view.wall = label(patch.wall, cell);
                 }
             }

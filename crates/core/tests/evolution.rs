@@ -8,8 +8,8 @@ use crate::support::{
     Mock, answer, at, core, deliver, entry, refusals, run, with_frame, with_members, with_roster,
 };
 use canary_core::{
-    CellView, Config, Core, Exchange, Failure, Frame, JoinAnswer, Note, Output, Patch, ProbeKind,
-    Record, Refusal, Release, Request, Response, Roster, RowNews, State, Status, Wall,
+    CellView, Config, Core, Exchange, Failure, FailureDetail, Frame, JoinAnswer, Output, Patch,
+    ProbeKind, Record, Refusal, Release, Request, Response, Roster, RowNews, State, Status, Wall,
 };
 
 /// Numbers of sections in frames and patches. The last one is not used by any release yet.
@@ -144,29 +144,34 @@ fn the_known_part_of_a_longer_section_is_read_and_all_of_it_passed_on() {
 
 #[test]
 fn notes_on_failures_are_read_and_passed_on_unchanged() {
-    const NOTES: u32 = 7;
+    const FAILURE_DETAILS: u32 = 7;
     let cells = all_failed(&[3, 3, 6]);
     // First cell: the connection was accepted. Second cell: a note of a later release. Third cell:
     // packets larger than 1,400 bytes are lost.
     let notes = [0, 1, 0, 50, 0, 0xf8, 0x0a];
     let patch_notes = [2, 2];
     let change = third_failed(6);
-    let patched: [(u32, &[u8]); 2] = [(COLUMNS, &change), (NOTES, &patch_notes)];
+    let patched: [(u32, &[u8]); 2] = [(COLUMNS, &change), (FAILURE_DETAILS, &patch_notes)];
     let patch =
         Arc::new(Patch::from_sections(2, Wall::from_unix_millis(1 << 40), patched).unwrap());
     let seen = |patches: Vec<Arc<Patch>>| {
         let (mut core, owl, wren) =
-            with_row(frame(1, &[(COLUMNS, &cells), (NOTES, &notes)]), patches);
+            with_row(frame(1, &[(COLUMNS, &cells), (FAILURE_DETAILS, &notes)]), patches);
         let news = passed_on(&mut core, &wren, &owl);
         let travelled = news.frame.unwrap().0;
-        assert!(travelled.sections().any(|(kind, packed)| kind == NOTES && *packed == notes));
+        assert!(
+            travelled.sections().any(|(kind, packed)| kind == FAILURE_DETAILS && *packed == notes)
+        );
         let snapshot = core.snapshot(at(2));
         let row = snapshot.member(&owl.name).unwrap().row.clone().unwrap();
         row.cells().iter().map(|view| view.note).collect::<Vec<_>>()
     };
-    let large_lost = Some(Note::LargeLost(Some(1400)));
-    assert_eq!(seen(Vec::new()), [Some(Note::Accepted), None, large_lost]);
-    assert_eq!(seen(vec![patch]), [Some(Note::Accepted), None, Some(Note::Gateway)]);
+    let large_lost = Some(FailureDetail::LargeLost(Some(1400)));
+    assert_eq!(seen(Vec::new()), [Some(FailureDetail::Accepted), None, large_lost]);
+    assert_eq!(
+        seen(vec![patch]),
+        [Some(FailureDetail::Accepted), None, Some(FailureDetail::Gateway)]
+    );
 }
 
 #[test]

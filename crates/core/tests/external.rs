@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use crate::support::{Mock, admit, answer_of, at, deliver, record, well, with_frame};
 use canary_core::{
-    Cell, CheckReport, CheckResult, CheckState, Config, Core, Exchange, ExternalCheck, Failure,
-    Frame, HostChecks, Output, PlannedCheck, Roster, Wall,
+    Cell, CheckReport, CheckResult, CheckState, Config, Core, Exchange, Failure, Frame, HostChecks,
+    Output, PlannedCheck, Roster, ServiceCheck, Wall,
 };
 
 const NAMES: [&str; 6] = ["duck", "eagle", "goose", "heron", "owl", "swan"];
 
-fn check(text: &str) -> ExternalCheck {
+fn check(text: &str) -> ServiceCheck {
     text.parse().unwrap()
 }
 
@@ -53,8 +53,8 @@ fn member_of_all(name: &str) -> Core {
 fn run(
     core: &mut Core,
     (from, to): (u64, u64),
-    mut measure: impl FnMut(&ExternalCheck) -> Option<CheckReport>,
-) -> BTreeMap<ExternalCheck, usize> {
+    mut measure: impl FnMut(&ServiceCheck) -> Option<CheckReport>,
+) -> BTreeMap<ServiceCheck, usize> {
     let mut measured = BTreeMap::new();
     for now in (from..to).step_by(100) {
         core.handle_timeout(at(now));
@@ -104,7 +104,7 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
         others: texts.iter().map(|text| check(text).id()).collect(),
         ..HostChecks::default()
     };
-    let mut shares: BTreeMap<ExternalCheck, usize> = BTreeMap::new();
+    let mut shares: BTreeMap<ServiceCheck, usize> = BTreeMap::new();
     for name in NAMES {
         let mut core = member_of_all(name);
         core.handle_planned_checks(planned(&texts, false), at(0));

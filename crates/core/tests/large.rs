@@ -8,8 +8,8 @@ use crate::support::{
 };
 use canary_core::limits::LARGE_EVERY;
 use canary_core::{
-    Attempt, CallError, Config, Core, Failure, Note, Output, Packets, ProbeReport, Record, Request,
-    State, Status,
+    Attempt, CallError, Config, Core, Failure, FailureDetail, Output, Packets, ProbeReport, Record,
+    Request, State, Status,
 };
 
 const INTERVAL: u64 = 3000;
@@ -22,12 +22,13 @@ fn limited(output: &Output, owl: &Record, bytes_max: u16) -> Mock {
         _ if peer.name != owl.name => Mock::Probe(answer_of(peer)),
         Packets::Usual | Packets::Small => Mock::Probe(answer_of(peer)),
         Packets::Full | Packets::Again => {
-            Mock::Probe(answer_of(peer).with_note(Some(Note::LargeLost(None)))).after(700)
+            Mock::Probe(answer_of(peer).with_detail(Some(FailureDetail::LargeLost(None))))
+                .after(700)
         }
-        Packets::Largest => {
-            Mock::Probe(ProbeReport::Discarded.with_note(Some(Note::LargeLost(Some(bytes_max)))))
-                .after(2800)
-        }
+        Packets::Largest => Mock::Probe(
+            ProbeReport::Discarded.with_detail(Some(FailureDetail::LargeLost(Some(bytes_max)))),
+        )
+        .after(2800),
     }
 }
 
@@ -38,7 +39,7 @@ fn two() -> (Core, Arc<Record>, Arc<Record>) {
 }
 
 /// Returns the published cell of a pair.
-fn published(core: &Core, of: &Record, now: u64) -> (State, Option<Note>) {
+fn published(core: &Core, of: &Record, now: u64) -> (State, Option<FailureDetail>) {
     let row = core.snapshot(at(now)).own_row.unwrap();
     let cells = row.cells();
     let view = cells.iter().find(|view| *view.target == of.name).unwrap();
@@ -82,7 +83,7 @@ fn a_pair_that_loses_large_packets_fails_with_their_size_and_its_node_lives() {
         }
         limited(output, &owl, 1400)
     });
-    let lost = (State::Failed(Failure::Timeout), Some(Note::LargeLost(Some(1400))));
+    let lost = (State::Failed(Failure::Timeout), Some(FailureDetail::LargeLost(Some(1400))));
     assert_eq!(published(&core, &owl, until), lost);
     assert!(matches!(published(&core, &wren, until), (State::Ok { .. }, None)));
     assert_eq!(looked_for, 1, "the size is found once");
@@ -142,7 +143,7 @@ fn a_large_probe_follows_soon_after_an_exchange_that_hangs() {
 fn a_large_probe_follows_soon_after_a_connection_without_an_answer() {
     let (mut core, owl, _) = two();
     run(&mut core, 20, 2 * INTERVAL, |output, _| well(output));
-    let hangs = ProbeReport::Failed(Failure::Timeout).with_note(Some(Note::Accepted));
+    let hangs = ProbeReport::Failed(Failure::Timeout).with_detail(Some(FailureDetail::Accepted));
     let took = next_large(&mut core, &owl, 2 * INTERVAL, |output| match output {
         Output::Probe { peer, .. } if peer.name == owl.name => {
             Mock::Probe(hangs.clone()).after(3000)
@@ -153,6 +154,6 @@ fn a_large_probe_follows_soon_after_a_connection_without_an_answer() {
     let now = 32 * INTERVAL;
     assert_eq!(
         published(&core, &owl, now),
-        (State::Failed(Failure::Timeout), Some(Note::Accepted))
+        (State::Failed(Failure::Timeout), Some(FailureDetail::Accepted))
     );
 }

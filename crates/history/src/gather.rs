@@ -36,9 +36,9 @@ pub fn moved(record: Record, millis: i64) -> Record {
             nodes.at = wall(nodes.at);
             Record::Nodes(nodes)
         }
-        Record::Note(mut note) => {
-            note.at = wall(note.at);
-            Record::Note(note)
+        Record::Event(mut event) => {
+            event.at = wall(event.at);
+            Record::Event(event)
         }
         Record::Members(mut members) => {
             members.at = wall(members.at);
@@ -77,26 +77,26 @@ pub fn add(records: &mut Vec<Record>, others: Vec<Record>) {
         _ => None,
     };
     let known: BTreeSet<(NodeName, Minute)> = records.iter().filter_map(row).collect();
-    let place =
+    let key =
         |change: &Change| (change.source.clone(), change.target.clone(), Minute::of(change.at));
     let changed = records.iter().filter_map(|record| match record {
-        Record::Change(change) => Some(place(change)),
+        Record::Change(change) => Some(key(change)),
         _ => None,
     });
     let changed: BTreeSet<_> = changed.collect();
     // A source that was restarted in this minute has lost its failures.
     let lost = others.iter().filter_map(|record| match record {
-        Record::Change(change) if change.failure.is_some() => Some(place(change)),
+        Record::Change(change) if change.failure.is_some() => Some(key(change)),
         _ => None,
     });
-    let lost: BTreeSet<_> = lost.filter(|place| !changed.contains(place)).collect();
+    let lost: BTreeSet<_> = lost.filter(|key| !changed.contains(key)).collect();
     let is_new = |record: &Record| match record {
         Record::Row(row) => !known.contains(&(row.source.clone(), row.minute)),
         Record::Change(change) => {
             !known.contains(&(change.source.clone(), Minute::of(change.at)))
-                || lost.contains(&place(change))
+                || lost.contains(&key(change))
         }
-        Record::Nodes(_) | Record::Note(_) | Record::Members(_) => true,
+        Record::Nodes(_) | Record::Event(_) | Record::Members(_) => true,
     };
     records.extend(others.into_iter().filter(is_new));
 }

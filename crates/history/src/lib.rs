@@ -9,12 +9,12 @@
 //! * [`Store`] keeps the records in files of an hour, and removes the oldest ones.
 //! * [`read`] and [`Writer`] define the [format](segment) of such a file. A bot answers others in
 //!   the same format.
-//! * [`judge`] decides for one pair whether the network was the cause of a problem.
+//! * [`answer`] decides for one pair whether the network was the cause of a problem.
 //!
 //! A second without a record is unknown. Nothing in this crate fills such gaps.
 
+mod answer;
 mod gather;
-mod judge;
 mod keepers;
 mod members;
 mod minute;
@@ -26,11 +26,11 @@ mod segment;
 mod store;
 pub mod when;
 
-pub use gather::{add, missing, moved, packed, packed_latest};
-pub use judge::{
-    Cause, Finding, History, Incident, Noticeable, Question, USUAL_MINUTES, first_record, judge,
+pub use answer::{
+    Answer, Finding, History, Incident, Noticeable, Question, USUAL_MINUTES, answer, first_record,
     state_at,
 };
+pub use gather::{add, missing, moved, packed, packed_latest};
 pub use keepers::{Candidate, candidates, keepers, zone};
 pub use members::Members;
 pub use minute::Minute;
@@ -38,6 +38,7 @@ pub use recorder::{NODES_EVERY, Recorder};
 pub use sample::{Latency, Sample};
 pub use seconds::{Seconds, gaps, minutes, period};
 pub use segment::{
-    Change, FormatError, MAGIC, Nodes, Note, Record, Row, Wanted, Writer, latest_members, read,
+    Change, FormatError, MAGIC, Nodes, Record, Row, StoredEvent, Wanted, Writer, latest_members,
+    read,
 };
 pub use store::{Files, Memory, ReadError, Size, Store};

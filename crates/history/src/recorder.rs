@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Attempt, CellNews, ExpectedNode, Failure, Instance, LatencyCode, MemberView, NodeName, Note,
-    Now, Pair, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
+    Attempt, CellNews, ExpectedNode, Failure, FailureDetail, Instance, LatencyCode, MemberView,
+    NodeName, Now, Pair, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
 use crate::keepers::{Candidate, candidates, is_keeper, zone};
@@ -336,8 +336,8 @@ impl Recorder {
     fn read_own(&mut self, snapshot: &Snapshot) {
         let (me, now) = (&snapshot.me.name, snapshot.now);
         let clock = self.clock(snapshot);
-        for (place, member) in snapshot.nodes().enumerate() {
-            match self.read.get_mut(place) {
+        for (index, member) in snapshot.nodes().enumerate() {
+            match self.read.get_mut(index) {
                 Some(read) if Arc::ptr_eq(read, &member.pair) => continue,
                 Some(read) => *read = Arc::clone(&member.pair),
                 None => self.read.push(Arc::clone(&member.pair)),
@@ -395,7 +395,7 @@ impl Recorder {
                     (Some(failure), None, member.pair.failing_since().unwrap_or(begun))
                 }
             };
-            let is_accepted = member.pair.note() == Some(Note::Accepted);
+            let is_accepted = member.pair.note() == Some(FailureDetail::Accepted);
             if track.add(Known { failure, is_accepted, latency, at: begun }, pace, clock) {
                 let (at, source, target) = (wall_of(now, begun), me.clone(), name.clone());
                 let failed_before = failed_before && failure.is_some();
@@ -533,8 +533,10 @@ fn read_row(
         .first()
         .filter(|_| snapshot.members.iter().all(|member| member.takes_part));
     let common = any.map(|target| Pace::of(snapshot, publisher, Some(target)));
-    for CellNews { place, cell, note, attempted, is_patch, .. } in row.news(copied.version) {
-        let (Some(target), false) = (roster.names().get(place), cell.state == State::Unknown)
+    for CellNews { place: index, cell, note: detail, attempted, is_patch, .. } in
+        row.news(copied.version)
+    {
+        let (Some(target), false) = (roster.names().get(index), cell.state == State::Unknown)
         else {
             continue;
         };
@@ -558,7 +560,7 @@ fn read_row(
         }
         track.sample.attempts = track.sample.attempts.saturating_add(1);
         track.sample.failures = track.sample.failures.saturating_add(u16::from(failure.is_some()));
-        let is_accepted = note == Some(Note::Accepted);
+        let is_accepted = detail == Some(FailureDetail::Accepted);
         let failed_before = track.has_failed() && failure.is_some();
         let pace = common.unwrap_or_else(|| Pace::of(snapshot, publisher, snapshot.member(target)));
         if track.add(Known { failure, is_accepted, latency, at: attempted }, pace, clock) {

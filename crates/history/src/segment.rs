@@ -32,7 +32,7 @@ mod kind {
     pub(super) const ROW: u8 = 2;
     pub(super) const CHANGES: u8 = 3;
     pub(super) const NODES: u8 = 4;
-    pub(super) const NOTE: u8 = 5;
+    pub(super) const EVENT: u8 = 5;
     pub(super) const MEMBERS: u8 = 6;
     /// The usual latencies of the slow pairs in the row that is the next record.
     pub(super) const USUAL: u8 = 7;
@@ -94,7 +94,7 @@ pub struct Nodes {
 
 /// An event: of a node, an incident, or a mark that a person set.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Note {
+pub struct StoredEvent {
     /// When it happened.
     pub at: Wall,
     /// A JSON object. The API defines its fields.
@@ -111,7 +111,7 @@ pub enum Record {
     /// The nodes of the mesh changed.
     Nodes(Nodes),
     /// An event.
-    Note(Note),
+    Event(StoredEvent),
     /// The members of the mesh, for the next run of the bot. Only [`latest_members`] reads them.
     Members(Members),
 }
@@ -121,7 +121,7 @@ impl Record {
     pub fn source(&self) -> Option<&NodeName> {
         match self {
             Self::Row(Row { source, .. }) | Self::Change(Change { source, .. }) => Some(source),
-            Self::Nodes(_) | Self::Note(_) | Self::Members(_) => None,
+            Self::Nodes(_) | Self::Event(_) | Self::Members(_) => None,
         }
     }
 
@@ -131,7 +131,7 @@ impl Record {
             Self::Row(row) => row.minute,
             Self::Change(change) => Minute::of(change.at),
             Self::Nodes(nodes) => Minute::of(nodes.at),
-            Self::Note(note) => Minute::of(note.at),
+            Self::Event(event) => Minute::of(event.at),
             Self::Members(members) => Minute::of(members.at),
         }
     }
@@ -148,8 +148,8 @@ pub struct Wanted {
     /// minutes have a record. A pair of the source with itself then has the seconds in which it
     /// measured nothing.
     pub target: Option<NodeName>,
-    /// Whether to include notes.
-    pub notes: bool,
+    /// Whether to include events.
+    pub events: bool,
     /// Whether to include the nodes of the mesh.
     pub nodes: bool,
 }
@@ -157,7 +157,7 @@ pub struct Wanted {
 impl Wanted {
     /// Everything that was recorded in these minutes.
     pub fn all(minutes: RangeInclusive<Minute>) -> Self {
-        Self { minutes, source: None, target: None, notes: true, nodes: true }
+        Self { minutes, source: None, target: None, events: true, nodes: true }
     }
 
     fn includes(&self, at: Wall) -> bool {
@@ -221,7 +221,7 @@ impl Writer {
                 let mut body = Vec::new();
                 put(&mut body, change.at.unix_millis());
                 for name in [&change.source, &change.target] {
-                    put(&mut body, self.place(name).into());
+                    put(&mut body, self.index_of(name).into());
                 }
                 let before = if change.failed_before { FAILED_BEFORE } else { 0 };
                 body.push(state(change.failure, change.is_accepted) | before);
@@ -231,18 +231,18 @@ impl Writer {
                 let mut body = Vec::new();
                 put(&mut body, at.unix_millis());
                 for (name, status) in nodes {
-                    put(&mut body, self.place(name).into());
+                    put(&mut body, self.index_of(name).into());
                     body.push(status_code(*status));
                 }
                 self.append(kind::NODES, &body);
             }
-            Record::Note(note) => {
+            Record::Event(event) => {
                 let mut body = Vec::new();
-                put(&mut body, note.at.unix_millis());
-                body.extend(note.text.as_bytes());
+                put(&mut body, event.at.unix_millis());
+                body.extend(event.text.as_bytes());
                 // A longer record would end the segment for every reader.
                 if body.len() < RECORD_BYTES_MAX {
-                    self.append(kind::NOTE, &body);
+                    self.append(kind::EVENT, &body);
                 }
             }
             Record::Members(members) => self.append(kind::MEMBERS, &members.pack()),
@@ -250,21 +250,21 @@ impl Writer {
     }
 
     fn put_row(&mut self, row: &Row) {
-        let source = self.place(&row.source);
-        let mut places: Vec<_> =
-            row.samples.iter().map(|(target, sample)| (self.place(target), *sample)).collect();
-        places.sort_unstable_by_key(|(place, _)| *place);
-        places.dedup_by_key(|(place, _)| *place);
-        self.put_values(kind::UNMEASURED, &places, |sample| {
+        let source = self.index_of(&row.source);
+        let mut indices: Vec<_> =
+            row.samples.iter().map(|(target, sample)| (self.index_of(target), *sample)).collect();
+        indices.sort_unstable_by_key(|(index, _)| *index);
+        indices.dedup_by_key(|(index, _)| *index);
+        self.put_values(kind::UNMEASURED, &indices, |sample| {
             Some(sample.unmeasured.bits()).filter(|bits| *bits != 0)
         });
-        self.put_values(kind::USUAL, &places, |sample| Some(sample.usual?.get().into()));
+        self.put_values(kind::USUAL, &indices, |sample| Some(sample.usual?.get().into()));
         let mut body = Vec::new();
         put(&mut body, source.into());
         put(&mut body, row.minute.0.into());
         let mut next = 0;
-        // Successive places form a run, which has one head.
-        for run in places.chunk_by(|(a, _), (b, _)| a + 1 == *b) {
+        // Successive indices form a run, which has one head.
+        for run in indices.chunk_by(|(a, _), (b, _)| a + 1 == *b) {
             let Some((first, _)) = run.first() else { continue };
             put(&mut body, (first - next).into());
             put(&mut body, run.len() as u64);
@@ -280,11 +280,11 @@ impl Writer {
     /// Writes a value that few samples of a row have.
     fn put_values(&mut self, kind: u8, samples: &[(u32, Sample)], of: fn(&Sample) -> Option<u64>) {
         let (mut body, mut next) = (Vec::new(), 0);
-        for (place, sample) in samples {
+        for (index, sample) in samples {
             let Some(value) = of(sample) else { continue };
-            put(&mut body, (place - next).into());
+            put(&mut body, (index - next).into());
             put(&mut body, value);
-            next = place + 1;
+            next = index + 1;
         }
         if !body.is_empty() {
             self.append(kind, &body);
@@ -292,17 +292,17 @@ impl Writer {
     }
 
     /// The number of a name. A new name is written first.
-    fn place(&mut self, name: &NodeName) -> u32 {
-        if let Some(place) = self.names.get(name) {
-            return *place;
+    fn index_of(&mut self, name: &NodeName) -> u32 {
+        if let Some(index) = self.names.get(name) {
+            return *index;
         }
-        let place = self.names.len() as u32;
-        self.names.insert(name.clone(), place);
+        let index = self.names.len() as u32;
+        self.names.insert(name.clone(), index);
         let mut body = Vec::new();
         put(&mut body, name.as_str().len() as u64);
         body.extend(name.as_str().as_bytes());
         self.append(kind::NAMES, &body);
-        place
+        index
     }
 
     fn append(&mut self, kind: u8, body: &[u8]) {
@@ -399,12 +399,12 @@ fn read_values<T>(
 ) -> Result<BTreeMap<usize, T>, Malformed> {
     let (mut reader, mut values, mut next) = (Reader(body), BTreeMap::new(), 0);
     while !reader.0.is_empty() {
-        let place = next + usize::from(reader.number::<u16>()?);
-        if place >= NAMES_MAX {
+        let index = next + usize::from(reader.number::<u16>()?);
+        if index >= NAMES_MAX {
             return Err(Malformed);
         }
-        values.insert(place, parse(reader.varint()?).ok_or(Malformed)?);
-        next = place + 1;
+        values.insert(index, parse(reader.varint()?).ok_or(Malformed)?);
+        next = index + 1;
     }
     Ok(values)
 }
@@ -586,11 +586,11 @@ impl Decoder<'_> {
                     visit(Record::Nodes(Nodes { at, nodes }));
                 }
             }
-            kind::NOTE if self.wanted.notes => {
+            kind::EVENT if self.wanted.events => {
                 let at = Wall::from_unix_millis(reader.varint()?);
                 let text = std::str::from_utf8(reader.0).map_err(|_| Malformed)?;
                 if self.wanted.includes(at) {
-                    visit(Record::Note(Note { at, text: text.to_owned() }));
+                    visit(Record::Event(StoredEvent { at, text: text.to_owned() }));
                 }
             }
             _ => {}
@@ -598,8 +598,8 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    fn name(&self, place: usize) -> Result<&NodeName, Malformed> {
-        self.names.get(place).ok_or(Malformed)
+    fn name(&self, index: usize) -> Result<&NodeName, Malformed> {
+        self.names.get(index).ok_or(Malformed)
     }
 
     fn row(
@@ -608,8 +608,8 @@ impl Decoder<'_> {
         extras: Extras<'_>,
         visit: &mut dyn FnMut(Record),
     ) -> Result<(), Malformed> {
-        let place: u32 = reader.number()?;
-        let source = self.name(place as usize)?.clone();
+        let index: u32 = reader.number()?;
+        let source = self.name(index as usize)?.clone();
         if !is_wanted(&self.wanted.source, &source) {
             return Ok(());
         }
@@ -622,7 +622,7 @@ impl Decoder<'_> {
         let is_of_minutes = self.wanted.target.as_ref() == Some(&source);
         // The seconds in which no pair was measured.
         let mut idle = None;
-        let before = self.before.entry(place).or_default();
+        let before = self.before.entry(index).or_default();
         let mut samples = Vec::new();
         let mut next = 0_usize;
         while !reader.0.is_empty() {

@@ -81,7 +81,7 @@ impl Files for Memory {
 
 /// Files with a limit for their size.
 #[derive(Debug)]
-struct Place {
+struct Tier {
     files: Box<dyn Files>,
     bytes_max: u64,
     /// The size of each file by its name. The names are in the order of time.
@@ -101,7 +101,7 @@ struct Open {
     writer: Writer,
 }
 
-impl Place {
+impl Tier {
     fn new(files: Box<dyn Files>, bytes_max: u64) -> Self {
         let sizes = BTreeMap::new();
         Self { files, bytes_max, sizes, open: None, written: Minute::default(), steady: 0 }
@@ -250,8 +250,8 @@ fn begun(name: &str) -> Option<Minute> {
 /// All records of a bot. It writes to the disk while that is possible, and otherwise to memory.
 #[derive(Debug)]
 pub struct Store {
-    disk: Option<Place>,
-    memory: Place,
+    disk: Option<Tier>,
+    memory: Tier,
     trouble: Option<String>,
 }
 
@@ -267,7 +267,7 @@ pub struct Size {
 impl Store {
     /// Creates a store that keeps at most `bytes_max` bytes in memory.
     pub fn new(bytes_max: u64) -> Self {
-        let memory = Place::new(Box::new(Memory::default()), bytes_max);
+        let memory = Tier::new(Box::new(Memory::default()), bytes_max);
         Self { disk: None, memory, trouble: None }
     }
 
@@ -275,7 +275,7 @@ impl Store {
     /// be read.
     #[must_use]
     pub fn with_disk(mut self, files: Box<dyn Files>, bytes_max: u64) -> Self {
-        let mut disk = Place::new(files, bytes_max);
+        let mut disk = Tier::new(files, bytes_max);
         let tested = disk.list_files().and_then(|()| disk.files.test());
         self.trouble = tested.err().map(|error| error.to_string());
         self.disk = Some(disk);
@@ -289,7 +289,7 @@ impl Store {
 
     /// Its size.
     pub fn size(&self) -> Size {
-        let disk = self.disk.as_ref().map(Place::bytes).unwrap_or_default();
+        let disk = self.disk.as_ref().map(Tier::bytes).unwrap_or_default();
         Size { disk, memory: self.memory.bytes() }
     }
 
@@ -301,7 +301,7 @@ impl Store {
             |record: &&Record| self.disk.is_some() || !matches!(record, Record::Members(_));
         let (timely, late): (Vec<_>, Vec<_>) = records.iter().filter(is_kept).partition(is_timely);
         if !timely.is_empty() {
-            self.put(now, |place| place.write(now, &timely));
+            self.put(now, |tier| tier.write(now, &timely));
         }
         // A reader looks for them in files of their time.
         let mut hours: BTreeMap<u32, Vec<&Record>> = BTreeMap::new();
@@ -310,12 +310,12 @@ impl Store {
         }
         for (hour, records) in hours {
             let at = Minute(hour * FILE_MINUTES).start();
-            self.put(now, |place| place.create(now, at, &records).map(drop));
+            self.put(now, |tier| tier.create(now, at, &records).map(drop));
         }
     }
 
     /// Writes to the disk or, if it does not work, to memory.
-    fn put(&mut self, now: Wall, write: impl Fn(&mut Place) -> io::Result<()>) {
+    fn put(&mut self, now: Wall, write: impl Fn(&mut Tier) -> io::Result<()>) {
         if let Some(disk) = &mut self.disk {
             let written = write(disk);
             let is_written = written.is_ok();
@@ -354,9 +354,9 @@ impl Store {
     /// read are left out, and returned with the reason.
     pub fn read(&self, wanted: &Wanted, visit: &mut dyn FnMut(Record)) -> Vec<(String, ReadError)> {
         let mut unread = Vec::new();
-        for place in self.disk.iter().chain([&self.memory]) {
-            for name in place.of(wanted) {
-                let read = place.files.read(name).map_err(ReadError::from);
+        for tier in self.disk.iter().chain([&self.memory]) {
+            for name in tier.of(wanted) {
+                let read = tier.files.read(name).map_err(ReadError::from);
                 let read = read.and_then(|bytes| Ok(segment::read(&bytes, wanted, visit)?));
                 unread.extend(read.err().map(|error| (name.clone(), error)));
             }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Wall};
 use canary_history::{
-    Cause, Change, Finding, History, Incident, Latency, Minute, Question, Record, Row, Sample,
-    Seconds, add, first_record, judge, state_at,
+    Answer, Change, Finding, History, Incident, Latency, Minute, Question, Record, Row, Sample,
+    Seconds, add, first_record, state_at,
 };
 
 /// 2026-12-22 02:40:00 UTC.
@@ -86,7 +86,12 @@ fn judge_period(
     incidents: &[Incident],
 ) -> Finding {
     let (source, target) = (&name("payments-7"), &name("db-1"));
-    judge(&Question { source, target, period, usual: Some(code(300)) }, there, back, incidents)
+    canary_history::answer(
+        &Question { source, target, period, usual: Some(code(300)) },
+        there,
+        back,
+        incidents,
+    )
 }
 
 fn incident(kind: &str, summary: &str) -> Incident {
@@ -118,9 +123,9 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     let down = incident("bot_down", "The bot of db-1 does not run.");
     let check = |there: History, back: History, incidents: &[Incident], sentence: &str| {
         let cause = match sentence {
-            _ if sentence.starts_with("It was the network") => Cause::Network,
-            _ if sentence.starts_with("Not the network") => Cause::NotNetwork,
-            _ => Cause::Unknown,
+            _ if sentence.starts_with("It was the network") => Answer::Network,
+            _ if sentence.starts_with("Not the network") => Answer::NotNetwork,
+            _ => Answer::Unknown,
         };
         let finding = ask(&there, &back, incidents);
         assert_eq!((finding.cause, &*finding.sentence), (cause, sentence));
@@ -313,14 +318,14 @@ fn faults_of_the_size_that_is_called_noticeable_are_noticed() {
             let begin = random.f64() * (minutes as f64 * 60.0 - 5.0);
             let end = begin + noticeable.break_of.as_secs_f64();
             let broken = simulated(&mut random, minutes, &mut |_, now| (begin..end).contains(&now));
-            breaks += usize::from(ask(&broken, minutes).cause == Cause::Network);
+            breaks += usize::from(ask(&broken, minutes).cause == Answer::Network);
             // Packets may be lost in one direction alone.
             let ratio = noticeable.loss_ratio;
             let lossy = simulated(&mut random, minutes, &mut |random, _| random.f64() < ratio);
-            losses += usize::from(ask(&lossy, minutes).cause == Cause::Network);
+            losses += usize::from(ask(&lossy, minutes).cause == Answer::Network);
             // A good network loses a packet in 10,000.
             let good = simulated(&mut random, minutes, &mut |random, _| random.f64() < 2e-4);
-            healthy += usize::from(ask(&good, minutes).cause == Cause::NotNetwork);
+            healthy += usize::from(ask(&good, minutes).cause == Answer::NotNetwork);
         }
         let counts = format!("{breaks} breaks, {losses} losses, {healthy} healthy");
         // The share of a thousand runs varies by a percent.
@@ -341,7 +346,7 @@ fn a_pair_that_is_slow_from_the_first_day_on_is_found() {
         period: at(0)..BEGIN.plus(MINUTES).start(),
         usual: None,
     };
-    assert_eq!(judge(&question, &history, &good(), &[]).cause, Cause::Network);
+    assert_eq!(canary_history::answer(&question, &history, &good(), &[]).cause, Answer::Network);
 }
 
 /// A history in which the pair failed during these periods, in seconds. Each is within one minute.
@@ -401,9 +406,9 @@ fn a_firewall_that_refuses_connections_is_the_network() {
     );
     // After less than a minute, only other nodes show that the bot ran.
     let short = with_breaks(&[(251, 280, Failure::Refused)]);
-    assert_eq!(ask(&short, &good(), &[]).cause, Cause::NotNetwork);
+    assert_eq!(ask(&short, &good(), &[]).cause, Answer::NotNetwork);
     let path = incident("path_failing", "payments-7 does not reach db-1.");
-    assert_eq!(ask(&short, &good(), &[path]).cause, Cause::Network);
+    assert_eq!(ask(&short, &good(), &[path]).cause, Answer::Network);
 }
 
 #[test]
@@ -411,9 +416,9 @@ fn a_longer_period_does_not_hide_lost_packets() {
     const DAY: i64 = 24 * 60;
     let lossy = incident("path_lossy", "Packets between payments-7 and db-1 are lost.");
     for (losses, incidents, cause) in [
-        (8, vec![], Cause::Network),
-        (2, vec![lossy], Cause::Network),
-        (2, vec![], Cause::NotNetwork),
+        (8, vec![], Answer::Network),
+        (2, vec![lossy], Answer::Network),
+        (2, vec![], Answer::NotNetwork),
     ] {
         let sample = |minute| match minute {
             4..=6 => Sample { losses, ..healthy(300) },
@@ -435,7 +440,7 @@ fn loss_and_slowness_of_the_opposite_direction_count() {
         let mut back = good();
         back.samples.extend((4..7).map(|minute| (BEGIN.plus(minute), sample)));
         let Finding { cause, sentence, .. } = ask(&good(), &back, &[]);
-        assert!(cause == Cause::Network && sentence.contains(words), "{sentence}");
+        assert!(cause == Answer::Network && sentence.contains(words), "{sentence}");
     }
 }
 
@@ -453,7 +458,7 @@ fn a_few_seconds_of_a_minute_are_no_record_of_it() {
     there
         .samples
         .extend([0, 14].map(|at| (BEGIN.plus(at), Sample { attempts: 1, ..healthy(300) })));
-    assert_eq!(ask(&there, &good(), &[]).cause, Cause::NotNetwork);
+    assert_eq!(ask(&there, &good(), &[]).cause, Answer::NotNetwork);
 }
 
 #[test]
@@ -481,7 +486,7 @@ fn a_break_counts_only_for_a_period_that_it_overlaps() {
     for (from, to) in (180..480).flat_map(|from| [(from, from + 1), (from, from + 70)]) {
         let Finding { cause, sentence, failed_at, .. } = ask_about(&there, from, to);
         let overlaps = from < 362 && to > 251;
-        assert_eq!(cause == Cause::Network, overlaps, "{from} to {to}: {sentence}");
+        assert_eq!(cause == Answer::Network, overlaps, "{from} to {to}: {sentence}");
         assert_eq!(failed_at.is_some(), overlaps, "{from} to {to}");
         assert!(failed_at.is_none_or(|failed| (at(251)..at(362)).contains(&failed)));
     }
@@ -493,7 +498,7 @@ fn only_the_ways_of_failing_within_the_period_count() {
     let mut there = with_breaks(&[(251, 290, Failure::Timeout)]);
     there.changes.insert(1, Change { failed_before: true, ..change(270, Some(Failure::Refused)) });
     let cause = |from, to| ask_about(&there, from, to).cause;
-    assert_eq!([cause(255, 260), cause(275, 280)], [Cause::Network, Cause::NotNetwork]);
+    assert_eq!([cause(255, 260), cause(275, 280)], [Answer::Network, Answer::NotNetwork]);
 }
 
 #[test]

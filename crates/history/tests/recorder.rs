@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use canary_core::{Attempt, Failure, LatencyCode, Pair, Status, Timing, Wall};
 use canary_history::{
-    Cause, Change, History, Minute, Question, Record, Recorder, Seconds, Wanted, gaps, judge,
+    Answer, Change, History, Minute, Question, Record, Recorder, Seconds, Wanted, answer, gaps,
     packed, read,
 };
 use support::{Lab, name};
@@ -180,14 +180,14 @@ fn a_pair_is_slow_by_what_its_source_knew_as_usual() {
     lab.slow.insert((2, 3));
     let records = repacked(&record(&mut lab, &mut Recorder::default(), 300));
     let last = Minute::of(lab.now().wall).plus(-1);
-    for (target, cause) in [(3, Cause::Network), (4, Cause::NotNetwork)] {
+    for (target, cause) in [(3, Answer::Network), (4, Answer::NotNetwork)] {
         // The pair was slow in all of its record.
         let history = of_pair(&records, 2, target);
         let minutes = last.plus(-2)..=last;
         let usual = history.median(&minutes);
         let period = minutes.start().start()..last.plus(1).start();
         let question = Question { source: &name(2), target: &name(target), period, usual };
-        let finding = judge(&question, &history, &History::default(), &[]);
+        let finding = answer(&question, &history, &History::default(), &[]);
         assert_eq!(finding.cause, cause, "{}", finding.sentence);
         assert!(finding.usual < Some(LatencyCode::encode(Duration::from_millis(3)).decode()));
     }

@@ -12,8 +12,9 @@ use canary_core::{
     NodeName, Status, Target, Wall,
 };
 use canary_history::{
-    Change, Files, FormatError, Latency, MAGIC, Members, Memory, Minute, Nodes, Note, Record, Row,
-    Sample, Seconds, Store, Wanted, Writer, latest_members, packed, packed_latest, read,
+    Change, Files, FormatError, Latency, MAGIC, Members, Memory, Minute, Nodes, Record, Row,
+    Sample, Seconds, Store, StoredEvent, Wanted, Writer, latest_members, packed, packed_latest,
+    read,
 };
 use std::time::Duration;
 
@@ -101,7 +102,7 @@ fn a_segment_returns_what_was_written() {
         change(13, Failure::Refused, false),
         change(44, Failure::Timeout, true),
         Record::Nodes(Nodes { at: at(3, 0), nodes }),
-        Record::Note(Note { at: at(4, 1), text: r#"{"kind":"mark"}"#.to_owned() }),
+        Record::Event(StoredEvent { at: at(4, 1), text: r#"{"kind":"mark"}"#.to_owned() }),
     ]);
     let bytes = packed(&expected, usize::MAX);
     assert_eq!(records(&bytes, &all()), expected);
@@ -110,7 +111,7 @@ fn a_segment_returns_what_was_written() {
         minutes: BEGIN.plus(1)..=BEGIN.plus(2),
         source: Some(name(1)),
         target: Some(name(7)),
-        notes: false,
+        events: false,
         nodes: false,
     };
     let found = records(&bytes, &wanted);
@@ -147,9 +148,9 @@ fn a_segment_that_ends_at_any_byte_loses_only_its_last_records() {
 
 #[test]
 fn an_event_that_is_too_long_costs_no_other_record() {
-    let note = |len: usize| Record::Note(Note { at: at(0, 0), text: "x".repeat(len) });
-    let bytes = packed(&[note(1 << 20), note(3)], usize::MAX);
-    assert_eq!(records(&bytes, &all()), [note(3)]);
+    let stored = |len: usize| Record::Event(StoredEvent { at: at(0, 0), text: "x".repeat(len) });
+    let bytes = packed(&[stored(1 << 20), stored(3)], usize::MAX);
+    assert_eq!(records(&bytes, &all()), [stored(3)]);
 }
 
 #[test]
@@ -343,7 +344,8 @@ fn lists_of_members_take_no_memory_if_there_is_no_disk() {
 
 #[test]
 fn an_answer_that_is_too_long_has_the_latest_marks() {
-    let mark = |minute| Record::Note(Note { at: at(minute, 0), text: format!("deploy {minute}") });
+    let mark =
+        |minute| Record::Event(StoredEvent { at: at(minute, 0), text: format!("deploy {minute}") });
     let marks: Vec<_> = (0..100).map(mark).collect();
     let answer = packed_latest(marks, 200);
     assert!(answer.len() <= 200);
@@ -391,7 +393,7 @@ fn records_of_a_clock_that_ran_ahead_do_not_mix_with_later_ones() {
     let mut store = Store::new(1 << 20);
     // For twenty minutes the clock was 100 minutes ahead.
     let is_right = |minute: &u32| !(10..30).contains(minute);
-    let mark = |minute| Record::Note(Note { at: at(minute, 0), text: "ahead".to_owned() });
+    let mark = |minute| Record::Event(StoredEvent { at: at(minute, 0), text: "ahead".to_owned() });
     for minute in 110..130 {
         store.write(at(minute, 59), &[mark(minute)]);
     }
@@ -405,7 +407,7 @@ fn records_of_a_clock_that_ran_ahead_do_not_mix_with_later_ones() {
 #[test]
 fn a_record_that_arrives_late_is_found_at_its_time() {
     let mut store = Store::new(1 << 20);
-    let mark = |minute| Record::Note(Note { at: at(minute, 0), text: "mark".to_owned() });
+    let mark = |minute| Record::Event(StoredEvent { at: at(minute, 0), text: "mark".to_owned() });
     let row = minutes(301, 1, 5, 12).pop().unwrap();
     store.write(at(300, 59), &[row.as_slice(), &[mark(130), mark(20), mark(299)]].concat());
     for minute in [20, 130, 299] {
@@ -500,7 +502,7 @@ fn first_version() -> Vec<Record> {
     records.extend((0..5).map(row));
     records.extend([change(13, Some(Failure::Timeout)), change(47, None)]);
     let text = r#"{"kind":"mark","text":"déploiement 118"}"#.to_owned();
-    records.push(Record::Note(Note { at: at(2, 1), text }));
+    records.push(Record::Event(StoredEvent { at: at(2, 1), text }));
     records
 }
 

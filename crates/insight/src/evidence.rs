@@ -10,7 +10,7 @@ pub(crate) mod unsteady;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use canary_core::{Failure, Note, Time};
+use canary_core::{Failure, FailureDetail, Time};
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::loss_chances::Chances;
@@ -108,13 +108,13 @@ pub(crate) struct Bad {
     /// The kind of the failure.
     pub(crate) kind: Option<Failure>,
     /// More details of the failure.
-    pub(crate) note: Option<Note>,
+    pub(crate) detail: Option<FailureDetail>,
 }
 
 impl Bad {
     /// A pair that works, but loses packets or is slow.
     fn of_quality(target: Index, weight: f64) -> Self {
-        Self { target, weight, streak: 1, first: None, kind: None, note: None }
+        Self { target, weight, streak: 1, first: None, kind: None, detail: None }
     }
 }
 
@@ -304,8 +304,8 @@ impl<'a> Evidence<'a> {
                     let weight =
                         f64::from(streak.min(STREAK_MAX)) * (FAILS_UNDER_CAUSE / by_chance).ln();
                     let (first, kind) = (Some(failing.first), Some(failing.kind));
-                    let (target, note) = (failing.target as usize, failing.note);
-                    let bad = Bad { target, weight, streak, first, kind, note };
+                    let (target, detail) = (failing.target as usize, failing.detail);
+                    let bad = Bad { target, weight, streak, first, kind, detail };
                     let lasts = !is_outdated(source, failing) && !failing.is_intermittent();
                     (is_target(bad.target) && lasts).then_some(bad)
                 };
@@ -320,7 +320,7 @@ impl<'a> Evidence<'a> {
                         streak: 1,
                         first: Some(pair.first),
                         kind: Some(pair.kind),
-                        note: None,
+                        detail: None,
                     };
                     (is_target(bad.target) && bad.weight > 0.0).then_some(bad)
                 };
@@ -332,14 +332,14 @@ impl<'a> Evidence<'a> {
                     let streak = failing.streak(node.holds_at, self.matrix.interval_of(target));
                     let weight = f64::from(streak.min(STREAK_MAX))
                         * (FAILS_UNDER_CAUSE / FAILS_BY_CHANCE).ln();
-                    let (first, note) = (Some(failing.first), failing.note);
+                    let (first, detail) = (Some(failing.first), failing.detail);
                     is_target(target).then_some(Bad {
                         target,
                         weight,
                         streak,
                         first,
                         kind: None,
-                        note,
+                        detail,
                     })
                 };
                 node.row_data.large_lost.iter().filter_map(bad).collect()
@@ -499,7 +499,7 @@ impl<'a> Evidence<'a> {
                 ((1.0 - FAILS_BY_CHANCE) / (1.0 - FAILS_UNDER_CAUSE)).ln()
             }
             // The latest frame sums up several attempts, and only those since `began` count. The
-            // pair's suspicion already includes earlier frames.
+            // pair's cumulative sum already includes earlier frames.
             Layer::Lossy => {
                 let lasting = began.map(|began| self.good_since[source].0.since(began));
                 let attempts =

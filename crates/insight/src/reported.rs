@@ -129,7 +129,7 @@ fn names(snapshot: &Snapshot) -> Option<Finding> {
     unresolved.sort_unstable();
     let since = unresolved.iter().map(|(_, since)| *since).min()?;
     let nodes: Vec<_> = unresolved.into_iter().map(|(name, _)| name).collect();
-    let (place, advice) = match nodes.len() {
+    let (location, advice) = match nodes.len() {
         1 => (nodes[0].to_string(), "look at its resolver"),
         all if all == rows.len() => (format!("any of the {all} nodes"), "look at the name server"),
         some => (
@@ -138,7 +138,7 @@ fn names(snapshot: &Snapshot) -> Option<Finding> {
         ),
     };
     let sentence = Sentence::new(
-        format!("host names have not been resolved on {place}"),
+        format!("host names have not been resolved on {location}"),
         format!("{advice}; the bots use the addresses that they resolved last"),
     );
     let culprit = match &nodes[..] {

@@ -138,7 +138,7 @@ impl Search<'_> {
             Cause::Node(node) if self.is_reached_by_all(node) => Some(node),
             _ => None,
         };
-        if source.is_some_and(|source| self.fails_to_reach_the_dead(source)) {
+        if source.is_some_and(|source| self.failed_targets_are_mostly_dead(source)) {
             score.value = f64::NEG_INFINITY;
         }
         ScoredCause { cause, score, margin: score.value }
@@ -151,7 +151,7 @@ impl Search<'_> {
 
     /// Whether a node reaches some others, and most nodes that it does not reach are dead. If most
     /// nodes die, blaming the few survivors would otherwise be the simplest explanation.
-    fn fails_to_reach_the_dead(&self, source: Index) -> bool {
+    fn failed_targets_are_mostly_dead(&self, source: Index) -> bool {
         let is_dead = |target: Index| {
             self.evidence.matrix.node(target).is_some_and(|node| !node.status.is_present())
         };

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    CheckKind, CheckResult, CheckState, CheckedBy, ExternalCheck, Failure, Labels, NodeName,
-    Record, Snapshot, Time,
+    CheckKind, CheckResult, CheckState, CheckedBy, Failure, Labels, NodeName, Record, ServiceCheck,
+    Snapshot, Time,
 };
 
 use crate::evidence::Layer;
@@ -20,7 +20,7 @@ use crate::limits::{
 use crate::text::{Sentence, clock, count, list};
 
 /// All checks, with their results.
-type Checks = BTreeMap<ExternalCheck, CheckedBy>;
+type Checks = BTreeMap<ServiceCheck, CheckedBy>;
 
 /// When the network of each host was broken last.
 ///
@@ -36,7 +36,12 @@ impl Repairs {
 
     /// Whether a service failed for a host in an attempt that began after the latest repair of that
     /// host, or of a service that it needs.
-    fn have_not_helped(&self, failing: &Failing<'_>, checks: &Checks, snapshot: &Snapshot) -> bool {
+    fn fails_after_repair(
+        &self,
+        failing: &Failing<'_>,
+        checks: &Checks,
+        snapshot: &Snapshot,
+    ) -> bool {
         let needed: Vec<_> = checks.iter().filter(|(check, _)| failing.needs(check)).collect();
         let is_later = |host: &&NodeName| {
             // Until this host has measured a needed service again, others show when it came back.
@@ -59,8 +64,8 @@ impl Repairs {
 }
 
 fn result_of<'a>(host: &NodeName, by: &'a CheckedBy) -> Option<&'a CheckResult> {
-    let place = by.results.binary_search_by(|(record, _)| record.name.cmp(host)).ok()?;
-    by.results.get(place).map(|(_, result)| result)
+    let index = by.results.binary_search_by(|(record, _)| record.name.cmp(host)).ok()?;
+    by.results.get(index).map(|(_, result)| result)
 }
 
 /// Finds the problems of services.
@@ -112,7 +117,7 @@ fn add_failing(
     }
     for (key, all) in causes {
         let mut finding = finding(key, &all, checks, snapshot);
-        finding.is_due &= all.iter().any(|one| repairs.have_not_helped(one, checks, snapshot));
+        finding.is_due &= all.iter().any(|one| repairs.fails_after_repair(one, checks, snapshot));
         findings.push(finding);
     }
 }
@@ -165,7 +170,7 @@ fn follows(finding: &Finding, without_names: &BTreeSet<&NodeName>, snapshot: &Sn
 
 /// Where the fault is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Place {
+enum Scope {
     /// At the service: it works for no host.
     Service,
     /// On one host.
@@ -179,14 +184,14 @@ enum Place {
 /// A service that fails for some hosts.
 #[derive(Debug)]
 struct Failing<'a> {
-    check: &'a ExternalCheck,
+    check: &'a ServiceCheck,
     /// The hosts for which it fails, sorted by name.
     hosts: Vec<&'a NodeName>,
     /// How many hosts have measured it since it began to fail.
     measured: usize,
     /// How many have not.
     missing: usize,
-    place: Place,
+    scope: Scope,
     since: Time,
     /// The most frequent failure.
     failure: Failure,
@@ -194,7 +199,7 @@ struct Failing<'a> {
 }
 
 impl<'a> Failing<'a> {
-    fn of(check: &'a ExternalCheck, by: &'a CheckedBy) -> Option<Self> {
+    fn of(check: &'a ServiceCheck, by: &'a CheckedBy) -> Option<Self> {
         let fails = |result: &CheckResult| result.state.is_failed();
         let failed = || by.results.iter().filter(|(_, result)| fails(result));
         let since = failed().map(|(_, result)| result.since).min()?;
@@ -219,11 +224,11 @@ impl<'a> Failing<'a> {
         }
         let (failure, _) = kinds.into_iter().max_by_key(|(_, times)| *times)?;
         let labels: Vec<_> = failed.iter().map(|(by, _)| &by.labels).collect();
-        let place = match (&failed[..], &works[..]) {
-            ([_, _, ..], []) => Place::Service,
-            ([_], _) => Place::Host,
+        let scope = match (&failed[..], &works[..]) {
+            ([_, _, ..], []) => Scope::Service,
+            ([_], _) => Scope::Host,
             _ => common(&labels, &works.iter().map(|by| &by.labels).collect::<Vec<_>>())
-                .map_or(Place::Way, Place::Label),
+                .map_or(Scope::Way, Scope::Label),
         };
         let measured = failed.len() + works.len();
         Some(Self {
@@ -231,7 +236,7 @@ impl<'a> Failing<'a> {
             hosts: failed.iter().map(|(by, _)| &by.name).collect(),
             measured,
             missing: by.results.len() + by.others.len() - measured,
-            place,
+            scope,
             since,
             failure,
             status: failed.iter().find_map(|(_, result)| result.status),
@@ -252,7 +257,7 @@ impl<'a> Failing<'a> {
     }
 
     /// Whether a fault of another service can be the cause.
-    fn needs(&self, other: &ExternalCheck) -> bool {
+    fn needs(&self, other: &ServiceCheck) -> bool {
         match other.kind() {
             // If the service refuses or answers, there is a way to it.
             CheckKind::Gateway => {
@@ -300,13 +305,13 @@ impl<'a> Failing<'a> {
 
     /// Checks with the same key have one cause.
     fn key(&self) -> String {
-        match (&self.place, self.kind()) {
-            (Place::Host, _) => format!("checks {}", self.hosts[0]),
-            (Place::Label(label), _) => format!("checks {label}"),
+        match (&self.scope, self.kind()) {
+            (Scope::Host, _) => format!("checks {}", self.hosts[0]),
+            (Scope::Label(label), _) => format!("checks {label}"),
             // If one fails after the other, it is one incident.
-            (Place::Service, CheckKind::NameServer) => "checks name-server".to_owned(),
-            (Place::Way, CheckKind::NameServer) => "checks way to name-server".to_owned(),
-            (Place::Service | Place::Way, _) => format!("checks {}", self.check),
+            (Scope::Service, CheckKind::NameServer) => "checks name-server".to_owned(),
+            (Scope::Way, CheckKind::NameServer) => "checks way to name-server".to_owned(),
+            (Scope::Service | Scope::Way, _) => format!("checks {}", self.check),
         }
     }
 
@@ -427,19 +432,19 @@ fn finding(key: String, all: &[&Failing<'_>], checks: &Checks, snapshot: &Snapsh
         }
         _ => (count(all.len(), "check"), "have"),
     };
-    let (hosts_text, advice) = match &first.place {
-        Place::Service => {
+    let (hosts_text, advice) = match &first.scope {
+        Scope::Service => {
             (format!("all {}", count(hosts.len(), "host")), first.advice().to_owned())
         }
-        Place::Host if first.measured == 1 => {
+        Scope::Host if first.measured == 1 => {
             (format!("{}, the only host that measures it,", hosts[0]), first.advice().to_owned())
         }
-        Place::Host => (format!("{} only", hosts[0]), format!("look at {}", hosts[0])),
-        Place::Label(label) => (
+        Scope::Host => (format!("{} only", hosts[0]), format!("look at {}", hosts[0])),
+        Scope::Label(label) => (
             format!("{} of {label} only", count(hosts.len(), "host")),
             "look at the way from there".to_owned(),
         ),
-        Place::Way => (
+        Scope::Way => (
             match all {
                 [one] => format!("{} of {} hosts ({})", hosts.len(), one.measured, list(&hosts)),
                 _ => format!("{} ({})", count(hosts.len(), "host"), list(&hosts)),
@@ -450,9 +455,9 @@ fn finding(key: String, all: &[&Failing<'_>], checks: &Checks, snapshot: &Snapsh
     let is_open = all.len() == 1 && first.kind() == CheckKind::Closed;
     let happened = if is_open { "been open" } else { "failed" };
     let sentence = Sentence::new(format!("{subject} {have} {happened} for {hosts_text}"), advice);
-    let culprit = match &first.place {
-        Place::Host if first.measured > 1 => Culprit::Node(hosts[0].clone()),
-        Place::Label(label) => Culprit::Nodes(Group {
+    let culprit = match &first.scope {
+        Scope::Host if first.measured > 1 => Culprit::Node(hosts[0].clone()),
+        Scope::Label(label) => Culprit::Nodes(Group {
             label: Some(label.clone()),
             is_rest: false,
             nodes: hosts.clone(),
@@ -492,7 +497,7 @@ fn finding(key: String, all: &[&Failing<'_>], checks: &Checks, snapshot: &Snapsh
 }
 
 /// The certificate of a service that expires soon.
-fn expiring(check: &ExternalCheck, by: &CheckedBy, snapshot: &Snapshot) -> Option<Finding> {
+fn expiring(check: &ServiceCheck, by: &CheckedBy, snapshot: &Snapshot) -> Option<Finding> {
     let at = by.results.iter().filter_map(|(_, result)| result.expires).min()?;
     let now = snapshot.now.wall;
     let left = Duration::from_millis(at.unix_millis().saturating_sub(now.unix_millis()));

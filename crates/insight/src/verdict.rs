@@ -127,10 +127,10 @@ impl Counted {
             let coverage = &mut counted.coverage;
             coverage.ok += row.ok;
             coverage.failed += row.failed;
-            for (place, count) in row.unmeasured.into_iter().enumerate() {
-                coverage.unmeasured[place] += count;
+            for (position, count) in row.unmeasured.into_iter().enumerate() {
+                coverage.unmeasured[position] += count;
                 if count > 0 {
-                    counted.sources[place].push(node.name().clone());
+                    counted.sources[position].push(node.name().clone());
                 }
             }
             if !node.is_heard {

@@ -7,7 +7,7 @@ mod support;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{CheckResult, CheckState, ExternalCheck, Failure, HostChecks, JoinFailure, Wall};
+use canary_core::{CheckResult, CheckState, Failure, HostChecks, JoinFailure, ServiceCheck, Wall};
 use canary_insight::{Culprit, Incident, Insight, Kind, Report, Severity, Subkind};
 use support::{Lab, name};
 
@@ -19,7 +19,7 @@ struct Outside {
     lab: Lab,
     insight: Insight,
     /// The latest result of each check on each host.
-    latest: BTreeMap<(usize, ExternalCheck), CheckResult>,
+    latest: BTreeMap<(usize, ServiceCheck), CheckResult>,
     /// Checks that begin with this text are measured every ten seconds. The hosts take turns.
     seldom: Option<&'static str>,
 }
@@ -43,7 +43,7 @@ impl Outside {
             let now = self.lab.now();
             for host in 0..self.lab.nodes {
                 let result = |text: &&str| {
-                    let check: ExternalCheck = text.parse().unwrap();
+                    let check: ServiceCheck = text.parse().unwrap();
                     let before = self.latest.get(&(host, check.clone()));
                     let is_seldom = self.seldom.is_some_and(|seldom| text.starts_with(seldom));
                     let is_turn = (self.lab.seconds + host as u64).is_multiple_of(10);
@@ -277,7 +277,7 @@ fn a_fault_is_stated_only_after_the_other_hosts_have_measured_the_service() {
 #[test]
 fn a_certificate_that_expires_soon_is_reported() {
     let mut outside = Outside::new(3, 0);
-    let check: ExternalCheck = "https://pay.example/".parse().unwrap();
+    let check: ServiceCheck = "https://pay.example/".parse().unwrap();
     let expires = |lab: &Lab, days: u64| {
         Some(Wall::from_unix_millis(lab.now().wall.unix_millis() + days * 24 * 3_600_000))
     };

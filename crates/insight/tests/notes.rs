@@ -6,7 +6,7 @@ mod support;
 
 use std::ops::Range;
 
-use canary_core::{Failure, Note};
+use canary_core::{Failure, FailureDetail};
 use canary_insight::{Change, Insight, Kind, Subkind};
 use support::{Lab, watch};
 
@@ -15,7 +15,7 @@ fn lose_large(lab: &mut Lab, from: Range<usize>, to: Range<usize>) {
     for (source, target) in from.flat_map(|one| to.clone().map(move |other| (one, other))) {
         if source != target {
             lab.failing.insert((source, target, Failure::Timeout));
-            lab.notes.insert((source, target), Note::LargeLost(Some(1400)));
+            lab.notes.insert((source, target), FailureDetail::LargeLost(Some(1400)));
         }
     }
 }
@@ -88,13 +88,13 @@ fn a_host_or_proxy_that_answers_for_a_hanging_bot_is_named() {
         ),
         (
             Failure::Timeout,
-            Some(Note::Accepted),
+            Some(FailureDetail::Accepted),
             Kind::NodeUnreachable,
             "the host accepts connections, its bot hangs",
         ),
         (
             Failure::Protocol,
-            Some(Note::Gateway),
+            Some(FailureDetail::Gateway),
             Kind::BotDown,
             "the proxy in front of it answers, the bot behind it is down",
         ),
@@ -140,7 +140,7 @@ fn a_path_that_accepts_connections_is_not_blamed_before_large_packets_are_tried(
     lab.measured_every = 3;
     watch(&mut lab, &mut insight, 5);
     lab.failing.insert((1, 4, Failure::Timeout));
-    lab.notes.insert((1, 4), Note::Accepted);
+    lab.notes.insert((1, 4), FailureDetail::Accepted);
     watch(&mut lab, &mut insight, 15);
     lose_large(&mut lab, 1..2, 4..5);
     let report = watch(&mut lab, &mut insight, 30);

@@ -40,7 +40,7 @@ use tracing::{debug, error, warn};
 
 use crate::Boxed;
 use crate::alarm::aligned;
-use crate::arrival::note_arrivals;
+use crate::arrival::timestamp_arrivals;
 use crate::http_stream::HttpStream;
 use crate::listener::Listener;
 use crate::live::Live;
@@ -210,7 +210,7 @@ where
 /// descriptors, so an immediate retry would fail as well.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How often connections are checked within their idle time. So they may stay open a tenth longer.
-const IDLE_CHECKS: u32 = 10;
+const IDLE_POLLS: u32 = 10;
 /// Most bytes of one unread response that HTTP/2 holds.
 const SEND_BUFFER_BYTES: usize = 32 * 1024;
 /// The response to a client that uses plain HTTP on an API port with TLS.
@@ -235,7 +235,7 @@ pub fn serve(
     service: Service,
 ) -> Boxed<()> {
     if shortcut.is_some() {
-        note_arrivals(&listener);
+        timestamp_arrivals(&listener);
         if port_tls.config().is_none() {
             acknowledge_with_answers(&listener);
         }
@@ -262,7 +262,7 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
     };
     let Port { limits, stats, .. } = &*port;
     let quota = |most, of_address| Quota::new(most, of_address, Arc::clone(&limits.proxies));
-    let places = quota(limits.connections, limits.connections_per_address);
+    let permits = quota(limits.connections, limits.connections_per_address);
     let handshaking = quota(usize::MAX, limits.handshakes_per_address);
     let failing = LogThrottle::default();
     let mut connections = JoinSet::new();
@@ -293,8 +293,8 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
                 continue;
             }
         };
-        let place = match places.take(peer.ip()) {
-            Ok(place) => place,
+        let permit = match permits.take(peer.ip()) {
+            Ok(permit) => permit,
             Err(Full::All) => {
                 stats.full.fetch_add(1, Ordering::Relaxed);
                 continue;
@@ -321,7 +321,7 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
         let Some(config) = tls else {
             let stream = Either::Left(WriteTimeout::new(stream, port.limits.write_timeout));
             connections.spawn(async move {
-                let _place = place;
+                let _permit = permit;
                 port.serve_connection(stream, peer, None, seen).await;
             });
             continue;
@@ -332,7 +332,7 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
         };
         let stream = WriteTimeout::new(stream, port.limits.write_timeout);
         connections.spawn(async move {
-            let _place = place;
+            let _permit = permit;
             let shaken = port.shake(config, stream, peer).await;
             drop(of_address);
             let Some(stream) = shaken else { return };
@@ -443,7 +443,7 @@ impl Port {
             Ok(Err(error)) => {
                 self.stats.handshakes_failed.fetch_add(1, Ordering::Relaxed);
                 if let Some(why) = why_refused(&error) {
-                    self.stats.refused.note(peer.ip(), why);
+                    self.stats.refused.record(peer.ip(), why);
                 }
                 self.log_refusal(&error, peer);
                 None
@@ -548,7 +548,7 @@ impl Port {
                     let until = crate::lock(&active).map(|latest| latest + self.limits.idle_time);
                     if let Some(until) = until.filter(|until| *until > Instant::now()) {
                         // One wake-up checks many connections.
-                        silence.as_mut().reset(aligned(until, self.limits.idle_time / IDLE_CHECKS));
+                        silence.as_mut().reset(aligned(until, self.limits.idle_time / IDLE_POLLS));
                         continue;
                     }
                     self.stats.idle.fetch_add(1, Ordering::Relaxed);

@@ -13,14 +13,14 @@ use tokio::net::TcpStream;
 /// to all connections that it accepts from now on. If the system does not support this, reads
 /// return no time.
 #[cfg(target_os = "linux")]
-pub fn note_arrivals(socket: &impl AsFd) {
+pub fn timestamp_arrivals(socket: &impl AsFd) {
     let _ =
         nix::sys::socket::setsockopt(socket, nix::sys::socket::sockopt::ReceiveTimestampns, &true);
 }
 
 /// Does nothing: the system does not support this.
 #[cfg(not(target_os = "linux"))]
-pub fn note_arrivals<S>(_socket: &S) {}
+pub fn timestamp_arrivals<S>(_socket: &S) {}
 
 /// When the latest bytes that were read had arrived, by the wall clock. `None` if this is unknown.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,17 +49,17 @@ pub(crate) fn read(stream: &impl AsFd, buffer: &mut [u8]) -> io::Result<(usize, 
 
     /// Room for one timestamp with its header, aligned for the kernel's structures.
     #[repr(align(8))]
-    struct Note([u8; 64]);
-    let (mut parts, mut note) = ([IoSliceMut::new(buffer)], Note([0; 64]));
+    struct ControlBuffer([u8; 64]);
+    let (mut parts, mut control) = ([IoSliceMut::new(buffer)], ControlBuffer([0; 64]));
     let received = recvmsg::<()>(
         stream.as_fd().as_raw_fd(),
         &mut parts,
-        Some(&mut note.0),
+        Some(&mut control.0),
         MsgFlags::empty(),
     )?;
     // Without a timestamp, the data is still valid.
-    let arrived = received.cmsgs().ok().and_then(|mut notes| {
-        notes.find_map(|note| match note {
+    let arrived = received.cmsgs().ok().and_then(|mut messages| {
+        messages.find_map(|control| match control {
             ControlMessageOwned::ScmTimestampns(at) => UNIX_EPOCH.checked_add(at.into()),
             _ => None,
         })

@@ -68,14 +68,14 @@ impl<S: AsyncWrite + Unpin> HttpStream<S> {
     fn poll_room(&mut self, cx: &mut Context<'_>, bytes: usize) -> Poll<io::Result<bool>> {
         if self.held.len() + bytes > self.most {
             let sent = ready!(self.poll_send(cx));
-            self.noted(sent)?;
+            self.recorded(sent)?;
         }
         Poll::Ready(Ok(bytes <= self.most))
     }
 
     /// Remembers the first error. This matters for an alert of TLS 1.3: it arrives with the first
     /// answer, when HTTP/2 already reads the connection.
-    fn noted<T>(&self, result: io::Result<T>) -> io::Result<T> {
+    fn recorded<T>(&self, result: io::Result<T>) -> io::Result<T> {
         if let Err(error) = &result {
             self.first_error.get_or_init(|| copied(error));
         }
@@ -110,7 +110,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for HttpStream<S> {
         }
         let before = buf.filled().len();
         let read = ready!(Pin::new(&mut self.stream).poll_read(cx, buf));
-        let read = self.noted(read);
+        let read = self.recorded(read);
         if read.is_err() || buf.filled().len() == before {
             // The connection may be dropped after its end without another flush, so send the held
             // data now.
@@ -130,7 +130,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for HttpStream<S> {
     ) -> Poll<io::Result<usize>> {
         if !ready!(self.poll_room(cx, buf.len()))? {
             let sent = Pin::new(&mut self.stream).poll_write(cx, buf);
-            return sent.map(|sent| self.noted(sent));
+            return sent.map(|sent| self.recorded(sent));
         }
         self.held.extend_from_slice(buf);
         Poll::Ready(Ok(buf.len()))
@@ -144,7 +144,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for HttpStream<S> {
         let bytes = bufs.iter().map(|buf| buf.len()).sum();
         if !ready!(self.poll_room(cx, bytes))? {
             let sent = Pin::new(&mut self.stream).poll_write_vectored(cx, bufs);
-            return sent.map(|sent| self.noted(sent));
+            return sent.map(|sent| self.recorded(sent));
         }
         bufs.iter().for_each(|buf| self.held.extend_from_slice(buf));
         Poll::Ready(Ok(bytes))
@@ -168,18 +168,18 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for HttpStream<S> {
                 }
             }
             let sent = ready!(self.poll_send(cx));
-            self.noted(sent)?;
+            self.recorded(sent)?;
         }
         self.others = None;
         let flushed = Pin::new(&mut self.stream).poll_flush(cx);
-        flushed.map(|flushed| self.noted(flushed))
+        flushed.map(|flushed| self.recorded(flushed))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let sent = ready!(self.poll_send(cx));
-        self.noted(sent)?;
+        self.recorded(sent)?;
         let shut = Pin::new(&mut self.stream).poll_shutdown(cx);
-        shut.map(|shut| self.noted(shut))
+        shut.map(|shut| self.recorded(shut))
     }
 }
 
@@ -304,7 +304,7 @@ mod tests {
         let stream = HttpStream::new(tokio::io::sink(), 0);
         let first = stream.first_error();
         for error in [alert, io::ErrorKind::ConnectionReset.into()] {
-            let _ = stream.noted::<()>(Err(error));
+            let _ = stream.recorded::<()>(Err(error));
         }
         assert!(first.get().unwrap().get_ref().unwrap().is::<rustls::Error>());
     }

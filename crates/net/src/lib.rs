@@ -21,6 +21,7 @@ pub mod files;
 mod http_stream;
 mod listener;
 mod live;
+mod lock;
 mod log_throttle;
 pub mod origin;
 mod quota;
@@ -38,16 +39,17 @@ pub use calls::refused_call;
 pub use failures::Failures;
 pub use http_stream::{COALESCED_BYTES_MAX, FirstError, HttpStream};
 pub use live::Live;
+pub use lock::lock;
 pub use log_throttle::LogThrottle;
-pub use quota::{Full, Held, MeterError, Metered, Quota, QuotaGuard, Refusal, Refused};
+pub use quota::{Full, Held, MeterError, Metered, Quota, QuotaPermit, Refusal, Refused};
 pub use rates::Rates;
 pub use refused_clients::{RefusedClient, RefusedClients};
 pub use shortcut::{SHORTCUT_BYTES_MAX, Shortcut};
 pub use token::{Token, TokenError, Tokens};
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use ipnet::IpNet;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -83,12 +85,6 @@ pub struct Guard {
     pub failures: Arc<Failures>,
     /// Results of reloading changed files.
     pub reloads: Arc<Reloads>,
-}
-
-/// Locks a mutex, even after a panic of another holder. Every change under such a lock is one step,
-/// so a panic cannot leave it incomplete.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Formats an error with the whole chain of its causes.

@@ -28,10 +28,10 @@ struct Sums {
     by_client: HashMap<Client, usize>,
 }
 
-/// An amount that is held together, such as the bytes of one message. Dropping the guard releases
+/// An amount that is held together, such as the bytes of one message. Dropping the permit releases
 /// it.
 #[derive(Debug)]
-pub struct QuotaGuard {
+pub struct QuotaPermit {
     quota: Arc<Quota>,
     client: Client,
     is_proxy: bool,
@@ -53,21 +53,21 @@ impl Quota {
         Arc::new(Self { all, per_address, proxies, held: Mutex::default() })
     }
 
-    /// Returns a guard for `address` that holds nothing yet.
-    pub fn open(self: &Arc<Self>, address: IpAddr) -> QuotaGuard {
+    /// Returns a permit for `address` that holds nothing yet.
+    pub fn open(self: &Arc<Self>, address: IpAddr) -> QuotaPermit {
         let is_proxy = self.proxies.iter().any(|proxy| proxy.contains(&address.to_canonical()));
-        QuotaGuard { quota: Arc::clone(self), client: Client::of(address), is_proxy, amount: 0 }
+        QuotaPermit { quota: Arc::clone(self), client: Client::of(address), is_proxy, amount: 0 }
     }
 
-    /// Returns a guard for `address` that holds one.
-    pub fn take(self: &Arc<Self>, address: IpAddr) -> Result<QuotaGuard, Full> {
-        let mut guard = self.open(address);
-        guard.add(1)?;
-        Ok(guard)
+    /// Returns a permit for `address` that holds one.
+    pub fn take(self: &Arc<Self>, address: IpAddr) -> Result<QuotaPermit, Full> {
+        let mut permit = self.open(address);
+        permit.add(1)?;
+        Ok(permit)
     }
 }
 
-impl QuotaGuard {
+impl QuotaPermit {
     /// Adds an amount. If there is no room, returns the limit that is reached.
     pub fn add(&mut self, amount: usize) -> Result<(), Full> {
         let quota = &self.quota;
@@ -86,7 +86,7 @@ impl QuotaGuard {
     }
 }
 
-impl Drop for QuotaGuard {
+impl Drop for QuotaPermit {
     fn drop(&mut self) {
         let mut held = crate::lock(&self.quota.held);
         held.all -= self.amount;
@@ -139,21 +139,21 @@ impl Refused {
 pub struct Metered<B> {
     body: B,
     most: usize,
-    guard: Option<Arc<Mutex<QuotaGuard>>>,
+    permit: Option<Arc<Mutex<QuotaPermit>>>,
     refused: Refused,
     come: usize,
 }
 
 impl<B> Metered<B> {
     /// Counts the bytes of `body`, of which there may be at most `most`. They are held until
-    /// `guard` is dropped.
+    /// `permit` is dropped.
     pub fn new(
         body: B,
         most: usize,
-        guard: Option<Arc<Mutex<QuotaGuard>>>,
+        permit: Option<Arc<Mutex<QuotaPermit>>>,
         refused: Refused,
     ) -> Self {
-        Self { body, most, guard, refused, come: 0 }
+        Self { body, most, permit, refused, come: 0 }
     }
 }
 
@@ -180,8 +180,8 @@ where
             let _ = self.refused.0.set(Refusal::Long);
             return Poll::Ready(Some(Err(MeterError::Long(self.most))));
         }
-        let guard = self.guard.as_ref().map(|guard| crate::lock(guard));
-        let counted = guard.map_or(Ok(()), |mut guard| guard.add(bytes));
+        let permit = self.permit.as_ref().map(|permit| crate::lock(permit));
+        let counted = permit.map_or(Ok(()), |mut permit| permit.add(bytes));
         Poll::Ready(Some(match counted {
             Ok(()) => Ok(frame),
             Err(_) => {
@@ -200,17 +200,17 @@ where
     }
 }
 
-/// The body of a response. Its guard is held until the body is dropped.
+/// The body of a response. Its permit is held until the body is dropped.
 #[derive(Debug)]
 pub struct Held<B> {
     body: B,
-    _guard: Option<QuotaGuard>,
+    _permit: Option<QuotaPermit>,
 }
 
 impl<B> Held<B> {
-    /// Holds `guard` until `body` is dropped.
-    pub fn new(body: B, guard: Option<QuotaGuard>) -> Self {
-        Self { body, _guard: guard }
+    /// Holds `permit` until `body` is dropped.
+    pub fn new(body: B, permit: Option<QuotaPermit>) -> Self {
+        Self { body, _permit: permit }
     }
 }
 

@@ -89,11 +89,11 @@ pub struct RefusedClients {
 
 impl RefusedClients {
     /// Records that a client was refused.
-    pub fn note(&self, address: IpAddr, why: RefusedFor) {
-        self.note_at(address, why, clock::now().time);
+    pub fn record(&self, address: IpAddr, why: RefusedFor) {
+        self.record_at(address, why, clock::now().time);
     }
 
-    fn note_at(&self, address: IpAddr, why: RefusedFor, now: Time) {
+    fn record_at(&self, address: IpAddr, why: RefusedFor, now: Time) {
         let new = RefusedClient::new(address, why, now);
         let mut held = crate::lock(&self.held);
         if held.len() >= CLIENTS_MAX && !held.contains_key(&new.client) {
@@ -150,7 +150,7 @@ mod tests {
         let (clients, begun) = (RefusedClients::default(), Time::ZERO);
         let second = |second| begun + Duration::from_secs(second);
         let note = |address: &str, at| {
-            clients.note_at(address.parse().unwrap(), RefusedFor::TokenWrong, second(at));
+            clients.record_at(address.parse().unwrap(), RefusedFor::TokenWrong, second(at));
         };
         // A browser, a scan, and a host that is admitted after some seconds.
         note("192.0.2.1", 0);
@@ -172,7 +172,7 @@ mod tests {
         let (clients, begun) = (RefusedClients::default(), Time::ZERO);
         let address = "192.0.2.1".parse().unwrap();
         for at in 0..12 {
-            clients.note_at(address, RefusedFor::Plain, begun + Duration::from_secs(at));
+            clients.record_at(address, RefusedFor::Plain, begun + Duration::from_secs(at));
         }
         assert_eq!(lasting(&clients, begun + Duration::from_secs(12)).len(), 1);
         clients.forget(address);
@@ -185,12 +185,12 @@ mod tests {
         let host = "192.0.2.1".parse().unwrap();
         for at in 0..5_u64 {
             let now = begun + Duration::from_secs(at * 3);
-            clients.note_at(host, RefusedFor::TokenMissing, now);
+            clients.record_at(host, RefusedFor::TokenMissing, now);
             // The first refusals come before the scan.
             if at >= 2 {
                 for stranger in 0..1000_u32 {
                     let address = IpAddr::from((0x0a00_0000 + stranger).to_be_bytes());
-                    clients.note_at(address, RefusedFor::Plain, now);
+                    clients.record_at(address, RefusedFor::Plain, now);
                 }
             }
         }

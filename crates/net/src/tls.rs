@@ -537,12 +537,12 @@ impl Own {
         let now = UnixTime::now();
         clients
             .verify_client_cert(own, intermediates, now)
-            .map_err(|error| self.judged(&error, "client", materials, trusted))?;
+            .map_err(|error| self.refusal(&error, "client", materials, trusted))?;
         let Some(host) = &materials.host else {
             return Ok(());
         };
         let Ok(name) = ServerName::try_from(host.trim_matches(['[', ']'])) else {
-            return Err(self.judged(
+            return Err(self.refusal(
                 &CertificateError::NotValidForName.into(),
                 "server",
                 materials,
@@ -551,7 +551,7 @@ impl Own {
         };
         servers
             .verify_server_cert(own, intermediates, &name, &[], now)
-            .map_err(|error| self.judged(&error, "server", materials, trusted))?;
+            .map_err(|error| self.refusal(&error, "server", materials, trusted))?;
         Ok(())
     }
 
@@ -574,7 +574,7 @@ impl Own {
         facts.into_iter().find(|facts| facts.valid_at(UnixTime::now()).is_err())
     }
 
-    fn judged(
+    fn refusal(
         &self,
         error: &Error,
         purpose: &'static str,

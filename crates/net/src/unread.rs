@@ -23,7 +23,7 @@ use crate::Alarm;
 const PIECE_BYTES: usize = 16 * 1024;
 /// How often a response is checked before its time limit ends. More checks would wake an idle
 /// process without need.
-const CHECKS_PER_TIMEOUT: u32 = 5;
+const POLLS_PER_TIMEOUT: u32 = 5;
 
 /// The body of a response.
 type AnswerBody = UnsyncBoxBody<Bytes, Box<dyn Error + Send + Sync>>;
@@ -57,7 +57,7 @@ impl Unread {
     /// Ends the connection of a response that made no progress for `timeout`, and counts it. Never
     /// returns.
     pub(crate) async fn watch(&self, timeout: Duration, ended: &AtomicU64) {
-        let (mut alarm, pause) = (Alarm::default(), timeout / CHECKS_PER_TIMEOUT);
+        let (mut alarm, pause) = (Alarm::default(), timeout / POLLS_PER_TIMEOUT);
         let timeout = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         loop {
             alarm.tick(pause).await;
@@ -122,7 +122,7 @@ pub(crate) struct Watched {
 }
 
 impl Watched {
-    fn note(&self, waits: bool) {
+    fn record(&self, waits: bool) {
         if let Some(progress) = &self.progress {
             progress.waits_since.store(if waits { self.port.now() } else { 0 }, Ordering::Relaxed);
         }
@@ -144,7 +144,7 @@ impl Body for Watched {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
         // A poll for the next piece means that the one before was taken.
-        self.note(false);
+        self.record(false);
         let next = if self.rest.is_empty() {
             Pin::new(&mut self.body).poll_frame(cx).map_ok(|frame| match frame.into_data() {
                 Ok(data) => {
@@ -157,7 +157,7 @@ impl Body for Watched {
             Poll::Ready(Some(Ok(self.piece())))
         };
         if matches!(next, Poll::Ready(Some(_))) {
-            self.note(true);
+            self.record(true);
         }
         next
     }

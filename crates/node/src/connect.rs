@@ -34,7 +34,7 @@ impl LatestFlow {
         *canary_net::lock(&self.0)
     }
 
-    fn note(&self, socket: &TcpStream, target: SocketAddr) {
+    fn record(&self, socket: &TcpStream, target: SocketAddr) {
         if let Ok(source) = socket.local_addr() {
             *canary_net::lock(&self.0) = Some(Flow { source_port: source.port(), target });
         }
@@ -117,7 +117,7 @@ async fn connect(
     speak_first(&socket);
     let begun = Instant::now();
     let stream = begin(socket, address).map_err(|error| refine_error(error, address))?;
-    flow.note(&stream, address);
+    flow.record(&stream, address);
     stream.writable().await?;
     if let Some(error) = stream.take_error()? {
         return Err(refine_error(error, address));

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    BurstId, CallError, CallId, CheckReport, Core, ExternalCheck, Output, PortResult, ProbeId,
-    Record, Request, RequestId, Response, Secured, Snapshot, Trace, TraceId,
+    BurstId, CallError, CallId, CheckReport, Core, Output, PortResult, ProbeId, Record, Request,
+    RequestId, Response, Secured, ServiceCheck, Snapshot, Trace, TraceId,
 };
 use canary_net::tls::{Facts, PeerNames};
 use canary_net::{Alarm, Boxed, RefusedClients};
@@ -82,7 +82,7 @@ enum Done {
     Call(CallId, Result<Response, CallError>),
     Trace(TraceId, Result<Trace, String>),
     Burst(BurstId, Vec<PortResult>),
-    Check(ExternalCheck, Option<CheckReport>),
+    Check(ServiceCheck, Option<CheckReport>),
 }
 
 /// The parts that a driver is built from.

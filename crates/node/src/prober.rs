@@ -26,8 +26,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use canary_core::{
-    Failure, Flow, Incarnation, Instance, NodeName, Note, Packets, ProbeReport, Record, Secured,
-    Target, Timing,
+    Failure, FailureDetail, Flow, Incarnation, Instance, NodeName, Packets, ProbeReport, Record,
+    Secured, Target, Timing,
 };
 use canary_net::{Guard, LogThrottle};
 use canary_rpc::ErrorCode;
@@ -54,7 +54,7 @@ const LATE_MAX: Duration = Duration::from_millis(100);
 /// Why a probe has no answer, with a description for people.
 #[derive(Debug)]
 enum ProbeError {
-    Failed(Failure, Option<Note>, String),
+    Failed(Failure, Option<FailureDetail>, String),
     /// This host lacks a resource that the probe needs.
     Discarded(String),
     /// The probe had too little time, which is not the fault of its target.
@@ -125,7 +125,7 @@ impl From<CallError> for ProbeError {
                 ),
             ) => {
                 let detail = format!("{detail}: the proxy answers, the bot behind it is down");
-                Self::Failed(Failure::Protocol, Some(Note::Gateway), detail)
+                Self::Failed(Failure::Protocol, Some(FailureDetail::Gateway), detail)
             }
             _ => Self::failed(Failure::Protocol, detail),
         }
@@ -193,7 +193,7 @@ pub struct Unmeasured {
     /// A description of the failure.
     pub detail: String,
     /// A more precise cause, if it is known.
-    pub note: Option<Note>,
+    pub failure_detail: Option<FailureDetail>,
 }
 
 /// Measures targets, and remembers which ones do not support fast probes. A bot and the commands
@@ -240,15 +240,15 @@ impl Prober {
         if matches!(measured, Err(ProbeError::Late(_))) || measured.is_err() && may_be_dropped {
             measured = self.attempt(target, None, Packets::Usual, &flow).await;
         }
-        let (kind, note, detail) = match measured {
+        let (kind, failure_detail, detail) = match measured {
             Ok(ProbeAnswer { name, timing, secured, .. }) => {
                 return Ok(Once { name, timing, secured });
             }
-            Err(ProbeError::Failed(kind, note, detail)) => (kind, note, detail),
+            Err(ProbeError::Failed(kind, failure_detail, detail)) => (kind, failure_detail, detail),
             Err(ProbeError::Discarded(detail)) => (Failure::Local, None, detail),
             Err(ProbeError::Late(why)) => (Failure::Local, None, why.to_string()),
         };
-        Err(Unmeasured { kind, detail, note })
+        Err(Unmeasured { kind, detail, failure_detail })
     }
 
     /// Finds the largest packet that gets from this host to `target`. Returns `None` if the target
@@ -264,8 +264,8 @@ impl Prober {
         if packets == Packets::Largest {
             let found = self.packet_sizes(target).await;
             let found = found.filter(|sizes| sizes.arrives < sizes.sent);
-            let note = found.map(|sizes| Note::LargeLost(Some(sizes.arrives)));
-            return ProbeReport::Discarded.with_note(note).into();
+            let failure_detail = found.map(|sizes| FailureDetail::LargeLost(Some(sizes.arrives)));
+            return ProbeReport::Discarded.with_detail(failure_detail).into();
         }
         let flow = LatestFlow::default();
         let (measured, is_lost) = match packets {
@@ -283,12 +283,12 @@ impl Prober {
                 if is_large_lost {
                     tracing::debug!(%target, "large packets are lost, and small ones are not");
                 }
-                let note = is_large_lost.then_some(Note::LargeLost(None));
-                Probed { report: report.with_note(note), secured, failed: None }
+                let failure_detail = is_large_lost.then_some(FailureDetail::LargeLost(None));
+                Probed { report: report.with_detail(failure_detail), secured, failed: None }
             }
-            Err(ProbeError::Failed(failure, note, detail)) => {
+            Err(ProbeError::Failed(failure, failure_detail, detail)) => {
                 tracing::debug!(%target, kind = failure.as_str(), detail, "a probe failed");
-                let report = ProbeReport::Failed(failure).with_note(note);
+                let report = ProbeReport::Failed(failure).with_detail(failure_detail);
                 Probed { report, secured: None, failed: flow.get() }
             }
             Err(ProbeError::Late(why)) => {
@@ -379,7 +379,7 @@ impl Prober {
             let detail = format!(
                 "no answer within {timeout:?}: the host accepts connections, its bot hangs"
             );
-            Err(ProbeError::Failed(Failure::Timeout, Some(Note::Accepted), detail))
+            Err(ProbeError::Failed(Failure::Timeout, Some(FailureDetail::Accepted), detail))
         };
         match progress {
             // A name that is not resolved in time is a DNS failure, not a failure of the path.
@@ -392,7 +392,7 @@ impl Prober {
             }
             Progress::Connected => hangs(),
             Progress::FastProbe => {
-                self.http2_fallback.note_silent(target);
+                self.http2_fallback.record_silent(target);
                 hangs()
             }
             Progress::Fallback(spent) if spent > self.timeout / 2 => {
@@ -435,12 +435,12 @@ impl Prober {
                 }
                 Ok(None) => {
                     tracing::debug!(%target, "the target does not support fast probes; trying HTTP/2");
-                    self.http2_fallback.note(target);
+                    self.http2_fallback.record(target);
                     *progress = Progress::Fallback(begun.elapsed());
                 }
                 Err(ended) => {
                     if matches!(progress, Progress::FastProbe) {
-                        self.http2_fallback.note_silent(target);
+                        self.http2_fallback.record_silent(target);
                     }
                     return Err(ended);
                 }

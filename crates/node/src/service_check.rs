@@ -2,7 +2,7 @@
 //! relies on. The core decides when.
 //!
 //! Other bots cannot add a check: a measurement is only carried out if the service is in the settings
-//! of this bot or in the configuration of its host. [`guard`] limits the addresses.
+//! of this bot or in the configuration of its host. [`address_policy`] limits the addresses.
 
 pub(crate) mod address_policy;
 mod dns;
@@ -16,8 +16,8 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use canary_core::limits::EXTERNAL_CHECKS_MAX;
-use canary_core::{CheckReport, ExternalCheck, Failure, PlannedCheck, Target, TargetError, Wall};
+use canary_core::limits::SERVICE_CHECKS_MAX;
+use canary_core::{CheckReport, Failure, PlannedCheck, ServiceCheck, Target, TargetError, Wall};
 use canary_net::origin::{DialError, Origin, OriginError};
 use canary_net::tls::Set;
 use canary_net::{Live, LogThrottle};
@@ -96,7 +96,7 @@ pub enum CheckError {
 pub enum ChecksError {
     /// There are too many.
     #[error(
-        "there are {count} checks, and a bot has at most {EXTERNAL_CHECKS_MAX}; remove some (host counts as {HOST_CHECKS_MAX})"
+        "there are {count} checks, and a bot has at most {SERVICE_CHECKS_MAX}; remove some (host counts as {HOST_CHECKS_MAX})"
     )]
     Many {
         /// How many there are.
@@ -114,7 +114,7 @@ impl FromStr for Check {
         if text.eq_ignore_ascii_case("host") {
             return Ok(Self::Host);
         }
-        text.parse::<ExternalCheck>()?;
+        text.parse::<ServiceCheck>()?;
         let (scheme, rest) = text.split_once(':').ok_or(CheckError::Form)?;
         let target = || rest.parse::<Target>().map_err(CheckError::Target);
         let (check, host) = match scheme.to_ascii_lowercase().as_str() {
@@ -131,7 +131,7 @@ impl FromStr for Check {
         };
         address_policy::allow_host(&host).map_err(CheckError::Forbidden)?;
         // This text may be longer than the given one.
-        Service::Given(check.clone()).text().parse::<ExternalCheck>()?;
+        Service::Given(check.clone()).text().parse::<ServiceCheck>()?;
         Ok(check)
     }
 }
@@ -153,7 +153,7 @@ impl Check {
         }
         let of_host = if checks.contains(&Self::Host) { HOST_CHECKS_MAX - 1 } else { 0 };
         let count = texts.len() + of_host;
-        if count > EXTERNAL_CHECKS_MAX { Err(ChecksError::Many { count }) } else { Ok(()) }
+        if count > SERVICE_CHECKS_MAX { Err(ChecksError::Many { count }) } else { Ok(()) }
     }
 }
 
@@ -236,7 +236,7 @@ pub(crate) struct Checker {
 
 #[derive(Clone, Debug, Default)]
 struct Known {
-    services: BTreeMap<ExternalCheck, Service>,
+    services: BTreeMap<ServiceCheck, Service>,
     host: HostConfig,
 }
 
@@ -288,7 +288,7 @@ impl Checker {
         let mut planned = Vec::new();
         for (service, is_implied) in services {
             // The parser of the settings has checked the text.
-            let Ok(check) = service.text().parse::<ExternalCheck>() else { continue };
+            let Ok(check) = service.text().parse::<ServiceCheck>() else { continue };
             known.services.insert(check.clone(), service);
             planned.push(PlannedCheck { check, is_implied });
         }
@@ -297,7 +297,7 @@ impl Checker {
     }
 
     /// Measures one service. `None` if this host cannot do that, or if it has no such check.
-    pub(crate) async fn measure(&self, check: &ExternalCheck) -> Option<CheckReport> {
+    pub(crate) async fn measure(&self, check: &ServiceCheck) -> Option<CheckReport> {
         let known = canary_net::lock(&self.known).clone();
         let service = known.services.get(check)?;
         let measured = if service.is_lost(&known.host) {

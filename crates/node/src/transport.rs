@@ -4,6 +4,7 @@ mod client;
 mod detail;
 pub(crate) mod fuzz;
 mod history;
+mod impostor;
 mod port;
 mod route;
 mod server;
@@ -11,8 +12,9 @@ pub(crate) mod traffic;
 mod wire;
 
 pub(crate) use client::{Link, Links};
+pub(crate) use impostor::Impostor;
 pub(crate) use port::{address_of, serve};
-pub(crate) use server::{Impostor, IncomingRequest, MeshService, Refused, malformed};
+pub(crate) use server::{IncomingRequest, MeshService, Refused, malformed};
 pub(crate) use wire::{decode_probe_response, read_probe_response};
 
 /// Largest message on the mesh port in bytes: an exchange, and room for its framing.

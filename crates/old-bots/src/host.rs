@@ -12,7 +12,7 @@ use canary_core::{
 use tokio::sync::{Notify, Semaphore};
 
 use crate::answers;
-use crate::hosting::{CheckResult, DiscoveredBy, Done, Informed, OldBotEvent, Order};
+use crate::hosting::{DiscoveredBy, Done, Identified, Informed, OldBotEvent, Order};
 use crate::joins::{JOIN_TIMEOUT, JOIN_WAIT_MAX, JoinAttempts, Joined, MayCall, Responder};
 use crate::old_bot::{is_old_bot, old_bot_at, rank, record, record_for};
 use crate::samples::{Sample, news_of};
@@ -168,9 +168,10 @@ impl<N: Network> Host<N> {
     /// are carried out one after the other, in the order in which they come.
     pub async fn carry_out(&self, order: Order) -> Option<Done> {
         match order {
-            Order::Check { name, target } => {
-                let result = self.within(CALL_TIMEOUT, self.check(&name, &target)).await;
-                Some(Done::Checked(name, result.unwrap_or(CheckResult::Failed)))
+            Order::Identify { name, target } => {
+                let result =
+                    self.within(CALL_TIMEOUT, self.identify_candidate(&name, &target)).await;
+                Some(Done::Identified(name, result.unwrap_or(Identified::Failed)))
             }
             Order::AskAgain(target) => {
                 // `JoinAttempts` stores the old bot's answer, even if it takes longer than this.
@@ -403,13 +404,16 @@ impl<N: Network> Host<N> {
             return self.joins.at(target, now);
         }
         let (host, at) = (self.clone(), target.clone());
-        if is_suspect && self.joins.is_check_due(target, now) {
+        if is_suspect && self.joins.is_identification_due(target, now) {
             self.network.spawn(async move {
                 if host.network.settles(&at, SETTLED).await {
                     let _ = host.within(CALL_TIMEOUT, host.find(&at, None)).await;
                 }
             });
-        } else if !is_suspect && self.tries_v2_first && self.joins.is_rare_check_due(target, now) {
+        } else if !is_suspect
+            && self.tries_v2_first
+            && self.joins.is_rare_identification_due(target, now)
+        {
             self.network.spawn(async move {
                 let asked = host.network.ask_v2(&at, Request::Identify);
                 if let Some(Ok(Response::Identify(record))) = host.within(CALL_TIMEOUT, asked).await
@@ -527,7 +531,7 @@ impl<N: Network> Host<N> {
 /// Actions for old bots.
 impl<N: Network> Host<N> {
     /// Finds out which protocol a reported node speaks, and lets the core admit it.
-    async fn check(&self, name: &NodeName, target: &Target) -> CheckResult {
+    async fn identify_candidate(&self, name: &NodeName, target: &Target) -> Identified {
         let answer = match self.find(target, Some(name)).await {
             // A new bot. Gossip would bring it anyway, unless it belongs to a separate part of
             // the mesh. In that case, this connects both parts.
@@ -535,7 +539,7 @@ impl<N: Network> Host<N> {
                 self.network.ask_core(Request::Join(record)).await
             }
             Ok(IdentifiedNode::OldBot(Some(other))) if other != *name => {
-                return CheckResult::Another(other);
+                return Identified::Another(other);
             }
             Ok(IdentifiedNode::OldBot(_)) => self.admit(name, target).await,
             Ok(IdentifiedNode::Busy) | Err(_) => None,
@@ -544,8 +548,8 @@ impl<N: Network> Host<N> {
             // If a living node has this name, further checks are not necessary.
             Some(Response::Join(
                 JoinAnswer::Admitted(_) | JoinAnswer::Yourself | JoinAnswer::NameTaken(_),
-            )) => CheckResult::Settled,
-            _ => CheckResult::Failed,
+            )) => Identified::Settled,
+            _ => Identified::Failed,
         }
     }
 

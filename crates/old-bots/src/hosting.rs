@@ -30,7 +30,7 @@ const CANDIDATES_MAX: usize = 1024;
 /// Most candidates that are checked at once, and most checks that begin at one call. This results
 /// in at most eight connections per second. Otherwise, a client that reaches one port could direct
 /// the connections of the mesh at a target.
-const CHECKS_MAX: (usize, usize) = (8, 4);
+const IDENTIFICATIONS_MAX: (usize, usize) = (8, 4);
 /// Most candidates from one source, so that no source can keep out the candidates of others.
 const CANDIDATES_PER_REPORTER_MAX: usize = 64;
 /// An old bot deadlocks if it gets a request while it waits for the answer to its own
@@ -85,8 +85,8 @@ pub enum DiscoveredBy {
 #[derive(Clone, Debug)]
 pub enum Order {
     /// Find out which protocol a reported node speaks, and let the core admit it. The result is
-    /// [`Done::Checked`].
-    Check {
+    /// [`Done::Identified`].
+    Identify {
         /// The reported name.
         name: NodeName,
         /// The reported target.
@@ -187,8 +187,8 @@ impl Informed {
 /// The result of an order.
 #[derive(Clone, Debug)]
 pub enum Done {
-    /// The result of [`Order::Check`] at the node with this name.
-    Checked(NodeName, CheckResult),
+    /// The result of [`Order::Identify`] at the node with this name.
+    Identified(NodeName, Identified),
     /// The result of [`Order::Push`] to this old bot: the data that it has now.
     Pushed(Arc<Record>, Informed),
     /// The result of [`Order::Forward`] to this host.
@@ -199,7 +199,7 @@ pub enum Done {
 
 /// The result of checking a reported node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum CheckResult {
+pub enum Identified {
     /// It is admitted, or never will be.
     Settled,
     /// Another node answers at its address.
@@ -218,7 +218,7 @@ struct Candidate {
     joins: bool,
     not_before: Time,
     tries: u32,
-    checking: bool,
+    identifying: bool,
 }
 
 /// The state that this bot keeps for one old bot.
@@ -299,10 +299,10 @@ impl Hosting {
     /// Handles the result of an order.
     pub fn handle_done(&mut self, done: Done, snapshot: &Snapshot, now: Time) {
         match done {
-            Done::Checked(name, CheckResult::Settled) => {
+            Done::Identified(name, Identified::Settled) => {
                 self.candidates.remove(&name);
             }
-            Done::Checked(name, CheckResult::Another(other)) => {
+            Done::Identified(name, Identified::Another(other)) => {
                 self.failed(&name, now);
                 // The node that was found takes the place of the reported one, and keeps its
                 // pauses. Otherwise, the address could be called without end.
@@ -313,7 +313,7 @@ impl Hosting {
                     self.candidates.insert(other, candidate);
                 }
             }
-            Done::Checked(name, CheckResult::Failed) => self.failed(&name, now),
+            Done::Identified(name, Identified::Failed) => self.failed(&name, now),
             Done::Pushed(old_bot, informed) => {
                 let state = self.old_bots.get_mut(&old_bot.name);
                 if let Some(state) = state.filter(|state| state.instance == old_bot.instance) {
@@ -333,7 +333,7 @@ impl Hosting {
             // A bot that yields its name does not use it.
             return;
         }
-        self.check_candidates(snapshot, now);
+        self.identify_candidates(snapshot, now);
         self.update_pending(snapshot, now);
         if now.since(self.forgot_at) > FORGET_INTERVAL {
             self.forgot_at = now;
@@ -424,7 +424,7 @@ impl Hosting {
             }
             // Another address has to wait until the first one has failed. It does not make the next
             // check earlier.
-            if !candidate.checking && candidate.tries > 0 && !claimed {
+            if !candidate.identifying && candidate.tries > 0 && !claimed {
                 candidate.target = target;
             }
             return;
@@ -437,44 +437,45 @@ impl Hosting {
         if self.candidates.len() >= CANDIDATES_MAX {
             // Drop the candidate that failed most often.
             let failed =
-                self.candidates.iter().filter(|(_, other)| !other.checking && other.tries > 0);
+                self.candidates.iter().filter(|(_, other)| !other.identifying && other.tries > 0);
             let Some((worst, _)) = failed.max_by_key(|(_, other)| other.tries) else { return };
             self.candidates.remove(&worst.clone());
         }
         let not_before = if discovered_by == DiscoveredBy::Ping { now } else { now + JOINING };
         let candidate =
-            Candidate { target, reporter, joins, not_before, tries: 0, checking: false };
+            Candidate { target, reporter, joins, not_before, tries: 0, identifying: false };
         self.candidates.insert(name, candidate);
     }
 
     /// Records that the check of a candidate failed. The pause before the next check doubles.
     fn failed(&mut self, name: &NodeName, now: Time) {
         if let Some(candidate) = self.candidates.get_mut(name) {
-            candidate.checking = false;
+            candidate.identifying = false;
             candidate.not_before = now + PAUSE * (1 << candidate.tries);
             candidate.tries += 1;
         }
         self.candidates.retain(|_, candidate| candidate.tries < TRIES_MAX);
     }
 
-    fn check_candidates(&mut self, snapshot: &Snapshot, now: Time) {
+    fn identify_candidates(&mut self, snapshot: &Snapshot, now: Time) {
         self.candidates.retain(|name, candidate| {
-            candidate.checking || candidate.joins || !is_present(snapshot, name)
+            candidate.identifying || candidate.joins || !is_present(snapshot, name)
         });
-        let checking = self.candidates.values().filter(|candidate| candidate.checking).count();
+        let identifying =
+            self.candidates.values().filter(|candidate| candidate.identifying).count();
         let mut due: Vec<_> = self
             .candidates
             .iter_mut()
-            .filter(|(_, candidate)| !candidate.checking && candidate.not_before <= now)
+            .filter(|(_, candidate)| !candidate.identifying && candidate.not_before <= now)
             .collect();
         // The candidates with the fewest checks come first. Among them, the one that has waited
         // longest comes first, whatever its name is.
         due.sort_by_key(|(_, candidate)| (candidate.tries, candidate.not_before));
-        let room = CHECKS_MAX.0.saturating_sub(checking).min(CHECKS_MAX.1);
+        let room = IDENTIFICATIONS_MAX.0.saturating_sub(identifying).min(IDENTIFICATIONS_MAX.1);
         for (name, candidate) in due.into_iter().take(room) {
-            candidate.checking = true;
+            candidate.identifying = true;
             let (name, target) = (name.clone(), candidate.target.clone());
-            self.orders.push_back(Order::Check { name, target });
+            self.orders.push_back(Order::Identify { name, target });
         }
     }
 

@@ -48,7 +48,7 @@ const TURNS: (Duration, u32) = (Duration::from_secs(3), 10);
 const LATE_TURNS: Duration = Duration::from_secs(30);
 /// How often to check whether a new bot has replaced an old bot that is not suspected. An old
 /// bot rejects this request at once.
-const RARE_CHECK_INTERVAL: Duration = Duration::from_secs(300);
+const RARE_IDENTIFY_INTERVAL: Duration = Duration::from_secs(300);
 
 /// The node that answered at an address.
 #[derive(Clone, Debug)]
@@ -292,9 +292,9 @@ impl JoinAttempts {
 
     /// Whether it is time to check if a new bot has replaced an old bot that is not
     /// suspected.
-    pub(crate) fn is_rare_check_due(&self, target: &Target, now: Time) -> bool {
+    pub(crate) fn is_rare_identification_due(&self, target: &Target, now: Time) -> bool {
         self.update(target, now, |state| {
-            let due = now.since(*state.planned_at.get_or_insert(now)) > RARE_CHECK_INTERVAL;
+            let due = now.since(*state.planned_at.get_or_insert(now)) > RARE_IDENTIFY_INTERVAL;
             if due {
                 state.planned_at = Some(now);
             }
@@ -304,7 +304,7 @@ impl JoinAttempts {
 
     /// Whether it is time to check again which node uses `target`. If so, the check counts as
     /// planned.
-    pub(crate) fn is_check_due(&self, target: &Target, now: Time) -> bool {
+    pub(crate) fn is_identification_due(&self, target: &Target, now: Time) -> bool {
         self.update(target, now, |state| {
             let known = state.found.as_ref().is_some_and(|(_, at)| now.since(*at) < ASK_AGAIN);
             let due = !known && state.planned_at.is_none_or(|at| now.since(at) > ASK_PAUSE);

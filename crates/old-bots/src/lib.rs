@@ -30,7 +30,7 @@ mod samples;
 
 pub use host::{Admission, CALL_TIMEOUT, Host, Network, PAGE_SAMPLES_MAX, Unanswered};
 pub use hosting::{
-    CheckResult, DiscoveredBy, Done, Hosting, Informed, OldBotEvent, Order, UPDATE_INTERVAL,
+    DiscoveredBy, Done, Hosting, Identified, Informed, OldBotEvent, Order, UPDATE_INTERVAL,
     gossip_of,
 };
 pub use joins::{JOIN_TIMEOUT, JoinAttempts};

@@ -18,7 +18,7 @@ const WARM_UP: Duration = Duration::from_secs(75);
 const ZONE_PARTS: usize = 4;
 
 #[derive(Clone, Copy, Debug)]
-enum Place {
+enum Location {
     Path,
     Node,
     Zone,
@@ -30,21 +30,21 @@ pub struct Case {
     /// Its name in tables.
     pub name: &'static str,
     fault: OneWay,
-    place: Place,
+    location: Location,
     /// For how long it is watched.
     seconds: u32,
 }
 
 /// All cases. A single path, or a low loss, needs minutes to lose enough packets.
 pub const CASES: [Case; 8] = [
-    Case { name: "delay, path", fault: DELAY, place: Place::Path, seconds: 120 },
-    Case { name: "delay, node", fault: DELAY, place: Place::Node, seconds: 120 },
-    Case { name: "delay, zone", fault: DELAY, place: Place::Zone, seconds: 120 },
-    Case { name: "loss, path", fault: LOSS, place: Place::Path, seconds: 420 },
-    Case { name: "loss, node", fault: LOSS, place: Place::Node, seconds: 120 },
-    Case { name: "loss, zone", fault: LOSS, place: Place::Zone, seconds: 120 },
-    Case { name: "3 % loss, node", fault: LOW_LOSS, place: Place::Node, seconds: 420 },
-    Case { name: "3 % loss, zone", fault: LOW_LOSS, place: Place::Zone, seconds: 420 },
+    Case { name: "delay, path", fault: DELAY, location: Location::Path, seconds: 120 },
+    Case { name: "delay, node", fault: DELAY, location: Location::Node, seconds: 120 },
+    Case { name: "delay, zone", fault: DELAY, location: Location::Zone, seconds: 120 },
+    Case { name: "loss, path", fault: LOSS, location: Location::Path, seconds: 420 },
+    Case { name: "loss, node", fault: LOSS, location: Location::Node, seconds: 120 },
+    Case { name: "loss, zone", fault: LOSS, location: Location::Zone, seconds: 120 },
+    Case { name: "3 % loss, node", fault: LOW_LOSS, location: Location::Node, seconds: 420 },
+    Case { name: "3 % loss, zone", fault: LOW_LOSS, location: Location::Zone, seconds: 420 },
 ];
 
 /// The direction that incidents named.
@@ -97,17 +97,17 @@ fn is_from_first(summary: &str, first: &[String]) -> Option<bool> {
 /// # Panics
 ///
 /// If there are fewer than four nodes.
-pub fn run(Case { fault, place, seconds, .. }: Case, nodes: usize, seed: u64) -> Named {
+pub fn run(Case { fault, location, seconds, .. }: Case, nodes: usize, seed: u64) -> Named {
     let mut rng = Rng::with_seed(seed);
     let mut world = mesh(nodes, seed, &mut rng);
     let (one, zone) = (rng.usize(..nodes), nodes / ZONE_PARTS);
-    let (first, second): (Vec<_>, Vec<_>) = match place {
-        Place::Path => (vec![one], vec![(one + rng.usize(1..nodes)) % nodes]),
-        Place::Node => (0..nodes).partition(|host| *host == one),
-        Place::Zone => (0..nodes).partition(|host| *host >= zone),
+    let (first, second): (Vec<_>, Vec<_>) = match location {
+        Location::Path => (vec![one], vec![(one + rng.usize(1..nodes)) % nodes]),
+        Location::Node => (0..nodes).partition(|host| *host == one),
+        Location::Zone => (0..nodes).partition(|host| *host >= zone),
     };
     let names = first.iter().map(|host| world.name(HostId(*host)).to_string());
-    let zone_name = matches!(place, Place::Zone).then(|| "zone=a".to_owned());
+    let zone_name = matches!(location, Location::Zone).then(|| "zone=a".to_owned());
     let names: Vec<_> = names.chain(zone_name).collect();
     let is_outbound = seed.is_multiple_of(2);
     let (senders, receivers) = if is_outbound { (&first, &second) } else { (&second, &first) };

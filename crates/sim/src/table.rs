@@ -226,9 +226,9 @@ pub fn insight(
         let closed =
             closed.map_or_else(|| "-".to_owned(), |time| format!("{:.0}", time.as_secs_f64()));
         let at = |share: f64| {
-            let place = ((times.len() as f64 * share).ceil() as usize).saturating_sub(1);
+            let index = ((times.len() as f64 * share).ceil() as usize).saturating_sub(1);
             times
-                .get(place)
+                .get(index)
                 .map_or_else(|| "-".to_owned(), |time| format!("{:.0}", time.as_secs_f64()))
         };
         let wrong = |(seed, outcome): &(u64, Outcome)| {

@@ -172,7 +172,7 @@ impl World {
 
     /// The same on an island.
     pub fn add_on(&mut self, name: &str, seeds: &[HostId], island: u32) -> HostId {
-        let id = self.place(name, target_of(HostId(self.hosts.len())));
+        let id = self.add_host(name, target_of(HostId(self.hosts.len())));
         self.hosts[id.0].island = island;
         self.start(id, seeds);
         id
@@ -180,20 +180,20 @@ impl World {
 
     /// The same at another target, which a crashed host may have used before.
     pub fn add_at(&mut self, name: &str, target: Target, seeds: &[HostId]) -> HostId {
-        let id = self.place(name, target);
+        let id = self.add_host(name, target);
         self.start(id, seeds);
         id
     }
 
     /// The same with labels.
     pub fn add_labelled(&mut self, name: &str, labels: Labels, seeds: &[HostId]) -> HostId {
-        let id = self.place(name, target_of(HostId(self.hosts.len())));
+        let id = self.add_host(name, target_of(HostId(self.hosts.len())));
         self.hosts[id.0].labels = labels;
         self.start(id, seeds);
         id
     }
 
-    fn place(&mut self, name: &str, target: Target) -> HostId {
+    fn add_host(&mut self, name: &str, target: Target) -> HostId {
         let id = HostId(self.hosts.len());
         let name = name.parse().expect("a scenario's names are valid");
         self.hosts.push(Host::new(name, target));
@@ -408,9 +408,9 @@ impl World {
         if late == Some(next) {
             return self.late.pop_front();
         }
-        let Reverse((at, sequence, place)) = self.queue.pop()?;
-        self.free.push(place);
-        let event = self.events[place].take().expect("a place in the queue has its event");
+        let Reverse((at, sequence, position)) = self.queue.pop()?;
+        self.free.push(position);
+        let event = self.events[position].take().expect("a place in the queue has its event");
         Some((at, sequence, event))
     }
 
@@ -453,17 +453,17 @@ impl World {
             return self.late.push_back((at, self.next_event, event));
         }
         let event = Some(event);
-        let place = match self.free.pop() {
-            Some(place) => {
-                self.events[place] = event;
-                place
+        let position = match self.free.pop() {
+            Some(position) => {
+                self.events[position] = event;
+                position
             }
             None => {
                 self.events.push(event);
                 self.events.len() - 1
             }
         };
-        self.queue.push(Reverse((at, self.next_event, place)));
+        self.queue.push(Reverse((at, self.next_event, position)));
     }
 }
 

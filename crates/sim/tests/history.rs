@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use canary_core::{Config, NodeName};
-use canary_history::{Cause, Finding, History, Minute, Question, Record, Recorder, judge};
+use canary_history::{Answer, Finding, History, Minute, Question, Record, Recorder, answer};
 use canary_sim::check::is_settled;
 use canary_sim::{HostId, Link, World};
 
@@ -74,7 +74,7 @@ impl Mesh {
         let (source, target) = (&name(source), &name(target));
         let period = minutes.start().start()..minutes.end().plus(1).start();
         let question = Question { source, target, period, usual: None };
-        judge(&question, &History::of(&self.records, source, target), &History::default(), &[])
+        answer(&question, &History::of(&self.records, source, target), &History::default(), &[])
     }
 }
 
@@ -109,7 +109,7 @@ fn faults_that_are_called_noticeable_are_in_the_record_of_a_mesh() {
             }
         });
         let is_found = |mesh: &Mesh, pair: (HostId, HostId), minutes: &RangeInclusive<Minute>| {
-            mesh.ask(pair, minutes).cause == Cause::Network
+            mesh.ask(pair, minutes).cause == Answer::Network
         };
         let found = noticeable.iter().filter(|(pair, _)| is_found(&mesh, *pair, &minutes)).count();
         assert!(found >= 95, "{found} of {FAULTS} breaks, measured every {interval} s");
@@ -133,7 +133,7 @@ fn no_healthy_hour_of_a_mesh_is_called_a_fault() {
             for first in (0..60).step_by(length as usize) {
                 let first = hour.start().plus(first);
                 let finding = mesh.ask((a, b), &(first..=first.plus(length - 1)));
-                assert_eq!(finding.cause, Cause::NotNetwork, "{}", finding.sentence);
+                assert_eq!(finding.cause, Answer::NotNetwork, "{}", finding.sentence);
             }
         }
     }

@@ -67,7 +67,7 @@ pub(super) fn for_alertmanager(message: &AlertMessage, from: Reporter<'_>, now: 
 pub(super) fn for_webhook(message: &AlertMessage, from: Reporter<'_>) -> Value {
     let incident = &message.incident;
     let mesh = from.mesh.as_str();
-    let place = if mesh.is_empty() { String::new() } else { format!(" in {mesh}") };
+    let location = if mesh.is_empty() { String::new() } else { format!(" in {mesh}") };
     let (event, state) = match (message.kind, message.severity) {
         (MessageKind::Ended, _) => ("incident_closed", "Over"),
         (_, Severity::Critical) => ("incident_opened", "Critical"),
@@ -79,9 +79,9 @@ pub(super) fn for_webhook(message: &AlertMessage, from: Reporter<'_>) -> Value {
         "text": match incident.closed.filter(|closed| *closed > incident.since) {
             Some(closed) => {
                 let seconds = closed.unix_millis().saturating_sub(incident.since.unix_millis()) / 1000;
-                format!("{state}{place} after {}. It was: {summary}", lasted(seconds))
+                format!("{state}{location} after {}. It was: {summary}", lasted(seconds))
             }
-            None => format!("{state}{place}: {summary}"),
+            None => format!("{state}{location}: {summary}"),
         },
         "event": event,
         "mesh": mesh,

@@ -16,7 +16,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use canary_core::{CheckedBy, ExternalCheck, LatencyCode, NodeName, Snapshot};
+use canary_core::{CheckedBy, LatencyCode, NodeName, ServiceCheck, Snapshot};
 use http::{HeaderMap, StatusCode, header};
 
 use crate::metrics::exposition::Exposition;
@@ -100,7 +100,7 @@ struct Mesh {
     /// The number of pairs that have a known state but were not selected.
     left_out: usize,
     zones: BTreeMap<(String, String), Zones>,
-    checks: BTreeMap<ExternalCheck, CheckedBy>,
+    checks: BTreeMap<ServiceCheck, CheckedBy>,
     /// The most results of checks that are written.
     results_max: usize,
 }
@@ -111,7 +111,7 @@ impl Mesh {
         let matrix = PairMatrix::of(snapshot);
         let nodes = matrix.nodes().len();
         let mut names: Vec<_> = (0..nodes)
-            .map(|place| matrix.label(place, "zone").unwrap_or_default().to_owned())
+            .map(|index| matrix.label(index, "zone").unwrap_or_default().to_owned())
             .collect();
         let mut known: Vec<_> = names.clone();
         known.sort_unstable();
@@ -120,7 +120,9 @@ impl Mesh {
         names.iter_mut().filter(|name| known.binary_search(name).is_err()).for_each(String::clear);
         let pins: HashSet<_> = pins
             .iter()
-            .filter_map(|(source, target)| Some((matrix.place(source)?, matrix.place(target)?)))
+            .filter_map(|(source, target)| {
+                Some((matrix.index_of(source)?, matrix.index_of(target)?))
+            })
             .collect();
         let (mut zones, mut left_out) = (BTreeMap::<_, Zones>::new(), 0);
         // The top of the heap is the best selected pair, which is replaced first.

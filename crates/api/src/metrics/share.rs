@@ -12,7 +12,7 @@ const REPORTERS: usize = 3;
 /// A node is reported only by the first bots in its order, dead ones included. This limits the
 /// series if every bot considers most others dead, as when a firewall closes the mesh port on all
 /// hosts. If half of the bots are dead, hardly any node has no reporter.
-const PLACES: usize = 32;
+const CANDIDATES_MAX: usize = 32;
 
 /// Whether this bot is one of the reporters of `node`. Rendezvous hashing selects them, so the bots
 /// need no agreement, and few series move if a bot starts or stops.
@@ -28,9 +28,9 @@ pub(super) fn reports(snapshot: &Snapshot, node: &MemberView) -> bool {
     });
     let ahead = others.filter(|member| weight(&member.record.name) > mine);
     let mut present = 0;
-    for (place, member) in ahead.enumerate() {
+    for (index, member) in ahead.enumerate() {
         present += usize::from(member.status.is_present());
-        if present == REPORTERS || place + 1 == PLACES {
+        if present == REPORTERS || index + 1 == CANDIDATES_MAX {
             return false;
         }
     }

@@ -1,6 +1,8 @@
 //! Tests of the requests to receivers, and of the handling of their responses.
 #![allow(clippy::unwrap_used)]
 
+use canary_net::origin::Origin;
+use canary_net::{Live, Tokens};
 use std::collections::BTreeSet;
 use std::time::Instant;
 

@@ -19,7 +19,7 @@ use crate::server::state::Api;
 const OWN_HEADER: HeaderName = HeaderName::from_static("canary-authorization");
 
 /// Checks both headers. One valid token is enough.
-fn judge(tokens: &Tokens, headers: &HeaderMap) -> Verdict {
+fn authenticate(tokens: &Tokens, headers: &HeaderMap) -> Verdict {
     let [own, usual] =
         [OWN_HEADER, header::AUTHORIZATION].map(|name| tokens.judge(headers.get(name)));
     if own == Verdict::Missing || usual == Verdict::Valid { usual } else { own }
@@ -27,7 +27,7 @@ fn judge(tokens: &Tokens, headers: &HeaderMap) -> Verdict {
 
 /// Whether a request has a token that allows changes to the mesh.
 pub(crate) fn is_operator(api: &Api, headers: &HeaderMap) -> bool {
-    judge(&api.operators.get(), headers) == Verdict::Valid
+    authenticate(&api.operators.get(), headers) == Verdict::Valid
 }
 
 /// Accepts requests with a valid token. Refuses all others in the dialect of their group of routes.
@@ -36,7 +36,7 @@ pub(crate) async fn require_token(
     request: Request,
     next: Next,
 ) -> Response {
-    let refusal = match judge(&api.guard.tokens.get(), request.headers()) {
+    let refusal = match authenticate(&api.guard.tokens.get(), request.headers()) {
         Verdict::Valid => return next.run(request).await,
         _ if is_operator(&api, request.headers()) => return next.run(request).await,
         _ if request.headers().contains_key(OWN_HEADER) => Refusal::WrongOwnToken,

@@ -49,7 +49,7 @@ fn open() -> Vec<Endpoint> {
 
 /// The paths that need a token, with the format of their refusals. API v2 has its own list, from
 /// which its OpenAPI document is generated. gRPC methods are listed by reflection.
-fn guarded() -> Vec<(Dialect, Endpoint)> {
+fn authenticated() -> Vec<(Dialect, Endpoint)> {
     let v1 = |path, about, handler| (Dialect::V1, endpoint(path, about, handler));
     let text = |path, about, handler| (Dialect::Text, endpoint(path, about, handler));
     vec![
@@ -100,7 +100,7 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
         .merge(behind_token(Dialect::Call, calls))
         .merge(behind_token(Dialect::Problem, second))
         .merge(behind_token(Dialect::V1, Router::new().fallback(no_such_path)));
-    for (dialect, Endpoint { path, about, handler }) in guarded() {
+    for (dialect, Endpoint { path, about, handler }) in authenticated() {
         listed.push(Listed { path, about, is_open: false });
         let route = Router::new().route(path, handler).layer(packed.clone());
         let route = route.method_not_allowed_fallback(no_such_method(dialect));

@@ -1,7 +1,7 @@
 //! The past: a pair, the matrix of a minute, incidents and events of a period.
 
 use canary_history::{
-    Change, Latency, Minute, Nodes, Note, Record as Past, Row as PastRow, Sample, Seconds,
+    Change, Latency, Minute, Nodes, Record as Past, Row as PastRow, Sample, Seconds, StoredEvent,
 };
 use canary_insight::Id;
 
@@ -40,7 +40,7 @@ fn api() -> Api {
             "sequence": at.unix_millis(), "at": humantime::format_rfc3339_millis(std::time::UNIX_EPOCH + Duration::from_millis(at.unix_millis())).to_string(), "kind": kind,
             "text": text, "incident": incident,
         });
-        Past::Note(Note { at, text: event.to_string() })
+        Past::Event(StoredEvent { at, text: event.to_string() })
     };
     let all = ["duck", "goose", "owl"];
     let nodes = all.map(|node| (name(node), Status::Alive)).to_vec();
@@ -178,7 +178,7 @@ async fn an_incident_that_a_run_did_not_close_ends_with_that_run() {
     let stopped = Minute::of(ago(1_400))..Minute::of(ago(800));
     records.retain(|record| match record {
         Past::Row(row) => row.source != name("owl") || !stopped.contains(&row.minute),
-        Past::Note(_) => false,
+        Past::Event(_) => false,
         _ => true,
     });
     let started = [ago(2_400), ago(800)].map(|at| at.unix_millis() * 1_000);
@@ -191,7 +191,7 @@ async fn an_incident_that_a_run_did_not_close_ends_with_that_run() {
         serde_json::json!({ "sequence": started[1], "kind": "node_joined", "node": "duck" }),
     ];
     for (at, event) in [ago(1_700), ago(800)].into_iter().zip(events) {
-        records.push(Past::Note(Note { at, text: event.to_string() }));
+        records.push(Past::Event(StoredEvent { at, text: event.to_string() }));
     }
     *api.mesh.past.lock().unwrap() = records;
     for (query, count) in
@@ -215,7 +215,7 @@ async fn a_node_whose_bot_was_stopped_is_the_reason_for_a_gap() {
     }
     let stopped = Minute::of(NOW).plus(-20).start();
     let event = serde_json::json!({ "sequence": 1, "kind": "node_left", "node": "owl" });
-    records.push(Past::Note(Note { at: stopped, text: event.to_string() }));
+    records.push(Past::Event(StoredEvent { at: stopped, text: event.to_string() }));
     *api.mesh.past.lock().unwrap() = records;
     let history = api.get("/api/v2/history?source=duck&target=owl&from=-30m").await;
     assert_eq!(
@@ -230,7 +230,7 @@ async fn pages_of_recorded_events_have_each_event_once() {
     // The mark of another bot arrived last, and is older than the other events.
     let event = |sequence: u64, at: Wall| {
         let event = serde_json::json!({ "sequence": sequence, "kind": "mark", "text": "deploy" });
-        Past::Note(Note { at, text: event.to_string() })
+        Past::Event(StoredEvent { at, text: event.to_string() })
     };
     let events = [event(1, ago(300)), event(2, ago(200)), event(3, ago(400))];
     *api.mesh.past.lock().unwrap() = events.to_vec();
@@ -294,7 +294,7 @@ fn incidents_that_were_open_when_the_last_run_ended_are_known_to_the_next_one() 
         let at = ago(1_000 - started - number);
         let sequence = (1_700_000_000_000 + started * 1_000) * 1_000 + number;
         let event = serde_json::json!({ "sequence": sequence, "incident": incident });
-        Past::Note(Note { at, text: event.to_string() })
+        Past::Event(StoredEvent { at, text: event.to_string() })
     };
     let over = Some("2023-11-14T22:05:10.000Z");
     let mut records = vec![
@@ -406,8 +406,8 @@ async fn a_bot_that_was_stopped_for_a_part_of_a_minute_is_not_green_then() {
 async fn an_incident_is_not_shown_while_its_pairs_worked_or_nothing_was_measured() {
     let api = api();
     for record in api.mesh.past.lock().unwrap().iter_mut() {
-        if let Past::Note(note) = record {
-            note.text = note.text.replace("22:03:30.000Z", "22:02:00.000Z");
+        if let Past::Event(stored) = record {
+            stored.text = stored.text.replace("22:03:30.000Z", "22:02:00.000Z");
         }
     }
     // No bot ran from 22:04:20 to 22:04:40.

@@ -86,9 +86,9 @@ async fn reporters(count: usize, is_present: fn(usize, usize) -> bool) -> Vec<us
     for me in 0..count {
         let mut mesh = snapshot(0, REFUSED);
         let node = duck(&mut mesh).clone();
-        let named = |place: usize| record(&format!("node-{place:02}"));
+        let named = |index: usize| record(&format!("node-{index:02}"));
         mesh.me = named(me);
-        mesh.targets = (0..count).map(|place| (named(place).target.clone(), place > 40)).collect();
+        mesh.targets = (0..count).map(|index| (named(index).target.clone(), index > 40)).collect();
         let status = |other| if is_present(me, other) { Status::Alive } else { Status::Dead };
         let others = (0..count).filter(|other| *other != me);
         let member =
@@ -105,9 +105,9 @@ async fn reporters(count: usize, is_present: fn(usize, usize) -> bool) -> Vec<us
         assert!(
             text.lines().filter(|line| line.starts_with("canary_mesh_target_up{")).count() < 20
         );
-        for (place, reporters) in reporters.iter_mut().enumerate() {
+        for (index, reporters) in reporters.iter_mut().enumerate() {
             let of_node =
-                |family: &str| text.contains(&format!("{family}{{node=\"node-{place:02}\""));
+                |family: &str| text.contains(&format!("{family}{{node=\"node-{index:02}\""));
             *reporters += usize::from(of_node("canary_mesh_node_up"));
             assert_eq!(of_node("canary_mesh_node_up"), of_node("canary_mesh_node_info"));
         }

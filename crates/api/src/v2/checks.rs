@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
-use canary_core::{CheckResult, CheckState, CheckedBy, ExternalCheck, Record, Snapshot};
+use canary_core::{CheckResult, CheckState, CheckedBy, Record, ServiceCheck, Snapshot};
 use http::HeaderMap;
 use serde::Serialize;
 #[cfg(test)]
@@ -19,13 +19,14 @@ use crate::server::state::Api;
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
 pub(super) struct Checks {
-    checks: Vec<ServiceCheck>,
+    checks: Vec<Check>,
 }
 
 /// One check, with its results on all nodes.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ToSchema))]
-struct ServiceCheck {
+#[cfg_attr(test, schema(as = ServiceCheck))]
+struct Check {
     /// The check as `--check` has it, without the query of a URL. The checks of `--check host` begin
     /// with `gateway:`, `name-server:` and `api-server:`.
     check: String,
@@ -96,8 +97,8 @@ fn rtt(result: &CheckResult) -> Option<Duration> {
     }
 }
 
-impl ServiceCheck {
-    fn of(check: &ExternalCheck, by: &CheckedBy, snapshot: &Snapshot) -> Self {
+impl Check {
+    fn of(check: &ServiceCheck, by: &CheckedBy, snapshot: &Snapshot) -> Self {
         let failed = by.results.iter().filter(|(_, result)| result.state.is_failed()).count();
         let ok = by.results.len() - failed;
         let mut rtts: Vec<_> = by.results.iter().filter_map(|(_, result)| rtt(result)).collect();
@@ -139,6 +140,6 @@ impl ServiceCheck {
 pub(super) async fn checks(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
     let snapshot = api.source.snapshot();
     let checks = snapshot.checks();
-    let checks = checks.iter().map(|(check, by)| ServiceCheck::of(check, by, &snapshot)).collect();
+    let checks = checks.iter().map(|(check, by)| Check::of(check, by, &snapshot)).collect();
     answer(&headers, &Checks { checks })
 }

@@ -18,7 +18,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::Problem;
 use super::live::{Marked, Topic};
 use super::paging::Limit;
-use super::past::{notes_of, period_of};
+use super::past::{events_of, period_of};
 use super::response::answer;
 use super::stored_events::{self, MARK_CHARS_MAX, is_label};
 use super::views::Event;
@@ -102,8 +102,8 @@ async fn recorded(
     limit: usize,
 ) -> Value {
     let me = api.source.snapshot().me.name.clone();
-    let notes = notes_of(api, &me, (from, to), 0).await;
-    let events = stored_events::events(&notes).filter(|(at, _)| (from..=to).contains(at));
+    let events = events_of(api, &me, (from, to), 0).await;
+    let events = stored_events::events(&events).filter(|(at, _)| (from..=to).contains(at));
     let events = events.filter_map(|(at, event)| Some((event["sequence"].as_u64()?, at, event)));
     // The history has no events of paths, because it has their changes with the measurements.
     let paths = api.live.after(after).into_iter().filter(|event| Topic::of(event) == Topic::Pair);

@@ -10,7 +10,7 @@ use axum::response::Response;
 use canary_core::{Failure, LatencyCode, NodeName, Wall};
 use canary_history::{
     Finding, History, Incident as Known, Minute, Question, Sample, USUAL_MINUTES, Wanted,
-    first_record, judge, when,
+    first_record, when,
 };
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
@@ -213,7 +213,7 @@ pub(super) async fn history(
         minutes: span.start().plus(-USUAL_MINUTES)..=*span.end(),
         source: Some(source.clone()),
         target: Some(target.clone()),
-        notes: true,
+        events: true,
         nodes: false,
     };
     let (there, back) = tokio::join!(
@@ -256,7 +256,7 @@ pub(super) async fn history(
     let usual = histories.0.usual(&span);
     let asked = canary_history::period(period.0, period.1);
     let question = Question { source: &source, target: &target, period: asked, usual };
-    let finding = judge(&question, &histories.0, &histories.1, &known);
+    let finding = canary_history::answer(&question, &histories.0, &histories.1, &known);
     let others = match finding.failed_at {
         Some(at) => Some(Others::of(&Past::measured(&api, at.min(now)).await, &source, &target)),
         None => None,
@@ -405,8 +405,8 @@ impl PastMeasured {
 
 impl Others {
     fn of(past: &Past, source: &NodeName, target: &NodeName) -> Self {
-        let place = |name| past.nodes.iter().position(|(known, _)| known == name);
-        let (from, to) = (place(source), place(target));
+        let index = |name| past.nodes.iter().position(|(known, _)| known == name);
+        let (from, to) = (index(source), index(target));
         let mut others = Self {
             at: time(past.at),
             reached_target: 0,

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use canary_core::{Events, RowState, Snapshot, Version, Wall};
-use canary_history::{Note, when};
+use canary_history::{StoredEvent, when};
 use canary_insight::Report;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, broadcast};
@@ -20,7 +20,7 @@ use crate::pair_matrix::{Cell, PairMatrix};
 use crate::{HistoryState, PeerMark};
 
 /// How often to check for changes.
-pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum number of stored events.
 const EVENTS_MAX: usize = 1_024;
 /// The maximum number of concurrent watchers. Each holds a connection.
@@ -31,7 +31,7 @@ const BEHIND_MAX: usize = 16;
 /// it is cheaper for a client to read the whole matrix.
 const PAIRS_MAX: usize = 256;
 /// The stream sends a `tick` after this many checks, to show that the connection is alive.
-const QUIET_CHECKS: u64 = 5;
+const QUIET_POLLS: u64 = 5;
 /// The maximum number of marks per minute. More marks would displace other events.
 const MARKS: (usize, Duration) = (30, Duration::from_secs(60));
 
@@ -126,7 +126,7 @@ pub(super) fn spell(event: &str, id: Option<u64>, data: &impl Serialize) -> Stri
 pub(crate) struct Live {
     state: Mutex<Journal>,
     pub(super) messages: broadcast::Sender<Arc<Vec<Message>>>,
-    pub(super) places: Arc<Semaphore>,
+    pub(super) permits: Arc<Semaphore>,
 }
 
 /// The stored events, and the positions up to which the sources were read.
@@ -181,7 +181,7 @@ impl Default for Live {
         Self {
             state: Mutex::default(),
             messages: broadcast::channel(BEHIND_MAX).0,
-            places: Arc::new(Semaphore::new(WATCHERS_MAX)),
+            permits: Arc::new(Semaphore::new(WATCHERS_MAX)),
         }
     }
 }
@@ -242,15 +242,15 @@ impl Live {
 
     /// Returns the events since `recorded` as records of the history. Failures of paths are left
     /// out, because the history has them with the measurements.
-    pub(crate) fn notes_after(&self, recorded: &mut u64, now: Wall) -> Vec<Note> {
+    pub(crate) fn events_after(&self, recorded: &mut u64, now: Wall) -> Vec<StoredEvent> {
         let events = self.after(*recorded);
         *recorded = events.last().map_or(*recorded, |event| event.sequence);
         let events = events.iter().filter(|event| Topic::of(event) != Topic::Pair);
-        let note = |event: &Arc<Event>| Note {
+        let stored = |event: &Arc<Event>| StoredEvent {
             at: when::parse(&event.at, now).unwrap_or(now),
             text: serde_json::to_string(&**event).expect("an event is texts and numbers"),
         };
-        events.map(note).collect()
+        events.map(stored).collect()
     }
 }
 
@@ -302,7 +302,7 @@ impl Journal {
         } else {
             self.sent = None;
         }
-        if self.updates.is_multiple_of(QUIET_CHECKS) {
+        if self.updates.is_multiple_of(QUIET_POLLS) {
             messages.push(Message::for_all("tick", "as_of", time(snapshot.now.wall)));
         }
         messages
@@ -312,7 +312,7 @@ impl Journal {
     fn compare(&mut self, snapshot: &Arc<Snapshot>, messages: &mut Vec<Message>) {
         let matrix = PairMatrix::of(Arc::clone(snapshot));
         let names: Vec<_> =
-            (0..matrix.nodes().len()).map(|place| matrix.name(place).clone()).collect();
+            (0..matrix.nodes().len()).map(|index| matrix.name(index).clone()).collect();
         let present: Vec<_> =
             matrix.nodes().iter().map(|node| node.row != RowState::Dead).collect();
         let mut is_read_again = false;

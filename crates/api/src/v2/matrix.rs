@@ -191,13 +191,13 @@ struct Slower {
 impl Head {
     fn of(matrix: &PairMatrix, metric: Metric) -> Self {
         let snapshot = matrix.snapshot();
-        let column = |place: usize| {
-            let member = matrix.member(place);
+        let column = |index: usize| {
+            let member = matrix.member(index);
             let record = member.map_or(&snapshot.me, |member| &member.record);
             Column {
                 name: record.name.as_str().to_owned(),
                 state: member.map_or("alive", |member| member.status.as_str()),
-                visible: matrix.nodes().get(place).is_some_and(|node| node.is_visible()),
+                visible: matrix.nodes().get(index).is_some_and(|node| node.is_visible()),
                 labels: labels_of(record),
             }
         };
@@ -271,7 +271,7 @@ impl Row {
 ///   its rows;
 /// * then a row for each node: its age in milliseconds (32 bits; 0xffffffff if there is no row), a
 ///   byte of state for each node, and 16 bits of value for each node;
-/// * then an entry for each pair that is slower than usual: the places of the source and of the
+/// * then an entry for each pair that is slower than usual: the indices of the source and of the
 ///   target in `nodes` (32 bits each), and the usual duration of a probe (16 bits, as a value).
 ///
 /// A state is 0 (unknown), 1 (ok), 2 + the number of the failure (0 dns, 1 refused, 2 unreachable,
@@ -359,11 +359,11 @@ fn opening(head: &str) -> Vec<u8> {
 }
 
 fn packed_slower(source: usize, slower: impl IntoIterator<Item = (usize, LatencyCode)>) -> Bytes {
-    let place = |place: usize| u32::try_from(place).unwrap_or(u32::MAX).to_le_bytes();
+    let index = |index: usize| u32::try_from(index).unwrap_or(u32::MAX).to_le_bytes();
     let mut entries = Vec::new();
     for (target, usual) in slower {
-        entries.extend(place(source));
-        entries.extend(place(target));
+        entries.extend(index(source));
+        entries.extend(index(target));
         entries.extend(VALUES[usize::from(usual.get())].to_le_bytes());
     }
     entries.into()
@@ -389,8 +389,8 @@ fn packed_row(matrix: &PairMatrix, source: usize, metric: Metric) -> Bytes {
 /// The rows of an earlier matrix. A row without a record has only unknown cells.
 fn past_rows(past: &Past) -> impl Iterator<Item = (usize, &str, bool, Vec<PastCell>)> {
     let unknown = || vec![PastCell::default(); past.nodes.len()];
-    past.nodes.iter().zip(&past.rows).enumerate().map(move |(place, ((name, _), row))| {
-        (place, name.as_str(), row.is_some(), row.clone().unwrap_or_else(unknown))
+    past.nodes.iter().zip(&past.rows).enumerate().map(move |(index, ((name, _), row))| {
+        (index, name.as_str(), row.is_some(), row.clone().unwrap_or_else(unknown))
     })
 }
 
@@ -403,14 +403,14 @@ fn past_json(past: &Past, head: &str, metric: Metric) -> String {
         let usual_seconds = cell.usual?.decode().as_secs_f64();
         Some(Slower { target: target.as_str().to_owned(), usual_seconds })
     };
-    let row = |(place, source, is_known, cells): (usize, &str, bool, Vec<PastCell>)| Row {
+    let row = |(index, source, is_known, cells): (usize, &str, bool, Vec<PastCell>)| Row {
         source: source.to_owned(),
         age_seconds: is_known.then_some(0.0),
         states: cells
             .iter()
             .enumerate()
             .map(|(target, cell)| match cell.state {
-                _ if target == place => "self",
+                _ if target == index => "self",
                 None => "unknown",
                 Some(None) => "ok",
                 Some(Some(failure)) => failure.as_str(),
@@ -430,10 +430,10 @@ fn past_packed(past: &Past, head: &str, metric: Metric) -> Vec<u8> {
         Metric::Loss => cell.loss.map_or(0, |loss| (loss * 10_000.0).round() as u16 + 1),
         _ => cell.median.map_or(0, |median| VALUES[usize::from(median.get())]),
     };
-    for (place, _, is_known, cells) in past_rows(past) {
+    for (index, _, is_known, cells) in past_rows(past) {
         out.extend(if is_known { 0 } else { NO_AGE }.to_le_bytes());
         out.extend(cells.iter().enumerate().map(|(target, cell)| match cell.state {
-            _ if target == place => SELF,
+            _ if target == index => SELF,
             None => 0,
             Some(None) => 1,
             Some(Some(failure)) => 2 + Failure::code(failure),

@@ -158,9 +158,9 @@ impl Node {
 
     fn other(matrix: &PairMatrix, member: &MemberView, stuck: &BTreeSet<&Target>) -> Self {
         let now = matrix.snapshot().now;
-        let place = matrix.place(&member.record.name);
+        let index = matrix.index_of(&member.record.name);
         let is_visible =
-            place.and_then(|place| matrix.nodes().get(place)).is_some_and(|node| node.is_visible());
+            index.and_then(|index| matrix.nodes().get(index)).is_some_and(|node| node.is_visible());
         Self {
             state: member.status.as_str(),
             since: Some(time(matrix.wall(member.since))),
@@ -274,12 +274,12 @@ pub(super) async fn node(
     // This reads every row of the mesh. A blocking thread keeps the bot responsive.
     let counting = tokio::task::spawn_blocking(move || {
         let (mut outbound, mut inbound) = (Counts::default(), Counts::default());
-        if let Some(place) = matrix.place(&name) {
+        if let Some(index) = matrix.index_of(&name) {
             for (other, cell) in
-                matrix.row(place).iter().enumerate().filter(|(other, _)| *other != place)
+                matrix.row(index).iter().enumerate().filter(|(other, _)| *other != index)
             {
                 outbound.count(cell);
-                inbound.count(&matrix.cell(other, place));
+                inbound.count(&matrix.cell(other, index));
             }
         }
         (outbound, inbound)

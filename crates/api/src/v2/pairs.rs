@@ -89,7 +89,7 @@ struct Pair {
 
 impl Pair {
     fn of(matrix: &PairMatrix, source: usize, target: usize, cell: &Cell) -> Self {
-        let name = |place| matrix.name(place).as_str().to_owned();
+        let name = |index| matrix.name(index).as_str().to_owned();
         Self { source: name(source), target: name(target), measured: Measured::of(cell) }
     }
 }
@@ -207,8 +207,8 @@ pub(super) async fn pairs(
 }
 
 fn list(matrix: &PairMatrix, filter: &Filter, after: Option<&[String; 2]>) -> Pairs {
-    let named = |name: &Option<String>, place: usize| {
-        name.as_deref().is_none_or(|name| matrix.name(place).as_str() == name)
+    let named = |name: &Option<String>, index: usize| {
+        name.as_deref().is_none_or(|name| matrix.name(index).as_str() == name)
     };
     let mut pairs: Vec<Pair> = Vec::new();
     for source in 0..matrix.nodes().len() {
@@ -250,9 +250,9 @@ pub(super) async fn pair(
 ) -> Result<Response, Problem> {
     let Path((source, target)) = names?;
     let matrix = PairMatrix::of(api.source.snapshot());
-    let place = |name: &str| name.parse::<NodeName>().ok().and_then(|name| matrix.place(&name));
-    let places = place(&source).zip(place(&target)).filter(|(source, target)| source != target);
-    let (source, target) = places.ok_or_else(|| {
+    let index = |name: &str| name.parse::<NodeName>().ok().and_then(|name| matrix.index_of(&name));
+    let indices = index(&source).zip(index(&target)).filter(|(source, target)| source != target);
+    let (source, target) = indices.ok_or_else(|| {
         Problem::not_found("there is no such pair; /api/v2/nodes lists all names")
     })?;
     let now = matrix.snapshot().now;

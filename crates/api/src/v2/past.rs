@@ -142,7 +142,7 @@ impl Past {
         let snapshot = api.source.snapshot();
         let minute = Minute::of(at);
         // The minute before has the kind of a failure that ends in this one.
-        let rows = Wanted { notes: false, nodes: false, ..Wanted::all(minute.plus(-1)..=minute) };
+        let rows = Wanted { events: false, nodes: false, ..Wanted::all(minute.plus(-1)..=minute) };
         let near = i64::from(NODES_EVERY);
         // A pair of this bot with itself has no measurements.
         let me = Some(snapshot.me.name.clone());
@@ -150,7 +150,7 @@ impl Past {
             minutes: minute.plus(-near)..=minute.plus(near),
             source: me.clone(),
             target: me,
-            notes: false,
+            events: false,
             nodes: true,
         };
         let (mut found, nodes) =
@@ -173,8 +173,8 @@ impl Past {
         Self::of(at, &found.records, &nodes.records)
     }
 
-    fn of(at: Wall, rows: &[Record], notes: &[Record]) -> Self {
-        let nodes = notes.iter().filter_map(|record| match record {
+    fn of(at: Wall, rows: &[Record], events: &[Record]) -> Self {
+        let nodes = events.iter().filter_map(|record| match record {
             Record::Nodes(nodes) => Some(nodes),
             _ => None,
         });
@@ -268,18 +268,18 @@ impl Past {
         if !FAILING.contains(&episode.text("kind")) || episode.json["subkind"].is_string() {
             return false;
         }
-        let place = |name: &Value| {
+        let index = |name: &Value| {
             let name = name.as_str()?;
             self.nodes.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()
         };
         let pairs = &episode.json["pairs"];
-        let places = |key: &str| pairs[key].as_array().into_iter().flatten().filter_map(place);
+        let indices = |key: &str| pairs[key].as_array().into_iter().flatten().filter_map(index);
         let (mut sources, mut targets): (Vec<_>, Vec<_>) =
-            (places("sources").collect(), places("targets").collect());
+            (indices("sources").collect(), indices("targets").collect());
         // The incident of a node that is missing since a restart may have no pairs.
         if sources.is_empty() {
             sources.extend(0..self.nodes.len());
-            targets.extend(place(&episode.json["culprit"]["node"]));
+            targets.extend(index(&episode.json["culprit"]["node"]));
         }
         let state = |source: usize, target: usize| self.rows[source].as_ref()?[target].state;
         let is_mutual = pairs["both_ways"] == true;
@@ -404,20 +404,20 @@ impl Episode {
 /// The recorded incidents and those that this bot still knows, the most severe and the oldest
 /// first.
 pub(super) fn episodes(records: &[Record], report: &Report, now: Wall) -> Vec<Episode> {
-    let mut notes: Vec<_> = records
+    let mut events: Vec<_> = records
         .iter()
         .filter_map(|record| match record {
-            Record::Note(note) => Some(note),
+            Record::Event(stored) => Some(stored),
             _ => None,
         })
         .collect();
-    notes.sort_by_key(|note| note.at);
+    events.sort_by_key(|stored| stored.at);
     // The sequence numbers of a run begin with the time of its start.
     let mut starts = BTreeSet::new();
-    let recorded: Vec<_> = notes
+    let recorded: Vec<_> = events
         .into_iter()
-        .filter_map(|note| {
-            let mut event: Value = serde_json::from_str(&note.text).ok()?;
+        .filter_map(|stored| {
+            let mut event: Value = serde_json::from_str(&stored.text).ok()?;
             starts.insert(event["sequence"].as_u64().unwrap_or_default() / 1000);
             Some(event["incident"].take()).filter(Value::is_object)
         })
@@ -465,7 +465,7 @@ pub(super) fn episodes(records: &[Record], report: &Report, now: Wall) -> Vec<Ep
 }
 
 /// Collects the notes of a period from a bot's own history, and the minutes that it has.
-pub(super) async fn notes_of(
+pub(super) async fn events_of(
     api: &Api,
     bot: &NodeName,
     period: (Wall, Wall),
@@ -476,7 +476,7 @@ pub(super) async fn notes_of(
         minutes: all.start().plus(-before)..=all.end().plus(OPENED_WITHIN),
         source: Some(bot.clone()),
         target: Some(bot.clone()),
-        notes: true,
+        events: true,
         nodes: false,
     };
     api.source.recall(wanted).await.records
@@ -487,7 +487,7 @@ pub(super) async fn notes_of(
 pub(super) async fn incidents_of(api: &Api, period: (Wall, Wall)) -> (Vec<Episode>, Vec<Gap>) {
     let snapshot = api.source.snapshot();
     let now = snapshot.now.wall;
-    let records = notes_of(api, &snapshot.me.name, period, OPEN_BEFORE).await;
+    let records = events_of(api, &snapshot.me.name, period, OPEN_BEFORE).await;
     let mut episodes = episodes(&records, &api.source.report(), now);
     episodes.retain(|episode| episode.overlaps(period));
     (episodes, gaps(&records, period, now))
@@ -505,7 +505,7 @@ pub(super) async fn incidents_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>
 async fn reported_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
     let snapshot = api.source.snapshot();
     let now = snapshot.now.wall;
-    let mut records = notes_of(api, &snapshot.me.name, (at, at), OPEN_BEFORE).await;
+    let mut records = events_of(api, &snapshot.me.name, (at, at), OPEN_BEFORE).await;
     let second = Wall::from_unix_millis(at.unix_millis() / 1_000 * 1_000);
     let second = (second, Wall::from_unix_millis(second.unix_millis() + 1_000));
     let mut missing = gaps(&records, second, now);
@@ -517,7 +517,7 @@ async fn reported_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
         if missing.is_empty() {
             break;
         }
-        let theirs = notes_of(api, &other.name, (at, at), OPEN_BEFORE).await;
+        let theirs = events_of(api, &other.name, (at, at), OPEN_BEFORE).await;
         if gaps(&theirs, second, now).is_empty() {
             (records, missing) = (theirs, Vec::new());
         }

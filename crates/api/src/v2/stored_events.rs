@@ -30,7 +30,7 @@ pub(super) fn is_label(text: &str) -> bool {
 /// The recorded events with their times.
 pub(super) fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Value)> {
     records.iter().filter_map(|record| match record {
-        Record::Note(note) => Some((note.at, serde_json::from_str(&note.text).ok()?)),
+        Record::Event(stored) => Some((stored.at, serde_json::from_str(&stored.text).ok()?)),
         _ => None,
     })
 }

@@ -38,7 +38,7 @@ struct Watcher {
     first: Option<String>,
     /// Events up to this sequence number are already part of `first`.
     repeated: u64,
-    _place: tokio::sync::OwnedSemaphorePermit,
+    _permit: tokio::sync::OwnedSemaphorePermit,
 }
 
 impl Watcher {
@@ -96,7 +96,7 @@ pub(super) async fn stream(
             format!("{WATCHERS_MAX} others watch this bot; watch another one"),
         )
     };
-    let place = Arc::clone(&api.live.places).try_acquire_owned().map_err(full)?;
+    let permit = Arc::clone(&api.live.permits).try_acquire_owned().map_err(full)?;
     let receiver = api.live.messages.subscribe();
     let snapshot = api.source.snapshot();
     let mut first = String::from("retry: 2000\n");
@@ -117,7 +117,7 @@ pub(super) async fn stream(
     }
     // Changes of pairs are not stored, and older events may have been dropped.
     first.push_str(&spell("reload", None, &serde_json::json!({ "resumed": last.is_some() })));
-    let watcher = Watcher { receiver, topics, first: Some(first), repeated, _place: place };
+    let watcher = Watcher { receiver, topics, first: Some(first), repeated, _permit: permit };
     let body = Body::from_stream(futures_util::stream::unfold(watcher, Watcher::next));
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("text/event-stream")),

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
 use canary_core::{
-    EventKind, Failure, MemberView, NodeName, Note, Outcome, Snapshot, Status, Unmeasured, Wall,
+    EventKind, Failure, FailureDetail, MemberView, NodeName, Outcome, Snapshot, Status, Unmeasured,
+    Wall,
 };
 use canary_insight::{Change, Culprit as Blamed, Group as Nodes, Report, Severity, Subkind};
 use serde::Serialize;
@@ -608,8 +609,8 @@ impl Measured {
             state: cell.word(),
             not_measured: cell.unmeasured.map(Unmeasured::as_str),
             failure: cell.failure().map(Failure::as_str),
-            failure_note: cell.note.map(Note::as_str),
-            packet_bytes_max: cell.note.and_then(Note::packet_bytes_max),
+            failure_note: cell.detail.map(FailureDetail::as_str),
+            packet_bytes_max: cell.detail.and_then(FailureDetail::packet_bytes_max),
             rtt_seconds: seconds(cell.total),
             usual_rtt_seconds: cell.usual.map(|usual| usual.decode().as_secs_f64()),
             delay_to_target_seconds: cell.delay.map(|delay| delay.to_target().as_secs_f64()),

@@ -20,8 +20,8 @@ pub(crate) fn answer(error: &clap::Error, is_json: bool, usage: u8) -> ExitCode 
         return ExitCode::SUCCESS;
     }
     let mut text = error.render().to_string();
-    if let Some(place) = unnamed_server(error, &text) {
-        text = text.replacen("\nUsage: ", &format!("\n  tip: use --server {place}\n\nUsage: "), 1);
+    if let Some(index) = unnamed_server(error, &text) {
+        text = text.replacen("\nUsage: ", &format!("\n  tip: use --server {index}\n\nUsage: "), 1);
     }
     let _ = match text.strip_prefix("error: ").map(in_one_line) {
         Some(mistake) if is_json => writeln!(io::stderr(), "{}", log::as_json(&mistake)),
@@ -62,9 +62,9 @@ fn in_one_line(text: &str) -> String {
 
 /// Whether the log should be JSON, according to the command line and the environment.
 pub(crate) fn wants_json(arguments: &[OsString]) -> bool {
-    let given = arguments.iter().enumerate().rev().find_map(|(place, argument)| {
+    let given = arguments.iter().enumerate().rev().find_map(|(index, argument)| {
         match argument.to_str()?.strip_prefix("--log-format")? {
-            "" => Some(arguments.get(place + 1)?.clone()),
+            "" => Some(arguments.get(index + 1)?.clone()),
             value => Some(value.strip_prefix('=')?.into()),
         }
     });

@@ -12,7 +12,7 @@ use canary_net::Token;
 use canary_net::tls::Materials;
 use clap::{Arg, ArgMatches, Command};
 
-use crate::client::{AskError, Place, Server};
+use crate::client::{AskError, Endpoint, Server};
 use crate::settings::Settings;
 use crate::settings::api_address::{self, Api};
 use crate::settings::flags::FLAGS;
@@ -80,7 +80,7 @@ pub(crate) fn server(access: Access) -> Server {
     // If the address of the bot is unknown, its token may belong to another server.
     let is_known = problems.is_empty();
     let warnings = problems.iter().map(ToString::to_string).collect();
-    let server = Server::new(places(&api, || listeners(api.listen.port())));
+    let server = Server::new(endpoints(&api, || listeners(api.listen.port())));
     let server = server.with_warnings(warnings).trusting(api.ca);
     match access {
         Access::Open => server,
@@ -107,7 +107,7 @@ pub(crate) fn named(text: &str, access: Access) -> Result<Server, AskError> {
 /// The bot on this host with these settings.
 pub(crate) fn described(settings: &Settings) -> Server {
     let api = Api::of(settings);
-    let server = Server::new(places(&api, Vec::new)).trusting(api.ca);
+    let server = Server::new(endpoints(&api, Vec::new)).trusting(api.ca);
     with_token(server, or_kept(settings.api_tokens.clone()))
 }
 
@@ -161,7 +161,7 @@ fn with_token(server: Server, tokens: TokenSource) -> Server {
 
 /// Addresses at which the bot may listen, the most likely first. The token is only sent to
 /// addresses that follow from the settings: another program may use the port at another address.
-fn places(api: &Api, listeners: impl FnOnce() -> Vec<IpAddr>) -> Vec<Place> {
+fn endpoints(api: &Api, listeners: impl FnOnce() -> Vec<IpAddr>) -> Vec<Endpoint> {
     let loopback = IpAddr::from(Ipv4Addr::LOCALHOST);
     let expected = match api.listen.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => vec![loopback],
@@ -179,18 +179,18 @@ fn places(api: &Api, listeners: impl FnOnce() -> Vec<IpAddr>) -> Vec<Place> {
         }
         ip => vec![ip],
     };
-    let mut places: Vec<Place> = Vec::new();
+    let mut endpoints: Vec<Endpoint> = Vec::new();
     for address in expected.iter().copied().chain([loopback]) {
-        let place = Place {
+        let endpoint = Endpoint {
             url: api.url(address),
             address: Some(SocketAddr::new(address, api.listen.port())),
             gets_token: expected.contains(&address),
         };
-        if !places.contains(&place) {
-            places.push(place);
+        if !endpoints.contains(&endpoint) {
+            endpoints.push(endpoint);
         }
     }
-    places
+    endpoints
 }
 
 /// The addresses of this host at which a process listens on a port.
@@ -259,10 +259,10 @@ mod tests {
                 "10.0.0.7:80 and its token, 127.0.0.1:80 and its token",
             ),
         ] {
-            let places = places(&api(listen, is_derived), || listeners.to_vec());
-            let spelled = places.iter().map(|place| {
-                let token = if place.gets_token { " and its token" } else { "" };
-                format!("{}{token}", place.address.unwrap())
+            let endpoints = endpoints(&api(listen, is_derived), || listeners.to_vec());
+            let spelled = endpoints.iter().map(|endpoint| {
+                let token = if endpoint.gets_token { " and its token" } else { "" };
+                format!("{}{token}", endpoint.address.unwrap())
             });
             assert_eq!(spelled.collect::<Vec<_>>().join(", "), expected, "{listen}");
         }
@@ -272,8 +272,8 @@ mod tests {
     fn a_certificate_is_verified_for_the_name_that_it_has() {
         let api =
             Api { certified: Some("owl.example.net".to_owned()), ..api("10.0.0.7:8080", true) };
-        let places = places(&api, Vec::new);
-        assert_eq!(places[0].to_string(), "https://owl.example.net:8080 at 10.0.0.7");
+        let endpoints = endpoints(&api, Vec::new);
+        assert_eq!(endpoints[0].to_string(), "https://owl.example.net:8080 at 10.0.0.7");
     }
 
     #[test]

@@ -29,11 +29,14 @@ pub(crate) fn sample() -> String {
             let _ = write!(text, "\n# {heading}\n");
             last = heading;
         }
-        let example = example(flag);
+        let example = flag.example();
         let range =
             flag.range.map(|(min, max)| format!(". From {min} to {max}")).unwrap_or_default();
-        let default =
-            if is_default(flag) { String::new() } else { format!(" Default: {}.", flag.default) };
+        let default = if flag.has_default_value() {
+            String::new()
+        } else {
+            format!(" Default: {}.", flag.default)
+        };
         let _ = write!(
             text,
             "\n# {}{range}.{default}\n#{} = {example}\n",
@@ -42,22 +45,6 @@ pub(crate) fn sample() -> String {
         );
     }
     text
-}
-
-/// Whether the default of a setting is a value, and not a description.
-fn is_default(flag: &Flag) -> bool {
-    !matches!(flag.takes, FlagValues::Many) && !flag.default.contains(' ') && flag.default != "none"
-}
-
-/// An example value in the syntax of the file.
-pub(crate) fn example(flag: &Flag) -> String {
-    match (flag.takes, is_default(flag)) {
-        (FlagValues::Many, _) => format!("[\"{}\"]", flag.value_name),
-        (FlagValues::Switch, _) => flag.default.to_owned(),
-        (FlagValues::One, true) if flag.default.parse::<f64>().is_ok() => flag.default.to_owned(),
-        (FlagValues::One, true) => format!("\"{}\"", flag.default),
-        (FlagValues::One, false) => format!("\"{}\"", flag.value_name),
-    }
 }
 
 /// Every setting with its value and its source.
@@ -144,7 +131,7 @@ mod tests {
                 FlagValues::Switch => String::new(),
                 FlagValues::One | FlagValues::Many => format!(" {}", flag.value_name),
             };
-            let default = if is_default(flag) {
+            let default = if flag.has_default_value() {
                 format!("`{}`", flag.default)
             } else {
                 flag.default.to_owned()

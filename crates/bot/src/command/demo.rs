@@ -64,8 +64,8 @@ pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
     let (way, ways) = watch::channel(Way::Open);
     let mut bots: Vec<Shown> = Vec::new();
     let mut hanging = None;
-    for (place, name) in NAMES.iter().take(demo.bots).enumerate() {
-        let is_victim = place == VICTIM;
+    for (index, name) in NAMES.iter().take(demo.bots).enumerate() {
+        let is_victim = index == VICTIM;
         let earlier: Vec<_> = bots.iter().take(3).map(|shown| shown.bot.address()).collect();
         match demo.fault.filter(|_| is_victim) {
             Some(Fault::Pause) => hanging = Some(Hanging::start(name, earlier, token.clone())?),

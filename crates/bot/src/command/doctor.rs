@@ -11,7 +11,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Failure, Note, Target};
+use canary_core::{Failure, FailureDetail, Target};
 use canary_net::Guard;
 use canary_net::tls::{ClientAuth, Mode};
 use canary_node::{Once, Prober, Protocol, Seed, Unmeasured};
@@ -442,7 +442,7 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                 {
                     self.note("target", format!("{target} is this bot, which does not run"))?;
                 }
-                Ok(Err(Unmeasured { kind, detail, note })) => {
+                Ok(Err(Unmeasured { kind, detail, failure_detail: note })) => {
                     let found = format!("{target}: {} ({detail})", kind.as_str());
                     self.problem("target", found, remedy(kind, note))?;
                 }
@@ -487,7 +487,9 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                 let word = |key: &str| pair[key].as_str().unwrap_or("?").to_owned();
                 let state = match pair["state"].as_str() {
                     Some("ok") => Way::Ok,
-                    Some("failed") if pair["failure_note"] == Note::LargeLost(None).as_str() => {
+                    Some("failed")
+                        if pair["failure_note"] == FailureDetail::LargeLost(None).as_str() =>
+                    {
                         Way::Failed(LARGE_LOST.to_owned())
                     }
                     Some("failed") => {

@@ -26,7 +26,7 @@ pub(crate) struct PairPast {
 
 /// The result of the measurements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub(crate) enum Answer {
     Network,
     NotNetwork,
     Unknown,
@@ -53,11 +53,11 @@ impl PairPast {
         }
     }
 
-    pub(crate) fn cause(&self) -> Cause {
+    pub(crate) fn cause(&self) -> Answer {
         match self.answer["cause"].as_str() {
-            Some("network") => Cause::Network,
-            Some("not_network") => Cause::NotNetwork,
-            _ => Cause::Unknown,
+            Some("network") => Answer::Network,
+            Some("not_network") => Answer::NotNetwork,
+            _ => Answer::Unknown,
         }
     }
 
@@ -90,7 +90,7 @@ impl PairPast {
         };
         let failures = count(&measured["failures"]);
         // The numbers are those of whole minutes.
-        let is_outside = failures > 0 && others.is_null() && self.cause() != Cause::Network;
+        let is_outside = failures > 0 && others.is_null() && self.cause() != Answer::Network;
         lines.push(format!(
             "measured    {}, {failures} failed{}, {} sent again",
             counted("attempts", "probe"),

@@ -249,15 +249,15 @@ impl List {
                 .set_width(u16::try_from(room.unwrap_or(0)).unwrap_or(u16::MAX));
         }
         let last = columns.len().saturating_sub(1);
-        for (number, (column, place)) in table.column_iter_mut().zip(&columns).enumerate() {
+        for (number, (column, index)) in table.column_iter_mut().zip(&columns).enumerate() {
             column.set_padding((0, if number == last { 0 } else { GAP as u16 }));
             if wraps && number != last {
                 column.set_constraint(ColumnConstraint::ContentWidth);
             }
-            if self.columns[*place] == "LABELS" {
+            if self.columns[*index] == "LABELS" {
                 column.set_delimiter(',');
             }
-            if NUMBERS.contains(&self.columns[*place]) {
+            if NUMBERS.contains(&self.columns[*index]) {
                 column.set_cell_alignment(CellAlignment::Right);
             }
         }

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
-use canary_core::{Failure, Note, Target, Timing};
+use canary_core::{Failure, FailureDetail, Target, Timing};
 use canary_node::{Once, PacketSizes, Prober, Unmeasured};
 use serde_json::{Value, json};
 
@@ -28,7 +28,7 @@ struct Tally {
     sent: u64,
     totals: Vec<Duration>,
     /// The latest failure; `None` if the latest attempt was answered.
-    failure: Option<(Failure, Option<Note>)>,
+    failure: Option<(Failure, Option<FailureDetail>)>,
 }
 
 impl Ping {
@@ -57,7 +57,8 @@ impl Ping {
                 };
                 tally.sent += 1;
                 tally.totals.extend(measured.as_ref().ok().map(|once| once.timing.total()));
-                tally.failure = measured.as_ref().err().map(|failed| (failed.kind, failed.note));
+                tally.failure =
+                    measured.as_ref().err().map(|failed| (failed.kind, failed.failure_detail));
                 let line = if self.json {
                     as_json(target, sequence, &measured)
                 } else {
@@ -175,8 +176,8 @@ fn summary(target: &Target, Tally { sent, totals, failure }: &Tally) -> String {
             totals.iter().sum::<Duration>() / u32::try_from(totals.len()).unwrap_or(u32::MAX);
         let [least, mean, most] = [*least, mean, *most].map(seconds);
         line += &format!("; total min {least}, mean {mean}, max {most}");
-    } else if let Some((failure, note)) = failure {
-        line.push_str(&format!("\n  -> {}", remedy(*failure, *note)));
+    } else if let Some((failure, failure_detail)) = failure {
+        line.push_str(&format!("\n  -> {}", remedy(*failure, *failure_detail)));
     }
     line
 }

@@ -8,7 +8,7 @@ use canary_api::{
     Routing, Source, Transport,
 };
 use canary_core::{MemberView, NodeName, SentAlerts, Snapshot};
-use canary_history::{Note, Wanted};
+use canary_history::{StoredEvent, Wanted};
 use canary_insight::Report;
 use canary_net::Guard;
 use canary_node::{Direction, Kind, Reader};
@@ -133,9 +133,9 @@ impl Source for ReaderSource {
         })
     }
 
-    fn remember(&self, notes: Vec<Note>) {
+    fn remember(&self, events: Vec<StoredEvent>) {
         if let Some(archive) = &self.archive {
-            archive.note(notes);
+            archive.record_events(events);
         }
     }
 

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use canary_api::{HistoryConfig, HistoryState, PeerMark};
 use canary_core::{MemberView, NodeName};
 use canary_history::{
-    Minute, Note, Record, Recorder, Store, Wanted, add, candidates, keepers, missing, moved,
+    Minute, Record, Recorder, Store, StoredEvent, Wanted, add, candidates, keepers, missing, moved,
     packed, packed_latest, zone,
 };
 use canary_net::{Boxed, LogThrottle, clock};
@@ -39,7 +39,7 @@ const REQUEST_MINUTES_MAX: u32 = 7 * 24 * 60;
 /// one minute.
 const ROW_MINUTES_MAX: u32 = 10;
 /// The most events that wait for the thread.
-const NOTES_MAX: usize = 4_096;
+const EVENTS_MAX: usize = 4_096;
 /// If two clocks differ by more milliseconds, their minutes are not the same. A copy then shows the
 /// state at a second better than the record of the source.
 const CLOCKS_APART_MAX: u64 = 2_000;
@@ -68,7 +68,7 @@ pub(crate) struct Archive {
     reader: Reader,
     orders: SyncSender<Order>,
     /// Events for the thread. They are no orders, so that requests cannot crowd them out.
-    notes: Arc<Mutex<Vec<Note>>>,
+    events: Arc<Mutex<Vec<StoredEvent>>>,
     state: Arc<Mutex<HistoryState>>,
     marks: Arc<Mutex<Marks>>,
 }
@@ -96,9 +96,9 @@ impl Archive {
     ) -> std::io::Result<Arc<Self>> {
         let (orders, received) = sync_channel(WAITING_MAX);
         let state = Arc::<Mutex<HistoryState>>::default();
-        let notes = Arc::<Mutex<Vec<Note>>>::default();
+        let events = Arc::<Mutex<Vec<StoredEvent>>>::default();
         let keeper = Keeper {
-            notes: Arc::clone(&notes),
+            events: Arc::clone(&events),
             reader: reader.clone(),
             recorder: Recorder::default(),
             directory: config.directory.clone(),
@@ -114,7 +114,7 @@ impl Archive {
         let marks = Arc::<Mutex<Marks>>::default();
         let answerer = Answerer { orders: orders.clone(), marks: Arc::clone(&marks) };
         reader.answer_from(Arc::new(answerer));
-        Ok(Arc::new(Self { reader, orders, notes, state, marks }))
+        Ok(Arc::new(Self { reader, orders, events, state, marks }))
     }
 
     /// Writes what was recorded, and stops recording.
@@ -131,10 +131,10 @@ impl Archive {
     }
 
     /// Stores events. If the disk hangs for long, the latest ones are lost.
-    pub(crate) fn note(&self, notes: Vec<Note>) {
-        let mut waiting = canary_net::lock(&self.notes);
-        waiting.extend(notes);
-        waiting.truncate(NOTES_MAX);
+    pub(crate) fn record_events(&self, events: Vec<StoredEvent>) {
+        let mut waiting = canary_net::lock(&self.events);
+        waiting.extend(events);
+        waiting.truncate(EVENTS_MAX);
     }
 
     /// The marks of other bots that arrived since the last call.
@@ -286,8 +286,9 @@ impl Archive {
         wanted: &Wanted,
     ) -> Result<Vec<Record>, RecallError> {
         // The notes of a keeper are not those of the source.
-        let notes = wanted.notes && wanted.source.is_some() && member.record.name == *source;
-        let wanted = Wanted { source: Some(source.clone()), notes, nodes: false, ..wanted.clone() };
+        let events = wanted.events && wanted.source.is_some() && member.record.name == *source;
+        let wanted =
+            Wanted { source: Some(source.clone()), events, nodes: false, ..wanted.clone() };
         let mut records = Vec::new();
         for part in parts(&wanted) {
             let request = Recall {
@@ -295,7 +296,7 @@ impl Archive {
                 target: part.target.clone(),
                 minutes: (part.minutes.start().0, part.minutes.end().0),
                 now: self.reader.snapshot().now.wall,
-                notes,
+                notes: events,
             };
             let segment = self.reader.recall(member, request).await?;
             let malformed = |error: canary_history::FormatError| {
@@ -347,7 +348,7 @@ impl Historian for Answerer {
             minutes: Minute(first).plus(shift - 1)..=Minute(last).plus(shift + 1),
             source: Some(request.source),
             target: request.target,
-            notes: request.notes,
+            events: request.notes,
             nodes: false,
         };
         let (reply, answer) = oneshot::channel();
@@ -380,7 +381,7 @@ impl Historian for Answerer {
 struct Keeper {
     reader: Reader,
     recorder: Recorder,
-    notes: Arc<Mutex<Vec<Note>>>,
+    events: Arc<Mutex<Vec<StoredEvent>>>,
     directory: Option<PathBuf>,
     bytes_max: u64,
     explained: Explained,
@@ -443,17 +444,17 @@ impl Keeper {
             return;
         }
         let first = Minute::of(now.back(OPEN_MAX));
-        let notes = events_of(me, first..=Minute::of(now));
+        let events = events_of(me, first..=Minute::of(now));
         let mut records = Vec::new();
         // Each request for the history reports the files that cannot be read.
-        let _ = store.read(&notes, &mut |record| records.push(record));
+        let _ = store.read(&events, &mut |record| records.push(record));
         self.explained.resume(canary_api::open_at_end(&records, now));
     }
 
     /// Records the present state, and stores the previous minute if it is over.
     fn record(&mut self, store: &mut Store) {
         let snapshot = self.reader.snapshot();
-        self.take_notes();
+        self.take_events();
         self.waiting.extend(self.recorder.observe(&snapshot));
         let minute = Minute::of(snapshot.now.wall);
         if minute != self.written {
@@ -462,12 +463,12 @@ impl Keeper {
         }
     }
 
-    fn take_notes(&mut self) {
-        self.waiting.extend(canary_net::lock(&self.notes).drain(..).map(Record::Note));
+    fn take_events(&mut self) {
+        self.waiting.extend(canary_net::lock(&self.events).drain(..).map(Record::Event));
     }
 
     fn finish(&mut self, store: &mut Store) {
-        self.take_notes();
+        self.take_events();
         self.waiting.extend(self.recorder.finish(&self.reader.snapshot()));
         self.write(store);
     }
@@ -558,8 +559,8 @@ mod tests {
     async fn many_events_do_not_crowd_measurements_out_of_an_answer() {
         let minute = |minute: Minute| {
             let samples = vec![(name("owl"), Sample::default())];
-            let note = Note { at: minute.start(), text: "x".repeat(10_000) };
-            [Record::Row(Row { source: name("duck"), minute, samples }), Record::Note(note)]
+            let stored = StoredEvent { at: minute.start(), text: "x".repeat(10_000) };
+            [Record::Row(Row { source: name("duck"), minute, samples }), Record::Event(stored)]
         };
         let stored = (1_000..1_100).map(Minute).flat_map(minute).collect();
         let (_, answer) = ask(Some("owl"), stored).await;

@@ -77,7 +77,7 @@ async fn read(server: &Server, node: &str) -> Result<Vec<(String, String)>, Stri
             return Err(format!("the API server {last} for {} s", TIMEOUT.as_secs()));
         };
         match answer {
-            Ok(answer) => return Ok(places(&answer)),
+            Ok(answer) => return Ok(topology(&answer)),
             Err(AskError::Status { status, .. }) if is_temporary(status) => {
                 last = format!("answered {status}");
             }
@@ -102,7 +102,7 @@ fn is_temporary(status: http::StatusCode) -> bool {
     status == http::StatusCode::TOO_MANY_REQUESTS || status.is_server_error()
 }
 
-fn places(node: &Value) -> Vec<(String, String)> {
+fn topology(node: &Value) -> Vec<(String, String)> {
     let labels = &node["metadata"]["labels"];
     let read_label = |(key, name): &(&str, &str)| {
         Some((

@@ -30,7 +30,7 @@ const LINES_WAITING_MAX: usize = 1024;
 const FLUSH_TIME: Duration = Duration::from_secs(1);
 /// The limit for lines from one place in the code. Messages that repeat by design are logged once a minute, so this limit is for unexpected
 /// ones. When a mesh of two thousand nodes starts, there is one line for each node.
-const LINES_OF_ONE_PLACE: Rate = Rate { per_second: 1.0, burst: 2000.0 };
+const LINES_PER_CALL_SITE: Rate = Rate { per_second: 1.0, burst: 2000.0 };
 
 /// Libraries that log details of any incoming connection. Their lines are only useful to
 /// developers.
@@ -119,7 +119,7 @@ pub(crate) fn start(settings: LogSettings) -> io::Result<Logs> {
     tracing_subscriber::registry()
         .with(levels)
         .with(lines)
-        .with(Repeated(Rates::new(LINES_OF_ONE_PLACE)))
+        .with(Repeated(Rates::new(LINES_PER_CALL_SITE)))
         .init();
     std::panic::set_hook(Box::new(
         |panic| tracing::error!(%panic, "a part of this bot failed; please report it"),

@@ -91,7 +91,7 @@ impl Grid {
     /// How many pairs among these nodes have a known state, and how many of those fail.
     pub(crate) fn known_among(&self, nodes: &[&str]) -> (usize, usize) {
         let is_among =
-            |place: usize| self.names.get(place).is_some_and(|name| nodes.contains(&name.as_str()));
+            |index: usize| self.names.get(index).is_some_and(|name| nodes.contains(&name.as_str()));
         let rows = self.rows.iter().enumerate().filter(|(source, _)| is_among(*source));
         let cells = rows.flat_map(|(_, row)| row.iter().enumerate());
         let cells = cells.filter(|(target, _)| is_among(*target)).map(|(_, cell)| cell);
@@ -197,8 +197,8 @@ fn row_of(snapshot: &Snapshot, source: &NodeName, targets: &[&NodeName]) -> Vec<
     let failed = |kind: Failure| Cell::Failed(kind.as_str().to_owned());
     let mut cells = vec![Cell::Unknown; targets.len()];
     let mut set = |target: &NodeName, cell| {
-        if let Ok(place) = targets.binary_search(&target) {
-            cells[place] = cell;
+        if let Ok(index) = targets.binary_search(&target) {
+            cells[index] = cell;
         }
     };
     if *source == snapshot.me.name {

@@ -152,7 +152,7 @@ pub(crate) fn is_shown_as(name: &str, text: &str) -> bool {
     else {
         return false;
     };
-    let ends = rest.match_indices(end).map(|(place, _)| &rest[place + end.len()..]);
+    let ends = rest.match_indices(end).map(|(index, _)| &rest[index + end.len()..]);
     match end {
         "" => is_end(rest),
         _ => ends.into_iter().any(|rest| rest.is_empty() || is_end(rest)),

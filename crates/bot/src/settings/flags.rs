@@ -397,6 +397,26 @@ pub(crate) fn default(name: &str) -> &'static str {
 }
 
 impl Flag {
+    /// Whether the default of a setting is a value, and not a description.
+    pub(crate) fn has_default_value(&self) -> bool {
+        !matches!(self.takes, FlagValues::Many)
+            && !self.default.contains(' ')
+            && self.default != "none"
+    }
+
+    /// An example value in the syntax of the file.
+    pub(crate) fn example(&self) -> String {
+        match (self.takes, self.has_default_value()) {
+            (FlagValues::Many, _) => format!("[\"{}\"]", self.value_name),
+            (FlagValues::Switch, _) => self.default.to_owned(),
+            (FlagValues::One, true) if self.default.parse::<f64>().is_ok() => {
+                self.default.to_owned()
+            }
+            (FlagValues::One, true) => format!("\"{}\"", self.default),
+            (FlagValues::One, false) => format!("\"{}\"", self.value_name),
+        }
+    }
+
     /// The variable that sets it.
     pub(crate) fn variable(&self) -> String {
         format!("MESH_{}", self.name.to_uppercase().replace('-', "_"))

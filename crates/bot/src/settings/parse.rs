@@ -177,7 +177,7 @@ pub(super) fn network(text: &str) -> Result<IpNet, String> {
 }
 
 /// Explains why a text is no URL of an HTTP server. The rest of the text may be a secret, so the
-/// message has at most the host, the number of a port, and the place of a character.
+/// message has at most the host, the number of a port, and the index of a character.
 pub(crate) fn why_no_url(text: &str, error: &OriginError) -> String {
     let has_scheme = |(scheme, _): &(&str, &str)| {
         ["http", "https"].iter().any(|known| known.eq_ignore_ascii_case(scheme))
@@ -189,9 +189,9 @@ pub(crate) fn why_no_url(text: &str, error: &OriginError) -> String {
         return error.to_string();
     }
     let is_refused = |c: char| c.is_whitespace() || c.is_ascii_control() || "\"<>\\^`".contains(c);
-    if let Some((place, c)) = text.chars().enumerate().find(|(_, c)| is_refused(*c)) {
+    if let Some((index, c)) = text.chars().enumerate().find(|(_, c)| is_refused(*c)) {
         let spelled = encoded(&c.to_string());
-        return format!("character {} cannot be in a URL; write it as {spelled}", place + 1);
+        return format!("character {} cannot be in a URL; write it as {spelled}", index + 1);
     }
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let (host, port) = match authority.rsplit_once(']') {

@@ -25,7 +25,7 @@ use crate::settings::{Destination, Settings};
 
 /// How often files are checked. A change takes effect within five seconds, and faster after a
 /// signal.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a read may take before the files count as invalid.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -267,7 +267,7 @@ impl Secrets {
         let (mut alarm, mut due) = (Alarm::default(), tokio::time::Instant::now());
         // A read usually ends soon after it began. These short intervals apply its result quickly,
         // such as after a signal.
-        let mut again = tokio::time::interval(CHECK_INTERVAL / 10);
+        let mut again = tokio::time::interval(POLL_INTERVAL / 10);
         again.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let is_signal = tokio::select! {
@@ -279,7 +279,7 @@ impl Secrets {
                 () = alarm.wait(due) => false,
                 _ = hangup.recv() => true,
             };
-            due = tokio::time::Instant::now() + CHECK_INTERVAL;
+            due = tokio::time::Instant::now() + POLL_INTERVAL;
             self.groups.iter_mut().for_each(|group| group.check(is_signal, &self.reloads));
             self.finish_reads();
             self.expiry.report(&self.in_force.get(), SystemTime::now());
@@ -324,7 +324,7 @@ mod tests {
         let hangup = signal(SignalKind::hangup()).unwrap();
         tokio::spawn(secrets.watch(hangup, CancellationToken::new()));
         for _ in 0..2 {
-            let read = tokio::time::timeout(CHECK_INTERVAL * 5, reads.recv()).await;
+            let read = tokio::time::timeout(POLL_INTERVAL * 5, reads.recv()).await;
             assert_eq!(read, Ok(Some(())));
         }
     }

@@ -270,7 +270,7 @@ mod tests {
         ] {
             assert_eq!(read(Purpose::Api, &text).unwrap(), (to_texts(&expected), String::new()));
         }
-        for (text, also, place) in [
+        for (text, also, location) in [
             (format!("\"{A}\""), vec![A], "line 1: character 1 of the token is a quote"),
             (format!("{A},{B}"), vec![A, B], "character 22 of the token is a comma"),
             (format!("\"{A},{B}\""), vec![A, B], "character 1 "),
@@ -284,7 +284,7 @@ mod tests {
             // The whole text must remain valid as a token.
             assert_eq!(tokens[0], text);
             assert_eq!(tokens[1..], to_texts(&also), "{text}");
-            assert!(warnings.contains(place) && !warnings.contains("mine"), "{warnings}");
+            assert!(warnings.contains(location) && !warnings.contains("mine"), "{warnings}");
         }
         // A part of a password must not open the API.
         for password in ["kJ8s7-a-long-password,swordfish", "a;b;c"] {

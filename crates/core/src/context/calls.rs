@@ -76,8 +76,8 @@ pub(crate) enum CallPurpose {
     DialBack { request: RequestId, joiner: Arc<Record> },
     /// Sends a gossip message.
     Exchange(SentExchange),
-    /// Requests an indirect probe of a node, for the check with this number.
-    IndirectProbe { about: Instance, check: Order, sent_at: Time },
+    /// Requests an indirect probe of a node, for the verification with this number.
+    IndirectProbe { about: Instance, verification: Order, sent_at: Time },
     /// Requests the record of the node at this member's target.
     Identify { slot: Slot },
     /// Checks whether a larger incarnation of a member, which a peer reported, replaces the known
@@ -230,9 +230,9 @@ mod tests {
             (Err(error.clone()), IdentifyOutcome::NoAnswer(error), false),
         ];
         for (result, found, has_the_name) in table {
-            let judged = IdentifyOutcome::evaluate(&expected, result);
-            assert_eq!(judged, found);
-            assert_eq!(judged.with_expected_name().is_some(), has_the_name);
+            let outcome = IdentifyOutcome::evaluate(&expected, result);
+            assert_eq!(outcome, found);
+            assert_eq!(outcome.with_expected_name().is_some(), has_the_name);
         }
     }
 }

@@ -55,8 +55,8 @@ impl Native {
         let seconds = duration.as_secs_f64().max(1e-9);
         let bucket = (seconds.log2() * f64::from(1 << NATIVE_SCHEMA)).ceil() as i32;
         match self.0.binary_search_by_key(&bucket, |(index, _)| *index) {
-            Ok(place) => self.0[place].1 += 1,
-            Err(place) => self.0.insert(place, (bucket, 1)),
+            Ok(position) => self.0[position].1 += 1,
+            Err(position) => self.0.insert(position, (bucket, 1)),
         }
     }
 
@@ -124,7 +124,7 @@ refusals! {
     /// A joiner whose name is held by a living node.
     NameTaken = "name_taken",
     /// A check beyond the number of open checks, or a further one of a flapping node.
-    ChecksFull = "questions_full",
+    VerificationsFull = "questions_full",
     /// A request for an indirect probe beyond the number in flight, or of an unknown node.
     IndirectProbesFull = "indirect_probes_full",
     /// An exchange that was due while too many were in flight.
@@ -302,7 +302,7 @@ pub(crate) struct Journal {
 impl Journal {
     /// Records a refused join. Repeated attempts have a single event, and many different nodes must
     /// not push out all other events.
-    pub(crate) fn note_joiner(&mut self, now: Moment, who: String) {
+    pub(crate) fn record_joiner(&mut self, now: Moment, who: String) {
         let kind = EventKind::NotLetIn(who);
         if self.events.iter().any(|event| event.kind == kind) {
             return;
@@ -312,12 +312,12 @@ impl Journal {
         }
         if self.joiners.0 < JOINER_EVENTS.0 {
             self.joiners.0 += 1;
-            self.note(now, kind);
+            self.record_event(now, kind);
         }
     }
 
     /// Records an event.
-    pub(crate) fn note(&mut self, now: Moment, kind: EventKind) {
+    pub(crate) fn record_event(&mut self, now: Moment, kind: EventKind) {
         self.events.push(|sequence| Arc::new(Event { sequence, wall: now.wall, kind }));
     }
 

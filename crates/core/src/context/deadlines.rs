@@ -39,10 +39,10 @@ pub(crate) enum PeerDeadline {
     SlowProbe(ProbeId),
     /// A call has been unanswered for too long.
     SlowCall(CallId),
-    /// The second own probe of a check is due.
+    /// The second own probe of a verification is due.
     Repeat(Slot),
-    /// A check ends.
-    CheckTimeout(Slot),
+    /// A verification ends.
+    VerificationTimeout(Slot),
     /// A suspect is considered dead.
     Death(Slot),
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::limits::{
-    ADDRESS_GUARDS_MAX, Backoff, JOINER_BACKOFF_MAX, Rate, UNPROVEN_BACKOFF, UNPROVEN_DIALS,
+    Backoff, DIAL_HOLDS_MAX, JOINER_BACKOFF_MAX, Rate, UNPROVEN_BACKOFF, UNPROVEN_DIALS,
 };
 use crate::membership::identity::Target;
 use crate::util::time::Time;
@@ -18,7 +18,7 @@ const JOIN_DIALS: Rate = Rate { per_second: 20.0, burst: 512.0 };
 
 /// An unproven address that failed when it was dialled, or that has not answered yet.
 #[derive(Debug)]
-struct Guard {
+struct Hold {
     backoff: Duration,
     not_before: Time,
     /// Why a joiner could not be reached there. Until `not_before`, the same answer is given again
@@ -28,15 +28,15 @@ struct Guard {
 
 /// The limits on dials of unproven addresses.
 #[derive(Debug)]
-pub(crate) struct Guards {
-    addresses: BTreeMap<Target, Guard>,
+pub(crate) struct DialLimiter {
+    addresses: BTreeMap<Target, Hold>,
     /// Budget for failed dials of unproven members.
     unproven: Bucket,
     /// Budget for failed dials of joiners.
     joiners: Bucket,
 }
 
-impl Guards {
+impl DialLimiter {
     pub(crate) fn new(now: Time) -> Self {
         Self {
             addresses: BTreeMap::new(),
@@ -48,14 +48,14 @@ impl Guards {
     /// Charges a dial of an unproven address to the budget. If the dial is not allowed now, returns
     /// the earliest time for it.
     pub(crate) fn admit(&mut self, target: &Target, now: Time) -> Result<(), Time> {
-        let guard = self.addresses.get(target);
-        if let Some(guard) = guard.filter(|guard| guard.not_before > now) {
-            return Err(guard.not_before);
+        let hold = self.addresses.get(target);
+        if let Some(hold) = hold.filter(|hold| hold.not_before > now) {
+            return Err(hold.not_before);
         }
         if self.unproven.take(1.0, now) {
             // Until the address answers, further claims to it cause no new dial.
-            let backoff = guard.map_or(UNPROVEN_BACKOFF.first, |guard| guard.backoff);
-            self.insert(target, Guard { backoff, not_before: now + backoff, why: None });
+            let backoff = hold.map_or(UNPROVEN_BACKOFF.first, |hold| hold.backoff);
+            self.insert(target, Hold { backoff, not_before: now + backoff, why: None });
             return Ok(());
         }
         Err(now + self.unproven.wait(1.0, now).max(Duration::from_millis(50)))
@@ -85,8 +85,8 @@ impl Guards {
     /// Why a joiner could not be reached at this address a moment ago. `None` if the address may be
     /// dialled.
     pub(crate) fn why_unreachable(&self, target: &Target, now: Time) -> Option<String> {
-        let guard = self.addresses.get(target).filter(|guard| guard.not_before > now)?;
-        guard.why.as_ref().map(ToString::to_string)
+        let hold = self.addresses.get(target).filter(|hold| hold.not_before > now)?;
+        hold.why.as_ref().map(ToString::to_string)
     }
 
     /// Blocks an unproven address for a while after a failed dial. The time doubles with every
@@ -95,35 +95,35 @@ impl Guards {
         let Backoff { first, longest } = UNPROVEN_BACKOFF;
         let longest = if why.is_some() { JOINER_BACKOFF_MAX } else { longest };
         let backoff =
-            self.addresses.get(target).map_or(first, |guard| (guard.backoff * 2).min(longest));
-        self.insert(target, Guard { backoff, not_before: now + backoff, why: why.map(Arc::from) });
+            self.addresses.get(target).map_or(first, |hold| (hold.backoff * 2).min(longest));
+        self.insert(target, Hold { backoff, not_before: now + backoff, why: why.map(Arc::from) });
     }
 
     /// Handles a dial of an unproven address that this host could not carry out in time. This is no
     /// evidence about the address, so the next turn of the pair, at `turn`, does not wait for the
     /// guard. An address that failed before stays blocked.
     pub(crate) fn probe_discarded(&mut self, target: &Target, turn: Time) {
-        let guard = self
+        let hold = self
             .addresses
             .get_mut(target)
-            .filter(|guard| guard.backoff <= UNPROVEN_BACKOFF.first && guard.why.is_none());
-        if let Some(guard) = guard {
-            guard.not_before = guard.not_before.min(turn);
+            .filter(|hold| hold.backoff <= UNPROVEN_BACKOFF.first && hold.why.is_none());
+        if let Some(hold) = hold {
+            hold.not_before = hold.not_before.min(turn);
         }
     }
 
-    fn insert(&mut self, target: &Target, guard: Guard) {
-        if self.addresses.len() >= ADDRESS_GUARDS_MAX && !self.addresses.contains_key(target) {
+    fn insert(&mut self, target: &Target, hold: Hold) {
+        if self.addresses.len() >= DIAL_HOLDS_MAX && !self.addresses.contains_key(target) {
             let soonest = self
                 .addresses
                 .iter()
-                .min_by_key(|(_, guard)| guard.not_before)
+                .min_by_key(|(_, hold)| hold.not_before)
                 .map(|(target, _)| target.clone());
             if let Some(soonest) = soonest {
                 self.addresses.remove(&soonest);
             }
         }
-        self.addresses.insert(target.clone(), guard);
+        self.addresses.insert(target.clone(), hold);
     }
 
     /// Unblocks an address at which a node answered.
@@ -132,6 +132,6 @@ impl Guards {
     }
 
     pub(crate) fn expire(&mut self, now: Time) {
-        self.addresses.retain(|_, guard| guard.not_before + UNPROVEN_BACKOFF.longest > now);
+        self.addresses.retain(|_, hold| hold.not_before + UNPROVEN_BACKOFF.longest > now);
     }
 }

@@ -14,7 +14,7 @@ use crate::context::log_throttle::LogThrottle;
 use crate::context::members::Slot;
 use crate::membership::identity::{NodeName, Record, Target};
 use crate::row::cell::{Failure, State};
-use crate::row::section::failure_detail::Note;
+use crate::row::section::failure_detail::FailureDetail;
 use crate::util::time::{Moment, Time};
 
 /// How long a change waits for others of its kind. Every further change starts the wait again, up
@@ -27,7 +27,7 @@ const NAMES_MAX: usize = 8;
 /// How many changes of one kind are kept until they are logged. Further ones are counted.
 const GATHERED_MAX: usize = 64;
 /// How often this bot checks whether others reach it, and whether its clock agrees with theirs.
-const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Offset of this host's clock in milliseconds above which it is logged, and the pause until it is
 /// logged again.
 const CLOCK: (u64, Duration) = (5000, Duration::from_secs(3600));
@@ -57,13 +57,13 @@ struct Change {
     name: NodeName,
     target: Target,
     kind: Option<Failure>,
-    note: Option<Note>,
+    detail: Option<FailureDetail>,
     lasted: Duration,
 }
 
 /// Changes that wait to be logged, and when repeated events may be logged again.
 #[derive(Debug)]
-pub(crate) struct Reports {
+pub(crate) struct Log {
     gathered: BTreeMap<Topic, PendingChanges>,
     names_claimed: LogThrottle,
     joiners: LogThrottle,
@@ -76,7 +76,7 @@ pub(crate) struct Reports {
     clock_again: Time,
 }
 
-impl Reports {
+impl Log {
     pub(crate) fn new(started: Time) -> Self {
         Self {
             gathered: BTreeMap::new(),
@@ -142,11 +142,13 @@ impl Reports {
 }
 
 /// The meaning of a note, as text for the log.
-fn meaning(note: Note) -> Option<&'static str> {
-    match note {
-        Note::Accepted => Some("the host accepts connections, its bot hangs"),
-        Note::Gateway => Some("the proxy in front of it answers, the bot behind it is down"),
-        Note::Intermittent | Note::LargeLost(_) => None,
+fn meaning(detail: FailureDetail) -> Option<&'static str> {
+    match detail {
+        FailureDetail::Accepted => Some("the host accepts connections, its bot hangs"),
+        FailureDetail::Gateway => {
+            Some("the proxy in front of it answers, the bot behind it is down")
+        }
+        FailureDetail::Intermittent | FailureDetail::LargeLost(_) => None,
     }
 }
 
@@ -157,10 +159,10 @@ impl Context {
                 name: member.record.name.clone(),
                 target: member.record.target.clone(),
                 kind,
-                note: member.pair.note().filter(|_| kind.is_some()),
+                detail: member.pair.note().filter(|_| kind.is_some()),
                 lasted,
             };
-            self.reports.gather(topic, change, self.now);
+            self.log.gather(topic, change, self.now);
         }
     }
 
@@ -212,7 +214,7 @@ impl Context {
                 member.path_reported = Some(since);
                 if known {
                     self.gather(slot, Topic::Unreached, kind, lasted);
-                } else if let Some(left_out) = self.reports.unknown_nodes.allows(now.time) {
+                } else if let Some(left_out) = self.log.unknown_nodes.allows(now.time) {
                     let (node, target) = (&member.record.name, &member.record.target);
                     let kind = kind.map_or("none", Failure::as_str);
                     warn!(%node, %target, kind, left_out, "a node that others know never answered this bot");
@@ -243,19 +245,19 @@ impl Context {
                 || now.time.since(gathered.first_at) >= GATHER.1
         };
         let topics: Vec<_> = self
-            .reports
+            .log
             .gathered
             .iter()
             .filter(|(_, gathered)| due(gathered))
             .map(|(topic, _)| *topic)
             .collect();
         for topic in topics {
-            if let Some(gathered) = self.reports.gathered.remove(&topic) {
+            if let Some(gathered) = self.log.gathered.remove(&topic) {
                 self.log(topic, &gathered, rows);
             }
         }
-        if now.time.since(self.reports.looked_at) >= CHECK_INTERVAL {
-            self.reports.looked_at = now.time;
+        if now.time.since(self.log.looked_at) >= POLL_INTERVAL {
+            self.log.looked_at = now.time;
             self.report_unreached(rows);
             self.report_clock(rows);
         }
@@ -314,8 +316,8 @@ impl Context {
             .collect();
         let failures = failures.unwrap_or_default();
         let unreached = failures.len() >= 2 && !self.local_health.is_isolated();
-        match (&mut self.reports.unreached, unreached) {
-            (None, true) => self.reports.unreached = Some((now.time, false)),
+        match (&mut self.log.unreached, unreached) {
+            (None, true) => self.log.unreached = Some((now.time, false)),
             (Some((_, logged)), true) if !*logged => {
                 *logged = true;
                 let (others, kind) = (failures.len(), failures.first().map(|kind| kind.as_str()));
@@ -328,7 +330,7 @@ impl Context {
                         "others reach this bot again"
                     );
                 }
-                self.reports.unreached = None;
+                self.log.unreached = None;
             }
             _ => {}
         }
@@ -338,7 +340,7 @@ impl Context {
     /// source, so a wrong clock misleads readers.
     fn report_clock(&mut self, rows: &PartnerRows) {
         let now = self.now;
-        if now.time < self.reports.clock_again {
+        if now.time < self.log.clock_again {
             return;
         }
         let mut offsets: Vec<_> =
@@ -351,7 +353,7 @@ impl Context {
         offsets.sort_unstable();
         let median = offsets[offsets.len() / 2];
         if median.unsigned_abs() > CLOCK.0 {
-            self.reports.clock_again = now.time + CLOCK.1;
+            self.log.clock_again = now.time + CLOCK.1;
             let direction = if median > 0 { "behind" } else { "ahead of" };
             let seconds = median.unsigned_abs() / 1000;
             error!(
@@ -365,7 +367,7 @@ impl Context {
 
 fn log_one(topic: Topic, change: &Change, rows: &PartnerRows) {
     let (node, target, lasted) = (&change.name, &change.target, shown(change.lasted));
-    let (kind, found) = (change.kind.map(Failure::as_str), change.note.and_then(meaning));
+    let (kind, found) = (change.kind.map(Failure::as_str), change.detail.and_then(meaning));
     match topic {
         Topic::Dead => {
             warn!(%node, %target, kind, found, silent_for = lasted, "a node is dead");
@@ -413,19 +415,19 @@ mod tests {
     #[test]
     fn a_node_that_dies_repeatedly_is_counted_once() {
         let now = Moment::default();
-        let mut reports = Reports::new(now.time);
+        let mut log = Log::new(now.time);
         for name in ["owl", "owl", "duck", "owl"] {
             let target = Target::new(name, 8081).unwrap();
             let change = Change {
                 name: name.parse().unwrap(),
                 target,
-                note: None,
+                detail: None,
                 kind: Some(Failure::Timeout),
                 lasted: Duration::from_secs(3),
             };
-            reports.gather(Topic::Dead, change, now);
+            log.gather(Topic::Dead, change, now);
         }
-        let gathered = &reports.gathered[&Topic::Dead];
+        let gathered = &log.gathered[&Topic::Dead];
         assert_eq!((gathered.changes.len(), gathered.more), (2, 0));
     }
 }

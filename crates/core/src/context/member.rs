@@ -5,8 +5,8 @@ use std::sync::Arc;
 use crate::detector::liveness::{Liveness, Status};
 use crate::gossip::digest::{Entry, Line, earliest_change};
 use crate::gossip::message::{Heard, Suspicion};
-use crate::limits::{BROKEN_PATH_EVIDENCE, CHECK_AFTER, FLAP_MEMORY, LEFT_LISTED};
-use crate::measure::mtu::LargeTurns;
+use crate::limits::{BROKEN_PATH_EVIDENCE, FLAP_MEMORY, LEFT_LISTED, VERIFY_AFTER};
+use crate::measure::mtu::MtuDiscovery;
 use crate::measure::pair::Pair;
 use crate::membership::identity::{Instance, Record, Target};
 use crate::row::Version;
@@ -20,9 +20,9 @@ pub(crate) struct Reporters([Option<Instance>; 2]);
 impl Reporters {
     pub(crate) fn add(&mut self, reporter: Instance) {
         if !self.0.contains(&Some(reporter))
-            && let Some(place) = self.0.iter_mut().find(|place| place.is_none())
+            && let Some(stored) = self.0.iter_mut().find(|stored| stored.is_none())
         {
-            *place = Some(reporter);
+            *stored = Some(reporter);
         }
     }
 
@@ -78,7 +78,7 @@ pub(crate) struct Member {
     /// A scheduled probe of it is under way.
     pub(crate) probing: bool,
     /// When large packets to it are tried.
-    pub(crate) large: LargeTurns,
+    pub(crate) large: MtuDiscovery,
     /// Its budget for answers to its requests; none before the first request.
     pub(crate) asker: Option<Bucket>,
     /// Whether it reports missing nodes. Bots of the first release do not.
@@ -95,7 +95,7 @@ pub(crate) struct Member {
     /// When this bot last asked it for its heartbeat, because another member suspected it.
     pub(crate) inquired_at: Time,
     /// When this bot last asked other members to probe it.
-    pub(crate) checked_at: Time,
+    pub(crate) verified_at: Time,
     /// When it was last found alive after it was suspected or lost.
     pub(crate) revived_at: Option<Time>,
     /// When it died or left. `None` again once it is back.
@@ -136,7 +136,7 @@ impl Member {
             exchanging: false,
             spared_until: Time::ZERO,
             probing: false,
-            large: LargeTurns::default(),
+            large: MtuDiscovery::default(),
             asker: None,
             reports_missing: false,
             sent_missing_at: Time::ZERO,
@@ -144,7 +144,7 @@ impl Member {
             in_step: false,
             identifying: false,
             inquired_at: Time::ZERO,
-            checked_at: Time::ZERO,
+            verified_at: Time::ZERO,
             revived_at: None,
             lost_at: None,
             path_reported: None,
@@ -199,7 +199,7 @@ impl Member {
     pub(crate) fn is_behind_a_broken_path(&self, now: Moment) -> bool {
         let evidence_at = self.liveness.evidence_at();
         let failing = self.pair.failed_again()
-            && self.pair.failing_since().is_some_and(|since| evidence_at > since + CHECK_AFTER);
+            && self.pair.failing_since().is_some_and(|since| evidence_at > since + VERIFY_AFTER);
         failing && self.liveness.silence(now) < BROKEN_PATH_EVIDENCE
     }
 

@@ -13,7 +13,7 @@ use crate::gossip::message::InstanceRange;
 use crate::limits::{HEARD_PER_INTRODUCER_MAX, MEMBERS_MAX, RETIRED_MAX, UNPROVEN_MAX};
 use crate::membership::identity::{Instance, NodeName, Record, Target};
 use crate::membership::outside_gossip::OutsideGossip;
-use crate::util::sorted_map::Sorted;
+use crate::util::sorted_map::SortedMap;
 use crate::util::time::{Moment, Time};
 
 /// The position of a member in [`Members`]. If the position is reused for another name, its
@@ -36,7 +36,7 @@ pub(crate) const ME: Slot = Slot { index: 0, generation: 0 };
 
 /// A position that holds at most one member.
 #[derive(Debug, Default)]
-struct Place {
+struct Seat {
     generation: u32,
     member: Option<Member>,
     /// The member's part of the totals: 0 or 1 each, in the order of [`Members::count`].
@@ -53,10 +53,10 @@ enum Rank {
 
 #[derive(Debug)]
 pub(crate) struct Members {
-    places: Vec<Place>,
+    seats: Vec<Seat>,
     free: Vec<Slot>,
-    by_name: Sorted<NodeName, Slot>,
-    by_instance: Sorted<Instance, Slot>,
+    by_name: SortedMap<NodeName, Slot>,
+    by_instance: SortedMap<Instance, Slot>,
     /// Former instances of known nodes. They let this bot recognize entries of outdated digests,
     /// instead of requesting their records. The queue orders them by age.
     retired: BTreeMap<Instance, Slot>,
@@ -78,10 +78,10 @@ pub(crate) struct Members {
 impl Members {
     pub(crate) fn new(me: Arc<Record>, now: Moment) -> Self {
         let mut members = Self {
-            places: Vec::new(),
+            seats: Vec::new(),
             free: Vec::new(),
-            by_name: Sorted::default(),
-            by_instance: Sorted::default(),
+            by_name: SortedMap::default(),
+            by_instance: SortedMap::default(),
             retired: BTreeMap::new(),
             retired_order: std::collections::VecDeque::new(),
             introduced: BTreeMap::new(),
@@ -115,26 +115,26 @@ impl Members {
         self.by_instance.insert(record.instance, slot);
         let can_gossip = !(self.outside_gossip.contains)(&record);
         let member = Member::new(record, can_gossip, liveness, introducer, now);
-        if slot.index() == self.places.len() {
-            self.places.push(Place::default());
+        if slot.index() == self.seats.len() {
+            self.seats.push(Seat::default());
         }
-        self.places[slot.index()].member = Some(member);
+        self.seats[slot.index()].member = Some(member);
         self.count(slot);
     }
 
     /// Updates the totals for the member in this slot. Call it when the member is new, is removed,
     /// or changes its status.
     pub(crate) fn count(&mut self, slot: Slot) {
-        let Some(place) = self.places.get_mut(slot.index()) else { return };
-        if place.generation != slot.generation || slot == ME {
+        let Some(seat) = self.seats.get_mut(slot.index()) else { return };
+        if seat.generation != slot.generation || slot == ME {
             return;
         }
-        let now = place.member.as_ref().map_or([0; 4], |member| {
+        let now = seat.member.as_ref().map_or([0; 4], |member| {
             let present = member.is_present();
             let known = present && member.known;
             [present, known, known && member.can_gossip, !member.proven].map(usize::from)
         });
-        let before = std::mem::replace(&mut place.counted, now);
+        let before = std::mem::replace(&mut seat.counted, now);
         let totals = [
             &mut self.present,
             &mut self.present_known,
@@ -173,7 +173,7 @@ impl Members {
             None
         };
         let slot =
-            self.free.pop().unwrap_or(Slot { index: self.places.len() as u32, generation: 0 });
+            self.free.pop().unwrap_or(Slot { index: self.seats.len() as u32, generation: 0 });
         self.put(slot, record, liveness, introducer, now);
         Ok((slot, evicted))
     }
@@ -250,15 +250,13 @@ impl Members {
 
     pub(crate) fn remove(&mut self, slot: Slot) -> Option<Member> {
         self.unlist_introduction(slot);
-        let place = self
-            .places
-            .get_mut(slot.index())
-            .filter(|place| place.generation == slot.generation)?;
-        let member = place.member.take()?;
+        let seat =
+            self.seats.get_mut(slot.index()).filter(|seat| seat.generation == slot.generation)?;
+        let member = seat.member.take()?;
         self.count(slot);
-        let place = &mut self.places[slot.index()];
-        place.generation += 1;
-        let generation = place.generation;
+        let seat = &mut self.seats[slot.index()];
+        seat.generation += 1;
+        let generation = seat.generation;
         self.by_name.remove(&member.record.name);
         self.unlist_instance(member.record.instance, slot);
         self.retired.retain(|_, held| *held != slot);
@@ -334,27 +332,27 @@ impl Members {
     }
 
     pub(crate) fn get(&self, slot: Slot) -> Option<&Member> {
-        self.places
+        self.seats
             .get(slot.index())
-            .filter(|place| place.generation == slot.generation)?
+            .filter(|seat| seat.generation == slot.generation)?
             .member
             .as_ref()
     }
 
     pub(crate) fn get_mut(&mut self, slot: Slot) -> Option<&mut Member> {
-        self.places
+        self.seats
             .get_mut(slot.index())
-            .filter(|place| place.generation == slot.generation)?
+            .filter(|seat| seat.generation == slot.generation)?
             .member
             .as_mut()
     }
 
     pub(crate) fn me(&self) -> &Member {
-        self.places[0].member.as_ref().expect("slot 0 is this bot and is never removed")
+        self.seats[0].member.as_ref().expect("slot 0 is this bot and is never removed")
     }
 
     pub(crate) fn me_mut(&mut self) -> &mut Member {
-        self.places[0].member.as_mut().expect("slot 0 is this bot and is never removed")
+        self.seats[0].member.as_mut().expect("slot 0 is this bot and is never removed")
     }
 
     pub(crate) fn named(&self, name: &NodeName) -> Option<Slot> {
@@ -377,9 +375,9 @@ impl Members {
 
     /// All members in order of their slots, including this bot.
     pub(crate) fn all(&self) -> impl Iterator<Item = (Slot, &Member)> {
-        self.places.iter().enumerate().filter_map(|(index, place)| {
-            let slot = Slot { index: index as u32, generation: place.generation };
-            Some((slot, place.member.as_ref()?))
+        self.seats.iter().enumerate().filter_map(|(index, seat)| {
+            let slot = Slot { index: index as u32, generation: seat.generation };
+            Some((slot, seat.member.as_ref()?))
         })
     }
 

@@ -10,8 +10,8 @@ use crate::measure::series::Timing;
 use crate::membership::identity::{Incarnation, Instance, NodeName, Record, Target};
 use crate::route::trace::Flow;
 use crate::row::cell::Failure;
-use crate::row::section::failure_detail::Note;
-use crate::service_check::result::ExternalCheck;
+use crate::row::section::failure_detail::FailureDetail;
+use crate::service_check::result::ServiceCheck;
 
 /// The number of an order. Probes, calls and checks share one sequence, so a larger number means
 /// a later order.
@@ -109,7 +109,7 @@ pub enum Output {
     },
     /// Measure a service outside the mesh, and report by
     /// [`Core::handle_check`](crate::Core::handle_check).
-    Check(ExternalCheck),
+    Check(ServiceCheck),
     /// Another living node already had our name when this bot started. The bot must not run.
     NameTaken(Arc<Record>),
     /// All goodbyes have been sent. The process may end.
@@ -123,7 +123,7 @@ pub enum Packets {
     #[default]
     Usual,
     /// The request fills one packet. If large packets are lost, the answer to a small request is
-    /// reported, with [`Note::LargeLost`].
+    /// reported, with [`FailureDetail::LargeLost`].
     Full,
     /// Like [`Packets::Full`], after large packets were lost. A single further loss shows that the
     /// fault persists.
@@ -132,7 +132,7 @@ pub enum Packets {
     /// known to be lost.
     Small,
     /// Find the largest packet that arrives. This takes several seconds. The report is
-    /// [`ProbeReport::Discarded`], with [`Note::LargeLost`] if the size was found.
+    /// [`ProbeReport::Discarded`], with [`FailureDetail::LargeLost`] if the size was found.
     Largest,
 }
 
@@ -163,23 +163,23 @@ pub enum ProbeReport {
     /// descriptors. The result is discarded, because it shows nothing about the network.
     Discarded,
     /// A report with an additional detail.
-    Noted(Box<Self>, Note),
+    Detailed(Box<Self>, FailureDetail),
 }
 
 impl ProbeReport {
     /// Adds a detail to the report.
     #[must_use]
-    pub fn with_note(self, note: Option<Note>) -> Self {
-        match note {
-            Some(note) => Self::Noted(Box::new(self), note),
+    pub fn with_detail(self, failure_detail: Option<FailureDetail>) -> Self {
+        match failure_detail {
+            Some(failure_detail) => Self::Detailed(Box::new(self), failure_detail),
             None => self,
         }
     }
 
     /// Splits the report from its detail.
-    pub fn apart(self) -> (Self, Option<Note>) {
+    pub fn apart(self) -> (Self, Option<FailureDetail>) {
         match self {
-            Self::Noted(report, note) => (report.apart().0, Some(note)),
+            Self::Detailed(report, failure_detail) => (report.apart().0, Some(failure_detail)),
             report => (report, None),
         }
     }

@@ -30,9 +30,9 @@ const REFILLED_SHARE: f64 = 0.8;
 pub(crate) enum Purpose {
     /// A scheduled measurement of the pair. Its result is recorded.
     Schedule,
-    /// A repeated probe after a failure, for the check with this number.
-    Check(Order),
-    /// A check whether a dead node is back.
+    /// A repeated probe after a failure, for the verification with this number.
+    Verification(Order),
+    /// A verification whether a dead node is back.
     Dial,
     /// A peer requested it.
     IndirectProbe(RequestId),
@@ -49,7 +49,7 @@ pub(crate) enum Lane {
     /// Scheduled measurements. [`Load`](crate::context::load::Load) limits them further.
     Schedule,
     /// Repeated probes for checks. The number of checks has its own limit.
-    Check,
+    Verification,
     /// Dials of dead nodes.
     Dial,
     /// Probes on behalf of other bots.
@@ -62,7 +62,7 @@ impl Purpose {
     fn lane(self) -> Option<Lane> {
         match self {
             Self::Schedule => Some(Lane::Schedule),
-            Self::Check(_) => Some(Lane::Check),
+            Self::Verification(_) => Some(Lane::Verification),
             Self::Dial => Some(Lane::Dial),
             Self::Largest => Some(Lane::Largest),
             Self::IndirectProbe(_) => Some(Lane::IndirectProbe),
@@ -124,7 +124,7 @@ impl Probing {
             ProbeReport::Answered { timing, .. } => ProbeOutcome::Reached(*timing),
             ProbeReport::Failed(kind) => ProbeOutcome::Failed(*kind),
             ProbeReport::Discarded => ProbeOutcome::Discarded,
-            ProbeReport::Noted(report, _) => self.evaluate(report, member, timeout),
+            ProbeReport::Detailed(report, _) => self.evaluate(report, member, timeout),
         }
     }
 
@@ -161,13 +161,13 @@ impl ProbeOutcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Full {
     /// It has as many probes in flight as it may have.
-    Places,
+    Capacity,
     /// Its budget is used up, and allows the next probe after this time.
     Budget(Duration),
 }
 
 #[derive(Debug)]
-struct Places {
+struct Capacity {
     in_flight: usize,
     max: usize,
     /// `None` if another rule limits the rate.
@@ -179,7 +179,7 @@ struct Places {
 pub(crate) struct Probes {
     open: BTreeMap<ProbeId, Probing>,
     /// Indexed by [`Lane`].
-    lanes: [Places; 5],
+    lanes: [Capacity; 5],
     /// How many scheduled probes are overdue.
     overdue: usize,
 }
@@ -189,34 +189,34 @@ impl Probes {
         let rate = config.probe_rate_max;
         // This budget comes on top of the one for live nodes.
         let dials = rate * DEAD_DIALS_SHARE;
-        let places = |max, budget: Option<Rate>| Places {
+        let capacity = |max, budget: Option<Rate>| Capacity {
             in_flight: 0,
             max,
             budget: budget.map(|rate| Bucket::new(rate, now)),
         };
         let lanes = [
-            places(
+            capacity(
                 PROBES_IN_FLIGHT_MAX,
                 Some(Rate { per_second: rate, burst: (rate / 4.0).max(1.0) }),
             ),
-            places(PROBES_IN_FLIGHT_MAX, None),
-            places(PROBES_IN_FLIGHT_MAX, Some(Rate { per_second: dials, burst: dials.max(1.0) })),
-            places(INDIRECT_PROBES_IN_FLIGHT_MAX, Some(INDIRECT_PROBE_RATE)),
-            places(PROBES_IN_FLIGHT_MAX, None),
+            capacity(PROBES_IN_FLIGHT_MAX, None),
+            capacity(PROBES_IN_FLIGHT_MAX, Some(Rate { per_second: dials, burst: dials.max(1.0) })),
+            capacity(INDIRECT_PROBES_IN_FLIGHT_MAX, Some(INDIRECT_PROBE_RATE)),
+            capacity(PROBES_IN_FLIGHT_MAX, None),
         ];
         Self { open: BTreeMap::new(), lanes, overdue: 0 }
     }
 
     /// How many more probes a lane may have in flight.
     pub(crate) fn free(&self, lane: Lane) -> usize {
-        let places = &self.lanes[lane as usize];
-        places.max.saturating_sub(places.in_flight)
+        let capacity = &self.lanes[lane as usize];
+        capacity.max.saturating_sub(capacity.in_flight)
     }
 
     /// Whether a lane accepts a probe now.
-    pub(crate) fn check(&mut self, lane: Lane, now: Time) -> Result<(), Full> {
+    pub(crate) fn room(&mut self, lane: Lane, now: Time) -> Result<(), Full> {
         if self.free(lane) == 0 {
-            return Err(Full::Places);
+            return Err(Full::Capacity);
         }
         match self.lanes[lane as usize].budget.as_mut().map(|budget| budget.wait(1.0, now)) {
             Some(wait) if wait > Duration::ZERO => Err(Full::Budget(wait)),
@@ -241,7 +241,7 @@ impl Probes {
 
     /// Takes a probe from the budget of a lane, if the lane accepts one now.
     pub(crate) fn admit(&mut self, lane: Lane, now: Time) -> Result<(), Full> {
-        self.check(lane, now)?;
+        self.room(lane, now)?;
         self.spend(lane, now);
         Ok(())
     }

@@ -13,7 +13,7 @@ use crate::limits::REQUESTS_UNDER_WAY;
 use crate::util::time::Time;
 
 /// The kind of a request, the most important first. Failure detection and answers to peers need no
-/// permission. Their gossip takes places from the other requests, and their probes do not.
+/// permission. Their gossip takes indices from the other requests, and their probes do not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Priority {
     /// Admission to the mesh.
@@ -57,10 +57,10 @@ impl Default for Budget {
 
 impl Budget {
     /// Whether this bot may send another request. Overdue ones do not count, because nodes that are
-    /// gone must not use up the places of others. A few requests are always allowed.
+    /// gone must not use up the indices of others. A few requests are always allowed.
     pub(crate) fn allows(&self, priority: Priority, now: Time) -> bool {
-        let places = self.window.size() as f64 * priority.share();
-        self.under_way(now) < (places as usize).max(priority.least())
+        let indices = self.window.size() as f64 * priority.share();
+        self.under_way(now) < (indices as usize).max(priority.least())
     }
 
     fn under_way(&self, now: Time) -> usize {

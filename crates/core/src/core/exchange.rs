@@ -55,7 +55,7 @@ impl Core {
         result: Result<Response, CallError>,
     ) {
         let SentExchange { instance, leg, range, sent_at } = sent;
-        let Self { cx, membership, checks, .. } = self;
+        let Self { cx, membership, detector, .. } = self;
         let Some(slot) = cx.members.of_instance(instance) else {
             return;
         };
@@ -66,7 +66,7 @@ impl Core {
             Ok(Response::Exchange(mut answer)) => {
                 membership.prove(slot, cx);
                 cx.reached_since(slot, sent_at);
-                checks.overdue_answered(slot, id.0, cx);
+                detector.overdue_answered(slot, id.0, cx);
                 self.follow();
                 // The peer may have created its heartbeat as early as this request was sent.
                 for own in answer.entries.iter_mut().filter(|entry| entry.instance == instance) {
@@ -108,12 +108,12 @@ impl Core {
                 if held == Some((record.name.clone(), record.target.clone())) {
                     membership.learn(Heard::answered(record), Source::Answered, cx);
                 } else {
-                    checks.attempt_failed(slot, Failure::Identity.is_refusal(), cx);
+                    detector.attempt_failed(slot, Failure::Identity.is_refusal(), cx);
                 }
             }
             // The peer is alive. It is busy, or its answer belongs to a later release.
             Ok(Response::Busy | Response::Unknown) => cx.reached_since(slot, sent_at),
-            Ok(_) => checks.attempt_failed(slot, false, cx),
+            Ok(_) => detector.attempt_failed(slot, false, cx),
             Err(error) => {
                 // This message may have filled whole packets, and perhaps only large packets are
                 // lost. The next probe tests that.
@@ -122,7 +122,7 @@ impl Core {
                 {
                     member.large.hint();
                 }
-                checks.attempt_failed(slot, error.failure.is_refusal(), cx);
+                detector.attempt_failed(slot, error.failure.is_refusal(), cx);
             }
         }
     }
@@ -239,7 +239,7 @@ impl Core {
             self.receive_row(&news);
         }
         for suspicion in exchange.suspicions.into_iter().take(SUSPICIONS_MAX) {
-            self.checks.suspicion_reported(suspicion, pushed, &mut self.cx);
+            self.detector.suspicion_reported(suspicion, pushed, &mut self.cx);
             self.follow();
         }
         for instance in exchange.wants_records.into_iter().take(WANTS_MAX) {
@@ -299,7 +299,7 @@ impl Core {
         digest: bool,
         reaction: &mut Reaction,
     ) {
-        let Self { cx, membership, own_row, gossip, .. } = self;
+        let Self { cx, membership, publisher, gossip, .. } = self;
         let Some(slot) = slot else {
             match cx.members.formerly(instance) {
                 Some(slot) => {
@@ -346,7 +346,7 @@ impl Core {
             return;
         }
         let refresh =
-            || own_row.interval(cx).mul_f64(if gossip.calm.holds(cx) { 2.0 } else { 1.5 });
+            || publisher.interval(cx).mul_f64(if gossip.calm.holds(cx) { 2.0 } else { 1.5 });
         match gossip.rows.compare(slot, line, digest, refresh, cx.now.time) {
             Outdated::Ours(held)
                 if slot != ME
@@ -354,7 +354,7 @@ impl Core {
                     && gossip.rows.has_room(slot, &cx.members) =>
             {
                 reaction.answer.wants_rows.push((instance, held));
-                gossip.rows.note_request(slot, line.version, cx.now.time);
+                gossip.rows.record_request(slot, line.version, cx.now.time);
             }
             Outdated::Theirs => reaction.lacks(slot, line.version),
             Outdated::Ours(_) | Outdated::Neither => {}

@@ -14,15 +14,15 @@ use crate::membership::Membership;
 
 impl Core {
     pub(super) fn housekeeping(&mut self) {
-        let Self { cx, membership, schedule, own_row, gossip, routes, parallel, .. } = self;
+        let Self { cx, membership, schedule, publisher, gossip, tracer, ecmp, .. } = self;
         let latest = cx.now.time + HOUSEKEEPING_INTERVAL + HOUSEKEEPING_SLACK;
         cx.deadlines.timers.set(Timer::Housekeeping, latest);
         notice_isolation(membership, cx);
         if cx.load.look() {
-            own_row.publish_sooner(cx);
+            publisher.publish_sooner(cx);
             schedule.reschedule(cx);
         }
-        gossip.rows.collect_garbage(&cx.members, own_row.roster(), cx.now.time);
+        gossip.rows.collect_garbage(&cx.members, publisher.roster(), cx.now.time);
         let rows = gossip.partner_rows(cx);
         membership.find_vouchers(&rows, cx);
         membership.learn_names_from_rows(&rows, cx);
@@ -31,7 +31,7 @@ impl Core {
                 gossip.begin_exchange(slot, cx);
             }
         }
-        cx.guards.expire(cx.now.time);
+        cx.dial_limiter.expire(cx.now.time);
         membership.expect_stored(cx);
         membership.resume_usual(cx);
         membership.end_replaced(cx);
@@ -40,9 +40,9 @@ impl Core {
         membership.expire_ends(cx);
         membership.report_targets(cx);
         cx.report(&rows);
-        routes.compare(cx);
-        parallel.send(cx);
-        self.look_outside(&rows);
+        tracer.compare(cx);
+        ecmp.send(cx);
+        self.poll_service_checks(&rows);
         self.follow();
         for slot in self.cx.members.other_slots() {
             self.maintain_member(slot);
@@ -51,14 +51,14 @@ impl Core {
     }
 
     fn maintain_member(&mut self, slot: Slot) {
-        let Self { cx, membership, own_row, gossip, .. } = self;
+        let Self { cx, membership, publisher, gossip, .. } = self;
         let now = cx.now;
         gossip.rows.expire(slot, now.time);
         let Some(member) = cx.members.get(slot) else {
             return;
         };
-        if member.left_long_ago(now.time) && own_row.place(slot).is_some() {
-            own_row.roster_shrank();
+        if member.left_long_ago(now.time) && publisher.index_of(slot).is_some() {
+            publisher.roster_shrank();
         }
         let silence = member.liveness.silence(now);
         // After a long suspend of this host, many nodes seem to have been silent for just as long.
@@ -84,7 +84,7 @@ impl Core {
         let is_alive =
             cx.members.get(slot).is_some_and(|member| member.liveness.status() == Status::Alive);
         if is_alive && silence > SILENCE_MAX && !cx.local_health.is_isolated() {
-            self.checks.member_is_silent(slot, cx);
+            self.detector.member_is_silent(slot, cx);
         }
     }
 }
@@ -102,5 +102,5 @@ fn notice_isolation(membership: &Membership, cx: &mut Context) {
     } else {
         info!("this bot receives messages from others again");
     }
-    cx.note(if isolated { EventKind::Isolated } else { EventKind::Heard });
+    cx.record_event(if isolated { EventKind::Isolated } else { EventKind::Heard });
 }

@@ -12,12 +12,12 @@ use crate::gossip::message::{Answer, Response};
 use crate::measure::pair::Urgency;
 use crate::measure::schedule::TurnReason;
 use crate::row::cell::Failure;
-use crate::row::section::failure_detail::Note;
+use crate::row::section::failure_detail::FailureDetail;
 
 impl Core {
     /// Handles a probe that has been unanswered for longer than usual.
     pub(super) fn probe_slow(&mut self, id: ProbeId) {
-        let Self { cx, checks, schedule, .. } = self;
+        let Self { cx, detector, schedule, .. } = self;
         let Some(slot) = cx.probes.get(id).map(|probing| probing.slot) else {
             return;
         };
@@ -31,7 +31,7 @@ impl Core {
             cx.probes.set_overdue(id);
             schedule.fire_ready(cx);
         }
-        checks.attempt_overdue(slot, id.0, cx);
+        detector.attempt_overdue(slot, id.0, cx);
     }
 
     /// Handles the end of a probe. Each step below informs one machine.
@@ -43,10 +43,10 @@ impl Core {
             return;
         };
         let slot = probing.slot;
-        let (report, note) = report.apart();
+        let (report, detail) = report.apart();
         if probing.purpose == Purpose::Largest {
-            if self.schedule.largest_found(slot, note, cx) {
-                self.own_row.pair_changed(slot, Urgency::Detail, cx);
+            if self.schedule.largest_found(slot, detail, cx) {
+                self.publisher.pair_changed(slot, Urgency::Detail, cx);
             }
             return;
         }
@@ -80,7 +80,7 @@ impl Core {
                 cx.reached_since(slot, probing.sent_at(timing));
                 self.follow();
                 self.gossip.tell_removed(slot, &mut self.cx);
-                self.checks.overdue_answered(slot, id.0, &mut self.cx);
+                self.detector.overdue_answered(slot, id.0, &mut self.cx);
             }
             ProbeOutcome::OtherIncarnation(_) => self.membership.identify(slot, cx),
             ProbeOutcome::Failed(kind) if kind.is_answer() => {
@@ -93,7 +93,7 @@ impl Core {
             }
             ProbeOutcome::Failed(_) => {}
         }
-        let Self { cx, checks, schedule, own_row, gossip, routes, parallel, .. } = self;
+        let Self { cx, detector, schedule, publisher, gossip, tracer, ecmp, .. } = self;
         let lost = matches!(outcome, ProbeOutcome::Reached(timing) if timing.has_retransmissions());
         if lost || outcome.failure().is_some() {
             gossip.calm.disturb(now.time);
@@ -103,28 +103,28 @@ impl Core {
         match probing.purpose {
             // The outage of a dead node goes on, so its failures are recorded as well.
             Purpose::Schedule | Purpose::Dial => {
-                let others_work = parallel.was_answered_after(slot, probing.ordered_at)
+                let others_work = ecmp.was_answered_after(slot, probing.ordered_at)
                     || cx
                         .members
                         .get(slot)
                         .is_some_and(|member| member.pair.was_answered_after(probing.ordered_at));
                 let is_intermittent = others_work && outcome.failure() == Some(Failure::Timeout);
-                let note = note.or(is_intermittent.then_some(Note::Intermittent));
-                if let Some(recorded) = schedule.record(&probing, &outcome, note, cx) {
+                let detail = detail.or(is_intermittent.then_some(FailureDetail::Intermittent));
+                if let Some(recorded) = schedule.record(&probing, &outcome, detail, cx) {
                     if recorded.urgency != Urgency::None {
                         gossip.calm.disturb(now.time);
                     }
-                    own_row.pair_changed(slot, recorded.urgency, cx);
-                    routes.recorded(slot, recorded.failure, cx);
-                    parallel.recorded(&probing, recorded.failure, cx);
+                    publisher.pair_changed(slot, recorded.urgency, cx);
+                    tracer.recorded(slot, recorded.failure, cx);
+                    ecmp.recorded(&probing, recorded.failure, cx);
                     if let Some(failure) = recorded.failure {
-                        checks.attempt_failed(slot, failure.is_refusal(), cx);
+                        detector.attempt_failed(slot, failure.is_refusal(), cx);
                         confirm_death(slot, probing.ordered_at, cx);
                     }
                 }
             }
             Purpose::Evidence | Purpose::Largest => {}
-            Purpose::Check(number) => checks.probed(slot, number, outcome.failure(), cx),
+            Purpose::Verification(number) => detector.probed(slot, number, outcome.failure(), cx),
             Purpose::IndirectProbe(request) => {
                 let answer = match outcome {
                     ProbeOutcome::Reached(_) => Answer::Reached,

@@ -21,7 +21,7 @@ impl Core {
     pub fn handle_failed_connection(&mut self, id: ProbeId, flow: Flow) {
         if let Some(probing) = self.cx.probes.get_mut(id) {
             probing.flow = Some(flow);
-            self.routes.connection_failed(probing.slot, flow);
+            self.tracer.connection_failed(probing.slot, flow);
         }
     }
 
@@ -29,14 +29,14 @@ impl Core {
     /// reason why there is none.
     pub fn handle_trace(&mut self, id: TraceId, result: Result<Trace, String>, now: Now) {
         self.take_input(None, now);
-        self.routes.traced(id, result, &mut self.cx);
+        self.tracer.traced(id, result, &mut self.cx);
     }
 
     /// Handles the results of a burst that [`Output::Burst`](crate::Output::Burst) ordered. Leave
     /// out the ports that this host could not use.
     pub fn handle_burst(&mut self, id: BurstId, results: &[PortResult], now: Now) {
         self.take_input(None, now);
-        self.parallel.ended(id, results, &mut self.cx);
+        self.ecmp.ended(id, results, &mut self.cx);
         self.follow();
     }
 
@@ -50,7 +50,7 @@ impl Core {
             return refuse(NoTrace::Failed("no node has this name".to_owned()), cx);
         };
         if slot == ME {
-            return self.routes.requested(id, &target, cx);
+            return self.tracer.requested(id, &target, cx);
         }
         let Some(member) = cx.members.get(slot) else { return };
         if !member.can_gossip {
@@ -90,7 +90,7 @@ impl Core {
     pub(super) fn route_requested(&mut self, id: RequestId, source: Instance, target: NodeName) {
         let cx = &mut self.cx;
         if source == cx.record().instance {
-            return self.routes.requested(id, &target, cx);
+            return self.tracer.requested(id, &target, cx);
         }
         let member = cx.members.of_instance(source).and_then(|slot| cx.members.get(slot));
         let why = match member {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::{Core, Snapshot};
 use crate::context::PartnerRows;
-use crate::limits::EXTERNAL_CHECKS_LISTED_MAX;
+use crate::limits::SERVICE_CHECKS_LISTED_MAX;
 use crate::membership::identity::Record;
 use crate::service_check::result::{
-    CheckId, CheckKind, CheckResult, CheckState, ExternalCheck, entries,
+    CheckId, CheckKind, CheckResult, CheckState, ServiceCheck, entries,
 };
 use crate::service_check::schedule::{CheckReport, PlannedCheck};
 use crate::util::time::Now;
@@ -31,11 +31,11 @@ impl Snapshot {
     }
 
     /// All checks of services outside the mesh, with the results of the hosts whose rows arrive.
-    pub fn checks(&self) -> BTreeMap<ExternalCheck, CheckedBy> {
+    pub fn checks(&self) -> BTreeMap<ServiceCheck, CheckedBy> {
         let heard = self.present().filter(|member| self.row_state(member).is_heard());
         let others = heard.filter_map(|member| Some((&member.record, member.row.as_ref()?)));
         let own = self.own_row.as_ref().map(|row| (&self.me, row));
-        let mut all: BTreeMap<ExternalCheck, CheckedBy> = BTreeMap::new();
+        let mut all: BTreeMap<ServiceCheck, CheckedBy> = BTreeMap::new();
         let mut left: Vec<(CheckId, &Arc<Record>)> = Vec::new();
         let mut results = Vec::new();
         for (record, row) in own.into_iter().chain(others) {
@@ -48,7 +48,7 @@ impl Snapshot {
             result.check.kind() == CheckKind::Gateway && !result.state.is_failed()
         });
         for (record, result) in results {
-            if all.len() >= EXTERNAL_CHECKS_LISTED_MAX && !all.contains_key(&result.check) {
+            if all.len() >= SERVICE_CHECKS_LISTED_MAX && !all.contains_key(&result.check) {
                 continue;
             }
             let checked = all.entry(result.check.clone()).or_default();
@@ -57,7 +57,7 @@ impl Snapshot {
                 _ => checked.results.push((Arc::clone(record), result)),
             }
         }
-        let names: BTreeMap<CheckId, ExternalCheck> =
+        let names: BTreeMap<CheckId, ServiceCheck> =
             all.keys().map(|check| (check.id(), check.clone())).collect();
         for (id, record) in left {
             if let Some(checked) = names.get(&id).and_then(|check| all.get_mut(check)) {
@@ -76,21 +76,21 @@ impl Core {
     /// Replaces the checks of services outside the mesh. Other bots cannot add any.
     pub fn handle_planned_checks(&mut self, checks: Vec<PlannedCheck>, now: Now) {
         self.take_input(None, now);
-        self.external.plan(checks, self.cx.now.time);
+        self.service_checks.plan(checks, self.cx.now.time);
     }
 
     /// Handles the result of a measurement that [`Output::Check`](crate::Output::Check) ordered.
     /// `None` if this host could not carry it out.
-    pub fn handle_check(&mut self, check: &ExternalCheck, report: Option<CheckReport>, now: Now) {
+    pub fn handle_check(&mut self, check: &ServiceCheck, report: Option<CheckReport>, now: Now) {
         self.take_input(None, now);
-        self.external.measured(check, report, &mut self.cx);
+        self.service_checks.measured(check, report, &mut self.cx);
     }
 
     /// Orders the measurements that are due, and publishes the latest results.
-    pub(super) fn look_outside(&mut self, rows: &PartnerRows) {
-        if let Some(to_publish) = self.external.look(rows, &mut self.cx) {
+    pub(super) fn poll_service_checks(&mut self, rows: &PartnerRows) {
+        if let Some(to_publish) = self.service_checks.look(rows, &mut self.cx) {
             let (checks, is_urgent) = (to_publish.checks, to_publish.is_urgent);
-            self.own_row.publish_checks(checks, is_urgent, &mut self.cx);
+            self.publisher.publish_checks(checks, is_urgent, &mut self.cx);
         }
     }
 }

@@ -13,7 +13,7 @@
 use std::time::Duration;
 
 use crate::context::output::Order;
-use crate::limits::{CATCHING_UP, CHECK_AFTER, ISOLATED_AFTER, STALL_MIN, STARVED_FOR};
+use crate::limits::{CATCHING_UP, ISOLATED_AFTER, STALL_MIN, STARVED_FOR, VERIFY_AFTER};
 use crate::util::time::{ActiveTime, Moment, Now, Time};
 
 #[derive(Debug)]
@@ -132,7 +132,7 @@ impl LocalHealth {
     /// Whether the current input may have waited for the stalled loop, so that its information
     /// about other nodes may be outdated.
     pub(crate) fn input_is_stale(&self, now: Time) -> bool {
-        !self.is_fresh && self.stall >= CHECK_AFTER && now.since(self.stall_ended_at) < CATCHING_UP
+        !self.is_fresh && self.stall >= VERIFY_AFTER && now.since(self.stall_ended_at) < CATCHING_UP
     }
 
     /// Whether the loop stalled a moment ago, so that more input may be waiting.

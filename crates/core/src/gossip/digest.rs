@@ -2,7 +2,7 @@
 //!
 //! An [`Entry`] is a [`Line`] with the instance of its member. Two bots that know the same members
 //! can omit the instances: both have the same list of the members in a range, so one line for each
-//! place in the list is enough.
+//! index in the list is enough.
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ pub struct Lines {
     list: u64,
     /// The length of the list.
     len: u32,
-    /// Lines with their places, in ascending order.
+    /// Lines with their indices, in ascending order.
     lines: Vec<(u32, Line)>,
 }
 
@@ -151,7 +151,7 @@ impl Line {
 impl Lines {
     /// Lines for all members of a list, which must be in order of instances.
     pub fn of_all(list: &[Entry]) -> Self {
-        let lines = list.iter().zip(0..).map(|(entry, place)| (place, entry.line)).collect();
+        let lines = list.iter().zip(0..).map(|(entry, index)| (index, entry.line)).collect();
         Self { lines, ..Self::of_none(list) }
     }
 
@@ -165,13 +165,13 @@ impl Lines {
     /// if there are no such entries. Both lists must be in order of instances.
     pub(crate) fn drawn(list: &[Entry], entries: &mut Vec<Entry>, but: Instance) -> Option<Self> {
         let mut drawn = Self::of_none(list);
-        let mut places = list.iter().zip(0..).peekable();
+        let mut indices = list.iter().zip(0..).peekable();
         entries.retain(|entry| {
-            while places.next_if(|(listed, _)| listed.instance < entry.instance).is_some() {}
-            let place = places
+            while indices.next_if(|(listed, _)| listed.instance < entry.instance).is_some() {}
+            let index = indices
                 .next_if(|(listed, _)| listed.instance == entry.instance && entry.instance != but);
-            drawn.lines.extend(place.map(|(_, place)| (place, entry.line)));
-            place.is_none()
+            drawn.lines.extend(index.map(|(_, index)| (index, entry.line)));
+            index.is_none()
         });
         (!drawn.lines.is_empty()).then_some(drawn)
     }
@@ -183,8 +183,8 @@ impl Lines {
         if (own.list, own.len) != (self.list, self.len) {
             return None;
         }
-        let named = |&(place, line): &(u32, Line)| {
-            let instance = list.get(place as usize)?.instance;
+        let named = |&(index, line): &(u32, Line)| {
+            let instance = list.get(index as usize)?.instance;
             Some(Entry { instance, line })
         };
         self.lines.iter().map(named).collect()
@@ -205,17 +205,17 @@ impl Lines {
     }
 
     /// The packed form: the hash of the list, its length, and the lines. If the list has members
-    /// without a line, the number of places that are skipped precedes each line.
+    /// without a line, the number of indices that are skipped precedes each line.
     pub fn pack(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(8 * self.lines.len() + 12);
         out.extend(self.list.to_le_bytes());
         put_varint(&mut out, u64::from(self.len) << 1 | u64::from(self.is_of_all()));
         let mut next = 0;
-        for (place, line) in &self.lines {
+        for (index, line) in &self.lines {
             if !self.is_of_all() {
-                put_varint(&mut out, u64::from(place - next));
+                put_varint(&mut out, u64::from(index - next));
             }
-            next = place + 1;
+            next = index + 1;
             line.put(&mut out);
         }
         out
@@ -237,10 +237,10 @@ impl Lines {
         let mut next = 0;
         while !reader.0.is_empty() {
             let gap = if is_of_all { 0 } else { reader.varint()? };
-            let place = gap.checked_add(next).filter(|place| *place < len);
-            let place = place.ok_or(PackError::Range)?;
-            read.lines.push((place as u32, Line::take(&mut reader)?));
-            next = place + 1;
+            let index = gap.checked_add(next).filter(|index| *index < len);
+            let index = index.ok_or(PackError::Range)?;
+            read.lines.push((index as u32, Line::take(&mut reader)?));
+            next = index + 1;
         }
         // Refuse a wrong "complete" flag: packing the list again would give other bytes.
         if is_of_all != read.is_of_all() { Err(PackError::Count) } else { Ok(read) }

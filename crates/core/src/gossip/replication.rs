@@ -99,11 +99,11 @@ impl Replication {
         if self.copies.len() <= slot.index() {
             self.copies.resize_with(slot.index() + 1, || (slot, Copies::default()));
         }
-        let place = &mut self.copies[slot.index()];
-        if place.0 != slot {
-            *place = (slot, Copies::default());
+        let stored = &mut self.copies[slot.index()];
+        if stored.0 != slot {
+            *stored = (slot, Copies::default());
         }
-        &mut place.1
+        &mut stored.1
     }
 }
 
@@ -156,7 +156,7 @@ impl Replication {
 
     /// Records that this version was requested from a peer. Until it arrives, no other peer is
     /// asked for it.
-    pub(crate) fn note_request(&mut self, slot: Slot, version: Version, now: Time) {
+    pub(crate) fn record_request(&mut self, slot: Slot, version: Version, now: Time) {
         self.copies_of_mut(slot).request(version, now);
     }
 

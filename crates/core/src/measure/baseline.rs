@@ -26,14 +26,14 @@ const FAST_MEDIAN: u16 = 8;
 const SLOW_TIMES: f64 = 1.5;
 /// Smaller differences are noise of the hosts.
 const SLOW_MIN: Duration = Duration::from_millis(5);
-/// How much a slow attempt raises, and a fast one lowers, the suspicion that a pair is slow, in
+/// How much a slow attempt raises, and a fast one lowers, the cumulative sum (CUSUM) of slowness, in
 /// tenths of a nat (the natural unit of information). On a slow pair nine of ten attempts are slow.
 /// On any other pair one of twenty is slow by chance. Successive attempts are correlated, so each
 /// counts half.
 const SLOW: u8 = 15;
 const FAST: u8 = 11;
-/// Upper limit of the suspicion. More would add no certainty, and would take longer to decay.
-const SUSPICION_MAX: u8 = 240;
+/// Upper limit of the sum. More would add no certainty, and would take longer to decay.
+const CUSUM_MAX: u8 = 240;
 
 /// Whether a latency is slow compared to the usual one.
 pub fn is_slow(now: LatencyCode, usual: LatencyCode) -> bool {
@@ -49,13 +49,13 @@ pub(crate) struct Usual {
     window: [u16; WINDOW],
     filled: u8,
     medians: [u16; KEPT],
-    /// The number of medians in use, and the place of the next one.
+    /// The number of medians in use, and the index of the next one.
     kept: u8,
     next: u8,
     usual: Option<LatencyCode>,
     /// The number of slow medians, reduced by those that were not slow.
     slow: u16,
-    suspicion: u8,
+    cusum: u8,
 }
 
 impl Default for Usual {
@@ -68,7 +68,7 @@ impl Default for Usual {
             next: 0,
             usual: None,
             slow: 0,
-            suspicion: 0,
+            cusum: 0,
         }
     }
 }
@@ -86,10 +86,10 @@ impl Usual {
             // A running sum of evidence that never falls below zero (CUSUM, Page 1954). Noise
             // cancels out, a change adds up. A high sum decays faster, because the slow period may
             // be over.
-            self.suspicion = if is_slow(total, usual) {
-                self.suspicion.saturating_add(SLOW).min(SUSPICION_MAX)
+            self.cusum = if is_slow(total, usual) {
+                self.cusum.saturating_add(SLOW).min(CUSUM_MAX)
             } else {
-                self.suspicion.saturating_sub(FAST.max(self.suspicion / 4))
+                self.cusum.saturating_sub(FAST.max(self.cusum / 4))
             };
         }
         self.window[usize::from(self.filled)] = total.get();
@@ -140,10 +140,10 @@ impl Usual {
         }
     }
 
-    /// The suspicion and the usual latency to publish. `None` while there is no evidence that the
+    /// The cumulative sum and the usual latency to publish. `None` while there is no evidence that the
     /// pair is slow.
     pub(crate) fn slower(&self) -> Option<(u8, LatencyCode)> {
-        self.usual.filter(|_| self.suspicion > 0).map(|usual| (self.suspicion, usual))
+        self.usual.filter(|_| self.cusum > 0).map(|usual| (self.cusum, usual))
     }
 }
 
@@ -164,7 +164,7 @@ pub struct Slower {
 const HAS_DELAY: u16 = 1 << 15;
 
 impl Slower {
-    /// Packs pairs in the order of their places.
+    /// Packs pairs in the order of their indices.
     pub(crate) fn pack(pairs: &[Self]) -> Box<[u8]> {
         let (mut packed, mut next) = (Vec::new(), 0);
         for pair in pairs {
@@ -181,16 +181,16 @@ impl Slower {
         packed.into()
     }
 
-    /// Reads the packed form. Fails if a place is not below `places`.
-    pub(crate) fn unpack(packed: &[u8], places: usize) -> Result<Vec<Self>, PackError> {
+    /// Reads the packed form. Fails if an index is not below `indices`.
+    pub(crate) fn unpack(packed: &[u8], indices: usize) -> Result<Vec<Self>, PackError> {
         let (mut reader, mut pairs, mut next) = (Reader(packed), Vec::new(), 0_u64);
         while !reader.0.is_empty() {
-            let place = next.checked_add(reader.varint()?).ok_or(PackError::Range)?;
-            if place >= places as u64 {
+            let index = next.checked_add(reader.varint()?).ok_or(PackError::Range)?;
+            if index >= indices as u64 {
                 return Err(PackError::Range);
             }
-            next = place + 1;
-            let suspicion = reader.byte()?;
+            next = index + 1;
+            let cusum = reader.byte()?;
             let marked = reader.u16()?;
             let usual = LatencyCode::from_raw(marked & !HAS_DELAY).ok_or(PackError::Range)?;
             let mut micros = || u32::try_from(reader.varint()?).map_err(|_| PackError::Range);
@@ -198,7 +198,7 @@ impl Slower {
                 0 => None,
                 _ => Some(Delay { to_target_micros: micros()?, to_source_micros: micros()? }),
             };
-            pairs.push(Self { place: place as u32, suspicion, usual, delay });
+            pairs.push(Self { place: index as u32, suspicion: cusum, usual, delay });
         }
         Ok(pairs)
     }
@@ -226,7 +226,7 @@ mod tests {
         measure(&mut pair, 2, 1);
         assert_eq!((known(&pair), pair.slower()), (Some(2), None));
         measure(&mut pair, 80, 60);
-        assert_eq!((known(&pair), pair.slower().unwrap().0), (Some(2), SUSPICION_MAX));
+        assert_eq!((known(&pair), pair.slower().unwrap().0), (Some(2), CUSUM_MAX));
         measure(&mut pair, 2, 1);
         assert_eq!((known(&pair), pair.slower()), (Some(2), None));
         // A new latency that persists becomes the usual one after some hours.
@@ -237,9 +237,9 @@ mod tests {
     #[test]
     fn pairs_travel_as_they_are_and_what_is_cut_or_beyond_the_roster_is_refused() {
         let usual = LatencyCode::encode(Duration::from_millis(2));
-        let pair = |place| Slower { place, suspicion: place as u8 + 1, usual, delay: None };
+        let pair = |index| Slower { place: index, suspicion: index as u8 + 1, usual, delay: None };
         let delay = Some(Delay { to_target_micros: 10_000, to_source_micros: 0 });
-        let delayed = |place| Slower { delay, ..pair(place) };
+        let delayed = |index| Slower { delay, ..pair(index) };
         assert_eq!([pair(0), delayed(0)].map(|pair| Slower::pack(&[pair]).len()), [4, 7]);
         let pairs = [pair(0), delayed(1), pair(2), delayed(200)];
         let packed = Slower::pack(&pairs);

@@ -108,15 +108,15 @@ impl UsualTransit {
     }
 }
 
-/// Packs the counts of pairs in ascending order of their places. Each has the number of places that
+/// Packs the counts of pairs in ascending order of their indices. Each has the number of indices that
 /// are skipped before it, and both counts. `None` if there are none.
 pub(crate) fn pack(lost: impl IntoIterator<Item = (u32, Lost)>) -> Option<Box<[u8]>> {
     let (mut packed, mut next) = (Vec::new(), 0);
-    for (place, Lost { to_target, to_source }) in lost {
-        put_varint(&mut packed, u64::from(place - next));
+    for (index, Lost { to_target, to_source }) in lost {
+        put_varint(&mut packed, u64::from(index - next));
         put_varint(&mut packed, to_target);
         put_varint(&mut packed, to_source);
-        next = place + 1;
+        next = index + 1;
     }
     (!packed.is_empty()).then(|| packed.into())
 }
@@ -126,9 +126,9 @@ pub(crate) fn unpack(packed: &[u8]) -> impl Iterator<Item = (usize, Lost)> + '_ 
     let (mut reader, mut next) = (Reader(packed), 0_usize);
     std::iter::from_fn(move || {
         let skipped = usize::try_from(reader.varint().ok()?).ok()?;
-        let place = next.checked_add(skipped)?;
-        next = place.checked_add(1)?;
+        let index = next.checked_add(skipped)?;
+        next = index.checked_add(1)?;
         let (to_target, to_source) = (reader.varint().ok()?, reader.varint().ok()?);
-        Some((place, Lost { to_target, to_source }))
+        Some((index, Lost { to_target, to_source }))
     })
 }

@@ -8,7 +8,7 @@ use crate::util::time::Time;
 
 /// The schedule of large packets for one pair.
 #[derive(Debug, Default)]
-pub(crate) struct LargeTurns {
+pub(crate) struct MtuDiscovery {
     /// Turns since the start.
     turn: u32,
     /// When large packets were last tried.
@@ -17,7 +17,7 @@ pub(crate) struct LargeTurns {
     is_hinted: bool,
 }
 
-impl LargeTurns {
+impl MtuDiscovery {
     /// The packets of the next scheduled probe. `spread` differs between pairs, so that they do not
     /// all try large packets at the same time. Large packets are also due if they were last tried
     /// before `round`.

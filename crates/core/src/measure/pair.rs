@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use crate::context::output::Packets;
-use crate::limits::CHECK_AFTER;
+use crate::limits::VERIFY_AFTER;
 use crate::measure::baseline::Usual;
 use crate::measure::delay_direction::DelayTracker;
 use crate::measure::loss_direction::{Delay, Lost, UsualTransit};
 use crate::measure::series::{Attempt, KernelTiming, ProbeKind, Series, Timing};
 use crate::row::cell::{Cell, Failure, State};
 use crate::row::latency_code::LatencyCode;
-use crate::row::section::failure_detail::Note;
+use crate::row::section::failure_detail::FailureDetail;
 use crate::util::time::{Moment, Now, Time, Wall};
 
 /// The measurements of one other node by this bot.
@@ -30,7 +30,7 @@ pub struct Pair {
     /// Send time of the latest answered probe, even if its result was not recorded.
     answered_at: Time,
     /// The detail of the latest failure of the main kind.
-    note: Option<Note>,
+    detail: Option<FailureDetail>,
     /// `None` while large packets arrive, as far as they were tried.
     large_lost: Option<LargeLost>,
     /// Finds the direction of lost packets.
@@ -93,7 +93,7 @@ pub(crate) enum Urgency {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Probe {
     pub(crate) attempt: Attempt,
-    pub(crate) note: Option<Note>,
+    pub(crate) detail: Option<FailureDetail>,
     pub(crate) packets: Packets,
 }
 
@@ -108,7 +108,7 @@ impl Pair {
         let mut pair = Self::default();
         for (attempt, now) in attempts {
             let moment = Moment { time: now.time, wall: now.wall, ..Moment::default() };
-            let probe = Probe { attempt, note: None, packets: Packets::Usual };
+            let probe = Probe { attempt, detail: None, packets: Packets::Usual };
             pair.record(probe, now.time, now.time, moment);
         }
         pair
@@ -156,10 +156,10 @@ impl Pair {
     }
 
     /// The detail of the failure of [`latest`](Self::latest).
-    pub fn note(&self) -> Option<Note> {
+    pub fn note(&self) -> Option<FailureDetail> {
         match self.main.latest()?.0 {
-            Attempt::Ok(_) => self.large_lost.map(|lost| Note::LargeLost(lost.bytes_max)),
-            Attempt::Failed(_) => self.note,
+            Attempt::Ok(_) => self.large_lost.map(|lost| FailureDetail::LargeLost(lost.bytes_max)),
+            Attempt::Failed(_) => self.detail,
         }
     }
 
@@ -170,7 +170,7 @@ impl Pair {
 
     /// Whether the latest attempt got a connection but no answer.
     pub(crate) fn hangs(&self) -> bool {
-        self.note() == Some(Note::Accepted)
+        self.note() == Some(FailureDetail::Accepted)
     }
 
     /// Stores the size of the largest packet that arrives. Returns whether it changed.
@@ -233,7 +233,7 @@ impl Pair {
     /// the time for which our own loop has stalled since.
     pub(crate) fn record(
         &mut self,
-        Probe { attempt, note, packets }: Probe,
+        Probe { attempt, detail, packets }: Probe,
         ordered_at: Time,
         begun: Time,
         now: Moment,
@@ -241,10 +241,10 @@ impl Pair {
         let before = (self.latest().map(|(attempt, _)| attempt), self.note());
         let is_jump = self.is_jump(&attempt);
         let usual = self.usual.latency();
-        self.note = note;
+        self.detail = detail;
         if packets.are_large() && matches!(attempt, Attempt::Ok(_)) {
             let lost = self.large_lost.unwrap_or(LargeLost { since: begun, bytes_max: None });
-            self.large_lost = note.is_some_and(Note::is_large_lost).then_some(lost);
+            self.large_lost = detail.is_some_and(FailureDetail::is_large_lost).then_some(lost);
         }
         match attempt {
             Attempt::Ok(timing) => {
@@ -285,10 +285,10 @@ impl Pair {
             ((None, _), Some(Attempt::Ok(_))) => Urgency::First,
             ((Some(Attempt::Ok(_)), _), Some(Attempt::Ok(_))) if is_jump => Urgency::Jump,
             ((Some(Attempt::Ok(_)), _), Some(Attempt::Ok(_))) => Urgency::None,
-            ((Some(Attempt::Failed(before)), note), Some(Attempt::Failed(after)))
+            ((Some(Attempt::Failed(before)), detail), Some(Attempt::Failed(after)))
                 if before == after =>
             {
-                if note == self.note() {
+                if detail == self.note() {
                     Urgency::None
                 } else {
                     Urgency::Detail
@@ -338,7 +338,7 @@ impl Pair {
 
     /// How long a probe may be unanswered before the bot checks the node. The time is longer for a
     /// pair that is usually slow.
-    pub(crate) fn check_after(&self, probe_timeout: Duration) -> Duration {
-        CHECK_AFTER.max(self.usual_max + self.usual_max / 2).min(probe_timeout)
+    pub(crate) fn verify_after(&self, probe_timeout: Duration) -> Duration {
+        VERIFY_AFTER.max(self.usual_max + self.usual_max / 2).min(probe_timeout)
     }
 }

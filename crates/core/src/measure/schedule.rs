@@ -16,7 +16,7 @@ use crate::measure::pair::{Probe, Urgency};
 use crate::measure::series::Attempt;
 use crate::membership::identity::NodeName;
 use crate::row::cell::Failure;
-use crate::row::section::failure_detail::Note;
+use crate::row::section::failure_detail::FailureDetail;
 use crate::util::priority_queue::Queue;
 use crate::util::time::Time;
 
@@ -46,7 +46,7 @@ const BATCH_MAX: u32 = 12;
 pub(crate) enum TurnReason {
     /// The node is new, or was restarted.
     New,
-    /// The node came back while an attempt was failing, or a check of it had no result. Or a
+    /// The node came back while an attempt was failing, or a verification of it had no result. Or a
     /// connection was accepted without an answer, and a probe with large packets follows.
     AtOnce,
     /// The node was suspected or dead, and is alive again.
@@ -174,7 +174,7 @@ impl Schedule {
                         + cx.config.probe_interval.mul_f64(DISCARDED_RETRY * (0.5 + cx.rng.f64()));
                     cx.deadlines.turns.set_earlier(slot, turn);
                     if !member.proven {
-                        cx.guards.probe_discarded(&member.record.target, turn);
+                        cx.dial_limiter.probe_discarded(&member.record.target, turn);
                     }
                 }
             }
@@ -286,7 +286,7 @@ impl Schedule {
         let now = cx.now.time;
         let paused_until = &mut cx.deadlines.turns_paused_until;
         if *paused_until <= now
-            && matches!(cx.probes.check(Lane::Schedule, now), Err(Full::Budget(_)))
+            && matches!(cx.probes.room(Lane::Schedule, now), Err(Full::Budget(_)))
         {
             *paused_until = now + cx.probes.refill_time(now);
         }
@@ -353,7 +353,7 @@ impl Schedule {
         if is_probing {
             return;
         }
-        if !proven && let Err(not_before) = cx.guards.admit(&target, cx.now.time) {
+        if !proven && let Err(not_before) = cx.dial_limiter.admit(&target, cx.now.time) {
             cx.refuse(Refusal::UnprovenDial);
             return self.give_turn(slot, TurnReason::NotBefore(not_before), cx);
         }
@@ -371,7 +371,7 @@ impl Schedule {
         &mut self,
         probing: &Probing,
         outcome: &ProbeOutcome,
-        note: Option<Note>,
+        detail: Option<FailureDetail>,
         cx: &mut Context,
     ) -> Option<Recorded> {
         let (now, slot) = (cx.now, probing.slot);
@@ -395,31 +395,34 @@ impl Schedule {
         let before = member.pair.latest().map(|(attempt, _)| attempt);
         let lost_before = member.pair.loses_large();
         let urgency = Arc::make_mut(&mut member.pair).record(
-            Probe { attempt, note, packets: probing.packets },
+            Probe { attempt, detail, packets: probing.packets },
             probing.ordered_at,
             probing.begun(now),
             now,
         );
         let after = member.pair.latest().map_or(attempt, |(attempt, _)| attempt);
-        let (lost_after, note) = (member.pair.loses_large(), member.pair.note());
+        let (lost_after, detail) = (member.pair.loses_large(), member.pair.note());
         let is_in_step = member.in_step && probing.purpose == Purpose::Schedule;
         let (name, proven, target) =
             (member.record.name.clone(), member.proven, member.record.target.clone());
         if is_in_step && matches!(attempt, Attempt::Ok(_)) {
             self.give_turn(slot, TurnReason::AnsweredInStep, cx);
         }
-        note_path(name, before, after, cx);
+        record_path_change(name, before, after, cx);
         cx.report_path(slot);
         if lost_before != lost_after {
             cx.report_large(slot, lost_after);
             cx.try_large_everywhere();
         }
-        if let Some(note) = note.filter(|note| note.is_large_lost()) {
-            self.seek_largest(slot, note, cx);
+        if let Some(detail) = detail.filter(|detail| detail.is_large_lost()) {
+            self.seek_largest(slot, detail, cx);
         }
         // The connection was accepted, but no answer came. The timeout is published now. Another probe
         // finds out whether large packets are lost, before an incident names the cause.
-        if note == Some(Note::Accepted) && probing.packets == Packets::Usual && cx.load.keeps_up() {
+        if detail == Some(FailureDetail::Accepted)
+            && probing.packets == Packets::Usual
+            && cx.load.keeps_up()
+        {
             self.give_turn(slot, TurnReason::AtOnce, cx);
         }
         // A failure of this host is no evidence about the node.
@@ -429,7 +432,7 @@ impl Schedule {
         };
         if failure.is_some() {
             if !proven {
-                cx.guards.failed(&target, None, now.time);
+                cx.dial_limiter.failed(&target, None, now.time);
             }
             let present = cx.members.get(slot).filter(|member| member.is_present());
             // If the node came back while this attempt was under way, the failure belongs to the
@@ -445,8 +448,8 @@ impl Schedule {
 
     /// Handles another probe that shows the loss of large packets to this node. Starts a search for
     /// the largest packet that arrives, unless its size is known.
-    fn seek_largest(&mut self, slot: Slot, note: Note, cx: &mut Context) {
-        let may = note.packet_bytes_max().is_none()
+    fn seek_largest(&mut self, slot: Slot, detail: FailureDetail, cx: &mut Context) {
+        let may = detail.packet_bytes_max().is_none()
             && !self.seeks_largest
             && cx.probes.admit(Lane::Largest, cx.now.time).is_ok();
         if may {
@@ -459,24 +462,26 @@ impl Schedule {
     pub(crate) fn largest_found(
         &mut self,
         slot: Slot,
-        note: Option<Note>,
+        detail: Option<FailureDetail>,
         cx: &mut Context,
     ) -> bool {
         self.seeks_largest = false;
         let member = cx.members.get_mut(slot);
-        note.and_then(Note::packet_bytes_max).zip(member).is_some_and(|(bytes_max, member)| {
-            Arc::make_mut(&mut member.pair).found_largest(bytes_max)
-        })
+        detail.and_then(FailureDetail::packet_bytes_max).zip(member).is_some_and(
+            |(bytes_max, member)| Arc::make_mut(&mut member.pair).found_largest(bytes_max),
+        )
     }
 }
 
 /// Records the event if a path fails or recovers.
-fn note_path(name: NodeName, before: Option<Attempt>, after: Attempt, cx: &mut Context) {
+fn record_path_change(name: NodeName, before: Option<Attempt>, after: Attempt, cx: &mut Context) {
     match (before, after) {
         (None | Some(Attempt::Ok(_)), Attempt::Failed(kind)) => {
-            cx.note(EventKind::PathFailed(name, kind));
+            cx.record_event(EventKind::PathFailed(name, kind));
         }
-        (Some(Attempt::Failed(_)), Attempt::Ok(_)) => cx.note(EventKind::PathRecovered(name)),
+        (Some(Attempt::Failed(_)), Attempt::Ok(_)) => {
+            cx.record_event(EventKind::PathRecovered(name))
+        }
         _ => {}
     }
 }
@@ -498,7 +503,7 @@ pub(crate) fn dial_dead(slot: Slot, cx: &mut Context) {
     cx.deadlines.timers.set(Timer::Dial(slot), now.time + interval);
     match cx.probes.admit(Lane::Dial, now.time) {
         Ok(()) => {}
-        Err(Full::Places) => return,
+        Err(Full::Capacity) => return,
         Err(Full::Budget(wait)) => {
             // Many members are dead. Each waits for its turn, so that living members are still
             // measured.
@@ -506,7 +511,7 @@ pub(crate) fn dial_dead(slot: Slot, cx: &mut Context) {
             return cx.deadlines.timers.set(Timer::Dial(slot), now.time + wait);
         }
     }
-    if proven || cx.guards.admit(&target, now.time).is_ok() {
+    if proven || cx.dial_limiter.admit(&target, now.time).is_ok() {
         cx.order_probe(slot, Purpose::Dial);
     }
 }

@@ -47,20 +47,20 @@ impl Membership {
         if joiner.mesh != me.mesh {
             let mesh = me.mesh.clone();
             cx.refuse(Refusal::OtherMesh);
-            cx.reports.other_mesh(&joiner, now);
+            cx.log.other_mesh(&joiner, now);
             return cx.reply(id, Response::Join(JoinAnswer::OtherMesh(mesh)));
         }
         if joiner.name == me.name {
             let holder = self.introduction(cx);
             cx.refuse(Refusal::NameTaken);
-            cx.reports.name_claimed(&joiner, &holder.target, now);
+            cx.log.name_claimed(&joiner, &holder.target, now);
             return cx.reply(id, Response::Join(JoinAnswer::NameTaken(holder)));
         }
         if self.is_in(&joiner, cx) {
             let answer = self.admission(cx);
             return cx.reply(id, Response::Join(answer));
         }
-        if let Some(why) = cx.guards.why_unreachable(&joiner.target, now.time) {
+        if let Some(why) = cx.dial_limiter.why_unreachable(&joiner.target, now.time) {
             cx.refuse(Refusal::JoinUnreachable);
             return cx.reply(id, Response::Join(JoinAnswer::Unreachable(why)));
         }
@@ -69,7 +69,7 @@ impl Membership {
         let held = cx.members.named(&joiner.name).and_then(|slot| cx.members.get(slot));
         let is_known = held.is_some_and(|held| held.known && held.record.target == joiner.target);
         let full = cx.calls.in_flight(Counted::Joiner) >= JOINS_PENDING_MAX;
-        if full || (!is_known && !cx.guards.may_dial_joiner(now.time)) {
+        if full || (!is_known && !cx.dial_limiter.may_dial_joiner(now.time)) {
             cx.refuse(Refusal::JoinsFull);
             return cx.reply(id, Response::Join(JoinAnswer::Busy));
         }
@@ -111,8 +111,8 @@ impl Membership {
         match IdentifyOutcome::evaluate(&joiner, result) {
             IdentifyOutcome::OtherIncarnation(record) if record.instance != joiner.instance => {
                 cx.refuse(Refusal::NameTaken);
-                cx.guards.refund_joiner();
-                cx.reports.name_claimed(&joiner, &record.target, now);
+                cx.dial_limiter.refund_joiner();
+                cx.log.name_claimed(&joiner, &record.target, now);
                 cx.reply(request, Response::Join(JoinAnswer::NameTaken(record)));
             }
             // The holder of the name is alive but busy.
@@ -142,8 +142,8 @@ impl Membership {
         // The joiner receives only what it needs. The details are for our own log.
         let (unreachable, reason) = match IdentifyOutcome::evaluate(&joiner, result) {
             IdentifyOutcome::Same(record) if record.mesh == joiner.mesh => {
-                cx.guards.refund_joiner();
-                cx.guards.remove(&joiner.target);
+                cx.dial_limiter.refund_joiner();
+                cx.dial_limiter.remove(&joiner.target);
                 let answer = self.admit(&record, &joiner.target, cx);
                 return cx.reply(request, Response::Join(answer));
             }
@@ -166,14 +166,14 @@ impl Membership {
                 // Block the address only if nothing answered there. Otherwise anybody could keep a
                 // living node out by claiming its address.
                 let reason = reason_for_joiner(error.failure);
-                cx.guards.failed(&joiner.target, Some(reason), now.time);
+                cx.dial_limiter.failed(&joiner.target, Some(reason), now.time);
                 (error.detail, reason)
             }
         };
         cx.refuse(Refusal::JoinUnreachable);
-        cx.reports.joiner_unreachable(&joiner, &unreachable, now);
+        cx.log.joiner_unreachable(&joiner, &unreachable, now);
         let who = format!("{} at {}: {unreachable}", joiner.name, joiner.target);
-        cx.journal.note_joiner(now, who);
+        cx.journal.record_joiner(now, who);
         cx.reply(request, Response::Join(JoinAnswer::Unreachable(reason.to_owned())));
     }
 

@@ -116,7 +116,7 @@ impl Membership {
     }
 
     /// The join targets and their addresses, without those of this bot.
-    pub(super) fn join_places<'a>(&'a self, cx: &'a Context) -> impl Iterator<Item = &'a Target> {
+    pub(super) fn join_targets<'a>(&'a self, cx: &'a Context) -> impl Iterator<Item = &'a Target> {
         let me = cx.record();
         let others = self.seeds.listed().filter(|seed| !seed.is_answered_by(me.instance));
         let targets = others.map(|seed| &seed.target);

@@ -52,7 +52,7 @@ impl NodeName {
     }
 
     /// Checks whether a text is a valid name.
-    pub(crate) fn check(text: &str) -> Result<(), NameError> {
+    pub(crate) fn validate(text: &str) -> Result<(), NameError> {
         if text.is_empty() {
             return Err(NameError::Empty);
         }
@@ -73,7 +73,7 @@ impl FromStr for NodeName {
     type Err = NameError;
 
     fn from_str(text: &str) -> Result<Self, NameError> {
-        Self::check(text)?;
+        Self::validate(text)?;
         Ok(Self(text.into()))
     }
 }

@@ -194,7 +194,7 @@ impl Membership {
         if is_known {
             // The former incarnation failed at this address. The new one must not wait for its
             // back-off.
-            cx.guards.remove(&target);
+            cx.dial_limiter.remove(&target);
         }
         if cx.members.get(slot).is_some_and(|member| !member.is_present()) {
             // Others report that this incarnation has died as well.
@@ -206,7 +206,7 @@ impl Membership {
             } else {
                 info!(node = %name, %target, %labels, "a node restarted");
             }
-            cx.note(EventKind::Restarted(name));
+            cx.record_event(EventKind::Restarted(name));
         }
         cx.add(Fact::Restarted(slot));
     }
@@ -238,7 +238,7 @@ impl Membership {
         }
         if introducer.is_none() {
             info!(node = %name, %target, %labels, "a new node");
-            cx.note(EventKind::Joined(name));
+            cx.record_event(EventKind::Joined(name));
         }
         cx.add(Fact::Added { slot, has_answered: introducer.is_none() });
         Some(slot)
@@ -252,7 +252,8 @@ impl Membership {
         };
         let new = cx.members.others().filter(|(_, member)| is_new(member));
         let new: Vec<_> = new.map(|(slot, member)| (slot, member.record.target.clone())).collect();
-        let may_call = |(_, target): &(Slot, Target)| cx.guards.admit(target, cx.now.time).is_ok();
+        let may_call =
+            |(_, target): &(Slot, Target)| cx.dial_limiter.admit(target, cx.now.time).is_ok();
         new.into_iter().filter(may_call).take(SLOW_NODES_CALLED_MAX).map(|(slot, _)| slot).collect()
     }
 
@@ -261,15 +262,15 @@ impl Membership {
         let was_known = cx.members.get(slot).is_some_and(|member| member.known);
         let is_first = cx.members.prove(slot);
         if is_first {
-            cx.guards.refund_unproven();
+            cx.dial_limiter.refund_unproven();
         }
         if let Some(member) = cx.members.get(slot) {
-            cx.guards.remove(&member.record.target);
+            cx.dial_limiter.remove(&member.record.target);
             if !was_known {
                 let Record { name, target, labels, .. } = &*member.record;
                 info!(node = %name, %target, %labels, "a new node");
                 let name = name.clone();
-                cx.note(EventKind::Joined(name));
+                cx.record_event(EventKind::Joined(name));
             }
         }
         cx.add(Fact::Answered { slot, is_first });

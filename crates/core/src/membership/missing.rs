@@ -84,7 +84,7 @@ impl Expected {
         self.rosters.contains(&roster)
     }
 
-    pub(crate) fn note_known(&mut self, roster: RosterId) {
+    pub(crate) fn record_known(&mut self, roster: RosterId) {
         // A settled mesh has few rosters. In a mesh that changes, they are checked again.
         if self.rosters.len() >= ROSTERS_MAX {
             self.rosters.clear();
@@ -92,7 +92,7 @@ impl Expected {
         self.rosters.insert(roster);
     }
 
-    pub(crate) fn note_forgotten(&mut self, all_runs: Instance, now: Time) {
+    pub(crate) fn record_forgotten(&mut self, all_runs: Instance, now: Time) {
         // More nodes than a bot can know are forgotten only if names change all the time.
         if self.forgotten.len() >= MEMBERS_MAX {
             self.forgotten.clear();
@@ -325,7 +325,7 @@ impl Membership {
         let Some(member) = cx.members.get(slot) else { return };
         let Record { name, target, labels, .. } = &*member.record;
         info!(node = %name, %target, %labels, "a node is missing: the mesh expects it, and it is dead");
-        cx.note(EventKind::Missing(name.clone()));
+        cx.record_event(EventKind::Missing(name.clone()));
         cx.members.expect(slot);
         cx.add(Fact::NamesChanged);
     }

@@ -170,7 +170,7 @@ impl Membership {
         let incumbent = Arc::clone(&member.record);
         let same_place = incumbent.target == successor.target;
         if member.identifying
-            || (!same_place && cx.guards.admit(&successor.target, now.time).is_err())
+            || (!same_place && cx.dial_limiter.admit(&successor.target, now.time).is_err())
         {
             return;
         }
@@ -219,7 +219,7 @@ impl Membership {
             {
                 let held_at = member.record.target.clone();
                 cx.refuse(Refusal::NameTaken);
-                cx.reports.name_claimed(&successor, &held_at, now);
+                cx.log.name_claimed(&successor, &held_at, now);
                 self.learn(Heard::answered(record), Source::Answered, cx);
             }
             (Succession::Incumbent, _) => {
@@ -231,7 +231,7 @@ impl Membership {
             }
             (Succession::Successor, Some(record)) if record.target == successor.target => {
                 if record.target != member.record.target {
-                    cx.guards.refund_unproven();
+                    cx.dial_limiter.refund_unproven();
                 }
                 self.learn(Heard::answered(record), Source::Succeeds, cx);
             }
@@ -290,12 +290,12 @@ impl Membership {
         {
             return;
         }
-        self.check_claimant(record, cx);
+        self.identify_claimant(record, cx);
     }
 
     /// Checks whether the other holder of our name is alive. If it is not, its larger incarnation
     /// is a leftover, and this bot takes an even larger one.
-    pub(crate) fn check_claimant(&self, claimant: Arc<Record>, cx: &mut Context) {
+    pub(crate) fn identify_claimant(&self, claimant: Arc<Record>, cx: &mut Context) {
         if self.naming.votes.is_some() || cx.calls.in_flight(Counted::Contest) > 0 {
             return;
         }
@@ -306,7 +306,7 @@ impl Membership {
     pub(crate) fn contest_again(&self, cx: &mut Context) {
         if let Standing::Yielded(holder) = &self.naming.standing {
             let holder = Arc::clone(holder);
-            self.check_claimant(holder, cx);
+            self.identify_claimant(holder, cx);
         }
     }
 
@@ -324,7 +324,7 @@ impl Membership {
             && self.naming.failures + 1 < CONTEST_TRIES
         {
             self.naming.failures += 1;
-            return self.check_claimant(claimant, cx);
+            return self.identify_claimant(claimant, cx);
         }
         self.naming.failures = 0;
         match found {
@@ -347,7 +347,7 @@ impl Membership {
             _ => {
                 if yielded {
                     info!("no other node has this name any more");
-                    cx.note(EventKind::NameRegained);
+                    cx.record_event(EventKind::NameRegained);
                     self.naming.standing = Standing::Member;
                 }
                 cx.deadlines.timers.cancel(Timer::Contest);
@@ -425,7 +425,7 @@ impl Membership {
             cx.refuse(Refusal::NameTaken);
             self.naming.lengthen();
             let me = cx.record().target.clone();
-            cx.reports.name_claimed(&claimant, &me, now);
+            cx.log.name_claimed(&claimant, &me, now);
         }
     }
 
@@ -437,7 +437,7 @@ impl Membership {
                 target = %holder.target,
                 "another living node has this bot's name: this bot publishes nothing until the other is gone; give one of them another name"
             );
-            cx.note(EventKind::NameConflict(holder.target.to_string()));
+            cx.record_event(EventKind::NameConflict(holder.target.to_string()));
             cx.add(Fact::NameYielded);
         }
         self.naming.standing = Standing::Yielded(holder);

@@ -139,7 +139,7 @@ impl Membership {
             member.ended_at = None;
             let name = member.record.name.clone();
             info!(node = %name, %why, "a dead node is removed from the mesh");
-            cx.note(EventKind::Removed(name, why));
+            cx.record_event(EventKind::Removed(name, why));
         }
     }
 }

@@ -44,7 +44,7 @@ impl Membership {
             let unknown: Vec<_> =
                 roster.names().iter().filter(is_unknown).take(NAMES_MAX).collect();
             if unknown.is_empty() {
-                self.expected.note_known(roster.id());
+                self.expected.record_known(roster.id());
                 continue;
             }
             let needed = if cx.members.present() < 2 { 1 } else { 2 };

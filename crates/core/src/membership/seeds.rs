@@ -15,8 +15,8 @@ use crate::context::{CallPurpose, Context, Fact, IdentifyOutcome, Timer};
 use crate::detector::liveness::Status;
 use crate::gossip::message::{Heard, JoinAnswer, Request, Response};
 use crate::limits::{
-    BUSY_TARGET_WAIT, CHECK_AFTER, JOIN_BACKOFF_MIN, JOIN_PAUSE_PER_NODE, JOIN_TIMEOUT,
-    NEIGHBOURS_MAX, SEEDS_MAX, SELF_SEED_INTERVAL,
+    BUSY_TARGET_WAIT, JOIN_BACKOFF_MIN, JOIN_PAUSE_PER_NODE, JOIN_TIMEOUT, NEIGHBOURS_MAX,
+    SEEDS_MAX, SELF_SEED_INTERVAL, VERIFY_AFTER,
 };
 use crate::membership::identity::{Instance, NodeName, Record, Target};
 use crate::row::cell::Failure;
@@ -119,7 +119,7 @@ impl Seeds {
 
     /// Stores one more seed. It takes the place of a seed that is no longer listed, so that the
     /// indices in timers stay valid.
-    fn place(&mut self, seed: Seed) -> Option<u32> {
+    fn store(&mut self, seed: Seed) -> Option<u32> {
         let free = self.all.iter().position(|seed| !seed.listed && !seed.asking);
         match free {
             Some(index) => self.all[index] = seed,
@@ -194,7 +194,7 @@ impl Membership {
                 failure: None,
                 held_by: None,
             };
-            match self.seeds.place(seed) {
+            match self.seeds.store(seed) {
                 Some(index) => cx.deadlines.timers.set(Timer::Seed(index), now.time),
                 None => cx.refuse(Refusal::SeedsFull),
             }
@@ -273,7 +273,7 @@ impl Membership {
         let request = Request::Join(Arc::clone(cx.record()));
         let purpose = CallPurpose::Join { seed, sent_at: cx.now.time };
         let id = cx.call_at(target, None, purpose, request, timeout);
-        cx.joins.sent(id, cx.now.time + CHECK_AFTER);
+        cx.joins.sent(id, cx.now.time + VERIFY_AFTER);
     }
 
     /// Requests admission from a member that refused gossip because it has not admitted this bot.
@@ -329,7 +329,7 @@ impl Membership {
                 if self.naming.starts() {
                     self.ask_holder(target, holder, cx);
                 } else {
-                    self.check_claimant(holder, cx);
+                    self.identify_claimant(holder, cx);
                 }
             }
             JoinAnswer::Outdated(incarnation) => {
@@ -491,7 +491,7 @@ impl Membership {
             // it lasts.
             debug!(%target, why, "not admitted yet");
             seed.problem = Some(why.clone());
-            cx.note(EventKind::NotLetIn(format!("{target}: {why}")));
+            cx.record_event(EventKind::NotLetIn(format!("{target}: {why}")));
         }
         self.seed_again(index, pause, cx);
     }

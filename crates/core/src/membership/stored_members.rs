@@ -112,14 +112,14 @@ impl Membership {
     /// Whether the stored list is of the mesh in which this bot is now, as far as it can tell.
     fn is_of_this_mesh(&self, cx: &Context) -> bool {
         let present = cx.members.others().filter(|(_, member)| member.known && member.is_present());
-        let mut places: BTreeSet<&Target> =
+        let mut targets: BTreeSet<&Target> =
             present.map(|(_, member)| &member.record.target).collect();
-        places.extend(self.join_places(cx));
+        targets.extend(self.join_targets(cx));
         let is_here = |(record, _): &(Arc<Record>, Time)| {
-            places.contains(&record.target) || cx.members.named(&record.name).is_some()
+            targets.contains(&record.target) || cx.members.named(&record.name).is_some()
         };
         // A bot without targets can only wait for the others.
-        places.is_empty() || self.stored.nodes.iter().any(is_here)
+        targets.is_empty() || self.stored.nodes.iter().any(is_here)
     }
 
     /// The stored nodes that this bot has not found again, and that did not end.

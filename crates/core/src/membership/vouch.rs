@@ -42,7 +42,7 @@ impl Membership {
                 if let Some(member) = cx.members.get(slot) {
                     let (name, target) = (member.record.name.clone(), &member.record.target);
                     info!(node = %name, %target, labels = %member.record.labels, "a new node, which others reach and this bot does not");
-                    cx.note(EventKind::Joined(name));
+                    cx.record_event(EventKind::Joined(name));
                 }
                 cx.add(Fact::NamesChanged);
             }

@@ -17,7 +17,7 @@ use crate::context::probes_in_flight::Probing;
 use crate::context::{Context, Fact};
 use crate::detector::liveness::Status;
 use crate::limits::{
-    BURST_PORTS, BURST_REPEATS, CHECK_AFTER, PORTS_CONFIRMED_EVERY, PORTS_SUSPECTED_MAX,
+    BURST_PORTS, BURST_REPEATS, PORTS_CONFIRMED_EVERY, PORTS_SUSPECTED_MAX, VERIFY_AFTER,
 };
 use crate::membership::identity::Target;
 use crate::route::ecmp_ports::{PortResult, PortShare, SortedFlows};
@@ -81,12 +81,12 @@ struct Found {
 
 /// The pairs whose ports are being tried, or are known to fail.
 #[derive(Debug, Default)]
-pub(crate) struct ParallelLinks {
+pub(crate) struct Ecmp {
     is_on: bool,
     suspects: BTreeMap<Slot, Suspect>,
 }
 
-impl ParallelLinks {
+impl Ecmp {
     /// Allows bursts.
     pub(crate) fn enable(&mut self) {
         self.is_on = true;
@@ -204,7 +204,7 @@ fn is_fit(member: &Member) -> bool {
 
 fn patience(member: &Member) -> Duration {
     let usual = member.pair.usual().latency().map(LatencyCode::decode);
-    usual.map_or(CHECK_AFTER, |usual| PATIENCE_MIN.max(usual * 2))
+    usual.map_or(VERIFY_AFTER, |usual| PATIENCE_MIN.max(usual * 2))
 }
 
 impl Suspect {

@@ -26,7 +26,7 @@ pub struct PortShare {
 /// A pair in which the same source ports fail every time, and others work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailingPorts {
-    /// The place of its cell in the row.
+    /// The index of its cell in the row.
     pub place: usize,
     /// How long they had failed when the row was published.
     pub lasting: Duration,

@@ -34,7 +34,7 @@ use crate::util::time::Time;
 /// The label that names the zone of a node.
 const ZONE: &str = "zone";
 /// How often this bot looks for a zone that it has not traced for long.
-const COMPARISON_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const COMPARISON_POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a router may take to answer: at least this long, and at most twice as long. A trace has
 /// time for only a few routers that do not answer.
 const PATIENCE: Duration = Duration::from_millis(300);
@@ -91,7 +91,7 @@ enum UnderWay {
 
 /// Which routes are traced next, and the latest traces.
 #[derive(Debug, Default)]
-pub(crate) struct Routes {
+pub(crate) struct Tracer {
     is_on: bool,
     /// The latest connection that failed, of each pair that fails.
     failed: BTreeMap<Slot, Flow>,
@@ -113,7 +113,7 @@ pub(crate) struct Routes {
     compare_at: Time,
 }
 
-impl Routes {
+impl Tracer {
     /// Allows traces. The first comparison follows after `start`, so that bots which start together
     /// do not trace at the same time.
     pub(crate) fn enable(&mut self, start: Time) {
@@ -202,7 +202,7 @@ impl Routes {
 
     /// Whether few enough other pairs that fail were traced recently. Dead nodes take no place from
     /// the others, so that the traces of a new fault are not missing.
-    fn has_place(&self, member: &Member, cx: &Context) -> bool {
+    fn may_trace_failure(&self, member: &Member, cx: &Context) -> bool {
         let counts = |(slot, tried): &(&Slot, &Tried)| {
             cx.members.get(**slot).is_some_and(|other| {
                 (other.is_present() || !member.is_present())
@@ -316,7 +316,7 @@ impl Routes {
         let flow = self.failed.get(&slot).copied().filter(|_| is_failing);
         let tried = self.tried_recently(slot, cx);
         let is_wanted = self.requests.contains_key(&slot)
-            || flow.is_some() && (tried.is_some() || self.has_place(member, cx))
+            || flow.is_some() && (tried.is_some() || self.may_trace_failure(member, cx))
             || !is_failing && self.lacks(member, now);
         if !is_wanted {
             return;
@@ -329,7 +329,7 @@ impl Routes {
             (false, false) => Some(NoTrace::UnknownTarget),
             // Other nodes reach it. Its address is blocked after each failed probe of this pair, so
             // only the budget of all unproven addresses decides.
-            (false, true) => (!cx.guards.charge_unproven(now)).then_some(NoTrace::Busy),
+            (false, true) => (!cx.dial_limiter.charge_unproven(now)).then_some(NoTrace::Busy),
         };
         if let Some(why) = refusal {
             for request in self.requests.remove(&slot).unwrap_or_default() {
@@ -431,7 +431,7 @@ impl Routes {
                 self.waiting.set(slot, now);
                 self.schedule(cx);
             }
-            None => self.compare_at = now + COMPARISON_CHECK_INTERVAL,
+            None => self.compare_at = now + COMPARISON_POLL_INTERVAL,
         }
     }
 

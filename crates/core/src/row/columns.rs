@@ -455,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn long_ranks_at_every_place_are_read_and_too_long_ones_refused() {
+    fn long_ranks_at_every_index_are_read_and_too_long_ones_refused() {
         // One failed cell. Its loss has a table of 200 entries, and its rank consists of ones up to
         // the end of the data.
         let table = [&[0, 200][..], &[0; 400]].concat();

@@ -22,7 +22,7 @@ use crate::route::ecmp_ports::PortShare;
 use crate::route::trace::Trace;
 use crate::row::cell::{Cell, TICK};
 use crate::row::roster::{Roster, RosterId};
-use crate::row::section::failure_detail::Note;
+use crate::row::section::failure_detail::FailureDetail;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::refused_hosts::RefusedHost;
 use crate::row::section::release::Release;
@@ -60,13 +60,13 @@ pub(crate) struct NotExpected {
 
 /// The published state of the own row, and the changes that are still to be published.
 #[derive(Debug)]
-pub(crate) struct OwnRow {
+pub(crate) struct Publisher {
     /// The latest version. `None` before the first one.
     row: Option<Arc<Row>>,
     version: Version,
     roster: Arc<Roster>,
-    /// The place of each member in the roster, indexed by the member's slot.
-    places: Vec<Option<(Slot, u32)>>,
+    /// The index of each member in the roster, indexed by the member's slot.
+    indices: Vec<Option<(Slot, u32)>>,
     /// Until this time, a new roster also lists members that have not answered yet.
     young_until: Time,
     /// Whether the current roster lists members that have not answered yet.
@@ -117,13 +117,13 @@ pub(crate) struct OwnRow {
     patches: Bucket,
 }
 
-impl OwnRow {
+impl Publisher {
     pub(crate) fn new(now: Time) -> Self {
         Self {
             row: None,
             version: 0,
             roster: Roster::new([]),
-            places: Vec::new(),
+            indices: Vec::new(),
             young_until: now + YOUNG,
             lists_all: false,
             roster_stale: true,
@@ -182,16 +182,16 @@ impl OwnRow {
         self.roster_shrank = true;
     }
 
-    /// The place of a member in the own row. `None` until the first frame after the member became
+    /// The index of a member in the own row. `None` until the first frame after the member became
     /// known.
-    pub(crate) fn place(&self, slot: Slot) -> Option<u32> {
-        let (held, place) = (*self.places.get(slot.index())?)?;
-        (held == slot).then_some(place)
+    pub(crate) fn index_of(&self, slot: Slot) -> Option<u32> {
+        let (held, index) = (*self.indices.get(slot.index())?)?;
+        (held == slot).then_some(index)
     }
 
-    /// Whether a member has a place in the own row, or the next frame has a new roster anyway.
+    /// Whether a member has an index in the own row, or the next frame has a new roster anyway.
     pub(crate) fn will_list(&self, slot: Slot) -> bool {
-        self.place(slot).is_some() || self.roster_stale
+        self.index_of(slot).is_some() || self.roster_stale
     }
 
     /// Notes that a member left for good, so that the next frame has a roster without it.
@@ -229,7 +229,7 @@ impl OwnRow {
 
     /// Handles a change of the list of names. Rows soon need a new roster, but not one for each of
     /// a thousand new members.
-    pub(crate) fn roster_changed(&mut self, cx: &mut Context) {
+    pub(crate) fn request_frame(&mut self, cx: &mut Context) {
         let now = cx.now;
         if !self.roster_stale {
             self.roster_stale_since = now.time;
@@ -261,13 +261,13 @@ impl OwnRow {
     pub(crate) fn publish_pending(&mut self, pending: Vec<PendingJoin>, cx: &mut Context) {
         self.pending = pending;
         self.push_frame = true;
-        self.roster_changed(cx);
+        self.request_frame(cx);
     }
 
     /// Publishes which dead nodes this bot ended, and why. Other bots receive it soon.
     pub(crate) fn publish_ends(&mut self, cx: &mut Context) {
         self.push_frame = true;
-        self.roster_changed(cx);
+        self.request_frame(cx);
     }
 
     /// Publishes in the own row which hosts this bot refuses, if that changed. Other bots receive
@@ -277,7 +277,7 @@ impl OwnRow {
         if !self.refused.iter().map(said).eq(refused.iter().map(said)) {
             self.refused = refused;
             self.push_frame = true;
-            self.roster_changed(cx);
+            self.request_frame(cx);
         }
     }
 
@@ -287,7 +287,7 @@ impl OwnRow {
         if !self.sent_alerts.as_ref().is_some_and(|before| before.says_the_same(&alerts)) {
             self.sent_alerts = Some(alerts);
             self.push_frame = true;
-            self.roster_changed(cx);
+            self.request_frame(cx);
         }
     }
 
@@ -300,7 +300,7 @@ impl OwnRow {
         self.checks = checks;
         if is_urgent || is_first {
             self.push_frame = true;
-            self.roster_changed(cx);
+            self.request_frame(cx);
         }
     }
 
@@ -425,11 +425,11 @@ impl OwnRow {
                 .filter(|(_, slot)| listed(*slot))
                 .map(|(name, slot)| (name.clone(), slot))
                 .unzip();
-            self.places.clear();
-            self.places
+            self.indices.clear();
+            self.indices
                 .resize(slots.iter().map(|slot| slot.index() + 1).max().unwrap_or_default(), None);
-            for (place, slot) in slots.into_iter().enumerate() {
-                self.places[slot.index()] = Some((slot, place as u32));
+            for (index, slot) in slots.into_iter().enumerate() {
+                self.indices[slot.index()] = Some((slot, index as u32));
             }
             if *names != *self.roster.names() {
                 self.roster = share(Roster::new(names));
@@ -441,8 +441,8 @@ impl OwnRow {
         let cells = self.cells(label, cx);
         self.version += 1;
         let traces = self.routes.iter().map(|(slot, at, trace)| (*slot, *at, &**trace));
-        let traces = self.placed(traces, now.time);
-        let ports = self.placed(self.ports.iter().copied(), now.time);
+        let traces = self.indexed(traces, now.time);
+        let ports = self.indexed(self.ports.iter().copied(), now.time);
         let frame = Frame::new(self.version, self.roster.id(), wall, &cells)
             .with_secured(self.secured)
             .with_unresolved(self.unresolved.map(|since| label.since(since)))
@@ -452,7 +452,7 @@ impl OwnRow {
             .with_unlisted(not_expected.unlisted.as_deref())
             .with_refused(&self.refused, now.time)
             .with_slower(self.slower(cx).as_deref())
-            .with_notes(self.notes(cx))
+            .with_notes(self.details(cx))
             .with_sent_alerts(self.sent_alerts.as_ref(), now.time)
             .with_checks(&self.checks, now.time)
             .with_lost(self.lost(cx))
@@ -525,7 +525,12 @@ impl OwnRow {
         }
         let slower = |(slot, member): (Slot, &Member)| {
             let (suspicion, usual) = member.pair.usual().slower()?;
-            Some(Slower { place: self.place(slot)?, suspicion, usual, delay: member.pair.delay() })
+            Some(Slower {
+                place: self.index_of(slot)?,
+                suspicion,
+                usual,
+                delay: member.pair.delay(),
+            })
         };
         let mut slower: Vec<_> = present().filter_map(slower).collect();
         slower.sort_unstable_by_key(|pair| pair.place);
@@ -533,32 +538,33 @@ impl OwnRow {
     }
 
     /// Details of our failures beyond their kinds, in the order of the roster.
-    fn notes(&self, cx: &Context) -> Vec<(u32, Note)> {
-        let note = |(slot, member): (Slot, &Member)| Some((self.place(slot)?, member.pair.note()?));
-        let mut notes: Vec<_> = cx.members.others().filter_map(note).collect();
-        notes.sort_unstable_by_key(|(place, _)| *place);
-        notes
+    fn details(&self, cx: &Context) -> Vec<(u32, FailureDetail)> {
+        let detail =
+            |(slot, member): (Slot, &Member)| Some((self.index_of(slot)?, member.pair.note()?));
+        let mut details: Vec<_> = cx.members.others().filter_map(detail).collect();
+        details.sort_unstable_by_key(|(index, _)| *index);
+        details
     }
 
     /// Lost packets whose direction is known, in the order of the roster.
     fn lost(&self, cx: &Context) -> Vec<(u32, Lost)> {
         let lost = |(slot, member): (Slot, &Member)| {
             let lost = Some(member.pair.lost_lately()).filter(|lost| !lost.is_none());
-            Some((self.place(slot)?, lost?))
+            Some((self.index_of(slot)?, lost?))
         };
         let mut lost: Vec<_> = cx.members.others().filter_map(lost).collect();
-        lost.sort_unstable_by_key(|(place, _)| *place);
+        lost.sort_unstable_by_key(|(index, _)| *index);
         lost
     }
 
-    /// Replaces the member of each entry by its place, and its time by its age.
-    fn placed<T>(
+    /// Replaces the member of each entry by its index, and its time by its age.
+    fn indexed<T>(
         &self,
         entries: impl Iterator<Item = (Slot, Time, T)>,
         now: Time,
     ) -> Vec<(u32, Duration, T)> {
         entries
-            .filter_map(|(slot, at, entry)| Some((self.place(slot)?, now.since(at), entry)))
+            .filter_map(|(slot, at, entry)| Some((self.index_of(slot)?, now.since(at), entry)))
             .collect()
     }
 
@@ -572,15 +578,15 @@ impl OwnRow {
     ) -> Option<Option<Version>> {
         let now = cx.now;
         let (label, wall) = Self::label(now);
-        let (mut changes, mut notes, mut is_unlisted) = (Vec::new(), Vec::new(), false);
+        let (mut changes, mut details, mut is_unlisted) = (Vec::new(), Vec::new(), false);
         let [is_state, is_news] =
             [&mut self.change_is_state, &mut self.push_patch].map(std::mem::take);
         for slot in std::mem::take(&mut self.changed) {
             let Some(member) = cx.members.get(slot) else { continue };
-            match self.place(slot) {
-                Some(place) => {
-                    changes.push((place, member.pair.cell(label)));
-                    notes.extend(member.pair.note().map(|note| (place, note)));
+            match self.index_of(slot) {
+                Some(index) => {
+                    changes.push((index, member.pair.cell(label)));
+                    details.extend(member.pair.note().map(|detail| (index, detail)));
                 }
                 // Ignore members that the next roster does not list either, because they never
                 // answered.
@@ -588,7 +594,7 @@ impl OwnRow {
             }
         }
         if is_unlisted && !self.roster_stale {
-            self.roster_changed(cx);
+            self.request_frame(cx);
         }
         self.push_frame |= is_news && is_unlisted;
         self.change_is_unlisted |= is_state && is_unlisted;
@@ -596,9 +602,9 @@ impl OwnRow {
             return None;
         }
         changes.sort_unstable_by_key(|(position, _)| *position);
-        notes.sort_unstable_by_key(|(position, _)| *position);
+        details.sort_unstable_by_key(|(position, _)| *position);
         let patch = Patch::new(self.version + 1, wall, &changes);
-        let patch = Arc::new(patch.with_urgency(is_news).with_notes(notes));
+        let patch = Arc::new(patch.with_urgency(is_news).with_notes(details));
         let merged = self
             .row
             .as_mut()

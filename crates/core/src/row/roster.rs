@@ -115,7 +115,7 @@ impl PackedRoster {
                 return Err(if name.is_empty() { PackError::Range } else { PackError::Order });
             }
             let text = std::str::from_utf8(name).map_err(|_| PackError::Tag)?;
-            NodeName::check(text).map_err(|_| PackError::Range)?;
+            NodeName::validate(text).map_err(|_| PackError::Range)?;
             last = name;
         }
         if !reader.0.is_empty() {

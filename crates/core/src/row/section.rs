@@ -14,7 +14,7 @@ use std::borrow::Cow;
 use crate::limits::{FRAME_BYTES_MAX, SECTIONS_CARRIED_MAX};
 use crate::measure::loss_direction::{self, Lost};
 use crate::row::cell::PackError;
-use crate::row::section::failure_detail::Note;
+use crate::row::section::failure_detail::FailureDetail;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::release::Release;
 
@@ -47,8 +47,8 @@ impl Carried {
     }
 
     /// Details of failures, in ascending order of the places of their cells.
-    pub(crate) fn notes(&self) -> impl Iterator<Item = (usize, Note)> + '_ {
-        failure_detail::unpack(self.get(kind::NOTES).unwrap_or_default())
+    pub(crate) fn details(&self) -> impl Iterator<Item = (usize, FailureDetail)> + '_ {
+        failure_detail::unpack(self.get(kind::FAILURE_DETAILS).unwrap_or_default())
     }
 
     /// Lost packets whose direction is known, in ascending order of the places of their cells.

@@ -17,7 +17,7 @@ const PORTS: u8 = 2;
 
 impl Frame {
     /// Adds traces of routes, and pairs in which the same source ports fail every time. Each has the
-    /// place of its cell and its age. They are left out if released bots would not accept another
+    /// index of its cell and its age. They are left out if released bots would not accept another
     /// section.
     #[must_use]
     pub fn with_routes(
@@ -25,14 +25,14 @@ impl Frame {
         traces: &[(u32, Duration, &Trace)],
         ports: &[(u32, Duration, PortShare)],
     ) -> Self {
-        let traces = traces.iter().map(|(place, age, trace)| (*place, *age, TRACE, trace.pack()));
+        let traces = traces.iter().map(|(index, age, trace)| (*index, *age, TRACE, trace.pack()));
         let ports = ports
             .iter()
-            .map(|(place, age, share)| (*place, *age, PORTS, vec![share.tried, share.failed]));
+            .map(|(index, age, share)| (*index, *age, PORTS, vec![share.tried, share.failed]));
         let mut packed = Vec::new();
-        for (place, age, kind, body) in ports.chain(traces).take(ROUTE_ENTRIES_MAX) {
+        for (index, age, kind, body) in ports.chain(traces).take(ROUTE_ENTRIES_MAX) {
             let mut entry = vec![kind];
-            put_varint(&mut entry, place.into());
+            put_varint(&mut entry, index.into());
             put_varint(&mut entry, age.as_secs());
             entry.extend(body);
             put_varint(&mut packed, entry.len() as u64);
@@ -49,9 +49,9 @@ impl Row {
     /// the fault, unless a later one has the same ports. Empty until the roster has arrived.
     pub fn routes(&self, now: Time) -> Vec<DatedTrace> {
         let names = self.roster.as_ref().map_or(&[][..], |roster| roster.names());
-        let dated = |(place, age, body): (usize, Duration, &[u8])| {
+        let dated = |(index, age, body): (usize, Duration, &[u8])| {
             let (target, age) =
-                (names.get(place)?.clone(), age.saturating_add(self.frame_age(now)));
+                (names.get(index)?.clone(), age.saturating_add(self.frame_age(now)));
             Some(DatedTrace { target, age, trace: Trace::unpack(body)? })
         };
         self.route_entries(TRACE).filter_map(dated).collect()
@@ -59,15 +59,15 @@ impl Row {
 
     /// Pairs in which the same source ports fail every time.
     pub fn failing_ports(&self) -> impl Iterator<Item = FailingPorts> + '_ {
-        self.route_entries(PORTS).filter_map(|(place, lasting, body)| match *body {
+        self.route_entries(PORTS).filter_map(|(index, lasting, body)| match *body {
             [tried, failed, ..] if failed < tried => {
-                Some(FailingPorts { place, lasting, share: PortShare { tried, failed } })
+                Some(FailingPorts { place: index, lasting, share: PortShare { tried, failed } })
             }
             _ => None,
         })
     }
 
-    /// The place, the age and the rest of each entry of one kind, up to the first malformed one.
+    /// The index, the age and the rest of each entry of one kind, up to the first malformed one.
     fn route_entries(&self, wanted: u8) -> impl Iterator<Item = (usize, Duration, &[u8])> {
         let mut reader = Reader(self.frame.carried.get(kind::ROUTES).unwrap_or_default());
         let entries = std::iter::from_fn(move || {
@@ -76,8 +76,8 @@ impl Row {
         });
         entries.take(ROUTE_ENTRIES_MAX).filter_map(move |mut entry| {
             entry.byte().ok().filter(|kind| *kind == wanted)?;
-            let place = usize::try_from(entry.varint().ok()?).ok()?;
-            Some((place, Duration::from_secs(entry.varint().ok()?), entry.0))
+            let index = usize::try_from(entry.varint().ok()?).ok()?;
+            Some((index, Duration::from_secs(entry.varint().ok()?), entry.0))
         })
     }
 }

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::limits::{EXTERNAL_CHECK_BYTES_MAX, EXTERNAL_CHECKS_MAX};
+use crate::limits::{SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
 use crate::membership::identity::is_invisible;
 use crate::row::cell::{Failure, PackError, Reader, TICK, put_varint};
 use crate::row::{Frame, Row};
@@ -67,30 +67,30 @@ impl CheckKind {
 /// A check of a service outside the mesh, such as `tcp:db.example:5432`. Bots with the same text
 /// have the same check.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ExternalCheck(Arc<str>);
+pub struct ServiceCheck(Arc<str>);
 
 /// The text is empty, too long, or has characters that cannot be in the address of a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a check has at most {EXTERNAL_CHECK_BYTES_MAX} visible characters and no spaces")]
+#[error("a check has at most {SERVICE_CHECK_BYTES_MAX} visible characters and no spaces")]
 pub struct CheckTextError;
 
-impl FromStr for ExternalCheck {
+impl FromStr for ServiceCheck {
     type Err = CheckTextError;
 
     fn from_str(text: &str) -> Result<Self, CheckTextError> {
-        let is_text = (1..=EXTERNAL_CHECK_BYTES_MAX).contains(&text.len());
+        let is_text = (1..=SERVICE_CHECK_BYTES_MAX).contains(&text.len());
         let is_odd = |c: char| c.is_whitespace() || is_invisible(c);
         if is_text && !text.contains(is_odd) { Ok(Self(text.into())) } else { Err(CheckTextError) }
     }
 }
 
-impl fmt::Display for ExternalCheck {
+impl fmt::Display for ServiceCheck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl ExternalCheck {
+impl ServiceCheck {
     /// The text.
     pub fn as_str(&self) -> &str {
         &self.0
@@ -184,7 +184,7 @@ const FAILED: u8 = 2;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckResult {
     /// The check.
-    pub check: ExternalCheck,
+    pub check: ServiceCheck,
     /// The state of the service.
     pub state: CheckState,
     /// Since when the service has worked, failed, or not been measured.
@@ -234,7 +234,7 @@ impl HostChecks {
         let mut packed = Vec::new();
         let results = self.results.iter().map(|result| result.pack(now));
         let others = self.others.iter().map(|id| id.0.to_le_bytes().to_vec());
-        for entry in results.chain(others).take(EXTERNAL_CHECKS_MAX) {
+        for entry in results.chain(others).take(SERVICE_CHECKS_MAX) {
             put_varint(&mut packed, entry.len() as u64);
             packed.extend(entry);
         }
@@ -265,7 +265,7 @@ pub(crate) fn entries(packed: &[u8]) -> impl Iterator<Item = (CheckId, bool, &[u
         let fails = rest.first().is_some_and(|code| *code >= FAILED);
         Some((CheckId(u32::from_le_bytes(*id)), fails, rest))
     };
-    std::iter::from_fn(next).take(EXTERNAL_CHECKS_MAX)
+    std::iter::from_fn(next).take(SERVICE_CHECKS_MAX)
 }
 
 impl CheckResult {
@@ -384,7 +384,7 @@ mod tests {
         assert_eq!(HostChecks::unpack(&hidden, at(100)), HostChecks::default());
         let many = HostChecks { others: vec![checks.others[0]; 99], ..HostChecks::default() };
         let read = HostChecks::unpack(&many.pack(at(1)), at(1));
-        assert_eq!(read.others.len(), EXTERNAL_CHECKS_MAX);
+        assert_eq!(read.others.len(), SERVICE_CHECKS_MAX);
     }
 
     #[test]
@@ -404,13 +404,12 @@ mod tests {
             ("https://a.example:8443/x", CheckKind::Http, "https://a.example:8443/x", false),
             ("ntp:a.example", CheckKind::Other, "ntp:a.example", false),
         ] {
-            let check: ExternalCheck = text.parse().unwrap();
+            let check: ServiceCheck = text.parse().unwrap();
             let read = (check.kind(), check.service(), check.is_of_one_host());
             assert_eq!(read, (kind, service, is_of_one_host), "{text}");
         }
-        for text in ["", "tcp:a b:1", "tcp:\u{202e}a:1", &"x".repeat(EXTERNAL_CHECK_BYTES_MAX + 1)]
-        {
-            assert!(text.parse::<ExternalCheck>().is_err(), "{text:?}");
+        for text in ["", "tcp:a b:1", "tcp:\u{202e}a:1", &"x".repeat(SERVICE_CHECK_BYTES_MAX + 1)] {
+            assert!(text.parse::<ServiceCheck>().is_err(), "{text:?}");
         }
     }
 }

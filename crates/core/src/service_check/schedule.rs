@@ -13,13 +13,13 @@ use fastrand::Rng;
 use crate::context::output::Output;
 use crate::context::{Context, PartnerRows};
 use crate::limits::{
-    EXTERNAL_CHECKERS, EXTERNAL_CHECKS_MAX, EXTERNAL_FAILURES_MIN, EXTERNAL_INTERVAL,
-    EXTERNAL_INTERVAL_UNSEEN, EXTERNAL_PAUSE_PER_BOT, EXTERNAL_REPEAT, EXTERNAL_RESULT_MAX,
+    CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_INTERVAL_UNSEEN, CHECK_PAUSE_PER_BOT, CHECK_REPEAT,
+    CHECK_RESULT_MAX, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
 };
 use crate::membership::identity::NodeName;
 use crate::row::cell::Failure;
 use crate::service_check::result::{
-    CheckId, CheckKind, CheckResult, CheckState, ExternalCheck, HostChecks, entries,
+    CheckId, CheckKind, CheckResult, CheckState, HostChecks, ServiceCheck, entries,
 };
 use crate::util::hash::stable_hash;
 use crate::util::time::{Time, Wall};
@@ -31,7 +31,7 @@ const ZONE: &str = "zone";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedCheck {
     /// The check.
-    pub check: ExternalCheck,
+    pub check: ServiceCheck,
     /// Whether no person asked for exactly this check. Then it is left out until the service works
     /// for the first time, because it may not be reachable by design.
     pub is_implied: bool,
@@ -50,7 +50,7 @@ pub struct CheckReport {
 
 /// The checks of this bot.
 #[derive(Debug, Default)]
-pub(crate) struct External {
+pub(crate) struct ServiceChecks {
     checks: Vec<Tracked>,
     /// Whether the own row may have checks.
     is_listed: bool,
@@ -89,7 +89,7 @@ struct Tracked {
 struct Others {
     /// Bots that have it.
     bots: usize,
-    /// Bots of the same zone that measure it rather than this bot, up to [`EXTERNAL_CHECKERS`].
+    /// Bots of the same zone that measure it rather than this bot, up to [`SERVICE_CHECKERS`].
     ahead: usize,
     fails: bool,
 }
@@ -102,16 +102,16 @@ pub(crate) struct ChecksToPublish {
     pub(crate) is_urgent: bool,
 }
 
-impl External {
+impl ServiceChecks {
     /// Replaces the checks of this bot. It keeps the results of those that it still has.
     pub(crate) fn plan(&mut self, checks: Vec<PlannedCheck>, now: Time) {
         let mut before = std::mem::take(&mut self.checks);
-        for planned in checks.into_iter().take(EXTERNAL_CHECKS_MAX) {
+        for planned in checks.into_iter().take(SERVICE_CHECKS_MAX) {
             let is_same = |tracked: &Tracked| tracked.planned.check == planned.check;
             if self.checks.iter().any(is_same) {
                 continue;
             }
-            let known = before.iter().position(is_same).map(|place| before.swap_remove(place));
+            let known = before.iter().position(is_same).map(|index| before.swap_remove(index));
             self.checks.push(match known {
                 Some(known) => Tracked { planned, ..known },
                 None => Tracked::new(planned, now),
@@ -131,7 +131,7 @@ impl External {
         self.share(rows, cx);
         for tracked in &mut self.checks {
             tracked.expire(now);
-            let is_lost = |at: Time| now.since(at) >= EXTERNAL_RESULT_MAX;
+            let is_lost = |at: Time| now.since(at) >= CHECK_RESULT_MAX;
             if tracked.measures() && now >= tracked.due && tracked.ordered.is_none_or(is_lost) {
                 tracked.ordered = Some(now);
                 cx.outbox.push(Output::Check(tracked.planned.check.clone()));
@@ -143,7 +143,7 @@ impl External {
     /// Handles the result of a measurement. `None` if this host could not carry it out.
     pub(crate) fn measured(
         &mut self,
-        check: &ExternalCheck,
+        check: &ServiceCheck,
         report: Option<CheckReport>,
         cx: &mut Context,
     ) {
@@ -175,16 +175,16 @@ impl External {
             let is_near = record.labels.value(ZONE) == zone;
             let packed = row.packed_checks().map(|(packed, _)| packed);
             for (id, fails, result) in packed.into_iter().flat_map(entries) {
-                let Some(place) = self.checks.iter().position(|tracked| tracked.id == id) else {
+                let Some(index) = self.checks.iter().position(|tracked| tracked.id == id) else {
                     continue;
                 };
-                others[place].bots += 1;
-                others[place].fails |= fails;
+                others[index].bots += 1;
+                others[index].fails |= fails;
                 // A bot that cannot measure it, for example without IPv6, leaves it to others.
                 let measures = result.first() != Some(&0);
-                let matters = is_near && measures && others[place].ahead < EXTERNAL_CHECKERS;
-                if matters && weight(&record.name, id) > weights[place] {
-                    others[place].ahead += 1;
+                let matters = is_near && measures && others[index].ahead < SERVICE_CHECKERS;
+                if matters && weight(&record.name, id) > weights[index] {
+                    others[index].ahead += 1;
                 }
             }
         }
@@ -263,7 +263,7 @@ impl Tracked {
     /// Adapts to what the other bots publish.
     fn follow(&mut self, others: Others, now: Time, rng: &mut Rng) {
         self.bots = others.bots + 1;
-        self.is_mine = !self.is_shared() || others.ahead < EXTERNAL_CHECKERS;
+        self.is_mine = !self.is_shared() || others.ahead < SERVICE_CHECKERS;
         // Bots of another cluster may report the API server at the same address.
         let is_same = self.planned.check.kind() != CheckKind::ApiServer;
         if others.bots > 0 && is_same && self.is_left_out() {
@@ -281,13 +281,13 @@ impl Tracked {
             self.failing_somewhere = Some(now);
         } else if !fails && self.failing_somewhere.take().is_some() {
             // The pause was longer while it failed.
-            self.due = self.due.min(now + EXTERNAL_INTERVAL.mul_f64(rng.f64()));
+            self.due = self.due.min(now + CHECK_INTERVAL.mul_f64(rng.f64()));
         }
     }
 
     /// The shortest pause if all bots measure it.
     fn pause_of_all(&self) -> Duration {
-        EXTERNAL_PAUSE_PER_BOT.saturating_mul(u32::try_from(self.bots).unwrap_or(u32::MAX))
+        CHECK_PAUSE_PER_BOT.saturating_mul(u32::try_from(self.bots).unwrap_or(u32::MAX))
     }
 
     /// Whether this bot measures it now. Each bot does so once after its start, so that it knows
@@ -303,12 +303,12 @@ impl Tracked {
 
     fn pause(&self) -> Duration {
         match self.failing {
-            Some((_, failures)) if failures < EXTERNAL_FAILURES_MIN => EXTERNAL_REPEAT,
-            _ if self.is_left_out() => EXTERNAL_INTERVAL_UNSEEN,
+            Some((_, failures)) if failures < CHECK_FAILURES_MIN => CHECK_REPEAT,
+            _ if self.is_left_out() => CHECK_INTERVAL_UNSEEN,
             _ if self.failing_somewhere.is_some() && !self.planned.check.is_of_one_host() => {
-                EXTERNAL_INTERVAL.max(self.pause_of_all())
+                CHECK_INTERVAL.max(self.pause_of_all())
             }
-            _ => EXTERNAL_INTERVAL,
+            _ => CHECK_INTERVAL,
         }
     }
 
@@ -322,7 +322,7 @@ impl Tracked {
                 let (since, failures) = self.failing.unwrap_or((ordered, 0));
                 self.failing = Some((since, failures + 1));
                 // A single failure may be one lost packet.
-                if failures + 1 < EXTERNAL_FAILURES_MIN {
+                if failures + 1 < CHECK_FAILURES_MIN {
                     return;
                 }
                 (self.working, self.has_failed) = (None, true);
@@ -330,7 +330,7 @@ impl Tracked {
             }
         };
         self.has_ended = true;
-        self.result_ends = now + EXTERNAL_RESULT_MAX.max(self.pause() * 3);
+        self.result_ends = now + CHECK_RESULT_MAX.max(self.pause() * 3);
         let result = &mut self.result;
         (result.state, result.since, result.at) = (state, since, now);
         (result.status, result.expires) = (report.status, report.expires);

@@ -114,7 +114,7 @@ impl Cut<'_> {
         let all = members.len();
         let is_majority = |number: usize| number * 2 > all;
         let share = |number: usize| format!("{number} of {}", count(all, "member"));
-        let Members { alive, silent, bridges, unknown } = self.place(members);
+        let Members { alive, silent, bridges, unknown } = self.sides(members);
         if bridges > 0 && alive.iter().any(|side| side.len() + bridges == all) {
             return format!("the cut separates no members of {quorum}");
         }
@@ -149,7 +149,7 @@ impl Cut<'_> {
     }
 
     /// Finds the place of each member.
-    fn place(&self, members: &[Index]) -> Members {
+    fn sides(&self, members: &[Index]) -> Members {
         let Self { sides, bridges, began, evidence } = self;
         let matrix = evidence.matrix;
         // The latest evidence of a node may be a turn older than the cut.

@@ -53,7 +53,7 @@ struct Traces {
 
 /// Where the failing paths of one direction end.
 #[derive(Debug)]
-struct Place {
+struct FaultLocation {
     /// Such as `end after 10.4.0.1`, for the summary of the incident.
     fate: String,
     evidence: String,
@@ -64,7 +64,7 @@ struct Place {
 pub(crate) fn add(finding: &mut Finding, failure: Option<Failure>, snapshot: &Snapshot) {
     let Finding { pairs, culprit, evidence, sentence, .. } = finding;
     let directions = traces_of(pairs, snapshot).into_iter().zip([&pairs.sources, &pairs.targets]);
-    let places = directions.filter_map(|(mut traces, sources)| {
+    let locations = directions.filter_map(|(mut traces, sources)| {
         // Something answers the probes. If a trace gets no answer, that router only limits its
         // answers, and the packets do not end before it.
         if failure == Some(Failure::Refused) {
@@ -72,11 +72,11 @@ pub(crate) fn add(finding: &mut Finding, failure: Option<Failure>, snapshot: &Sn
         }
         Some((traces.rejection().or_else(|| traces.silence())?, name_of(sources, culprit)))
     });
-    for (number, (place, sources)) in places.enumerate() {
-        evidence.push(format!("from {sources}, {}", place.evidence));
+    for (number, (location, sources)) in locations.enumerate() {
+        evidence.push(format!("from {sources}, {}", location.evidence));
         // The last router before a host that is down is not to blame.
         if number == 0 && !matches!(culprit, Culprit::Node(_)) {
-            sentence.prepend(&format!("packets from {sources} {}", place.fate));
+            sentence.prepend(&format!("packets from {sources} {}", location.fate));
         }
     }
 }
@@ -127,7 +127,7 @@ impl Traces {
     }
 
     /// The routers that report that they reject the packets. One router may have several addresses.
-    fn rejection(&self) -> Option<Place> {
+    fn rejection(&self) -> Option<FaultLocation> {
         let rejecting = self.failing.iter().filter_map(|failed| match failed.trace.end {
             TraceEnd::Rejected(router) => Some(router),
             _ => None,
@@ -136,14 +136,14 @@ impl Traces {
         let routers: BTreeSet<_> = rejecting.collect();
         let verb = if routers.len() == 1 { "rejects" } else { "reject" };
         let routers = addresses(&routers);
-        (traces >= TRACES_MIN && traces * 2 > self.failing.len()).then(|| Place {
+        (traces >= TRACES_MIN && traces * 2 > self.failing.len()).then(|| FaultLocation {
             fate: format!("are rejected by {routers}"),
             evidence: format!("{routers} {verb} {}", self.paths(traces)),
         })
     }
 
     /// The router after which no answers come.
-    fn silence(&self) -> Option<Place> {
+    fn silence(&self) -> Option<FaultLocation> {
         let mut ends: BTreeMap<IpAddr, Vec<&Failed>> = BTreeMap::new();
         for failed in self.failing.iter().filter(|failed| !failed.passes_all_routers) {
             if let Some(router) = last_router(&failed.trace) {
@@ -189,7 +189,7 @@ impl Traces {
             false => format!("end after {router}"),
         };
         let evidence = format!("{} {fate}{}", self.paths(traces), self.next(*router, ending));
-        is_agreed.then_some(Place { fate, evidence })
+        is_agreed.then_some(FaultLocation { fate, evidence })
     }
 
     /// The traces that arrived before the fault, with ports that fail now.

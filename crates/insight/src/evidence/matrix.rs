@@ -34,7 +34,7 @@ pub(crate) struct Matrix {
     /// The index of each node of the latest snapshot, in its order, after that of this bot.
     order: Vec<Index>,
     /// The node indexes of each roster, in the order of its names.
-    places: BTreeMap<RosterId, Arc<[u32]>>,
+    positions: BTreeMap<RosterId, Arc<[u32]>>,
     /// This bot's own index.
     pub(crate) me: Index,
     /// Whether the latest snapshot added or removed nodes.
@@ -154,13 +154,13 @@ impl Matrix {
         let has_quality = self.index.len().pow(2) <= QUALITY_PAIRS_MAX;
         for (observed, index) in std::iter::once(own).chain(others).zip(self.order.clone()) {
             let Observed { record, can_gossip, row, row_state, .. } = observed;
-            let places = row.and_then(|row| self.places_of(row));
+            let positions = row.and_then(|row| self.indices_of(row));
             let nodes = self.nodes.len();
             let Some(Some(node)) = self.nodes.get_mut(index) else { continue };
             node.row_data.fit(nodes, has_quality);
-            if let (Some(row), Some(places)) = (row, places) {
+            if let (Some(row), Some(positions)) = (row, positions) {
                 let pace = if can_gossip { pace } else { pace_of_old_bots };
-                node.row_data.read(row, record.succession(), &places, &present, now, pace);
+                node.row_data.read(row, record.succession(), &positions, &present, now, pace);
             }
             node.record = Arc::clone(record);
             node.status = observed.status;
@@ -253,25 +253,25 @@ impl Matrix {
         self.is_renumbered = has_changed;
         self.freed = gone.into_iter().map(|(_, index)| index).collect();
         if has_changed {
-            self.places.clear();
+            self.positions.clear();
         }
         self.me = self.index.get(&snapshot.me.name).copied().unwrap_or_default();
         self.order = records(snapshot).filter_map(|record| self.index(&record.name)).collect();
     }
 
-    fn places_of(&mut self, row: &Row) -> Option<Arc<[u32]>> {
+    fn indices_of(&mut self, row: &Row) -> Option<Arc<[u32]>> {
         let roster = row.roster()?;
         let index = &self.index;
-        let places = self.places.entry(roster.id()).or_insert_with(|| {
-            let place =
+        let positions = self.positions.entry(roster.id()).or_insert_with(|| {
+            let position =
                 |name: &NodeName| index.get(name).map_or(UNKNOWN_NODE, |index| *index as u32);
-            roster.names().iter().map(place).collect()
+            roster.names().iter().map(position).collect()
         });
-        Some(Arc::clone(places))
+        Some(Arc::clone(positions))
     }
 
     fn forget_rosters(&mut self, snapshot: &Snapshot) {
-        if self.places.len() > 8 {
+        if self.positions.len() > 8 {
             let rows = snapshot
                 .members
                 .iter()
@@ -279,7 +279,7 @@ impl Matrix {
                 .chain(snapshot.own_row.as_deref());
             let used: std::collections::BTreeSet<_> =
                 rows.filter_map(|row| Some(row.roster()?.id())).collect();
-            self.places.retain(|id, _| used.contains(id));
+            self.positions.retain(|id, _| used.contains(id));
         }
     }
 

@@ -8,7 +8,7 @@ use canary_core::{Delay, LatencyCode, Lost, is_slow};
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Quality {
     /// The evidence that the pair loses packets.
-    pub(crate) lossy: Suspicion,
+    pub(crate) lossy: Cusum,
     /// Whether packets were lost in the time of the latest frame.
     pub(crate) loses: bool,
     /// Retransmissions per attempt, smoothed, in units of 1/[`RETRANSMISSION_PARTS`].
@@ -90,7 +90,7 @@ impl RecentlyLost {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Slow {
     pub(crate) target: u32,
-    pub(crate) suspicion: Suspicion,
+    pub(crate) cusum: Cusum,
     pub(crate) usual: LatencyCode,
     /// The latest total latency; `None` while the pair fails.
     pub(crate) now: Option<LatencyCode>,
@@ -103,16 +103,16 @@ impl Slow {
     /// as usual.
     pub(crate) fn nats(&self) -> f64 {
         let is_slow = self.now.is_some_and(|now| is_slow(now, self.usual));
-        if is_slow { self.suspicion.nats() } else { 0.0 }
+        if is_slow { self.cusum.nats() } else { 0.0 }
     }
 }
 
 /// A running sum of evidence in tenths of a nat that never falls below zero (CUSUM, Page 1954).
 /// Noise does not add up, a lasting change does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Suspicion(u8);
+pub(crate) struct Cusum(u8);
 
-impl Suspicion {
+impl Cusum {
     /// The upper limit. More evidence adds no information, and takes longer to decay.
     const MAX: u8 = 240;
 
@@ -152,7 +152,7 @@ impl Quality {
     pub(crate) fn sample(&mut self, retransmissions: u8, attempts: u8) {
         self.loses = retransmissions > 0;
         // Skip the many pairs that lose no packets, and have lost none recently.
-        if self.loses || self.lossy != Suspicion::default() {
+        if self.loses || self.lossy != Cusum::default() {
             for attempt in 0..attempts {
                 self.lossy.see(attempt < retransmissions, LOSSY_ODDS);
             }
@@ -171,6 +171,6 @@ impl Quality {
 
     /// Whether there is any evidence of loss.
     pub(crate) fn is_worse(&self) -> bool {
-        self.lossy != Suspicion::default()
+        self.lossy != Cusum::default()
     }
 }

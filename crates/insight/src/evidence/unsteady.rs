@@ -149,18 +149,18 @@ pub(crate) struct Unsteadiness {
 }
 
 impl Unsteadiness {
-    /// The place of a pair in the list, or the place at which it would be inserted.
-    fn place(&self, target: u32) -> Result<usize, usize> {
+    /// The index of a pair in the list, or the index at which it would be inserted.
+    fn index_of(&self, target: u32) -> Result<usize, usize> {
         let target = target as usize;
         let before = self.targets.count_ones(..target.min(self.targets.len()));
         if self.targets.contains(target) { Ok(before) } else { Err(before) }
     }
 
-    fn insert(&mut self, place: usize, pair: Unsteady) {
+    fn insert(&mut self, index: usize, pair: Unsteady) {
         self.targets.grow_and_insert(pair.target as usize);
         self.working.grow(self.targets.len());
         self.working.set(pair.target as usize, !pair.is_failing);
-        self.pairs.insert(place, pair);
+        self.pairs.insert(index, pair);
     }
 
     /// Call this before the attempts of a new frame.
@@ -185,11 +185,11 @@ impl Unsteadiness {
         if failure.is_none() && !self.needs_answer(target as usize) {
             return;
         }
-        match (self.place(target), failure) {
+        match (self.index_of(target), failure) {
             (Err(_), None) => {}
-            (Err(place), Some(kind)) => self.insert(place, Unsteady::new(target, kind, attempted)),
-            (Ok(place), failure) => {
-                let pair = &mut self.pairs[place];
+            (Err(index), Some(kind)) => self.insert(index, Unsteady::new(target, kind, attempted)),
+            (Ok(index), failure) => {
+                let pair = &mut self.pairs[index];
                 // An attempt that hung may end after a later attempt was answered.
                 let is_known = failure.is_some() == pair.is_failing;
                 if attempted <= pair.counted || (is_known && attempted < pair.counted + SAME) {
@@ -200,7 +200,7 @@ impl Unsteadiness {
                 let has_weight = pair.weight() > 0.0;
                 self.has_weight |= has_weight;
                 if pair.is_steady() {
-                    self.pairs.remove(place);
+                    self.pairs.remove(index);
                     self.targets.remove(target as usize);
                     if has_weight {
                         self.summarise();
@@ -212,8 +212,8 @@ impl Unsteadiness {
 
     /// Records that another connection of a pair was answered during its latest failure.
     pub(crate) fn interrupt(&mut self, target: u32) {
-        if let Ok(place) = self.place(target) {
-            self.pairs[place].was_interrupted = true;
+        if let Ok(index) = self.index_of(target) {
+            self.pairs[index].was_interrupted = true;
         }
     }
 
@@ -230,12 +230,12 @@ impl Unsteadiness {
         self.has_same_ports = pairs.peek().is_some();
         self.pairs.iter_mut().for_each(|pair| pair.same_ports = None);
         for (target, ports) in pairs {
-            let place = self.place(target).unwrap_or_else(|place| {
+            let index = self.index_of(target).unwrap_or_else(|index| {
                 let pair = Unsteady::new(target, Failure::Timeout, framed_at.back(ports.lasting));
-                self.insert(place, Unsteady { is_failing: false, ..pair });
-                place
+                self.insert(index, Unsteady { is_failing: false, ..pair });
+                index
             });
-            self.pairs[place].same_ports = Some(ports);
+            self.pairs[index].same_ports = Some(ports);
         }
         self.pairs.retain(|pair| !pair.is_steady());
         self.summarise();
@@ -253,7 +253,7 @@ impl Unsteadiness {
     }
 
     pub(crate) fn get(&self, target: u32) -> Option<&Unsteady> {
-        self.pairs.get(self.place(target).ok()?)
+        self.pairs.get(self.index_of(target).ok()?)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Unsteady> {

@@ -1,7 +1,7 @@
 //! Finds the kind of problem, and the culprit, from the shape of a cause and from the rows of the
 //! nodes concerned.
 
-use canary_core::{Failure, Note, Snapshot};
+use canary_core::{Failure, FailureDetail, Snapshot};
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::matrix::Index;
@@ -35,7 +35,7 @@ pub(crate) fn classify(
         Cause::To(index) => {
             let is_alive =
                 evidence.layer == Layer::Large || evidence.is_alive_since(*index, summary.since);
-            let failing = unreachable(main, summary.note, is_alive);
+            let failing = unreachable(main, summary.failure_detail, is_alive);
             Some((node_kind(failing), Culprit::Node(name(*index)?)))
         }
         Cause::From(index) => {
@@ -56,7 +56,7 @@ pub(crate) fn classify(
         }
         Cause::Node(index) => {
             let is_alive = evidence.layer == Layer::Large || is_alive(*index, summary, evidence);
-            let failing = match unreachable(main, summary.note, is_alive) {
+            let failing = match unreachable(main, summary.failure_detail, is_alive) {
                 _ if *index == matrix.me && !is_alive => Kind::HostCutOff,
                 // Its own connections fail too, so more than its bot is down.
                 Kind::BotDown => Kind::NodeUnreachable,
@@ -67,7 +67,7 @@ pub(crate) fn classify(
         // With one witness left, a broken path looks like a broken node. Blame the node, because it
         // is dead.
         Cause::Path { to, .. } if is_last_witness_of(*to, evidence) => {
-            Some((unreachable(main, summary.note, false), Culprit::Node(name(*to)?)))
+            Some((unreachable(main, summary.failure_detail, false), Culprit::Node(name(*to)?)))
         }
         Cause::Path { from, to, both } => {
             let kind = by_layer(Kind::PathLossy, Kind::PathSlow, Kind::PathFailing);
@@ -181,10 +181,10 @@ fn with_ended_bots(block: &Block, evidence: &Evidence<'_>) -> Block {
 
 /// The kind of problem of a node that no other node reaches. It depends on the failure, and on
 /// whether the rows of the node arrive.
-fn unreachable(main: Option<Failure>, note: Option<Note>, is_heard: bool) -> Kind {
+fn unreachable(main: Option<Failure>, detail: Option<FailureDetail>, is_heard: bool) -> Kind {
     match main {
         _ if is_heard => Kind::InboundBroken,
-        _ if note == Some(Note::Gateway) => Kind::BotDown,
+        _ if detail == Some(FailureDetail::Gateway) => Kind::BotDown,
         Some(Failure::Refused | Failure::Identity) => Kind::BotDown,
         // Something answers there, but the TLS handshake, the admission or the protocol fails.
         Some(Failure::Auth | Failure::Tls | Failure::Protocol) => Kind::InboundBroken,

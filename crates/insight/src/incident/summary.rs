@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{Failure, LatencyCode, Note, PortShare, Time};
+use canary_core::{Failure, FailureDetail, LatencyCode, PortShare, Time};
 
 use crate::detail::ecmp;
 use crate::evidence::low_loss;
@@ -18,7 +18,7 @@ pub(crate) struct FailureSummary {
     /// The kinds of failure, the most frequent first.
     pub(crate) kinds: Vec<(Failure, usize)>,
     /// The note that most of them have in common.
-    pub(crate) note: Option<Note>,
+    pub(crate) failure_detail: Option<FailureDetail>,
     /// The size of the largest packets that arrive, if larger ones are lost.
     pub(crate) packet_bytes_max: Option<u16>,
     /// When they began to be bad.
@@ -48,7 +48,7 @@ impl FailureSummary {
 pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummary {
     let mut kinds: BTreeMap<Failure, usize> = BTreeMap::new();
     let (mut firsts, mut slow, mut usual, mut streak) = (Vec::new(), Vec::new(), Vec::new(), 0);
-    let (mut lost, mut pairs, mut notes) = (0.0, 0_u32, Vec::new());
+    let (mut lost, mut pairs, mut failure_details) = (0.0, 0_u32, Vec::new());
     for (from, to) in block.directions() {
         for source in from.intersection(&evidence.witnesses) {
             let Some(row_data) = evidence.matrix.node(source).map(|node| &node.row_data) else {
@@ -60,7 +60,7 @@ pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
                 }
                 firsts.extend(bad.first);
                 pairs += 1;
-                notes.extend(bad.note);
+                failure_details.extend(bad.detail);
                 streak = streak.max(bad.streak);
                 if let (Layer::Lossy, Some(quality)) =
                     (evidence.layer, row_data.quality.get(bad.target))
@@ -85,10 +85,13 @@ pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
     let mut kinds: Vec<_> = kinds.into_iter().collect();
     kinds.sort_by_key(|(kind, count)| (Reverse(*count), *kind));
     // A note on only a few pairs may be older than the fault.
-    let is_of_most =
-        |note: &Note| notes.iter().filter(|other| *other == note).count() * 2 > pairs as usize;
-    let note = [Note::Accepted, Note::Gateway].into_iter().find(is_of_most);
-    let packet_bytes_max = notes.into_iter().filter_map(Note::packet_bytes_max).max();
+    let is_of_most = |failure_detail: &FailureDetail| {
+        failure_details.iter().filter(|other| *other == failure_detail).count() * 2 > pairs as usize
+    };
+    let failure_detail =
+        [FailureDetail::Accepted, FailureDetail::Gateway].into_iter().find(is_of_most);
+    let packet_bytes_max =
+        failure_details.into_iter().filter_map(FailureDetail::packet_bytes_max).max();
     let (fails, is_refused_at_times) = match evidence.layer {
         Layer::Unsteady | Layer::Lossy => failing_share(block, evidence),
         Layer::Failing | Layer::Large | Layer::LowLoss | Layer::Slow => (0.0, false),
@@ -96,7 +99,7 @@ pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
     let same_ports = (fails > 0.0).then(|| ecmp::failing_share(block, evidence)).flatten();
     FailureSummary {
         kinds,
-        note,
+        failure_detail,
         packet_bytes_max,
         since,
         streak,

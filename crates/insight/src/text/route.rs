@@ -120,8 +120,8 @@ pub(crate) enum Next {
 
 pub(crate) fn next_router(usual: &Trace, router: IpAddr) -> Next {
     let is_it = |hop: &Option<canary_core::Hop>| hop.is_some_and(|hop| hop.address == router);
-    let Some(place) = usual.hops.iter().rposition(is_it) else { return Next::Unknown };
-    match usual.hops.get(place + 1) {
+    let Some(index) = usual.hops.iter().rposition(is_it) else { return Next::Unknown };
+    match usual.hops.get(index + 1) {
         None => Next::None,
         Some(None) => Next::Unknown,
         Some(Some(hop)) => Next::Router(hop.address),

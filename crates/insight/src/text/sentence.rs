@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use canary_core::{Failure, NodeName, Note, PortShare};
+use canary_core::{Failure, FailureDetail, NodeName, PortShare};
 
 use crate::detail::one_way::{self, losing_side};
 use crate::evidence::matrix::{Index, Node};
@@ -83,8 +83,8 @@ impl Case<'_> {
     pub(crate) fn say(&self, culprit: &Culprit) -> (Sentence, Vec<String>) {
         let Self { kind, summary, pairs, evidence, .. } = self;
         let main = self.summary.main();
-        let how = match (culprit, summary.note) {
-            (Culprit::Path { .. }, Some(Note::Accepted)) => "connected, and no answer",
+        let how = match (culprit, summary.failure_detail) {
+            (Culprit::Path { .. }, Some(FailureDetail::Accepted)) => "connected, and no answer",
             _ => main.map(failure).unwrap_or_default(),
         };
         let how = how.to_owned();
@@ -201,12 +201,16 @@ impl Case<'_> {
                     (Kind::BotDown, Some(Failure::Identity)) => {
                         "another node answers at its address: its bot is gone"
                     }
-                    (Kind::BotDown, _) if summary.note == Some(Note::Gateway) => {
+                    (Kind::BotDown, _)
+                        if summary.failure_detail == Some(FailureDetail::Gateway) =>
+                    {
                         "the proxy in front of it answers, the bot behind it is down"
                     }
                     (Kind::BotDown, _) => "the bot is down, the host is up",
-                    _ => own.unwrap_or(match summary.note {
-                        Some(Note::Accepted) => "the host accepts connections, its bot hangs",
+                    _ => own.unwrap_or(match summary.failure_detail {
+                        Some(FailureDetail::Accepted) => {
+                            "the host accepts connections, its bot hangs"
+                        }
                         _ => "the host is down or cut off, or its bot hangs",
                     }),
                 };
@@ -318,12 +322,12 @@ impl Case<'_> {
             Some(bytes_max) => format!("Packets above {} bytes", grouped(bytes_max)),
             None => "Large packets".to_owned(),
         };
-        let place = match culprit {
+        let location = match culprit {
             Culprit::Node(_) => "its network interface and its uplink",
             _ => "the links between them",
         };
         let tail =
-            format!("small ones arrive, so TLS and databases hang. Look at the MTU of {place}");
+            format!("small ones arrive, so TLS and databases hang. Look at the MTU of {location}");
         Sentence::new(format!("{packets} {} have been lost", self.way(culprit)), tail)
             .joined_by(";")
     }

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Attempt, Cell, Delay, Events, Failure, Frame, Histogram, HostChecks, Incarnation, Instance,
-    Labels, LatencyCode, Lost, MemberView, MeshName, NodeName, Note, Now, Pair, PortShare, Record,
-    Refusals, RefusedHost, Release, Roster, Row, Secured, Slower, Snapshot, Standing, State,
-    Status, Target, Time, Timing, Trace, Wall,
+    Attempt, Cell, Delay, Events, Failure, FailureDetail, Frame, Histogram, HostChecks,
+    Incarnation, Instance, Labels, LatencyCode, Lost, MemberView, MeshName, NodeName, Now, Pair,
+    PortShare, Record, Refusals, RefusedHost, Release, Roster, Row, Secured, Slower, Snapshot,
+    Standing, State, Status, Target, Time, Timing, Trace, Wall,
 };
 use canary_insight::{Insight, Report};
 
@@ -34,7 +34,7 @@ pub struct Lab {
     /// How many seconds the wall clock of each host is ahead.
     pub ahead: Vec<u64>,
     /// Notes on the failures of pairs.
-    pub notes: BTreeMap<(usize, usize), Note>,
+    pub notes: BTreeMap<(usize, usize), FailureDetail>,
     /// The traces that the source of a pair publishes.
     pub traces: BTreeMap<(usize, usize), Vec<Trace>>,
     /// Pairs in which the same source ports have failed for ten seconds.
@@ -261,11 +261,11 @@ impl Lab {
         for target in 0..self.nodes {
             let pair = (source, target);
             let before = self.suspicions.get(&pair).copied().unwrap_or_default();
-            let now = (0..attempts).fold(before, |suspicion, _| {
+            let now = (0..attempts).fold(before, |cusum, _| {
                 if self.slow.contains(&pair) {
-                    suspicion.saturating_add(15).min(240)
+                    cusum.saturating_add(15).min(240)
                 } else {
-                    suspicion.saturating_sub(11.max(suspicion / 4))
+                    cusum.saturating_sub(11.max(cusum / 4))
                 }
             });
             if now > 0 {
@@ -277,9 +277,9 @@ impl Lab {
         let usual = LatencyCode::encode(Duration::from_millis(2));
         let pairs = self.suspicions.range((source, 0)..=(source, self.nodes));
         pairs
-            .map(|((_, target), suspicion)| Slower {
+            .map(|((_, target), cusum)| Slower {
                 place: *target as u32,
-                suspicion: *suspicion,
+                suspicion: *cusum,
                 usual,
                 delay: self.delays.get(&(source, *target)).copied(),
             })

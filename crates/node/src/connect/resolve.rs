@@ -335,7 +335,7 @@ async fn run_lookup(
     result_sender: watch::Sender<Option<LookupResult>>,
 ) {
     // The semaphore is never closed.
-    let mut place = if slow { None } else { lane.quick.acquire().await.ok() };
+    let mut permit = if slow { None } else { lane.quick.acquire().await.ok() };
     if slow {
         lane.slow.fetch_add(1, Ordering::Relaxed);
     }
@@ -343,7 +343,7 @@ async fn run_lookup(
         Ok(mut answer) => match tokio::time::timeout(SLOW, &mut answer).await {
             Ok(found) => (found.ok(), false),
             Err(_) => {
-                if place.take().is_some() {
+                if permit.take().is_some() {
                     lane.slow.fetch_add(1, Ordering::Relaxed);
                 }
                 let found = answer.await.ok();

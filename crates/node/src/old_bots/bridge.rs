@@ -57,7 +57,7 @@ impl Bridge {
         let mut snapshots = self.network.snapshot.clone();
         loop {
             tokio::select! {
-                Some((event, _place)) = self.events.recv() => {
+                Some((event, _permit)) = self.events.recv() => {
                     self.hosting.handle_event(event, &self.network.snapshot(), clock::now().time);
                 }
                 Some(done) = tasks.join_next() => if let Ok(Some(done)) = done {

@@ -13,7 +13,7 @@ use canary_old_bots::{DiscoveredBy, OldBotEvent, is_old_bot};
 use canary_rpc::{AnswerFuture, Call, Calls, ConnectError, ErrorCode, Method, RequestContext};
 use tokio::sync::Semaphore;
 
-use super::events::{Place, QueuedEvent};
+use super::events::{Permit, QueuedEvent};
 use super::network::{Network, node};
 use super::samples;
 use crate::driver::clock;
@@ -48,10 +48,10 @@ impl OldBotService {
     }
 
     /// Reserves a place for a request whose body may be long. Returns an error if there is none.
-    pub(crate) fn place<B>(&self, request: &mut http::Request<B>) -> Result<(), Full> {
+    pub(crate) fn reserve<B>(&self, request: &mut http::Request<B>) -> Result<(), Full> {
         if request.uri().path() == PUSH_PATH {
-            let place = self.pushes.take(address_of(request))?;
-            request.extensions_mut().insert(Arc::new(place));
+            let permit = self.pushes.take(address_of(request))?;
+            request.extensions_mut().insert(Arc::new(permit));
         }
         Ok(())
     }
@@ -194,8 +194,8 @@ impl OldBotService {
         match refused.filter(|_| !good) {
             Some(why) => Err(ConnectError::new(ErrorCode::InvalidArgument, why)),
             None => {
-                let place = call.context.extensions().get::<Arc<Place>>().cloned();
-                self.send_event((OldBotEvent::Samples(read), place))
+                let permit = call.context.extensions().get::<Arc<Permit>>().cloned();
+                self.send_event((OldBotEvent::Samples(read), permit))
             }
         }
     }

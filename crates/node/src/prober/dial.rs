@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use bytes::{Buf, BytesMut};
 use canary_core::{KernelTiming, Secured, Target};
 use canary_net::Guard;
-use canary_net::arrival::{self, note_arrivals};
+use canary_net::arrival::{self, timestamp_arrivals};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_util::either::Either;
@@ -78,7 +78,7 @@ impl<'a> ProbeTarget<'a> {
         connect: Duration,
         guard: &Guard,
     ) -> Result<Dialled, ProbeError> {
-        note_arrivals(&stream);
+        timestamp_arrivals(&stream);
         let stamps = Stamps { kernel: tcp_info::timing(&stream), ..Stamps::default() };
         let clock = Arc::new(Mutex::new(stamps));
         let stamped = Stamped { stream, waiting: BytesMut::new(), clock: Arc::clone(&clock) };

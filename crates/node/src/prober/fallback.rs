@@ -39,13 +39,13 @@ impl Http2Fallback {
     }
 
     /// Records that the target does not support fast probes: it sent some other answer.
-    pub(super) fn note(&self, target: &Target) {
+    pub(super) fn record(&self, target: &Target) {
         self.change(target, |state| state.left = FALLBACK_PROBES);
     }
 
     /// Records that the target did not answer. The cause can be an outage, or a firewall that drops
     /// fast probes. After each such failure in a row, the number of HTTP/2 probes doubles.
-    pub(super) fn note_silent(&self, target: &Target) {
+    pub(super) fn record_silent(&self, target: &Target) {
         self.change(target, |state| {
             state.left = 1_u32.checked_shl(state.silent).unwrap_or(FALLBACK_PROBES);
             state.left = state.left.min(FALLBACK_PROBES);

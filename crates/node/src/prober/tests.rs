@@ -385,7 +385,7 @@ async fn a_measurement_outside_of_a_mesh_is_a_fast_probe_too() {
 
 /// Whether the target accepted the connection and did not answer.
 fn is_hang(report: ProbeReport) -> bool {
-    matches!(report.apart(), (ProbeReport::Failed(Failure::Timeout), Some(Note::Accepted)))
+    matches!(report.apart(), (ProbeReport::Failed(Failure::Timeout), Some(FailureDetail::Accepted)))
 }
 
 #[tokio::test]
@@ -480,7 +480,7 @@ async fn a_full_packet_costs_a_target_with_a_long_round_trip_no_probe() {
         let report = loop {
             let prober = prober(guard.clone(), timeout);
             if needs_http2 {
-                prober.http2_fallback.note(&peer.target);
+                prober.http2_fallback.record(&peer.target);
             }
             let report = prober.probe(&peer, false, packets).await.report;
             if !matches!(report, ProbeReport::Discarded) {
@@ -545,7 +545,10 @@ async fn a_proxy_that_does_not_reach_its_bot_is_distinguished_from_a_bot() {
         });
         let report = reported(&prober(Guard::default(), TIMEOUT), &peer).await.apart();
         assert!(
-            matches!(report, (ProbeReport::Failed(Failure::Protocol), Some(Note::Gateway))),
+            matches!(
+                report,
+                (ProbeReport::Failed(Failure::Protocol), Some(FailureDetail::Gateway))
+            ),
             "{status}: {report:?}"
         );
         let once = Prober::new(TIMEOUT, Guard::default()).measure(&peer.target).await.unwrap_err();

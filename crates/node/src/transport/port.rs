@@ -133,31 +133,31 @@ impl Port {
         let asked = HeaderMap::from_iter(kind.map(|kind| (header::CONTENT_TYPE, kind)));
         let most = MeshService::body_max(request.uri().path());
         let quota = self.quota(request.uri().path(), most);
-        let quota_guard = quota.map(|quota| Arc::new(Mutex::new(quota.open(address))));
+        let quota_permit = quota.map(|quota| Arc::new(Mutex::new(quota.open(address))));
         let refused = Refused::default();
         let request =
-            request.map(|body| Metered::new(body, most, quota_guard.clone(), refused.clone()));
+            request.map(|body| Metered::new(body, most, quota_permit.clone(), refused.clone()));
         let answer = self.services.clone().call(request);
         // The time limit includes reading the request, so that a client cannot stall it with half a
         // message.
         let answer = tokio::time::timeout(REQUEST_TIME, answer).await;
-        drop(quota_guard);
+        drop(quota_permit);
         let Ok(Ok(response)) = answer else {
-            self.service.note_unread();
+            self.service.count_unread();
             return empty(late(&asked));
         };
         if refused.get() == Some(Refusal::Long) {
-            self.service.note_unread();
+            self.service.count_unread();
             return empty(long(&asked));
         }
         // A response counts as under way until the client has read it.
         let mut held = quota.map(|quota| quota.open(address));
         let bytes = usize::try_from(response.body().size_hint().lower()).unwrap_or(usize::MAX);
         if refused.get().is_some() || held.as_mut().is_some_and(|held| held.add(bytes).is_err()) {
-            self.service.note_overdrawn();
+            self.service.count_overdrawn();
             return empty(later(&asked));
         }
-        self.service.note(&response);
+        self.service.record(&response);
         response.map(|body| Held::new(Either::Left(body), held))
     }
 
@@ -166,7 +166,8 @@ impl Port {
         if let Some(refusal) = self.service.refuse_early(&self.guard, request) {
             return Some(empty(refusal));
         }
-        let full = self.old_bots.as_ref().is_some_and(|old_bots| old_bots.place(request).is_err());
+        let full =
+            self.old_bots.as_ref().is_some_and(|old_bots| old_bots.reserve(request).is_err());
         full.then(|| empty(self.service.busy(request)))
     }
 

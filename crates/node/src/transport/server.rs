@@ -10,7 +10,7 @@ use buffa::Message as _;
 use bytes::Bytes;
 use canary_core::limits::Rate;
 use canary_core::{
-    Client, Instance, JoinAnswer, MemberView, Record, RefusedFor, Request, Response, Snapshot,
+    Client, Instance, JoinAnswer, MemberView, RefusedFor, Request, Response, Snapshot,
 };
 use canary_net::arrival::Arrival;
 use canary_net::tls::PeerNames;
@@ -23,6 +23,7 @@ use canary_rpc::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::impostor::Impostor;
 use super::{MESSAGE_BYTES_MAX, detail, pb, wire};
 use crate::driver::channels::Identity;
 use crate::driver::clock;
@@ -65,28 +66,6 @@ pub(crate) struct IncomingRequest {
     /// The names in the certificate of the peer, if it presented one.
     pub(crate) names: Option<PeerNames>,
     pub(crate) reply: oneshot::Sender<Result<Response, Impostor>>,
-}
-
-/// A peer that claims to be another node than its certificate names.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("the certificate names {names}: neither the node {node} nor the host of its target")]
-pub(crate) struct Impostor {
-    pub(crate) node: String,
-    pub(crate) names: String,
-}
-
-impl Impostor {
-    /// Checks that the certificate of `speaker` contains the name of its node or the host of its
-    /// target.
-    pub(crate) fn unless(names: &PeerNames, speaker: &Record) -> Result<(), Self> {
-        if names.cover(speaker.name.as_str()) || names.cover(speaker.target.host()) {
-            return Ok(());
-        }
-        Err(Self {
-            node: speaker.name.as_str().to_owned(),
-            names: names.iter().take(8).collect::<Vec<_>>().join(", "),
-        })
-    }
 }
 
 /// Answers `mesh.v2`.
@@ -172,12 +151,12 @@ impl MeshService {
     }
 
     /// Counts a message that exceeded the limit of bytes under way.
-    pub(crate) fn note_overdrawn(&self) {
+    pub(crate) fn count_overdrawn(&self) {
         self.counters.overdrawn.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a request that did not arrive in time or was too long.
-    pub(crate) fn note_unread(&self) {
+    pub(crate) fn count_unread(&self) {
         self.counters.unreadable.fetch_add(1, Ordering::Relaxed);
     }
 
@@ -239,7 +218,7 @@ impl MeshService {
         };
         // Only bots send requests to join. Requests of browsers and health checks are not reported.
         if JOIN_PATHS.contains(&request.uri().path()) {
-            self.note_refused(request.extensions().get(), why);
+            self.record_refused(request.extensions().get(), why);
         }
         self.counters.tokenless.fetch_add(1, Ordering::Relaxed);
         static TOKENLESS: [LogThrottle; 2] = [LogThrottle::new(), LogThrottle::new()];
@@ -268,7 +247,7 @@ impl MeshService {
 
     /// Counts a response if it refuses a request. The RPC library refuses some requests itself, so
     /// that no handler sees them.
-    pub(crate) fn note<B>(&self, answer: &http::Response<B>) {
+    pub(crate) fn record<B>(&self, answer: &http::Response<B>) {
         let code = answer
             .headers()
             .get("grpc-status")
@@ -293,9 +272,9 @@ impl MeshService {
         Some(encoded)
     }
 
-    fn note_refused(&self, peer: Option<&Peer>, why: RefusedFor) {
+    fn record_refused(&self, peer: Option<&Peer>, why: RefusedFor) {
         if let Some(peer) = peer {
-            self.clients.note(peer.0.ip(), why);
+            self.clients.record(peer.0.ip(), why);
         }
     }
 
@@ -325,7 +304,7 @@ impl MeshService {
 
     fn refuse(&self, ctx: &RequestContext, impostor: &Impostor) -> ConnectError {
         self.counters.impostors.fetch_add(1, Ordering::Relaxed);
-        self.note_refused(ctx.extensions().get(), RefusedFor::Impostor);
+        self.record_refused(ctx.extensions().get(), RefusedFor::Impostor);
         static IMPOSTORS: LogThrottle = LogThrottle::new();
         if let Some(left_out) = IMPOSTORS.allows() {
             let peer = ctx.extensions().get::<Peer>().map(|peer| peer.0.ip().to_string());
@@ -500,10 +479,10 @@ impl MeshService {
                 self.clients.forget(peer.0.ip());
             }
             (JoinAnswer::OtherMesh(_), _) => {
-                self.note_refused(peer.as_ref(), RefusedFor::OtherMesh);
+                self.record_refused(peer.as_ref(), RefusedFor::OtherMesh);
             }
             (JoinAnswer::Unreachable(_), _) if !is_member => {
-                self.note_refused(peer.as_ref(), RefusedFor::Unreachable);
+                self.record_refused(peer.as_ref(), RefusedFor::Unreachable);
             }
             _ => {}
         }

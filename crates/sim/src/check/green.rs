@@ -48,9 +48,9 @@ impl Verdicts {
         self.looked_at = now;
         self.find_broken(world, pair_interval);
         let running: Vec<_> = world.running().filter(|id| world.runs_freely(*id)).collect();
-        let places = [0, running.len() / 2, running.len().saturating_sub(1)];
+        let indices = [0, running.len() / 2, running.len().saturating_sub(1)];
         if self.watched.len() < WATCHED {
-            for id in places.into_iter().filter_map(|place| running.get(place)) {
+            for id in indices.into_iter().filter_map(|index| running.get(index)) {
                 self.watched.entry(*id).or_insert_with(|| (world.run_of(*id), Insight::new()));
             }
         }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use canary_core::{ExternalCheck, Failure};
+use canary_core::{Failure, ServiceCheck};
 use canary_insight::Kind;
 
 use super::expect::{Act, Expect, Fault};
@@ -33,12 +33,12 @@ fn gateway(zone: usize) -> String {
     format!("gateway:10.{}.0.1", zone + 1)
 }
 
-fn parsed(text: &str) -> ExternalCheck {
+fn parsed(text: &str) -> ServiceCheck {
     text.parse().expect("the checks of the simulator are valid")
 }
 
 /// The ten checks of a host in this zone.
-pub fn ten_checks(zone: usize) -> Vec<ExternalCheck> {
+pub fn ten_checks(zone: usize) -> Vec<ServiceCheck> {
     let named = [NAME, DATABASE, PAGE, QUEUE, CLOSED].into_iter().chain(NAME_SERVERS).chain(OTHERS);
     named.map(parsed).chain([parsed(&gateway(zone))]).collect()
 }

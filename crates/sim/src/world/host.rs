@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use canary_core::{
-    BothEnds, BurstId, CallError, CallId, Core, Failure, Flow, Labels, NodeName, Note, Output,
-    PortResult, ProbeId, ProbeReport, Request, RequestId, Response, Target, Time, Trace, TraceId,
+    BothEnds, BurstId, CallError, CallId, Core, Failure, FailureDetail, Flow, Labels, NodeName,
+    Output, PortResult, ProbeId, ProbeReport, Request, RequestId, Response, Target, Time, Trace,
+    TraceId,
 };
 
 use super::cpu::{self, Cpu};
@@ -193,7 +194,7 @@ pub(super) struct ProbeRequest {
     /// Segments that the prober's kernel has retransmitted so far.
     pub(super) retransmissions: u32,
     /// More details of the result.
-    pub(super) note: Option<Note>,
+    pub(super) detail: Option<FailureDetail>,
     /// `None` unless both hosts have a [`Clock`](super::Clock).
     pub(super) both_ends: Option<BothEnds>,
 }

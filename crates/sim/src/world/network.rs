@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use canary_core::limits::CONNECT_TIMEOUT;
 use canary_core::{
-    CallId, Exchange, Failure, KernelTiming, Note, Packets, ProbeId, ProbeReport, Record, Request,
-    RequestId, Response, Target, Time, Timing,
+    CallId, Exchange, Failure, FailureDetail, KernelTiming, Packets, ProbeId, ProbeReport, Record,
+    Request, RequestId, Response, Target, Time, Timing,
 };
 
 use super::cpu;
@@ -86,8 +86,13 @@ impl World {
     }
 
     /// The note of a probe with large packets, and how much longer the probe takes.
-    fn large(&self, from: HostId, to: HostId, packets: Packets) -> (Option<Note>, Duration) {
-        let lost = self.limits.contains_key(&(from, to)).then_some(Note::LargeLost(None));
+    fn large(
+        &self,
+        from: HostId,
+        to: HostId,
+        packets: Packets,
+    ) -> (Option<FailureDetail>, Duration) {
+        let lost = self.limits.contains_key(&(from, to)).then_some(FailureDetail::LargeLost(None));
         match packets {
             Packets::Full if lost.is_some() => (lost, LARGE_PATIENCE * 2),
             Packets::Again if lost.is_some() => (lost, LARGE_PATIENCE),
@@ -115,8 +120,8 @@ impl World {
         let to = self.listening.get(target).copied();
         if packets == Packets::Largest {
             let found = to.and_then(|to| self.limits.get(&(from, to)).copied());
-            let note = found.map(|bytes_max| Note::LargeLost(Some(bytes_max)));
-            let report = ProbeReport::Discarded.with_note(note);
+            let detail = found.map(|bytes_max| FailureDetail::LargeLost(Some(bytes_max)));
+            let report = ProbeReport::Discarded.with_detail(detail);
             self.hosts[from.0].open_probes.insert(probe, None);
             let ended = Input::Probe { probe, report, from: None };
             return self.schedule(self.now + timeout, from, ended);
@@ -150,7 +155,7 @@ impl World {
             Some(failure) => self.schedule(self.now + connect, from, fail(failure)),
             None => {
                 let prober_run = self.hosts[from.0].run;
-                let (note, hung) = self.large(from, to, packets);
+                let (detail, hung) = self.large(from, to, packets);
                 let sent = self.now + hung + connect;
                 let (there, lost) = self.carry(link, DATA_RETRY);
                 let retransmissions = lost_there + lost_back + lost + u32::from(is_delayed);
@@ -164,7 +169,7 @@ impl World {
                     sent,
                     connect,
                     retransmissions,
-                    note,
+                    detail,
                     both_ends,
                 };
                 self.schedule(sent + there, to, Input::ProbeRequest(request));
@@ -181,7 +186,7 @@ impl World {
             sent,
             connect,
             retransmissions,
-            note,
+            detail,
             both_ends,
         } = request;
         if self.hosts[prober.0].run != prober_run
@@ -214,7 +219,7 @@ impl World {
             incarnation: record.incarnation,
             instance: record.instance,
         };
-        let report = report.with_note(note);
+        let report = report.with_detail(detail);
         self.schedule(answered, prober, Input::Probe { probe, report, from: Some(id) });
     }
 

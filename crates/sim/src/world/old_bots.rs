@@ -102,7 +102,7 @@ impl World {
 
     /// Adds a host with an old bot that joins at `seeds`.
     pub fn add_old_bot(&mut self, name: &str, seeds: &[HostId]) -> HostId {
-        let id = self.place(name, super::target_of(HostId(self.hosts.len())));
+        let id = self.add_host(name, super::target_of(HostId(self.hosts.len())));
         self.start_old_bot(id, seeds);
         id
     }

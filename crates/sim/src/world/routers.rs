@@ -141,13 +141,13 @@ impl Routers {
         self.stops(packet).or_else(|| self.stops(packet.answer()).map(|_| Failure::Timeout))
     }
 
-    /// Whether the router at this place of the way answers a packet that ends there.
-    fn answers(&mut self, packet: Packet, place: usize, router: Router, now: Time) -> bool {
+    /// Whether the router at this index of the way answers a packet that ends there.
+    fn answers(&mut self, packet: Packet, index: usize, router: Router, now: Time) -> bool {
         // The answer has no ports, so all answers of one router to one host take the same links.
         let sender = self.zones.iter().position(|zone| *zone == self.zone(packet.to));
         let from = HostId(sender.unwrap_or_default());
-        let back = self.way(Packet { from, to: packet.from, port: place as u16 });
-        let is_lost = back[back.len() - place..].iter().any(|(_, wire)| self.is_broken(*wire));
+        let back = self.way(Packet { from, to: packet.from, port: index as u16 });
+        let is_lost = back[back.len() - index..].iter().any(|(_, wire)| self.is_broken(*wire));
         let has_budget = self.answers_max.is_none_or(|per_second| {
             let new = || Bucket::new(Rate { per_second, burst: per_second }, now);
             self.answers.entry(router).or_insert_with(new).take(1.0, now)
@@ -158,13 +158,13 @@ impl Routers {
     /// The routers that answer a trace, and its end if a router stops it.
     fn trace(&mut self, packet: Packet, now: Time) -> (Vec<Option<Hop>>, Option<TraceEnd>) {
         let mut hops = Vec::new();
-        for (place, (router, wire)) in self.way(packet).into_iter().enumerate() {
+        for (index, (router, wire)) in self.way(packet).into_iter().enumerate() {
             if self.is_broken(wire) {
                 return (hops, Some(TraceEnd::Silent));
             }
             let address = wire.map_or(router.address(), Wire::address);
-            let hop = Hop { address, rtt: Duration::from_micros(200) * (place as u32 + 1) };
-            hops.push(self.answers(packet, place, router, now).then_some(hop));
+            let hop = Hop { address, rtt: Duration::from_micros(200) * (index as u32 + 1) };
+            hops.push(self.answers(packet, index, router, now).then_some(hop));
             if self.rejecting.contains(&router) {
                 return (hops, Some(TraceEnd::Rejected(address)));
             }

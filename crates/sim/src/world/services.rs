@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use canary_core::{CheckKind, CheckReport, ExternalCheck, Failure, PlannedCheck};
+use canary_core::{CheckKind, CheckReport, Failure, PlannedCheck, ServiceCheck};
 
 use super::host::Input;
 use super::{HostId, World, set_or_remove};
@@ -22,27 +22,27 @@ const GATEWAY_TIMEOUT: Duration = Duration::from_secs(1);
 /// The checks of all hosts, and the faults of their services.
 #[derive(Debug, Default)]
 pub(super) struct Services {
-    checks: BTreeMap<HostId, Vec<ExternalCheck>>,
-    faults: BTreeMap<(HostId, ExternalCheck), Failure>,
+    checks: BTreeMap<HostId, Vec<ServiceCheck>>,
+    faults: BTreeMap<(HostId, ServiceCheck), Failure>,
 }
 
 /// The result of one measurement.
 #[derive(Debug)]
 pub(super) struct Checked {
-    pub(super) check: ExternalCheck,
+    pub(super) check: ServiceCheck,
     /// `None` if the host could not try.
     pub(super) report: Option<CheckReport>,
 }
 
 impl World {
     /// Sets the checks of a host, for its present process and for later ones.
-    pub fn set_checks(&mut self, id: HostId, checks: Vec<ExternalCheck>) {
+    pub fn set_checks(&mut self, id: HostId, checks: Vec<ServiceCheck>) {
         self.services.checks.insert(id, checks);
         self.plan_checks(id);
     }
 
     /// A service fails for a host in this way, or works again.
-    pub fn fail_service(&mut self, id: HostId, check: &ExternalCheck, how: Option<Failure>) {
+    pub fn fail_service(&mut self, id: HostId, check: &ServiceCheck, how: Option<Failure>) {
         set_or_remove(&mut self.services.faults, (id, check.clone()), how);
     }
 
@@ -54,7 +54,7 @@ impl World {
     /// Passes the checks of a host to its bot.
     pub(super) fn plan_checks(&mut self, id: HostId) {
         let Some(checks) = self.services.checks.get(&id) else { return };
-        let plan = |check: &ExternalCheck| PlannedCheck {
+        let plan = |check: &ServiceCheck| PlannedCheck {
             check: check.clone(),
             is_implied: matches!(
                 check.kind(),
@@ -66,7 +66,7 @@ impl World {
     }
 
     /// Measures a service for a host.
-    pub(super) fn check(&mut self, id: HostId, check: ExternalCheck) {
+    pub(super) fn check(&mut self, id: HostId, check: ServiceCheck) {
         let failure = self.service_failure(id, &check);
         let taken = match (failure, check.kind()) {
             (Some(_), CheckKind::Gateway) => GATEWAY_TIMEOUT,
@@ -87,15 +87,15 @@ impl World {
     }
 
     /// How a check fails, by a fault of its own or of a service that it needs.
-    fn service_failure(&self, id: HostId, check: &ExternalCheck) -> Option<Failure> {
+    fn service_failure(&self, id: HostId, check: &ServiceCheck) -> Option<Failure> {
         let host = &self.hosts[id.0];
-        let fault = |check: &ExternalCheck| self.services.faults.get(&(id, check.clone())).copied();
+        let fault = |check: &ServiceCheck| self.services.faults.get(&(id, check.clone())).copied();
         let has_gateway = !host.silent
             && host.island == 0
             && self.checks_of(id, CheckKind::Gateway).all(|gateway| fault(gateway).is_none());
         let has_way = has_gateway && host.outbound != Some(Failure::Timeout);
         let has_name = check.host().parse::<IpAddr>().is_err();
-        let is_unknown = |name: &ExternalCheck| {
+        let is_unknown = |name: &ServiceCheck| {
             name.service() == check.host() && fault(name) == Some(Failure::Dns)
         };
         match check.kind() {
@@ -114,7 +114,7 @@ impl World {
         servers.peek().is_none() || servers.any(|server| self.service_failure(id, server).is_none())
     }
 
-    fn checks_of(&self, id: HostId, kind: CheckKind) -> impl Iterator<Item = &ExternalCheck> {
+    fn checks_of(&self, id: HostId, kind: CheckKind) -> impl Iterator<Item = &ServiceCheck> {
         let checks = self.services.checks.get(&id).into_iter().flatten();
         checks.filter(move |check| check.kind() == kind)
     }

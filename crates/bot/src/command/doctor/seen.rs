@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use canary_core::{Failure, Note, Target};
+use canary_core::{Failure, FailureDetail, Target};
 use serde_json::Value;
 
 use super::{LINES_MAX, TARGET_TIMEOUT};
@@ -88,10 +88,12 @@ pub(super) fn offsets(answer: Value) -> Vec<i64> {
 }
 
 /// Advice for a failure, based on its kind and its note.
-pub(crate) fn remedy(kind: Failure, note: Option<Note>) -> &'static str {
+pub(crate) fn remedy(kind: Failure, detail: Option<FailureDetail>) -> &'static str {
     match kind {
-        _ if note == Some(Note::Accepted) => "look at the bot there: it hangs, or gets no CPU",
-        _ if note == Some(Note::Gateway) => "start the bot behind that proxy",
+        _ if detail == Some(FailureDetail::Accepted) => {
+            "look at the bot there: it hangs, or gets no CPU"
+        }
+        _ if detail == Some(FailureDetail::Gateway) => "start the bot behind that proxy",
         Failure::Dns => "correct the name, or this host's resolver (/etc/resolv.conf)",
         Failure::Refused => {
             "nothing listens there, or a firewall refuses: start that bot, or correct the port or the firewall"

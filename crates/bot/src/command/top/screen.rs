@@ -289,11 +289,11 @@ impl Screen {
 
     fn step(&mut self, down: isize, right: isize) {
         let order = self.order();
-        let place = |name: &String| {
+        let index = |name: &String| {
             order.iter().position(|node| self.loaded.grid.names.get(*node) == Some(name))
         };
         let (row, column) = match &self.cursor {
-            Some((source, target)) => (place(source), place(target)),
+            Some((source, target)) => (index(source), index(target)),
             None => (None, None),
         };
         let moved = |at: Option<usize>, by: isize| match at {
@@ -310,8 +310,8 @@ impl Screen {
     /// The indexes of the selected pair, if both nodes still exist.
     fn selected(&self) -> Option<(usize, usize)> {
         let (source, target) = self.cursor.as_ref()?;
-        let place = |name: &String| self.loaded.grid.names.iter().position(|other| other == name);
-        place(source).zip(place(target))
+        let index = |name: &String| self.loaded.grid.names.iter().position(|other| other == name);
+        index(source).zip(index(target))
     }
 
     /// The indexes of the nodes, in the order of rows and columns.
@@ -436,11 +436,11 @@ impl Screen {
         let columns = usize::from((area.width.saturating_sub(width) / CELL).max(1));
         let rows = usize::from(area.height.saturating_sub(1).max(1));
         let selected = self.selected();
-        let place = |node: Option<usize>| {
+        let index = |node: Option<usize>| {
             node.and_then(|node| order.iter().position(|other| *other == node)).unwrap_or(0)
         };
         let (row, column) =
-            (place(selected.map(|(source, _)| source)), place(selected.map(|(_, target)| target)));
+            (index(selected.map(|(source, _)| source)), index(selected.map(|(_, target)| target)));
         let from = |at: usize, room: usize| (at + 1).saturating_sub(room);
         let (first_row, first_column) = (from(row, rows), from(column, columns));
         let visible: Vec<_> = order.iter().skip(first_column).take(columns).copied().collect();

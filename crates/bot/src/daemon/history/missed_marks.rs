@@ -119,11 +119,11 @@ impl Archive {
         let snapshot = self.reader.snapshot();
         let (me, now) = (&snapshot.me.name, snapshot.now.wall);
         let first = Minute::of(now.back(missed + LOOK_INTERVAL + SAME_MARK));
-        let notes = |node| events_of(node, first..=Minute::of(now));
+        let events = |node| events_of(node, first..=Minute::of(now));
         let source = &member.record.name;
-        let theirs = self.request(member, source, &notes(source)).await?;
+        let theirs = self.request(member, source, &events(source)).await?;
         let busy = || RecallError::Unanswered(me.clone(), "it has too many requests".to_owned());
-        let own = self.read(notes(me)).await.ok_or_else(busy)?;
+        let own = self.read(events(me)).await.ok_or_else(busy)?;
         let mut known = canary_api::marks(&own, me);
         let mut marks = canary_net::lock(&self.marks);
         known.extend(marks.waiting.iter().cloned());

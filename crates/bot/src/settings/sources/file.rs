@@ -8,7 +8,6 @@ use toml::de::{DeString, DeTable, DeValue, Error};
 
 use super::text::{SourceKind, trimmed};
 use super::{Problem, did_you_mean, values};
-use crate::command::config::example;
 use crate::settings::flags::{FLAGS, Flag, FlagValues};
 
 /// Largest configuration file in bytes. A larger file is refused, because it is probably not a
@@ -93,7 +92,7 @@ pub(super) fn settings(
                 settings.push((flag, values));
             }
             Err(what) => {
-                let (name, example) = (flag.name, example(flag));
+                let (name, example) = (flag.name, flag.example());
                 problem(format!("has {what} for {name} in line {line}; write {name} = {example}"));
             }
         }
@@ -158,7 +157,7 @@ fn mistake(text: &str, line: usize, error: &Error) -> String {
     // In YAML, a colon follows the key.
     let key = written.split_once(':').map_or("", |(key, _)| trimmed(key));
     if let Some(flag) = FLAGS.iter().find(|flag| flag.name == key) {
-        let (name, example) = (flag.name, example(flag));
+        let (name, example) = (flag.name, flag.example());
         return format!(
             "is no TOML in line {line}; write {name} = {example}, with = in place of :"
         );

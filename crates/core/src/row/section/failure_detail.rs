@@ -10,7 +10,7 @@ use crate::row::cell::{Reader, put_varint};
 /// A detail of a failure that its kind does not show. Later releases may add variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
-pub enum Note {
+pub enum FailureDetail {
     /// The connection was accepted, but no answer came: the host is up, but its bot hangs.
     Accepted,
     /// A proxy answered that it cannot reach the bot behind it.
@@ -26,7 +26,7 @@ pub enum Note {
 /// must carry (RFC 791).
 const SIZES_FROM: u16 = 68;
 
-impl Note {
+impl FailureDetail {
     /// The lower-case name, as in APIs.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -74,38 +74,38 @@ impl Note {
     }
 }
 
-/// Packs notes in ascending order of the places of their cells. Each has the number of places that
+/// Packs notes in ascending order of the indices of their cells. Each has the number of indices that
 /// are skipped before it, and a code. `None` if there are no notes.
-pub(crate) fn pack(notes: impl IntoIterator<Item = (u32, Note)>) -> Option<Box<[u8]>> {
+pub(crate) fn pack(details: impl IntoIterator<Item = (u32, FailureDetail)>) -> Option<Box<[u8]>> {
     let (mut packed, mut next) = (Vec::new(), 0);
-    for (place, note) in notes {
-        put_varint(&mut packed, u64::from(place - next));
-        put_varint(&mut packed, note.code().into());
-        next = place + 1;
+    for (index, detail) in details {
+        put_varint(&mut packed, u64::from(index - next));
+        put_varint(&mut packed, detail.code().into());
+        next = index + 1;
     }
     (!packed.is_empty()).then(|| packed.into())
 }
 
 /// Reads notes up to the first one that is malformed. Notes of later releases are left out.
-pub(crate) fn unpack(packed: &[u8]) -> impl Iterator<Item = (usize, Note)> + '_ {
+pub(crate) fn unpack(packed: &[u8]) -> impl Iterator<Item = (usize, FailureDetail)> + '_ {
     let (mut reader, mut next) = (Reader(packed), 0_usize);
     std::iter::from_fn(move || {
         let skipped = usize::try_from(reader.varint().ok()?).ok()?;
-        let place = next.checked_add(skipped)?;
-        next = place.checked_add(1)?;
-        Some((place, Note::from_code(reader.varint().ok()?)))
+        let index = next.checked_add(skipped)?;
+        next = index.checked_add(1)?;
+        Some((index, FailureDetail::from_code(reader.varint().ok()?)))
     })
-    .filter_map(|(place, note)| Some((place, note?)))
+    .filter_map(|(index, detail)| Some((index, detail?)))
 }
 
-/// The note of the cell at `place`, or whatever else is listed by place. Successive calls must have
-/// ascending places.
+/// The note of the cell at `place`, or whatever else is listed by index. Successive calls must have
+/// ascending indices.
 pub(crate) fn of<T>(
-    notes: &mut Peekable<impl Iterator<Item = (usize, T)>>,
-    place: usize,
+    details: &mut Peekable<impl Iterator<Item = (usize, T)>>,
+    index: usize,
 ) -> Option<T> {
-    while notes.next_if(|(at, _)| *at < place).is_some() {}
-    notes.next_if(|(at, _)| *at == place).map(|(_, note)| note)
+    while details.next_if(|(at, _)| *at < index).is_some() {}
+    details.next_if(|(at, _)| *at == index).map(|(_, detail)| detail)
 }
 
 #[cfg(test)]
@@ -113,35 +113,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn packed_notes_are_unpacked_without_codes_of_later_releases() {
-        let notes = [
-            (0, Note::Accepted),
-            (1, Note::LargeLost(Some(1400))),
-            (7, Note::LargeLost(None)),
-            (9, Note::Intermittent),
-            (300, Note::Gateway),
-            (301, Note::LargeLost(Some(u16::MAX))),
+    fn packed_details_are_unpacked_without_codes_of_later_releases() {
+        let details = [
+            (0, FailureDetail::Accepted),
+            (1, FailureDetail::LargeLost(Some(1400))),
+            (7, FailureDetail::LargeLost(None)),
+            (9, FailureDetail::Intermittent),
+            (300, FailureDetail::Gateway),
+            (301, FailureDetail::LargeLost(Some(u16::MAX))),
         ];
-        let packed = pack(notes).unwrap();
+        let packed = pack(details).unwrap();
         let read: Vec<_> = unpack(&packed).collect();
-        assert_eq!(read, notes.map(|(place, note)| (place as usize, note)));
-        assert!(packed.len() < 3 * notes.len() + 2, "a few bytes each: {packed:?}");
+        assert_eq!(read, details.map(|(index, detail)| (index as usize, detail)));
+        assert!(packed.len() < 3 * details.len() + 2, "a few bytes each: {packed:?}");
         for end in 0..packed.len() {
             assert!(read.starts_with(&unpack(&packed[..end]).collect::<Vec<_>>()));
         }
         assert_eq!(pack([]), None, "pairs without a note take no bytes");
         // The codes 5 to 67 are unused, and larger codes than `u16::MAX` are no packet size.
         let later = [0, 5, 0, 67, 0, 0xff, 0xff, 0xff, 1, 0, 1];
-        assert_eq!(unpack(&later).collect::<Vec<_>>(), [(3, Note::Accepted)]);
+        assert_eq!(unpack(&later).collect::<Vec<_>>(), [(3, FailureDetail::Accepted)]);
         let endless = [0xff; 40];
         assert_eq!(unpack(&endless).count(), 0);
     }
 
     #[test]
-    fn places_without_a_note_have_none() {
-        let packed = pack([(2, Note::Accepted), (4, Note::Gateway)]).unwrap();
-        let mut notes = unpack(&packed).peekable();
-        let found = [0, 2, 3, 5].map(|place| of(&mut notes, place));
-        assert_eq!(found, [None, Some(Note::Accepted), None, None]);
+    fn cells_without_a_detail_have_none() {
+        let packed = pack([(2, FailureDetail::Accepted), (4, FailureDetail::Gateway)]).unwrap();
+        let mut details = unpack(&packed).peekable();
+        let found = [0, 2, 3, 5].map(|index| of(&mut details, index));
+        assert_eq!(found, [None, Some(FailureDetail::Accepted), None, None]);
     }
 }

@@ -13,7 +13,7 @@ pub(crate) const COLUMNS: u32 = 5;
 /// receives the patch for the first time pushes it on at once.
 pub(crate) const URGENT: u32 = 6;
 /// Details of failures, for cells in the same frame or patch.
-pub(crate) const NOTES: u32 = 7;
+pub(crate) const FAILURE_DETAILS: u32 = 7;
 /// Hosts that the source refuses.
 pub(crate) const REFUSED: u32 = 8;
 /// Dead nodes that the source removed from the mesh, and why.
@@ -37,4 +37,4 @@ pub(crate) const ROUTES: u32 = 15;
 pub(crate) const SERIES: u32 = 16;
 /// Results of checks of services outside the mesh. Only a source with such checks publishes this
 /// section.
-pub(crate) const EXTERNAL: u32 = 272;
+pub(crate) const SERVICE_CHECKS: u32 = 272;

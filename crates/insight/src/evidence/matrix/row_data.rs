@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use canary_core::{
-    CellNews, FailingPorts, Failure, Incarnation, Instance, LatencyCode, Lost, Note, Row, Slower,
-    State, Time, Unmeasured, Version, unmeasured,
+    CellNews, FailingPorts, Failure, FailureDetail, Incarnation, Instance, LatencyCode, Lost, Row,
+    Slower, State, Time, Unmeasured, Version, unmeasured,
 };
 use fixedbitset::FixedBitSet;
 
 use super::{Index, UNKNOWN_NODE, attempts};
-use crate::evidence::quality::{Quality, RecentlyLost, Slow, Suspicion};
+use crate::evidence::quality::{Cusum, Quality, RecentlyLost, Slow};
 use crate::evidence::unsteady::{SamePorts, Unsteadiness};
 use crate::limits::{ENDED_KEPT, PROPAGATION, REPEATED_WITHIN};
 
@@ -69,7 +69,7 @@ pub(super) struct Pace {
 pub(crate) struct Failing {
     pub(crate) target: u32,
     pub(crate) kind: Failure,
-    pub(crate) note: Option<Note>,
+    pub(crate) detail: Option<FailureDetail>,
     /// Start of the first failed attempt in a row, and when its failure was published.
     pub(crate) first: Time,
     published: Time,
@@ -88,7 +88,7 @@ pub(crate) struct Recovered {
 impl Failing {
     /// Whether another connection was answered during the latest failed attempt.
     pub(crate) fn is_intermittent(&self) -> bool {
-        self.note == Some(Note::Intermittent)
+        self.detail == Some(FailureDetail::Intermittent)
     }
 
     /// How many attempts in a row failed. The source published no other state until `holds_at`.
@@ -100,21 +100,21 @@ impl Failing {
     }
 }
 
-fn slow_pairs(row: &Row, places: &[u32]) -> Option<Vec<Slow>> {
+fn slow_pairs(row: &Row, positions: &[u32]) -> Option<Vec<Slow>> {
     let slow = |pair: Slower| {
         let target =
-            places.get(pair.place as usize).copied().filter(|target| *target != UNKNOWN_NODE)?;
-        let suspicion = Suspicion::published(pair.suspicion);
-        Some(Slow { target, suspicion, usual: pair.usual, now: None, delay: pair.delay })
+            positions.get(pair.place as usize).copied().filter(|target| *target != UNKNOWN_NODE)?;
+        let cusum = Cusum::published(pair.suspicion);
+        Some(Slow { target, cusum, usual: pair.usual, now: None, delay: pair.delay })
     };
     let mut pairs: Vec<_> = row.frame().slower()?.into_iter().filter_map(slow).collect();
     pairs.sort_unstable_by_key(|pair| pair.target);
     Some(pairs)
 }
 
-fn same_ports(row: &Row, places: &[u32]) -> impl Iterator<Item = (u32, SamePorts)> {
-    row.failing_ports().filter_map(|FailingPorts { place, lasting, share }| {
-        let target = places.get(place).copied().filter(|target| *target != UNKNOWN_NODE)?;
+fn same_ports(row: &Row, positions: &[u32]) -> impl Iterator<Item = (u32, SamePorts)> {
+    row.failing_ports().filter_map(|FailingPorts { place: position, lasting, share }| {
+        let target = positions.get(position).copied().filter(|target| *target != UNKNOWN_NODE)?;
         Some((target, SamePorts { lasting, share }))
     })
 }
@@ -156,7 +156,7 @@ impl RowData {
         &mut self,
         row: &Row,
         succession: (Incarnation, Instance),
-        places: &[u32],
+        positions: &[u32],
         present: &FixedBitSet,
         now: Time,
         pace: Pace,
@@ -196,15 +196,15 @@ impl RowData {
             // A frame has a cell for every node that its source knows.
             self.known.clear();
             self.overdue.clear();
-            self.slow = slow_pairs(row, places).filter(|_| !self.quality.is_empty());
+            self.slow = slow_pairs(row, positions).filter(|_| !self.quality.is_empty());
             self.expires = row.frame().secured().map(|secured| secured.expires);
             self.unsteady.begin_frame();
-            self.unsteady.set_same_ports(same_ports(row, places), framed_at);
+            self.unsteady.set_same_ports(same_ports(row, positions), framed_at);
         }
         let (mut old, mut all) = (0, 0);
         for news in row.news(self.version) {
             let Some(target) =
-                places.get(news.place).copied().filter(|target| *target != UNKNOWN_NODE)
+                positions.get(news.place).copied().filter(|target| *target != UNKNOWN_NODE)
             else {
                 continue;
             };
@@ -226,9 +226,9 @@ impl RowData {
             match news.cell.state {
                 // The source could not try, so this shows nothing about the path.
                 State::Unknown | State::Failed(Failure::Local) => {}
-                State::Failed(kind) if !news.note.is_some_and(Note::is_large_lost) => {
+                State::Failed(kind) if !news.note.is_some_and(FailureDetail::is_large_lost) => {
                     self.unsteady.see(target, Some(kind), news.attempted, pair_interval);
-                    if news.note == Some(Note::Intermittent) {
+                    if news.note == Some(FailureDetail::Intermittent) {
                         self.unsteady.interrupt(target);
                     }
                 }
@@ -261,9 +261,9 @@ impl RowData {
     /// Stores the latest total latency of a pair; `None` if it failed.
     fn timed(&mut self, target: u32, total: Option<LatencyCode>) {
         if let Some(slow) = &mut self.slow
-            && let Ok(place) = slow.binary_search_by_key(&target, |slow| slow.target)
+            && let Ok(position) = slow.binary_search_by_key(&target, |slow| slow.target)
         {
-            slow[place].now = total;
+            slow[position].now = total;
         }
     }
 
@@ -274,7 +274,7 @@ impl RowData {
     /// Reads one cell. `attempts` is the number of attempts that it sums up; `None` if it is no
     /// fair sample.
     fn take(&mut self, target: u32, news: CellNews, attempts: Option<u8>) {
-        let CellNews { cell, note, attempted, lost, .. } = news;
+        let CellNews { cell, note: detail, attempted, lost, .. } = news;
         let index = target as usize;
         if index >= self.known.len() {
             return;
@@ -283,25 +283,32 @@ impl RowData {
         let failing = match cell.state {
             State::Failed(kind) => {
                 let published = attempted + cell.age();
-                Some(Failing { target, kind, note, first: attempted, published, latest: attempted })
+                Some(Failing {
+                    target,
+                    kind,
+                    detail,
+                    first: attempted,
+                    published,
+                    latest: attempted,
+                })
             }
             State::Unknown | State::Ok { .. } => None,
         };
         // Small packets arrive, so the node is reachable, whatever else is wrong.
-        let is_large = |failing: &Failing| failing.note.is_some_and(Note::is_large_lost);
+        let is_large = |failing: &Failing| failing.detail.is_some_and(FailureDetail::is_large_lost);
         follow(&mut self.large_lost, target, failing.filter(is_large));
         let failing = failing.filter(|failing| !is_large(failing));
         let did_fail = follow(&mut self.failing, target, failing);
         if failing.is_some() {
-            if let Ok(place) = self.recovered_at(target) {
-                self.recovered.remove(place);
+            if let Ok(position) = self.recovered_at(target) {
+                self.recovered.remove(position);
             }
         } else if did_fail && cell.state != State::Unknown {
             let recovered = Recovered { target, at: attempted };
             self.first_recovered = self.first_recovered.min(attempted);
             match self.recovered_at(target) {
-                Ok(place) => self.recovered[place] = recovered,
-                Err(place) => self.recovered.insert(place, recovered),
+                Ok(position) => self.recovered[position] = recovered,
+                Err(position) => self.recovered.insert(position, recovered),
             }
         }
         match cell.state {
@@ -325,17 +332,17 @@ impl RowData {
 
 /// Updates a list of pairs that fail in some way. Returns whether this pair was in it.
 fn follow(list: &mut Vec<Failing>, target: u32, now: Option<Failing>) -> bool {
-    let place = list.binary_search_by_key(&target, |failing| failing.target);
-    match (now, place) {
+    let position = list.binary_search_by_key(&target, |failing| failing.target);
+    match (now, position) {
         // The pair worked in between, so the failures are not in a row.
-        (Some(now), Ok(place)) if list[place].is_intermittent() => list[place] = now,
-        (Some(now), Ok(place)) => {
-            let Failing { first, published, .. } = list[place];
-            list[place] = Failing { first, published, ..now };
+        (Some(now), Ok(position)) if list[position].is_intermittent() => list[position] = now,
+        (Some(now), Ok(position)) => {
+            let Failing { first, published, .. } = list[position];
+            list[position] = Failing { first, published, ..now };
         }
-        (Some(now), Err(place)) => list.insert(place, now),
-        (None, Ok(place)) => drop(list.remove(place)),
+        (Some(now), Err(position)) => list.insert(position, now),
+        (None, Ok(position)) => drop(list.remove(position)),
         (None, Err(_)) => {}
     }
-    place.is_ok()
+    position.is_ok()
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_core::Note;
+use canary_core::FailureDetail;
 
 use super::Facts;
 use crate::evidence::Layer;
@@ -41,7 +41,11 @@ const LASTING: &[Reason] = &[
     // The target accepts connections and does not answer. If the path loses the large packets of a
     // TLS handshake, only the next attempts show this.
     Reason(
-        |facts| !facts.is_clear() && facts.is_path() && facts.summary.note == Some(Note::Accepted),
+        |facts| {
+            !facts.is_clear()
+                && facts.is_path()
+                && facts.summary.failure_detail == Some(FailureDetail::Accepted)
+        },
         |facts| until_known((facts.evidence.matrix.pair_interval() + ATTEMPT) * 2),
     ),
     // If one of several parallel links is broken, some of the many pairs that use it always fail

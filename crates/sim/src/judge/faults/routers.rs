@@ -32,7 +32,7 @@ fn spare_other_zones(mesh: &Mesh, expect: &mut Expect) {
 }
 
 /// Expects that a router before the parallel links of the last zone is named as the place.
-fn expect_place(mesh: &Mesh, expect: &mut Expect) {
+fn expect_router(mesh: &Mesh, expect: &mut Expect) {
     let zone = last_zone(mesh);
     let routers = [Router::Inner(zone), Router::Border(zone)];
     expect.says.push(routers.map(|router| format!("after {}", router.address())).to_vec());
@@ -87,12 +87,12 @@ fn repair(mesh: &mut Mesh, expect: &mut Expect) {
 
 fn broken_link(mesh: &mut Mesh, expect: &mut Expect) {
     break_link(mesh, expect, &[true, false]);
-    expect_place(mesh, expect);
+    expect_router(mesh, expect);
 }
 
 fn dead_hop(mesh: &mut Mesh, expect: &mut Expect) {
     break_all_links(mesh, expect);
-    expect_place(mesh, expect);
+    expect_router(mesh, expect);
 }
 
 pub(super) const LINK: Fault = warm(fault("one link of four broken", zone, broken_link, repair));
@@ -102,7 +102,7 @@ pub(super) const LINK_ONE_WAY: Fault = warm(fault(
     zone,
     |mesh, expect| {
         break_link(mesh, expect, &[true]);
-        expect_place(mesh, expect);
+        expect_router(mesh, expect);
     },
     repair,
 ));

@@ -239,8 +239,8 @@ impl World {
                 let latency = answer.is_ok().then_some((taken, taken));
                 let fresh = Sample::measured((&me, &other), latency, wall);
                 let known = |sample: &Sample| {
-                    let place = (me.clone(), other.clone(), sample.key());
-                    latency.is_some() || old_bot.samples.contains_key(&place)
+                    let key = (me.clone(), other.clone(), sample.key());
+                    latency.is_some() || old_bot.samples.contains_key(&key)
                 };
                 let kept: Vec<_> = fresh.into_iter().filter(known).collect();
                 kept.into_iter().for_each(|sample| keep(old_bot, sample));
@@ -252,8 +252,8 @@ impl World {
 
 /// Keeps the newest sample of a pair.
 fn keep(old_bot: &mut OldBot, sample: Sample) {
-    let place = (sample.from().clone(), sample.to().clone(), sample.key());
-    if old_bot.samples.get(&place).is_none_or(|held| held.unix() < sample.unix()) {
-        old_bot.samples.insert(place, sample);
+    let key = (sample.from().clone(), sample.to().clone(), sample.key());
+    if old_bot.samples.get(&key).is_none_or(|held| held.unix() < sample.unix()) {
+        old_bot.samples.insert(key, sample);
     }
 }

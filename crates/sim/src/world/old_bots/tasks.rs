@@ -104,8 +104,8 @@ impl Mailbox {
     /// Delivers a result. Returns whether a task still waits for it.
     pub(super) fn deliver(&self, number: u64, outcome: Outcome) -> bool {
         let mut state = self.state();
-        let place = state.awaited.get_mut(&number);
-        place.map(|place| *place = Some(outcome)).is_some()
+        let stored = state.awaited.get_mut(&number);
+        stored.map(|stored| *stored = Some(outcome)).is_some()
     }
 
     /// Whether a task still waits for the result with this number.

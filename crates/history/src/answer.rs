@@ -69,7 +69,7 @@ impl History {
             match record {
                 Record::Row(row) if row.source == *source => {
                     let found = row.samples.binary_search_by(|(name, _)| name.cmp(target));
-                    if let Some((_, sample)) = found.ok().and_then(|place| row.samples.get(place)) {
+                    if let Some((_, sample)) = found.ok().and_then(|index| row.samples.get(index)) {
                         let merged = |before: &Sample| before.merged(*sample);
                         let sample = history.samples.get(&row.minute).map_or(*sample, merged);
                         history.samples.insert(row.minute, sample);
@@ -169,7 +169,7 @@ impl Incident {
 
 /// The answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
+pub enum Answer {
     /// The pair was measured the whole time, and worked as usual.
     NotNetwork,
     /// The pair failed, lost packets or was slow.
@@ -178,7 +178,7 @@ pub enum Cause {
     Unknown,
 }
 
-impl Cause {
+impl Answer {
     /// The lower-case name, as in the API.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -193,7 +193,7 @@ impl Cause {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Finding {
     /// The answer.
-    pub cause: Cause,
+    pub cause: Answer,
     /// The answer in a sentence. If it is not known, a second one names a fault of a host.
     pub sentence: String,
     /// Periods without a record.
@@ -273,7 +273,7 @@ impl Question<'_> {
 /// Answers a question. `there` and `back` are the records of the pair in both directions. A fault
 /// of either one counts. Only `there` shows that the pair worked, because connections may fail in
 /// one direction alone.
-pub fn judge(
+pub fn answer(
     question: &Question<'_>,
     there: &History,
     back: &History,
@@ -298,46 +298,46 @@ pub fn judge(
     ];
     let faults: Vec<_> = faults.into_iter().flatten().collect();
     // The restart of a bot must not hide a fault of the network.
-    let with = |cause: Cause| faults.iter().find(|fault| fault.cause == cause);
-    let fault = with(Cause::Network).or(with(Cause::Unknown)).or(faults.first());
+    let with = |cause: Answer| faults.iter().find(|fault| fault.cause == cause);
+    let fault = with(Answer::Network).or(with(Answer::Unknown)).or(faults.first());
     let incident = incidents.iter().find(|incident| {
         incident.overlaps(period.start, Some(period.end)) && incident.names_cause(incidents)
     });
     let (cause, sentence) = match (fault, incident) {
         (None, _) if !gaps.is_empty() => {
-            (Cause::Unknown, format!("Unknown: {}.", unmeasured(question, there, &gaps)))
+            (Answer::Unknown, format!("Unknown: {}.", unmeasured(question, there, &gaps)))
         }
-        (Some(Fault { cause, words, .. }), _) if *cause != Cause::Network && !gaps.is_empty() => {
+        (Some(Fault { cause, words, .. }), _) if *cause != Answer::Network && !gaps.is_empty() => {
             let unmeasured = unmeasured(question, there, &gaps);
-            (Cause::Unknown, format!("Unknown: {unmeasured}. {words}."))
+            (Answer::Unknown, format!("Unknown: {unmeasured}. {words}."))
         }
-        (Some(Fault { cause: Cause::Unknown, words, .. }), _) => {
-            (Cause::Unknown, format!("Unknown: {words}."))
+        (Some(Fault { cause: Answer::Unknown, words, .. }), _) => {
+            (Answer::Unknown, format!("Unknown: {words}."))
         }
-        (Some(Fault { cause: Cause::NotNetwork, .. }), Some(incident))
+        (Some(Fault { cause: Answer::NotNetwork, .. }), Some(incident))
             if incident.kind == "bot_down" =>
         {
-            (Cause::NotNetwork, format!("Not the network: {}", question.words(incident)))
+            (Answer::NotNetwork, format!("Not the network: {}", question.words(incident)))
         }
-        (Some(Fault { cause: Cause::NotNetwork, words, .. }), _) => {
-            (Cause::NotNetwork, format!("Not the network: {words}."))
+        (Some(Fault { cause: Answer::NotNetwork, words, .. }), _) => {
+            (Answer::NotNetwork, format!("Not the network: {words}."))
         }
         // A silent host looks the same from outside, whether it is down or cut off.
         (Some(_), Some(incident)) if incident.kind == "node_unreachable" => (
-            Cause::Network,
+            Answer::Network,
             format!("It was the network or the host: {}", question.words(incident)),
         ),
         // This incident is about the end of the problem. Before that, the host was silent.
         (Some(Fault { words, .. }), Some(incident)) if incident.kind == "bot_down" => {
-            (Cause::Network, format!("It was the network or the host: {words}."))
+            (Answer::Network, format!("It was the network or the host: {words}."))
         }
         (Some(_), Some(incident)) => {
-            (Cause::Network, format!("It was the network: {}", question.words(incident)))
+            (Answer::Network, format!("It was the network: {}", question.words(incident)))
         }
         (Some(Fault { words, .. }), None) => {
-            (Cause::Network, format!("It was the network: {words}."))
+            (Answer::Network, format!("It was the network: {words}."))
         }
-        (None, _) => (Cause::NotNetwork, "Not the network.".to_owned()),
+        (None, _) => (Answer::NotNetwork, "Not the network.".to_owned()),
     };
     let latencies = samples().filter_map(|sample| sample.latency);
     let recorded = samples().filter_map(|sample| sample.usual).min();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::{Failure, Wall, is_slow};
 
-use super::{Cause, History, Incident, Question};
+use super::{Answer, History, Incident, Question};
 use crate::minute::Minute;
 use crate::sample::Sample;
 use crate::seconds::minutes;
@@ -37,7 +37,7 @@ const OTHERS_WITHIN: Duration = Duration::from_secs(15);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Fault {
     pub(super) words: String,
-    pub(super) cause: Cause,
+    pub(super) cause: Answer,
     /// A moment of the first break. `None` if it is no break.
     pub(super) at: Option<Wall>,
 }
@@ -196,7 +196,7 @@ impl Fault {
         };
         let network = |words: String, at| Self {
             words: format!("{source} did not reach {target} {words}"),
-            cause: Cause::Network,
+            cause: Answer::Network,
             at,
         };
         // A host that starts again refuses connections only for a part of the time.
@@ -225,7 +225,7 @@ impl Fault {
         // A proxy answers with an error if it does not reach the target, whatever the reason is.
         let is_open = |how: How| how.failure == Some(Failure::Protocol);
         let (how, time, at) = select(&|_, how| is_open(how)).or_else(|| select(&|_, _| true))?;
-        let cause = if is_open(how) { Cause::Unknown } else { Cause::NotNetwork };
+        let cause = if is_open(how) { Answer::Unknown } else { Answer::NotNetwork };
         Some(Self { words: format!("{}, {time}", how.other_cause(question)?), cause, at })
     }
 
@@ -265,7 +265,7 @@ impl Fault {
             let words = format!(
                 "packets between {source} and {target} were lost: {losses} were sent again during {attempts} probes{time}"
             );
-            Some(Self { words, cause: Cause::Network, at: None })
+            Some(Self { words, cause: Answer::Network, at: None })
         })
     }
 
@@ -283,7 +283,7 @@ impl Fault {
         let slow = history.samples.range(minutes.clone()).filter(is_slower).count();
         (slow >= SLOW_MINUTES).then(|| Self {
             words: format!("{source} → {target} was slower than usual for {slow} min"),
-            cause: Cause::Network,
+            cause: Answer::Network,
             at: None,
         })
     }

@@ -1,0 +1,110 @@
+//! The settings of the API port, of the metrics and of the history.
+
+use std::path::PathBuf;
+
+use canary_core::NodeName;
+use canary_net::{Guard, Live, Tokens};
+
+use crate::alerts::receiver::AlertReceiver;
+use crate::push::receiver::Push;
+
+/// The size of a history in memory: some days of a small mesh, and more than a day of 200 hosts.
+pub const HISTORY_MEMORY_BYTES: u64 = 8 << 20;
+
+/// Where to store the history, and how much of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HistoryConfig {
+    /// The directory of this bot's files. `None` to keep the history in memory.
+    pub directory: Option<PathBuf>,
+    /// The most bytes that it may have.
+    pub bytes_max: u64,
+}
+
+impl Default for HistoryConfig {
+    fn default() -> Self {
+        Self { directory: None, bytes_max: HISTORY_MEMORY_BYTES }
+    }
+}
+
+/// How much detail `/metrics` has about each pair. The number of series grows with the number of
+/// pairs, and the metrics database has to store all of them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum MetricsLevel {
+    /// No series of pairs, only of the bot and its mesh.
+    Off,
+    /// Counters, the time of the last success, and sums of the phases.
+    Pairs,
+    /// Also histograms.
+    #[default]
+    Histograms,
+}
+
+/// The content of `/metrics` and `/metrics/mesh`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Metrics {
+    /// How much detail each pair has.
+    pub level: MetricsLevel,
+    /// Whether only three bots report each node in `/metrics`, and not all. With many nodes this
+    /// saves most series of [`MetricsLevel::Off`].
+    pub nodes_shared: bool,
+    /// Whether to add the families of old (Go) bots: `node_count`, and with histograms also `rtt`.
+    pub legacy: bool,
+    /// The maximum number of pairs that have series in `/metrics/mesh`.
+    pub pairs_max: usize,
+}
+
+impl Default for Metrics {
+    fn default() -> Self {
+        Self {
+            level: MetricsLevel::default(),
+            nodes_shared: false,
+            legacy: true,
+            pairs_max: 10_000,
+        }
+    }
+}
+
+/// The content of the API port, and the metrics and alerts that the bot sends.
+#[derive(Clone, Debug)]
+pub struct Content {
+    /// The content of `/metrics`.
+    pub metrics: Metrics,
+    /// Tokens that also allow removing nodes from the mesh. If there are none, no client can remove
+    /// nodes.
+    pub operators: Live<Tokens>,
+    /// Whether the bot serves the page for browsers at `/`.
+    pub page: bool,
+    /// Pairs of source and target that get series in `/metrics/mesh` before all others.
+    pub pins: Vec<(NodeName, NodeName)>,
+    /// The receivers to which the bot pushes its metrics.
+    pub pushes: Vec<Push>,
+    /// The receiver to which the bot sends alerts about incidents.
+    pub alerts: Option<AlertReceiver>,
+    /// Where to store the history.
+    pub history: HistoryConfig,
+}
+
+impl Default for Content {
+    fn default() -> Self {
+        Self {
+            metrics: Metrics::default(),
+            operators: Live::default(),
+            page: true,
+            pins: Vec::new(),
+            pushes: Vec::new(),
+            alerts: None,
+            history: HistoryConfig::default(),
+        }
+    }
+}
+
+/// The configuration of the API port.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// The accepted tokens, and the TLS settings.
+    pub guard: Guard,
+    /// The content of the API port.
+    pub content: Content,
+    /// The version of the program, for `/version` and the metrics.
+    pub version: &'static str,
+}

@@ -1,0 +1,106 @@
+//! Starts the API port, and the tasks that send metrics and alerts.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::ConnectInfo;
+use canary_net::{Accepted, Boxed, IpNet, Limits, Peer, PortTls, Stats};
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+use tower::ServiceExt as _;
+
+use super::routes::router;
+use super::state::Api;
+use crate::config::Config;
+use crate::source::Source;
+use crate::{alerts, push, v2};
+
+/// The API port may use one in this many of the file descriptors that the process may open.
+const API_PORT_SHARE: u64 = 8;
+
+/// The limits of the API port, which hold for clients without a token, too.
+fn port_limits(proxies: Arc<[IpNet]>) -> Limits {
+    let limits = Limits {
+        proxies,
+        handshakes: 256,
+        handshakes_per_address: 32,
+        handshake_time: Duration::from_secs(5),
+        connections: 512,
+        connections_per_address: 128,
+        header_bytes: 16 * 1024,
+        headers: 64,
+        // Each stream can hold a part of a response that the client does not read.
+        streams: 16,
+        header_time: Duration::from_secs(30),
+        idle_time: Duration::from_secs(120),
+        pings: true,
+        write_timeout: Duration::from_secs(20),
+        window_bytes: 64 * 1024,
+        drain_time: Duration::from_secs(1),
+        // Clients of this port may use HTTP/1, and this works only with HTTP/2.
+        coalesced_bytes_max: 0,
+    };
+    limits.fit(canary_net::accept::descriptors_max(), API_PORT_SHARE)
+}
+
+/// Records events, and sends changes to the watching clients.
+async fn watch(live: Arc<v2::live::Live>, source: Arc<dyn Source>, stop: CancellationToken) {
+    let mut alarm = canary_net::Alarm::default();
+    let mut recorded = 0;
+    while !stop.is_cancelled() {
+        let snapshot = source.snapshot();
+        for mark in source.peer_marks() {
+            live.receive(mark, snapshot.now.wall);
+        }
+        live.update(&snapshot, &source.report(), source.history());
+        let events = live.events_after(&mut recorded, snapshot.now.wall);
+        if !events.is_empty() {
+            source.remember(events);
+        }
+        stop.run_until_cancelled(alarm.tick(v2::live::POLL_INTERVAL)).await;
+        // The diagnosis wakes up at the same instant. Let it finish its report first.
+        tokio::task::yield_now().await;
+    }
+}
+
+/// Serves the API on `listener` until `stop`.
+pub async fn serve(
+    listener: TcpListener,
+    config: Config,
+    source: Arc<dyn Source>,
+    stop: CancellationToken,
+) {
+    let port = Arc::new(Stats::default());
+    let port_tls = PortTls::Api(config.guard.tls.clone());
+    let limits = port_limits(Arc::clone(&config.guard.proxies));
+    let live = Arc::new(v2::live::Live::default());
+    canary_net::spawn(watch(Arc::clone(&live), Arc::clone(&source), stop.clone()));
+    let (pushes, alerts) = (config.content.pushes.clone(), config.content.alerts.clone());
+    let api = Arc::new(Api::new(config, source, live, Arc::clone(&port)));
+    let mut pushing = tokio::task::JoinSet::new();
+    for (push, counts) in pushes.into_iter().zip(api.pushes.iter()) {
+        let push: Boxed<_> =
+            Box::pin(push::run(Arc::clone(&api), push, Arc::clone(counts), stop.clone()));
+        pushing.spawn(push);
+    }
+    if let Some((receiver, counts)) = alerts.zip(api.alerts.clone()) {
+        let alerts: Boxed<_> =
+            Box::pin(alerts::run(Arc::clone(&api), receiver, counts, stop.clone()));
+        pushing.spawn(alerts);
+    }
+    let router = router(api);
+    let service = move |mut request: Accepted| {
+        let peer = request
+            .extensions()
+            .get::<Peer>()
+            .map_or_else(|| SocketAddr::from(([0, 0, 0, 0], 0)), |peer| peer.0);
+        request.extensions_mut().insert(ConnectInfo(peer));
+        let answer = router.clone().oneshot(request.map(axum::body::Body::new));
+        async { answer.await.unwrap_or_else(|never| match never {}) }
+    };
+    let service = canary_net::service(service);
+    canary_net::accept::serve(listener, port_tls, limits, port, stop, None, service).await;
+    // The push tasks end by themselves soon after the stop.
+    pushing.join_all().await;
+}

@@ -1,0 +1,127 @@
+//! Where the API gets its data. The program implements [`Source`] for a running bot.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{
+    Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, SentAlerts, Snapshot, Wall,
+};
+use canary_history::{Record, StoredEvent, Wanted};
+use canary_insight::Report;
+
+/// The source of the data that the API serves.
+pub trait Source: Send + Sync + 'static {
+    /// The current state of the mesh, as this bot sees it.
+    fn snapshot(&self) -> Arc<Snapshot>;
+    /// Time since the bot last published a snapshot.
+    fn snapshot_age(&self) -> Duration;
+    /// The current problems of the mesh, as far as this bot can see them.
+    fn report(&self) -> Arc<Report>;
+    /// The counters of the transport.
+    fn transport(&self) -> Transport;
+    /// Removes a dead node from the mesh on every bot. `by` names who requested it.
+    fn remove(&self, name: NodeName, by: String) -> Removing;
+    /// Requests from the node `source` the details of its pair to `target`, which only that node
+    /// has.
+    fn describe(&self, source: MemberView, target: NodeName) -> DetailFuture;
+    /// Finds the route from one node to another.
+    fn route(&self, source: NodeName, target: NodeName) -> Routing {
+        drop((source, target));
+        Box::pin(async { Err(NoTrace::Off) })
+    }
+    /// Returns recorded measurements, of this bot and of others where this bot has gaps.
+    fn recall(&self, wanted: Wanted) -> Recalling {
+        drop(wanted);
+        Box::pin(async { Recalled::default() })
+    }
+    /// Records events.
+    fn remember(&self, events: Vec<StoredEvent>) {
+        drop(events);
+    }
+    /// The state of the history.
+    fn history(&self) -> HistoryState {
+        HistoryState::default()
+    }
+    /// Sends a mark to all other bots.
+    fn spread_mark(&self, text: &str) {
+        let _ = text;
+    }
+    /// Publishes in the mesh which alerts a receiver has. Returns false if the bot is too busy.
+    fn publish_sent_alerts(&self, alerts: SentAlerts) -> bool {
+        drop(alerts);
+        true
+    }
+    /// Returns the marks that other bots sent since the last call.
+    fn peer_marks(&self) -> Vec<PeerMark> {
+        Vec::new()
+    }
+}
+
+/// The result of a request for a route.
+pub type Routing = Pin<Box<dyn Future<Output = Result<Route, NoTrace>> + Send>>;
+
+/// Recorded measurements.
+#[derive(Clone, Debug, Default)]
+pub struct Recalled {
+    /// The records, in no order.
+    pub records: Vec<Record>,
+    /// Nodes whose measurements are missing, and why.
+    pub unanswered: Vec<(NodeName, String)>,
+}
+
+/// The result of a request for recorded measurements.
+pub type Recalling = Pin<Box<dyn Future<Output = Recalled> + Send>>;
+
+/// A mark that was set at another bot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerMark {
+    /// When it was set, by the clock of this bot.
+    pub at: Wall,
+    /// The bot at which it was set.
+    pub node: NodeName,
+    /// Its text.
+    pub text: String,
+}
+
+/// Where the history is stored.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HistoryState {
+    /// Whether there is a directory for it.
+    pub is_on_disk: bool,
+    /// Its size in bytes.
+    pub bytes: u64,
+    /// Why it cannot be written to disk. `None` if there is no problem.
+    pub trouble: Option<String>,
+}
+
+/// The result of removing a node.
+pub type Removing = Pin<Box<dyn Future<Output = Result<(), NotRemoved>> + Send>>;
+
+/// The details that a node has about one of its pairs, and their age, or why the node did not
+/// answer.
+pub type DetailFuture = Pin<Box<dyn Future<Output = Result<(Detail, Duration), String>> + Send>>;
+
+/// Counters of the mesh's transport.
+#[derive(Clone, Debug, Default)]
+pub struct Transport {
+    /// Messages and their bytes, by kind and direction.
+    pub messages: Vec<Messages>,
+    /// Connections and requests that were refused before they reached the core, by reason.
+    pub refused: Vec<(String, u64)>,
+    /// Log lines that were lost, by reason. Empty if the process uses another logger.
+    pub log_lost: Vec<(&'static str, u64)>,
+}
+
+/// Messages of one kind in one direction.
+#[derive(Clone, Copy, Debug)]
+pub struct Messages {
+    /// The purpose of the messages.
+    pub kind: &'static str,
+    /// `in` or `out`.
+    pub direction: &'static str,
+    /// The number of messages.
+    pub count: u64,
+    /// Their total size.
+    pub bytes: u64,
+}
