@@ -3,6 +3,7 @@
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command for people")]
 
+mod cargo;
 mod chart;
 mod documents;
 mod machines;
@@ -11,6 +12,8 @@ mod upgrade;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
+
+use cargo::cargo;
 
 fn main() -> ExitCode {
     let task = std::env::args().nth(1);
@@ -101,10 +104,4 @@ fn installs(root: &Path) -> bool {
             .status();
         status.is_ok_and(|status| status.success())
     }
-}
-
-fn cargo(root: &Path, step: &[&str]) -> bool {
-    println!("==> cargo {}", step.join(" "));
-    let status = Command::new(env!("CARGO")).args(step).current_dir(root).status();
-    status.is_ok_and(|status| status.success())
 }

@@ -57,7 +57,7 @@ fn build(root: &Path, commit: &str) -> Option<PathBuf> {
         git(&root, &["worktree", "add", "--quiet", "--force", "--detach", path, commit])
     };
     let step = ["build", "--locked", "-p", "canary-bot", "--target-dir", target.to_str()?];
-    let is_built = checked_out && crate::cargo(&source, &step);
+    let is_built = checked_out && crate::cargo::cargo(&source, &step);
     is_built.then(|| target.join("debug/canary-bot"))
 }
 
