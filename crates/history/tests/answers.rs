@@ -1,7 +1,5 @@
 //! The answers to "was it the network?".
 
-#![allow(clippy::unwrap_used, missing_docs)]
-
 use std::ops::Range;
 use std::time::Duration;
 

@@ -1,20 +1,15 @@
 //! Tests the records that a recorder makes from the snapshots of a bot.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-
-#[path = "../../insight/tests/support/mod.rs"]
-mod support;
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{Lab, name};
 use canary_core::{Attempt, Failure, LatencyCode, Pair, Status, Timing, Wall};
 use canary_history::{
     Answer, Change, History, Minute, Question, Record, Recorder, Seconds, Wanted, answer, gaps,
     packed, read,
 };
-use support::{Lab, name};
 
 /// Records some minutes. The lab begins in the middle of a minute.
 fn record(lab: &mut Lab, recorder: &mut Recorder, seconds: u64) -> Vec<Record> {

@@ -1,8 +1,6 @@
 //! The store: what was written is read again, after a crash at any byte, with a full disk, and
 //! within the limit.
 
-#![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
-
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex};

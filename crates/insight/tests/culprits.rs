@@ -1,14 +1,10 @@
 //! Tests faults that look like another one. The report must name the correct cause.
 
-#![allow(clippy::unwrap_used)]
-
-mod support;
-
 use std::time::Duration;
 
+use crate::support::{Lab, name, watch};
 use canary_core::{Failure, Secured, Status};
 use canary_insight::{Confidence, Culprit, Insight, Kind, Report, Severity, Subkind};
-use support::{Lab, name, watch};
 
 /// Returns a healthy mesh after its start.
 fn settled(nodes: usize, zones: usize) -> (Lab, Insight) {

@@ -1,15 +1,11 @@
 //! Tests incidents about services outside the mesh.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-
-mod support;
-
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::support::{Lab, name};
 use canary_core::{CheckResult, CheckState, Failure, HostChecks, JoinFailure, ServiceCheck, Wall};
 use canary_insight::{Culprit, Incident, Insight, Kind, Report, Severity, Subkind};
-use support::{Lab, name};
 
 const WORKS: CheckState = CheckState::Ok(None);
 const TIMEOUT: CheckState = CheckState::Failed(Failure::Timeout);

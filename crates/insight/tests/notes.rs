@@ -1,14 +1,10 @@
 //! Tests failures with notes, and the reports about them.
 
-#![allow(clippy::unwrap_used)]
-
-mod support;
-
 use std::ops::Range;
 
+use crate::support::{Lab, watch};
 use canary_core::{Failure, FailureDetail};
 use canary_insight::{Change, Insight, Kind, Subkind};
-use support::{Lab, watch};
 
 /// Drops packets larger than 1,400 bytes from the hosts in `from` to those in `to`.
 fn lose_large(lab: &mut Lab, from: Range<usize>, to: Range<usize>) {

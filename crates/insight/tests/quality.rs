@@ -1,12 +1,8 @@
 //! Tests incidents about pairs that work badly: slow ones, and ones that lose packets.
 
-#![allow(clippy::unwrap_used)]
-
-mod support;
-
+use crate::support::{Lab, watch};
 use canary_core::Delay;
 use canary_insight::{Change, Culprit, Insight, Kind, Report};
-use support::{Lab, watch};
 
 fn kinds(report: &Report) -> Vec<Kind> {
     report.open.iter().map(|incident| incident.kind).collect()

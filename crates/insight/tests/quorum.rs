@@ -1,12 +1,8 @@
 //! Tests what an incident about a cut says of quorums.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-
-mod support;
-
+use crate::support::{Lab, watch};
 use canary_core::{Failure, Status};
 use canary_insight::{Insight, Kind};
-use support::{Lab, watch};
 
 /// Eight hosts. Hosts 0 to 3 are in zone 0, which has the observer, and the others are in zone 1.
 struct Mesh {

@@ -1,16 +1,12 @@
 //! Tests reports about refused hosts, expired certificates, and a bot that reaches no other node.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-
-mod support;
-
 use std::time::Duration;
 
+use crate::support::{Lab, name, watch};
 use canary_core::{
     Client, Failure, JoinFailure, RefusedFor, RefusedHost, Secured, Snapshot, Status, Target, Wall,
 };
 use canary_insight::{Incident, Insight, Kind, Report, Severity, Subkind};
-use support::{Lab, name, watch};
 
 fn refused(lab: &Lab, address: &str, why: RefusedFor, node: Option<usize>) -> RefusedHost {
     RefusedHost {

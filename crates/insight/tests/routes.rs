@@ -1,14 +1,10 @@
 //! Incidents name the router behind which packets end, if several traces agree.
 
-#![allow(clippy::unwrap_used)]
-
-mod support;
-
 use std::time::Duration;
 
+use crate::support::{Lab, watch};
 use canary_core::{Failure, Flow, Hop, PortShare, Trace, TraceEnd};
 use canary_insight::{Incident, Insight};
-use support::{Lab, watch};
 
 /// A trace from a source port. The routers are the last parts of their addresses, and 0 for one that
 /// does not answer.

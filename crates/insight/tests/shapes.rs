@@ -1,15 +1,11 @@
 //! Tests matrices with known patterns of failures, and the reports about them.
 
-#![allow(clippy::unwrap_used)]
-
-mod support;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use crate::support::{Lab, name, watch};
 use canary_core::{Failure, MemberView, Release, Secured, Status, Wall};
 use canary_insight::{Change, Confidence, Culprit, Insight, Kind, Report, Severity, Sight};
-use support::{Lab, name, watch};
 
 /// Makes all connections between these hosts fail in both directions.
 fn cut(lab: &mut Lab, ones: Range<usize>, others: Range<usize>) {

@@ -1,12 +1,8 @@
 //! Tests the verdict on the whole mesh, and the counts of its pairs.
 
-#![allow(clippy::unwrap_used)]
-
-mod support;
-
+use crate::support::{Lab, watch};
 use canary_core::{Failure, Target};
 use canary_insight::Insight;
-use support::{Lab, watch};
 
 #[test]
 fn a_healthy_mesh_says_so() {

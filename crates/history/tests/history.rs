@@ -1,0 +1,10 @@
+//! The tests of this crate, except `cost.rs`. They are one program, so that they are linked only
+//! once.
+
+#![allow(clippy::unwrap_used, clippy::print_stdout)]
+
+mod answers;
+mod recorder;
+mod store;
+#[path = "../../insight/tests/support/mod.rs"]
+mod support;

@@ -1,0 +1,14 @@
+//! The tests of this crate. They are one program, so that they are linked only once.
+
+#![allow(clippy::unwrap_used)]
+
+mod culprits;
+mod external;
+mod notes;
+mod quality;
+mod quorum;
+mod refused;
+mod routes;
+mod shapes;
+mod support;
+mod verdict;
