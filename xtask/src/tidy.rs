@@ -42,7 +42,7 @@ const DECIDES: &[(&str, &[&str])] = &[
     ("canary-core", &["fastrand", "thiserror", "tracing"]),
     ("canary-old-bots", &["tokio"]),
     ("canary-insight", &["fixedbitset", "humantime"]),
-    ("canary-history", &["thiserror"]),
+    ("canary-history", &["jiff", "thiserror"]),
 ];
 
 /// Texts that are forbidden in crates that make decisions, except in files whose path contains the

@@ -3,10 +3,11 @@
 
 use http::{HeaderMap, header};
 
+use crate::metrics::exposition::{Exposition, Kind};
 use crate::metrics::format::Form;
 
-/// Parses `Accept` and converts metrics to the chosen format. The input is the value of the header,
-/// a zero byte, and the metrics.
+/// Parses `Accept` and writes a series in the chosen format. The input is the value of the header,
+/// a zero byte, and the value of a label.
 pub fn accept(bytes: &[u8]) {
     let end = bytes.iter().position(|byte| *byte == 0).unwrap_or(bytes.len());
     let mut headers = HeaderMap::new();
@@ -16,7 +17,9 @@ pub fn accept(bytes: &[u8]) {
     let form = Form::wanted(&headers);
     assert!(!form.content_type(&headers).is_empty());
     if let Ok(text) = std::str::from_utf8(bytes.get(end + 1..).unwrap_or_default()) {
-        let lines = |text: &str| text.lines().count();
-        assert!(lines(&form.write(text.to_owned())) <= lines(text), "lines were made up");
+        let mut out = Exposition::new(form, false);
+        out.family("up", "", None, Kind::Gauge).value(&[("node", text)], 1.0);
+        let lines = out.finish().iter().filter(|byte| **byte == b'\n').count();
+        assert!(form == Form::Protobuf || lines == 1, "a label became a line");
     }
 }

@@ -25,10 +25,11 @@ use bytes::Bytes;
 use canary_core::{BUCKETS_SECONDS, Histogram, MemberView, Pair, Snapshot, Status};
 use canary_insight::Report;
 use canary_net::Guard;
+use canary_rpc::messages::exposition::MetricFamily;
 use http::{HeaderMap, header};
 
 use crate::alerts::counts::AlertCounts;
-use crate::metrics::exposition::{Exposition, Kind, MetricFamily};
+use crate::metrics::exposition::{Exposition, Kind};
 use crate::metrics::format::Form;
 use crate::metrics::process::Process;
 use crate::push::counts::Counts;
@@ -99,7 +100,7 @@ impl Scrape {
         self: Arc<Self>,
         form: Form,
         whole: bool,
-    ) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
+    ) -> impl Iterator<Item = Exposition> + Send + 'static {
         let nodes = self.snapshot.members.len();
         let wanted = self.metrics;
         let parts = PARTS.iter().filter(move |(_, is_wanted, _)| is_wanted(&wanted));
@@ -111,10 +112,9 @@ impl Scrape {
             (0..last).step_by(step).map(move |from| (from..from.saturating_add(step), write))
         });
         pieces.map(move |(nodes, write)| {
-            let mut out = Exposition::new(form);
+            let mut out = Exposition::new(form, nodes.start == 0);
             write(&self, &nodes, &mut out);
-            let (piece, is_first) = (out.finish(), nodes.start == 0);
-            if is_first || form == Form::Protobuf { piece } else { without_heads(&piece) }
+            out
         })
     }
 }
@@ -127,7 +127,7 @@ pub(crate) async fn metrics(State(api): State<Arc<Api>>, headers: HeaderMap) -> 
     let turn = if whole { Arc::clone(&api.whole_scrapes).acquire_owned().await.ok() } else { None };
     let pieces = Arc::new(Scrape::new(&api)).pieces(form, whole).map(move |piece| {
         let _turn = &turn;
-        Bytes::from(piece)
+        Bytes::from(piece.finish())
     });
     let end = (form == Form::OpenMetrics).then_some(Bytes::from_static(END));
     let pieces = pieces.filter(|piece| !piece.is_empty()).chain(end).map(Ok::<_, Infallible>);
@@ -141,17 +141,7 @@ pub(crate) async fn metrics(State(api): State<Arc<Api>>, headers: HeaderMap) -> 
 /// The same metrics for push receivers. Each item has the families of some nodes, and is made when
 /// the receiver needs it.
 pub(crate) fn families(api: &Api) -> impl Iterator<Item = Vec<MetricFamily>> + Send + use<> {
-    Arc::new(Scrape::new(api)).pieces(Form::Protobuf, false).map(|piece| {
-        let mut rest = &*piece;
-        std::iter::from_fn(|| prost::Message::decode_length_delimited(&mut rest).ok()).collect()
-    })
-}
-
-/// Removes the comment lines. They are written only before the first piece of a family.
-pub(crate) fn without_heads(piece: &[u8]) -> Vec<u8> {
-    let lines =
-        piece.split_inclusive(|byte| *byte == b'\n').filter(|line| !line.starts_with(b"# "));
-    lines.flatten().copied().collect()
+    Arc::new(Scrape::new(api)).pieces(Form::Protobuf, false).map(Exposition::into_families)
 }
 
 /// The end marker of an OpenMetrics response.

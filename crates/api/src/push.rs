@@ -20,10 +20,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use canary_net::LogThrottle;
+use canary_rpc::messages::exposition::MetricFamily;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use crate::metrics::exposition::MetricFamily;
 use crate::metrics::families;
 use crate::server::state::Api;
 use counts::Counts;

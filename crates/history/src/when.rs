@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use canary_core::Wall;
+use jiff::Timestamp;
+use jiff::civil::Date;
+use jiff::tz::Offset;
 
 /// Why a text is no point in time.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -65,8 +68,9 @@ pub fn date_time(at: Wall) -> String {
 /// The date, as `2026-12-21`.
 pub fn date(at: Wall) -> String {
     let millis = i64::try_from(at.unix_millis()).unwrap_or(i64::MAX);
-    let (year, month, day) = date_of(millis.div_euclid(DAY));
-    format!("{year:04}-{month:02}-{day:02}")
+    // The calendar ends in the year 9999.
+    let at = Timestamp::from_millisecond(millis).ok();
+    at.map_or(Date::MAX, |at| Offset::UTC.to_datetime(at).date()).to_string()
 }
 
 /// The time of day, as `10:42` or `10:42:30`.
@@ -194,31 +198,10 @@ fn part(text: &str, max: i64) -> Option<i64> {
 /// The days from the Unix epoch to a date such as `2026-12-21`.
 fn date_from(text: &str) -> Option<i64> {
     let mut parts = text.splitn(3, '-');
-    let year = parts.next().filter(|year| year.len() == 4)?.parse::<i64>().ok()?;
+    let year = parts.next().filter(|year| year.len() == 4)?.parse().ok()?;
     let (month, day) = (part(parts.next()?, 12)?, part(parts.next()?, 31)?);
-    let days = days_to(year, month, day);
-    (date_of(days) == (year, month, day)).then_some(days)
-}
-
-/// The days from the Unix epoch to a date of the Gregorian calendar. March is the first month of
-/// the year here, so that a leap day is the last day of a year.
-fn days_to(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));
-    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
-}
-
-/// The inverse of [`days_to`].
-fn date_of(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let (era, of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year + year / 4 - year / 100);
-    let shifted = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * shifted + 2) / 5 + 1;
-    let month = if shifted < 10 { shifted + 3 } else { shifted - 9 };
-    (year + era * 400 + i64::from(month <= 2), month, day)
+    let date = Date::new(year, month.try_into().ok()?, day.try_into().ok()?).ok()?;
+    Some(date.duration_since(Date::constant(1970, 1, 1)).as_hours() / 24)
 }
 
 /// A duration in words: `4 s`, `12 min`, `3 h 5 min`.
@@ -277,6 +260,8 @@ mod tests {
             ("07:42 -01:00", "2026-12-22 08:42:00"),
             ("2026-12-21T10:42:00+0130", "2026-12-21 09:12:00"),
             ("2024-02-29 00:00", "2024-02-29 00:00:00"),
+            ("2026-1-5", "2026-01-05 00:00:00"),
+            ("9999-12-31 23:59", "9999-12-31 23:59:00"),
             ("1797930000", "2026-12-22 09:00:00"),
             ("1797930000000", "2026-12-22 09:00:00"),
         ] {
@@ -295,6 +280,8 @@ mod tests {
             "-2",
             "-2x",
             "2026-02-29",
+            "2100-02-29",
+            "2026-00-10",
             "2026-13-01 10:00",
             "soon",
             "10:42 CET",

@@ -38,3 +38,18 @@ pub mod health {
 pub mod reflection {
     include!("messages/grpc.reflection.v1.rs");
 }
+
+/// Metrics as Prometheus scrapes them.
+pub mod exposition {
+    include!("messages/metrics.exposition.rs");
+}
+
+/// Metrics as they are pushed by OTLP.
+pub mod otlp {
+    include!("messages/metrics.otlp.rs");
+}
+
+/// Metrics as they are pushed by Prometheus remote write.
+pub mod remote_write {
+    include!("messages/metrics.remote_write.rs");
+}

@@ -21,15 +21,17 @@ struct Source {
     json: bool,
     /// Long ones are read in place, without a copy of each element.
     views: bool,
-    /// The code of its messages is needed; of all files descriptions are.
+    /// The code of its messages is needed.
     code: bool,
+    /// The reflection service describes it.
+    reflected: bool,
 }
 
 const fn source(file: &'static str) -> Source {
-    Source { file, json: false, views: false, code: true }
+    Source { file, json: false, views: false, code: true, reflected: true }
 }
 
-const SOURCES: [Source; 7] = [
+const SOURCES: [Source; 10] = [
     Source { views: true, ..source("mesh/v1/mesh.proto") },
     source("mesh/v2/mesh.proto"),
     Source { json: true, ..source("api/v1/api.proto") },
@@ -38,6 +40,9 @@ const SOURCES: [Source; 7] = [
     // Its messages are those of v1, field for field.
     Source { code: false, ..source("grpc/reflection/v1alpha/reflection.proto") },
     Source { code: false, ..source("google/protobuf/empty.proto") },
+    Source { reflected: false, ..source("metrics/exposition.proto") },
+    Source { reflected: false, ..source("metrics/otlp.proto") },
+    Source { reflected: false, ..source("metrics/remote_write.proto") },
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -69,9 +74,11 @@ fn generated(protos: &Path) -> Result<Files, Box<dyn Error>> {
     for source in &SOURCES {
         let is_source = |file: &&FileDescriptorProto| file.name.as_deref() == Some(source.file);
         let file = set.file.iter().find(is_source).ok_or("a file is missing")?;
-        let described = format!("{}.bin", source.file.replace('/', "."));
-        describe(&mut table, file, &described)?;
-        files.push((described, file.encode_to_vec()));
+        if source.reflected {
+            let described = format!("{}.bin", source.file.replace('/', "."));
+            describe(&mut table, file, &described)?;
+            files.push((described, file.encode_to_vec()));
+        }
         if source.code {
             let mut config = CodeGenConfig::default();
             config.generate_views = source.views;

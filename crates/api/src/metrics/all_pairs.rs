@@ -21,7 +21,7 @@ use http::{HeaderMap, StatusCode, header};
 
 use crate::metrics::exposition::Exposition;
 use crate::metrics::format::Form;
-use crate::metrics::{END, gauges, without_heads};
+use crate::metrics::{END, gauges};
 use crate::pair_matrix::{Cell, PairMatrix};
 use crate::server::state::Api;
 
@@ -319,11 +319,9 @@ pub(crate) async fn metrics(State(api): State<Arc<Api>>, headers: HeaderMap) -> 
     let pieces = pieces.map(move |(family, range)| {
         let _turn = &turn;
         let last = range.end.min(mesh.pairs.len());
-        let is_first = range.start == 0;
-        let mut out = Exposition::new(form);
+        let mut out = Exposition::new(form, range.start == 0);
         Piece(Arc::clone(&mesh), family, range.start.min(last)..last).write(&mut out);
-        let piece = out.finish();
-        Ok::<_, Infallible>(Bytes::from(if is_first { piece } else { without_heads(&piece) }))
+        Ok::<_, Infallible>(Bytes::from(out.finish()))
     });
     let end = (form == Form::OpenMetrics).then_some(Ok(Bytes::from_static(END)));
     let body = Body::from_stream(futures_util::stream::iter(pieces.chain(end)));

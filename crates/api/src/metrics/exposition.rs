@@ -1,116 +1,20 @@
-//! Writes metric families in the formats that scrapers read: OpenMetrics text and Prometheus
-//! protobuf.
+//! Writes metric families in the formats that scrapers read: OpenMetrics, Prometheus text and
+//! Prometheus protobuf.
 
 use std::fmt::Write as _;
 
+use buffa::Message as _;
 use canary_core::{NATIVE_SCHEMA, Native};
-use prost::{Enumeration, Message};
+pub(crate) use canary_rpc::messages::exposition::Kind;
+use canary_rpc::messages::exposition::{
+    Bucket, Distribution, Label, Metric, MetricFamily, Span, SumAndCount, Value,
+};
 
 use crate::metrics::format::Form;
 
 /// The width of the zero bucket of native histograms. No measured duration is as short. The width
 /// is itself a bucket boundary (2^-30), so that readers can merge histograms.
 const ZERO_THRESHOLD_SECONDS: f64 = 1.0 / (1 << 30) as f64;
-
-/// `io.prometheus.client.MetricFamily`. The messages below belong to the same package and have only
-/// the fields that this crate writes.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct MetricFamily {
-    #[prost(string, tag = "1")]
-    pub(crate) name: String,
-    #[prost(string, tag = "2")]
-    pub(crate) help: String,
-    #[prost(enumeration = "Kind", tag = "3")]
-    pub(crate) kind: i32,
-    #[prost(message, repeated, tag = "4")]
-    pub(crate) metrics: Vec<Metric>,
-    #[prost(string, tag = "5")]
-    pub(crate) unit: String,
-}
-
-/// `MetricType`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Enumeration)]
-#[repr(i32)]
-pub(crate) enum Kind {
-    Counter = 0,
-    Gauge = 1,
-    Summary = 2,
-    Histogram = 4,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Metric {
-    #[prost(message, repeated, tag = "1")]
-    pub(crate) labels: Vec<Label>,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) gauge: Option<Value>,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) counter: Option<Value>,
-    #[prost(message, optional, tag = "4")]
-    pub(crate) summary: Option<Summary>,
-    #[prost(message, optional, tag = "7")]
-    pub(crate) histogram: Option<Histogram>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Label {
-    #[prost(string, tag = "1")]
-    pub(crate) name: String,
-    #[prost(string, tag = "2")]
-    pub(crate) value: String,
-}
-
-/// `Gauge` and `Counter`.
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Value {
-    #[prost(double, tag = "1")]
-    pub(crate) value: f64,
-}
-
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Summary {
-    #[prost(uint64, tag = "1")]
-    pub(crate) count: u64,
-    #[prost(double, tag = "2")]
-    pub(crate) sum: f64,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Histogram {
-    #[prost(uint64, tag = "1")]
-    pub(crate) count: u64,
-    #[prost(double, tag = "2")]
-    pub(crate) sum: f64,
-    #[prost(message, repeated, tag = "3")]
-    pub(crate) buckets: Vec<Bucket>,
-    #[prost(sint32, tag = "5")]
-    pub(crate) schema: i32,
-    #[prost(double, tag = "6")]
-    pub(crate) zero_threshold: f64,
-    #[prost(message, repeated, tag = "12")]
-    pub(crate) positive_spans: Vec<Span>,
-    #[prost(sint64, repeated, tag = "13")]
-    pub(crate) positive_deltas: Vec<i64>,
-}
-
-/// The number of observations up to an upper bound.
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Bucket {
-    #[prost(uint64, tag = "1")]
-    pub(crate) cumulative_count: u64,
-    #[prost(double, tag = "2")]
-    pub(crate) upper_bound: f64,
-}
-
-/// A run of consecutive buckets.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub(crate) struct Span {
-    /// The gap to the previous span. For the first span, the index of its first bucket.
-    #[prost(sint32, tag = "1")]
-    offset: i32,
-    #[prost(uint32, tag = "2")]
-    length: u32,
-}
 
 /// A number in the text format.
 #[derive(Clone, Copy, Debug)]
@@ -160,8 +64,11 @@ pub(crate) type Labels<'a> = [(&'a str, &'a str)];
 #[derive(Debug)]
 pub(crate) struct Exposition {
     form: Form,
+    /// Whether the text has the comment lines. Only the first piece of a family has them.
+    has_comments: bool,
     text: String,
-    packed: Vec<u8>,
+    /// The families, if the format is protobuf.
+    families: Vec<MetricFamily>,
 }
 
 /// Writes the series of one family.
@@ -171,22 +78,13 @@ pub(crate) struct Family<'a> {
     /// Includes the unit.
     name: String,
     kind: Kind,
-    /// The family as one protobuf message, which is written on drop. `None` for text formats.
-    packed: Option<MetricFamily>,
-}
-
-impl Drop for Family<'_> {
-    fn drop(&mut self) {
-        if let Some(packed) = self.packed.take() {
-            // Encoding into a vector cannot fail, because the vector grows.
-            let _ = packed.encode_length_delimited(&mut self.exposition.packed);
-        }
-    }
 }
 
 impl Exposition {
-    pub(crate) fn new(form: Form) -> Self {
-        Self { form, text: String::new(), packed: Vec::new() }
+    /// Starts a piece of a response. Unless it `is_first`, it continues the family of the previous
+    /// piece.
+    pub(crate) fn new(form: Form, is_first: bool) -> Self {
+        Self { form, has_comments: is_first, text: String::new(), families: Vec::new() }
     }
 
     /// Starts a family. `name` has neither the unit nor the `_total` suffix of a counter.
@@ -198,36 +96,45 @@ impl Exposition {
         kind: Kind,
     ) -> Family<'_> {
         let name = unit.map_or_else(|| name.to_owned(), |unit| format!("{name}_{unit}"));
+        // Only OpenMetrics names the family of a counter without the suffix of its series.
+        let is_open_metrics = self.form == Form::OpenMetrics;
+        let total = if kind == Kind::Counter && !is_open_metrics { "_total" } else { "" };
         if self.form == Form::Protobuf {
-            let packed = MetricFamily {
-                name: if kind == Kind::Counter { format!("{name}_total") } else { name.clone() },
+            self.families.push(MetricFamily {
+                name: format!("{name}{total}"),
                 help: help.to_owned(),
                 kind: kind.into(),
                 metrics: Vec::new(),
                 unit: unit.unwrap_or_default().to_owned(),
+            });
+        } else if self.has_comments {
+            let word = match kind {
+                Kind::Counter => "counter",
+                Kind::Gauge => "gauge",
+                Kind::Summary => "summary",
+                Kind::Histogram => "histogram",
             };
-            return Family { exposition: self, name, kind, packed: Some(packed) };
+            self.text.extend(["# HELP ", &name, total, " ", help, "\n"]);
+            self.text.extend(["# TYPE ", &name, total, " ", word, "\n"]);
+            if let Some(unit) = unit.filter(|_| is_open_metrics) {
+                self.text.extend(["# UNIT ", &name, " ", unit, "\n"]);
+            }
         }
-        let word = match kind {
-            Kind::Counter => "counter",
-            Kind::Gauge => "gauge",
-            Kind::Summary => "summary",
-            Kind::Histogram => "histogram",
-        };
-        let text = &mut self.text;
-        text.extend(["# HELP ", &name, " ", help, "\n# TYPE ", &name, " ", word, "\n"]);
-        if let Some(unit) = unit {
-            text.extend(["# UNIT ", &name, " ", unit, "\n"]);
-        }
-        Family { exposition: self, name, kind, packed: None }
+        Family { exposition: self, name, kind }
     }
 
     /// Returns everything that was written, in the requested format.
     pub(crate) fn finish(self) -> Vec<u8> {
-        match self.form {
-            Form::Protobuf => self.packed,
-            form => form.write(self.text).into_bytes(),
+        let mut bytes = self.text.into_bytes();
+        for family in self.families {
+            family.encode_length_delimited(&mut bytes);
         }
+        bytes
+    }
+
+    /// Returns the families that were written as protobuf, without encoding them.
+    pub(crate) fn into_families(self) -> Vec<MetricFamily> {
+        self.families
     }
 }
 
@@ -238,14 +145,17 @@ impl Family<'_> {
         let is_counter = self.kind == Kind::Counter;
         let packed = Some(Value { value: value.real() });
         let (gauge, counter) = if is_counter { (None, packed) } else { (packed, None) };
-        if !self.pack(labels, Metric { gauge, counter, ..Metric::default() }) {
+        if !self.pack(
+            labels,
+            Metric { gauge: gauge.into(), counter: counter.into(), ..Metric::default() },
+        ) {
             self.line(if is_counter { "_total" } else { "" }, None, labels, value);
         }
     }
 
     /// Adds a series of a summary without quantiles.
     pub(crate) fn summary(&mut self, labels: &Labels<'_>, sum: f64, count: u64) {
-        let summary = Some(Summary { count, sum });
+        let summary = SumAndCount { count, sum }.into();
         if !self.pack(labels, Metric { summary, ..Metric::default() }) {
             self.line("_sum", None, labels, sum.into());
             self.line("_count", None, labels, count.into());
@@ -265,15 +175,19 @@ impl Family<'_> {
             *sum += count;
             Some(Bucket { cumulative_count: *sum, upper_bound: *upper_bound })
         });
-        if self.packed.is_some() {
-            let mut histogram =
-                Histogram { count, sum, buckets: cumulative.collect(), ..Histogram::default() };
+        if self.exposition.form == Form::Protobuf {
+            let mut histogram = Distribution {
+                count,
+                sum,
+                buckets: cumulative.collect(),
+                ..Distribution::default()
+            };
             if let Some(native) = native {
                 histogram.schema = NATIVE_SCHEMA;
                 histogram.zero_threshold = ZERO_THRESHOLD_SECONDS;
                 (histogram.positive_spans, histogram.positive_deltas) = spans(native);
             }
-            self.pack(labels, Metric { histogram: Some(histogram), ..Metric::default() });
+            self.pack(labels, Metric { histogram: histogram.into(), ..Metric::default() });
             return;
         }
         self.line("_sum", None, labels, sum.into());
@@ -286,7 +200,7 @@ impl Family<'_> {
 
     /// Adds a series to the protobuf message. Returns false if the format is text.
     fn pack(&mut self, labels: &Labels<'_>, metric: Metric) -> bool {
-        let Some(packed) = &mut self.packed else { return false };
+        let Some(packed) = self.exposition.families.last_mut() else { return false };
         let labels = labels
             .iter()
             .map(|(name, value)| Label { name: (*name).to_owned(), value: (*value).to_owned() });
@@ -305,6 +219,10 @@ impl Family<'_> {
         if let Some(bound) = bound {
             label(text, "le");
             Number::Real(bound).write(text);
+            // Prometheus text has no fraction in a whole bound, so a query for `le="1"` finds it.
+            if self.exposition.form == Form::Text && text.ends_with(".0") {
+                text.truncate(text.len() - ".0".len());
+            }
             text.push('"');
         }
         for (name, value) in labels {
@@ -342,4 +260,55 @@ fn spans(native: &Native) -> (Vec<Span>, Vec<i64>) {
         before = count;
     }
     (spans, deltas)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn written(form: Form, is_first: bool, write: impl Fn(&mut Exposition)) -> String {
+        let mut out = Exposition::new(form, is_first);
+        write(&mut out);
+        String::from_utf8_lossy(&out.finish()).into_owned()
+    }
+
+    #[test]
+    fn each_text_format_spells_bounds_in_its_own_way() {
+        for (bound, open_metrics, text) in [
+            (1.0, "1.0", "1"),
+            (10.0, "10.0", "10"),
+            (2.5, "2.5", "2.5"),
+            (0.005, "0.005", "0.005"),
+            (f64::INFINITY, "+Inf", "+Inf"),
+        ] {
+            for (form, spelled) in [(Form::OpenMetrics, open_metrics), (Form::Text, text)] {
+                let lines = written(form, false, |out| {
+                    let mut family = out.family("rtt", "Words.", None, Kind::Histogram);
+                    family.histogram(&[("to", "le=\"2.0\"")], (1.0, 1), &[(bound, 1)], None);
+                });
+                let bucket = format!(r#"rtt_bucket{{le="{spelled}",to="le=\"2.0\""}} 1"#);
+                assert_eq!(lines.lines().last(), Some(&*bucket));
+            }
+        }
+    }
+
+    #[test]
+    fn each_text_format_has_its_own_comments() {
+        for (form, is_first, comments) in [
+            (
+                Form::OpenMetrics,
+                true,
+                "# HELP a_seconds Words.\n# TYPE a_seconds counter\n# UNIT a_seconds seconds\n",
+            ),
+            (Form::Text, true, "# HELP a_seconds_total Words.\n# TYPE a_seconds_total counter\n"),
+            (Form::OpenMetrics, false, ""),
+            (Form::Text, false, ""),
+        ] {
+            let lines = written(form, is_first, |out| {
+                let mut family = out.family("a", "Words.", Some("seconds"), Kind::Counter);
+                family.value(&[("le", "1.0")], 1.0);
+            });
+            assert_eq!(lines, format!("{comments}a_seconds_total{{le=\"1.0\"}} 1.0\n"));
+        }
+    }
 }

@@ -1,5 +1,4 @@
-//! The formats of metrics: chooses one by the `Accept` header, and converts between the text
-//! formats.
+//! The formats of metrics: chooses one by the `Accept` header.
 
 use http::{HeaderMap, header};
 
@@ -79,57 +78,6 @@ impl Form {
             }
         }
     }
-
-    /// Converts whole families from OpenMetrics to this text format.
-    pub(crate) fn write(self, openmetrics: String) -> String {
-        match self {
-            Self::OpenMetrics | Self::Protobuf => openmetrics,
-            Self::Text => text_of(&openmetrics),
-        }
-    }
-}
-
-/// Converts OpenMetrics to Prometheus text, which also names a counter with `_total` in its
-/// comments, and has neither units nor an end marker.
-fn text_of(openmetrics: &str) -> String {
-    let mut text = String::with_capacity(openmetrics.len());
-    let mut help = None;
-    for line in openmetrics.lines() {
-        let comment = line.strip_prefix("# ").and_then(|comment| comment.split_once(' '));
-        match comment {
-            Some(("HELP", rest)) => help = rest.split_once(' '),
-            Some(("TYPE", rest)) => {
-                let (name, kind) = rest.split_once(' ').unwrap_or((rest, "untyped"));
-                let total = if kind == "counter" { "_total" } else { "" };
-                if let Some((_, words)) = help.take().filter(|(of, _)| *of == name) {
-                    text.extend(["# HELP ", name, total, " ", words, "\n"]);
-                }
-                text.extend(["# TYPE ", name, total, " ", kind, "\n"]);
-            }
-            Some(("UNIT", _)) => {}
-            None if line == "# EOF" => {}
-            _ => {
-                let (before, bound, after) = split_bound(line);
-                text.extend([before, bound.strip_suffix(".0").unwrap_or(bound), after, "\n"]);
-            }
-        }
-    }
-    text
-}
-
-/// Splits a line of a bucket around its bound. OpenMetrics writes the bound with a fraction, and
-/// Prometheus text without one, so that a query for `le="1"` finds it.
-fn split_bound(line: &str) -> (&str, &str, &str) {
-    // Quotes in label values are escaped, so this text cannot be inside a value.
-    let bound = line.find("le=\"").filter(|_| line.contains("_bucket{")).map(|at| at + 4);
-    let end = bound.and_then(|at| Some(at + line.get(at..)?.find('"')?));
-    match bound
-        .zip(end)
-        .and_then(|(at, end)| Some((line.get(..at)?, line.get(at..end)?, line.get(end..)?)))
-    {
-        Some(parts) => parts,
-        None => (line, "", ""),
-    }
 }
 
 #[cfg(test)]
@@ -182,31 +130,6 @@ mod tests {
         assert_eq!(
             answered("text/plain;version=0.0.4;escaping=dots"),
             "text/plain; version=0.0.4; charset=utf-8"
-        );
-    }
-
-    #[test]
-    fn whole_bounds_are_spelled_as_text_spells_them() {
-        let bucket = |bound: &str| {
-            text_of(&format!("rtt_bucket{{le=\"{bound}\",to=\"le=\\\"2.0\\\"\"}} 1\n"))
-        };
-        for (given, spelled) in
-            [("1.0", "1"), ("10.0", "10"), ("2.5", "2.5"), ("0.005", "0.005"), ("+Inf", "+Inf")]
-        {
-            assert_eq!(
-                bucket(given),
-                format!("rtt_bucket{{le=\"{spelled}\",to=\"le=\\\"2.0\\\"\"}} 1\n")
-            );
-        }
-        assert_eq!(text_of("a{le=\"1.0\"} 1.0\n"), "a{le=\"1.0\"} 1.0\n");
-    }
-
-    #[test]
-    fn counters_keep_their_name_in_text() {
-        let openmetrics = "# HELP a_seconds Words.\n# TYPE a_seconds counter\n# UNIT a_seconds seconds\na_seconds_total{x=\"# EOF\"} 1\n# EOF\n";
-        assert_eq!(
-            text_of(openmetrics),
-            "# HELP a_seconds_total Words.\n# TYPE a_seconds_total counter\na_seconds_total{x=\"# EOF\"} 1\n"
         );
     }
 }

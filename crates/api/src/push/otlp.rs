@@ -4,13 +4,18 @@ use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{Read as _, Write as _};
 
+use buffa::Message as _;
 use bytes::Bytes;
-use prost::{Message, Oneof};
+use canary_rpc::messages::exposition::{Kind, Metric as Series, MetricFamily};
+use canary_rpc::messages::otlp::__buffa::oneof::metric::Data;
+use canary_rpc::messages::otlp::{
+    Buckets, Export, ExportResponse, Gauge, Histogram, KeyValue, Metric, Number, Partial, Resource,
+    ResourceMetrics, Scope, ScopeMetrics, Sum, SumAndCount, Summary, Value,
+};
 
 use super::Round;
 use super::queue::Batch;
 use super::remote_write::ENDED;
-use crate::metrics::exposition::{Kind, Metric as Series, MetricFamily};
 use crate::metrics::is_of_process;
 
 /// The maximum number of data points in one request.
@@ -22,196 +27,21 @@ const CUMULATIVE: i32 = 2;
 /// `DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK`: the series of a point has ended.
 const NO_RECORDED_VALUE: u32 = 1;
 
-/// `ExportMetricsServiceRequest`. The messages below belong to `opentelemetry.proto.metrics.v1` and
-/// have only the fields that this crate writes.
-#[derive(Clone, PartialEq, Message)]
-struct Export {
-    #[prost(message, repeated, tag = "1")]
-    resources: Vec<ResourceMetrics>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct ResourceMetrics {
-    #[prost(message, optional, tag = "1")]
-    resource: Option<Resource>,
-    #[prost(message, repeated, tag = "2")]
-    scopes: Vec<ScopeMetrics>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Resource {
-    #[prost(message, repeated, tag = "1")]
-    attributes: Vec<KeyValue>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct ScopeMetrics {
-    #[prost(message, optional, tag = "1")]
-    scope: Option<Scope>,
-    #[prost(message, repeated, tag = "2")]
-    metrics: Vec<Metric>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Scope {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    version: String,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Metric {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    description: String,
-    #[prost(string, tag = "3")]
-    unit: String,
-    #[prost(oneof = "Data", tags = "5, 7, 9, 11")]
-    data: Option<Data>,
-}
-
-#[derive(Clone, PartialEq, Oneof)]
-enum Data {
-    #[prost(message, tag = "5")]
-    Gauge(Gauge),
-    #[prost(message, tag = "7")]
-    Sum(Sum),
-    #[prost(message, tag = "9")]
-    Histogram(Histogram),
-    #[prost(message, tag = "11")]
-    Summary(Summary),
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Gauge {
-    #[prost(message, repeated, tag = "1")]
-    points: Vec<Number>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Sum {
-    #[prost(message, repeated, tag = "1")]
-    points: Vec<Number>,
-    #[prost(int32, tag = "2")]
-    temporality: i32,
-    #[prost(bool, tag = "3")]
-    is_monotonic: bool,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Number {
-    #[prost(fixed64, tag = "2")]
-    start_unix_nanos: u64,
-    #[prost(fixed64, tag = "3")]
-    unix_nanos: u64,
-    /// A `oneof` with only this variant. The field is optional, so that zero is also written.
-    #[prost(double, optional, tag = "4")]
-    value: Option<f64>,
-    #[prost(message, repeated, tag = "7")]
-    attributes: Vec<KeyValue>,
-    #[prost(uint32, tag = "8")]
-    flags: u32,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Histogram {
-    #[prost(message, repeated, tag = "1")]
-    points: Vec<Buckets>,
-    #[prost(int32, tag = "2")]
-    temporality: i32,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Buckets {
-    #[prost(fixed64, tag = "2")]
-    start_unix_nanos: u64,
-    #[prost(fixed64, tag = "3")]
-    unix_nanos: u64,
-    #[prost(fixed64, tag = "4")]
-    count: u64,
-    #[prost(double, optional, tag = "5")]
-    sum: Option<f64>,
-    #[prost(fixed64, repeated, tag = "6")]
-    counts: Vec<u64>,
-    #[prost(double, repeated, tag = "7")]
-    bounds: Vec<f64>,
-    #[prost(message, repeated, tag = "9")]
-    attributes: Vec<KeyValue>,
-    #[prost(uint32, tag = "10")]
-    flags: u32,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Summary {
-    #[prost(message, repeated, tag = "1")]
-    points: Vec<SumAndCount>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct SumAndCount {
-    #[prost(fixed64, tag = "2")]
-    start_unix_nanos: u64,
-    #[prost(fixed64, tag = "3")]
-    unix_nanos: u64,
-    #[prost(fixed64, tag = "4")]
-    count: u64,
-    #[prost(double, tag = "5")]
-    sum: f64,
-    #[prost(message, repeated, tag = "7")]
-    attributes: Vec<KeyValue>,
-    #[prost(uint32, tag = "8")]
-    flags: u32,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct KeyValue {
-    #[prost(string, tag = "1")]
-    key: String,
-    #[prost(message, optional, tag = "2")]
-    value: Option<Value>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Value {
-    /// Also a `oneof` with only one variant.
-    #[prost(string, optional, tag = "1")]
-    text: Option<String>,
-}
-
-impl KeyValue {
-    fn label(&self) -> (&str, &str) {
-        let text = self.value.as_ref().and_then(|value| value.text.as_deref());
-        (&self.key, text.unwrap_or_default())
-    }
-}
-
-/// `ExportMetricsServiceResponse`: which part of an accepted request the receiver rejected.
-#[derive(Clone, PartialEq, Message)]
-struct ExportResponse {
-    #[prost(message, optional, tag = "1")]
-    partial: Option<Partial>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Partial {
-    #[prost(int64, tag = "1")]
-    refused: i64,
-    #[prost(string, tag = "2")]
-    why: String,
-}
-
 /// Returns how many points of an accepted request the receiver rejected, and why. A count of zero
 /// with a text is a warning.
 pub(crate) fn refused(answer: &[u8]) -> Option<(u64, String)> {
-    let Partial { refused, why } = ExportResponse::decode(answer).ok()?.partial?;
+    let Partial { refused, why } =
+        ExportResponse::decode_from_slice(answer).ok()?.partial.into_option()?;
     let refused = u64::try_from(refused).unwrap_or_default();
     (refused > 0 || !why.is_empty()).then_some((refused, why))
 }
 
 fn attribute(key: &str, value: &str) -> KeyValue {
-    KeyValue { key: key.to_owned(), value: Some(Value { text: Some(value.to_owned()) }) }
+    KeyValue { key: key.to_owned(), value: Value { text: Some(value.to_owned()) }.into() }
+}
+
+fn label(attribute: &KeyValue) -> (&str, &str) {
+    (&attribute.key, attribute.value.text.as_deref().unwrap_or_default())
 }
 
 /// Encodes requests and remembers the points of the previous round. A receiver needs to know when a
@@ -299,34 +129,36 @@ fn ended(round: &Round<'_>, body: &Bytes, now: &HashMap<u64, (i64, f64)>) -> Opt
     let former = unpacked(body)?.resources.into_iter().flat_map(|resource| resource.scopes);
     for mut metric in former.flat_map(|scope| scope.metrics) {
         let is_gone = |attributes: &[KeyValue]| {
-            let labels = attributes.iter().map(KeyValue::label);
+            let labels = attributes.iter().map(label);
             !now.contains_key(&fingerprint(&metric.name, labels))
         };
-        let gone = match metric.data.as_mut()? {
-            Data::Gauge(Gauge { points }) | Data::Sum(Sum { points, .. }) => {
-                points.retain(|point| is_gone(&point.attributes));
-                for point in &mut *points {
-                    (point.unix_nanos, point.flags) = (time, NO_RECORDED_VALUE);
-                    point.value = Some(nothing);
-                }
-                points.len()
+        let end_numbers = |points: &mut Vec<Number>| {
+            points.retain(|point| is_gone(&point.attributes));
+            for point in &mut *points {
+                (point.unix_nanos, point.flags) = (time, NO_RECORDED_VALUE);
+                point.value = Some(nothing);
             }
-            Data::Histogram(Histogram { points, .. }) => {
-                points.retain(|point| is_gone(&point.attributes));
-                for point in &mut *points {
+            points.len()
+        };
+        let gone = match metric.data.as_mut()? {
+            Data::Gauge(gauge) => end_numbers(&mut gauge.points),
+            Data::Sum(sum) => end_numbers(&mut sum.points),
+            Data::Histogram(histogram) => {
+                histogram.points.retain(|point| is_gone(&point.attributes));
+                for point in &mut histogram.points {
                     (point.unix_nanos, point.flags) = (time, NO_RECORDED_VALUE);
                     (point.count, point.sum) = (0, Some(nothing));
                     point.counts.fill(0);
                 }
-                points.len()
+                histogram.points.len()
             }
-            Data::Summary(Summary { points }) => {
-                points.retain(|point| is_gone(&point.attributes));
-                for point in &mut *points {
+            Data::Summary(summary) => {
+                summary.points.retain(|point| is_gone(&point.attributes));
+                for point in &mut summary.points {
                     (point.unix_nanos, point.flags) = (time, NO_RECORDED_VALUE);
                     (point.count, point.sum) = (0, nothing);
                 }
-                points.len()
+                summary.points.len()
             }
         };
         if gone > 0 {
@@ -340,7 +172,7 @@ fn ended(round: &Round<'_>, body: &Bytes, now: &HashMap<u64, (i64, f64)>) -> Opt
 fn unpacked(body: &Bytes) -> Option<Export> {
     let mut plain = Vec::new();
     flate2::read::GzDecoder::new(&**body).read_to_end(&mut plain).ok()?;
-    Export::decode(&*plain).ok()
+    Export::decode_from_slice(&plain).ok()
 }
 
 fn nanos(unix_millis: i64) -> u64 {
@@ -358,9 +190,9 @@ fn packed(round: &Round<'_>, metrics: Vec<Metric>, points: usize) -> Option<Batc
         attribute("host.name", round.node),
     ];
     attributes.extend(mesh.map(|mesh| attribute("service.namespace", mesh)));
-    let scope = Some(Scope { name: super::JOB.to_owned(), version: round.version.to_owned() });
+    let scope = Scope { name: super::JOB.to_owned(), version: round.version.to_owned() }.into();
     let resource = ResourceMetrics {
-        resource: Some(Resource { attributes }),
+        resource: Resource { attributes }.into(),
         scopes: vec![ScopeMetrics { scope, metrics }],
     };
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
@@ -388,17 +220,21 @@ fn metric(
         flags: 0,
     };
 
-    let data = match Kind::try_from(family.kind) {
-        Ok(Kind::Counter) => {
+    let data = match family.kind.as_known() {
+        Some(Kind::Counter) => {
             let points = series.iter().filter_map(|series| {
-                let count = series.counter.as_ref()?.value;
+                let count = series.counter.as_option()?.value;
                 Some(number(series, since(series, count), Some(count)))
             });
-            Data::Sum(Sum { points: points.collect(), temporality: CUMULATIVE, is_monotonic: true })
+            Data::from(Sum {
+                points: points.collect(),
+                temporality: CUMULATIVE,
+                is_monotonic: true,
+            })
         }
-        Ok(Kind::Histogram) => {
+        Some(Kind::Histogram) => {
             let points = series.iter().filter_map(|series| {
-                let histogram = series.histogram.as_ref()?;
+                let histogram = series.histogram.as_option()?;
                 let finite =
                     || histogram.buckets.iter().filter(|bucket| bucket.upper_bound.is_finite());
                 let cumulative = || finite().map(|bucket| bucket.cumulative_count);
@@ -415,25 +251,25 @@ fn metric(
                     flags: 0,
                 })
             });
-            Data::Histogram(Histogram { points: points.collect(), temporality: CUMULATIVE })
+            Data::from(Histogram { points: points.collect(), temporality: CUMULATIVE })
         }
-        Ok(Kind::Summary) => {
+        Some(Kind::Summary) => {
             let points = series.iter().filter_map(|series| {
-                let (summary, attributes) = (series.summary.as_ref()?, attributes(series));
+                let (summary, attributes) = (series.summary.as_option()?, attributes(series));
                 let (count, sum) = (summary.count, summary.sum);
                 let start_unix_nanos = since(series, count as f64);
                 Some(SumAndCount { start_unix_nanos, unix_nanos, count, sum, attributes, flags: 0 })
             });
-            Data::Summary(Summary { points: points.collect() })
+            Data::from(Summary { points: points.collect() })
         }
         _ => {
             let points = series.iter().map(|series| {
                 // A gauge has no start time. The call records the point, so that its end is also
                 // sent.
                 since(series, 0.0);
-                number(series, 0, series.gauge.as_ref().map(|gauge| gauge.value))
+                number(series, 0, series.gauge.as_option().map(|gauge| gauge.value))
             });
-            Data::Gauge(Gauge { points: points.collect() })
+            Data::from(Gauge { points: points.collect() })
         }
     };
     // UCUM units.
@@ -470,7 +306,7 @@ pub(super) fn counters(batches: &[Batch]) -> Vec<(String, u64, f64)> {
         _ => Vec::new(),
     };
     let point = |point: Number| {
-        let of = point.attributes.first().and_then(|of| of.value.clone()?.text);
+        let of = point.attributes.first().and_then(|of| of.value.text.clone());
         (
             of.unwrap_or_default(),
             point.start_unix_nanos / 1_000_000,

@@ -3,12 +3,13 @@
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
+use buffa::Message as _;
 use bytes::Bytes;
-use prost::Message;
+use canary_rpc::messages::exposition::{Metric, MetricFamily};
+use canary_rpc::messages::remote_write::{Label, Sample, TimeSeries, WriteRequest};
 
 use super::queue::Batch;
 use super::{Round, bound};
-use crate::metrics::exposition::{Metric, MetricFamily};
 
 /// The maximum number of samples in one request, which is also the default of Prometheus.
 const SAMPLES_MAX: usize = 2_000;
@@ -16,38 +17,6 @@ const SAMPLES_MAX: usize = 2_000;
 /// The value that marks the end of a series (`value.StaleNaN` in Prometheus). Without it, a
 /// receiver would show the last value for minutes.
 pub(super) const ENDED: u64 = 0x7ff0_0000_0000_0002;
-
-/// `prometheus.WriteRequest`.
-#[derive(Clone, PartialEq, Message)]
-struct WriteRequest {
-    #[prost(message, repeated, tag = "1")]
-    series: Vec<TimeSeries>,
-}
-
-/// `prometheus.TimeSeries`. The labels must be sorted by name.
-#[derive(Clone, PartialEq, Message)]
-struct TimeSeries {
-    #[prost(message, repeated, tag = "1")]
-    labels: Vec<Label>,
-    #[prost(message, repeated, tag = "2")]
-    samples: Vec<Sample>,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Message)]
-struct Label {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    value: String,
-}
-
-#[derive(Clone, Copy, PartialEq, Message)]
-struct Sample {
-    #[prost(double, tag = "1")]
-    value: f64,
-    #[prost(int64, tag = "2")]
-    unix_millis: i64,
-}
 
 /// Encodes requests and remembers their series, to send a marker when a series ends.
 #[derive(Debug, Default)]
@@ -104,17 +73,17 @@ impl Writing<'_> {
             self.seen.insert(fingerprint(&labels));
             self.put(labels, value);
         };
-        if let Some(counter) = &metric.counter {
+        if let Some(counter) = metric.counter.as_option() {
             one("", None, counter.value);
         }
-        if let Some(gauge) = &metric.gauge {
+        if let Some(gauge) = metric.gauge.as_option() {
             one("", None, gauge.value);
         }
-        if let Some(summary) = &metric.summary {
+        if let Some(summary) = metric.summary.as_option() {
             one("_sum", None, summary.sum);
             one("_count", None, summary.count as f64);
         }
-        if let Some(histogram) = &metric.histogram {
+        if let Some(histogram) = metric.histogram.as_option() {
             for bucket in histogram.buckets.iter().filter(|bucket| bucket.upper_bound.is_finite()) {
                 one("_bucket", Some(bucket.upper_bound), bucket.cumulative_count as f64);
             }
@@ -166,7 +135,7 @@ impl Writing<'_> {
 
 fn fingerprint(labels: &[Label]) -> u64 {
     let mut hasher = DefaultHasher::new();
-    labels.hash(&mut hasher);
+    labels.iter().for_each(|label| (&label.name, &label.value).hash(&mut hasher));
     hasher.finish()
 }
 
@@ -175,7 +144,7 @@ fn is_ended(series: &TimeSeries) -> bool {
 }
 
 fn read(body: &Bytes) -> Option<WriteRequest> {
-    WriteRequest::decode(&*snap::raw::Decoder::new().decompress_vec(body).ok()?).ok()
+    WriteRequest::decode_from_slice(&snap::raw::Decoder::new().decompress_vec(body).ok()?).ok()
 }
 
 /// Returns the names of the families in a round, for tests.

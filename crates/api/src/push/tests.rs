@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use bytes::Bytes;
+use canary_rpc::messages::exposition::{Bucket, Distribution, Kind, Label, Metric, Value};
 use http::{HeaderMap, HeaderValue, Request, header};
 use http_body_util::{BodyExt as _, Full};
 use tokio::net::TcpListener;
@@ -14,7 +15,6 @@ use tokio::sync::mpsc;
 
 use super::request::{moved_to, retry_after};
 use super::*;
-use crate::metrics::exposition::{Bucket, Histogram, Kind, Label, Metric, MetricFamily, Value};
 
 const ROUND: Round<'_> = Round { mesh: "", node: "owl", version: "1.2.3", unix_millis: 61_000 };
 
@@ -32,19 +32,19 @@ fn about(target: &str) -> Vec<Label> {
 }
 
 fn gauge(target: &str, value: f64) -> Metric {
-    Metric { labels: about(target), gauge: Some(Value { value }), ..Metric::default() }
+    Metric { labels: about(target), gauge: Value { value }.into(), ..Metric::default() }
 }
 
 fn histogram() -> Metric {
     let bucket = |upper_bound, cumulative_count| Bucket { upper_bound, cumulative_count };
     let buckets = vec![bucket(0.5, 1), bucket(1.0, 4), bucket(f64::INFINITY, 5)];
-    let histogram = Some(Histogram { count: 5, sum: 7.5, buckets, ..Histogram::default() });
+    let histogram = Distribution { count: 5, sum: 7.5, buckets, ..Distribution::default() }.into();
     Metric { labels: about("fox"), histogram, ..Metric::default() }
 }
 
 fn families(targets: &[&str]) -> Vec<MetricFamily> {
     let up = targets.iter().map(|target| gauge(target, 0.0)).collect();
-    let counter = Metric { counter: Some(Value { value: 3.0 }), ..Metric::default() };
+    let counter = Metric { counter: Value { value: 3.0 }.into(), ..Metric::default() };
     vec![
         family("up", Kind::Gauge, up),
         family("done_total", Kind::Counter, vec![counter]),
@@ -218,7 +218,7 @@ fn a_counter_that_begins_again_has_a_new_start() {
     let mut send = |unix_millis, counts: &[(&str, f64)]| {
         let count = |(target, value): &(&str, f64)| Metric {
             labels: about(target),
-            counter: Some(Value { value: *value }),
+            counter: Value { value: *value }.into(),
             ..Metric::default()
         };
         let counts = counts.iter().map(count).collect();
@@ -248,7 +248,7 @@ fn a_counter_that_begins_again_has_a_new_start() {
 #[test]
 fn counters_of_the_process_keep_its_start() {
     let families = ["process_cpu_seconds_total", "canary_probes_total"].map(|name| {
-        let counter = Metric { counter: Some(Value { value: 3.0 }), ..Metric::default() };
+        let counter = Metric { counter: Value { value: 3.0 }.into(), ..Metric::default() };
         family(name, Kind::Counter, vec![counter])
     });
     let series = otlp::counters(&otlp().batches(&ROUND, std::iter::once(families.into())));

@@ -7,12 +7,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use canary_core::Target;
+use dns_lookup::LookupErrorKind;
 use tokio::sync::{Semaphore, oneshot, watch};
 
 /// Most concurrent look-ups that are younger than [`SLOW`]. Further ones wait. None of them
@@ -384,44 +385,30 @@ fn ask_system(host: &str) -> io::Result<oneshot::Receiver<LookupResult>> {
     Ok(answered)
 }
 
-/// Error texts of getaddrinfo for a name without an address (EAI_NONAME, EAI_NODATA), from glibc,
-/// musl, macOS and Windows. All other errors may be temporary.
-const NO_SUCH_NAME: [&str; 6] = [
-    "not known",
-    "No address associated",
-    "Name does not resolve",
-    "Name has no usable address",
-    "nodename nor servname",
-    "No such host",
-];
-
 fn ask(host: &str) -> LookupResult {
-    match (host, 0).to_socket_addrs() {
+    match dns_lookup::lookup_host(host) {
         Ok(addresses) => {
             // Some resolvers list an address once for each protocol.
             let mut seen = BTreeSet::new();
-            let addresses: Vec<_> = addresses
-                .map(|address| address.ip())
-                .filter(|ip| seen.insert(*ip))
-                .take(ADDRESSES_MAX)
-                .collect();
+            let addresses: Vec<_> =
+                addresses.filter(|ip| seen.insert(*ip)).take(ADDRESSES_MAX).collect();
             if addresses.is_empty() {
                 Err(LookupError::None(host.to_owned()))
             } else {
                 Ok(addresses.into())
             }
         }
-        Err(error) => Err(failed(host, &error.to_string())),
+        Err(error) => Err(failed(host, &error)),
     }
 }
 
-/// Converts the system's error text for a failed look-up.
-fn failed(host: &str, why: &str) -> LookupError {
+/// Tells a name without an address from all other errors, which may be temporary.
+fn failed(host: &str, error: &dns_lookup::LookupError) -> LookupError {
     let name = host.to_owned();
-    if NO_SUCH_NAME.iter().any(|words| why.contains(words)) {
+    if matches!(error.kind(), LookupErrorKind::NoName | LookupErrorKind::NoData) {
         return LookupError::None(name);
     }
-    let why = why.trim_start_matches("failed to lookup address information: ").to_owned();
+    let why = error.to_string().replace("failed to lookup address information: ", "");
     LookupError::Failed { name, why }
 }
 
@@ -480,19 +467,17 @@ mod tests {
     }
 
     #[test]
-    fn every_c_library_tells_a_name_that_is_gone_from_a_server_that_fails() {
-        for (words, is_gone) in [
-            ("Name or service not known", true),
-            ("No address associated with hostname", true),
-            ("Name does not resolve", true),
-            ("Name has no usable address", true),
-            ("nodename nor servname provided, or not known", true),
-            ("Temporary failure in name resolution", false),
-            ("Try again", false),
-            ("Non-recoverable error", false),
+    fn a_name_that_is_gone_is_told_from_a_server_that_fails() {
+        for (code, is_gone) in [
+            (libc::EAI_NONAME, true),
+            (libc::EAI_NODATA, true),
+            (libc::EAI_AGAIN, false),
+            (libc::EAI_FAIL, false),
+            (libc::EAI_SYSTEM, false),
         ] {
-            let error = failed("owl", &format!("failed to lookup address information: {words}"));
-            assert_eq!(matches!(error, LookupError::None(_)), is_gone, "{words}: {error}");
+            let error = failed("owl", &dns_lookup::LookupError::new(code));
+            assert_eq!(matches!(error, LookupError::None(_)), is_gone, "{code}: {error}");
+            assert!(!error.to_string().contains("failed to lookup"), "{error}");
         }
     }
 
