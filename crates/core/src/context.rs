@@ -15,6 +15,7 @@ pub(crate) mod log_throttle;
 pub(crate) mod member;
 pub(crate) mod members;
 pub(crate) mod output;
+pub(crate) mod per_member;
 pub(crate) mod probes_in_flight;
 pub(crate) mod request_budget;
 
@@ -38,7 +39,7 @@ use crate::context::request_budget::{Budget, Priority};
 use crate::detector::liveness::{Change, FailedAttempts, Liveness, Status};
 use crate::detector::local_health::LocalHealth;
 use crate::gossip::message::{Request, Response, Suspicion};
-use crate::limits::{DEAD_DIAL_INTERVAL, DEAD_DIAL_INTERVAL_OTHERS, LARGE_ROUND_PAUSE};
+use crate::limits::{DEAD_DIAL_INTERVAL, DEAD_DIAL_INTERVAL_OTHERS};
 use crate::measure::mtu::MtuDiscovery;
 use crate::membership::identity::{Instance, NodeName, Record, Target};
 use crate::row::{Row, Version};
@@ -101,7 +102,10 @@ pub(crate) enum Fact {
     SuspectedByPeers(Slot, Suspicion),
     /// A node admitted this bot, which `waited` for the answer. Its members are not known yet.
     Admitted { slot: Slot, waited: Duration },
-    /// The same source ports fail to reach a member every time while others work, or this has ended.
+    /// The list of missing nodes was not sent to this member after all.
+    MissingListWithheld(Slot),
+    /// The same source ports fail to reach a member every time while others work, or this has
+    /// ended.
     PortsChanged(Slot),
 }
 
@@ -126,8 +130,6 @@ pub(crate) struct Context {
     pub(crate) joins: Budget,
     /// Limits on how often this bot dials addresses that have not been proven.
     pub(crate) dial_limiter: DialLimiter,
-    /// After this time, every pair tries large packets once.
-    large_round: Time,
     /// All timers and deadlines.
     pub(crate) deadlines: Deadlines,
     /// Orders that the driver has not taken yet.
@@ -156,7 +158,6 @@ impl Context {
             budget: Budget::default(),
             joins: Budget::default(),
             dial_limiter: DialLimiter::new(now.time),
-            large_round: Time::ZERO,
             deadlines: Deadlines::default(),
             outbox: Outbox::default(),
             calls: Calls::default(),
@@ -235,12 +236,22 @@ impl Context {
         self.outbox.push(Output::Reply { to, response });
     }
 
-    /// Orders a probe. Returns `None` if the node is no longer a member.
+    /// Orders a probe outside the schedule. Returns `None` if the node is no longer a member.
     pub(crate) fn order_probe(&mut self, slot: Slot, purpose: Purpose) -> Option<ProbeId> {
+        let packets = MtuDiscovery::between(&self.members.get(slot)?.pair);
+        self.order_probe_with(slot, purpose, packets)
+    }
+
+    /// Orders a probe with packets of this size.
+    pub(crate) fn order_probe_with(
+        &mut self,
+        slot: Slot,
+        purpose: Purpose,
+        packets: Packets,
+    ) -> Option<ProbeId> {
         let member = self.members.get(slot)?;
         let peer = Arc::clone(&member.record);
         let verify_after = member.pair.verify_after(self.config.probe_timeout);
-        let packets = self.packets_of(slot, purpose)?;
         let id = ProbeId(self.outbox.number());
         self.probes.insert(id, Probing::new(slot, purpose, packets, self.now));
         if purpose == Purpose::Schedule {
@@ -248,30 +259,6 @@ impl Context {
         }
         self.outbox.push(Output::Probe { id, peer, packets });
         Some(id)
-    }
-
-    /// The packet size of a probe. `None` if the node is no longer a member.
-    fn packets_of(&mut self, slot: Slot, purpose: Purpose) -> Option<Packets> {
-        let (me, round) = (self.record().instance, self.large_round);
-        let member = self.members.get_mut(slot)?;
-        // Instances are random, so pairs do not try large packets in step.
-        let spread = me.0 ^ member.record.instance.0;
-        Some(match purpose {
-            Purpose::Schedule => member.large.next(&member.pair, spread, round, self.now.time),
-            Purpose::Largest => Packets::Largest,
-            Purpose::Verification(_)
-            | Purpose::Dial
-            | Purpose::IndirectProbe(_)
-            | Purpose::Evidence => MtuDiscovery::between(&member.pair),
-        })
-    }
-
-    /// Makes every pair try large packets at its next turn, because they are lost somewhere.
-    pub(crate) fn try_large_everywhere(&mut self) {
-        let round = &mut self.large_round;
-        if *round == Time::ZERO || self.now.time.since(*round) >= LARGE_ROUND_PAUSE {
-            *round = self.now.time;
-        }
     }
 }
 

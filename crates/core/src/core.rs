@@ -545,6 +545,8 @@ impl Core {
                 schedule.give_turn(slot, TurnReason::New, cx);
             }
             Fact::Restarted(slot) => {
+                membership.restarted(slot);
+                gossip.exchange_ended(slot);
                 detector.cancel(slot, cx);
                 gossip.rows.forget(slot);
                 gossip.spread_record(slot, cx);
@@ -611,6 +613,7 @@ impl Core {
                 gossip.send_exchange(slot, exchange, Leg::Inquiry, cx);
             }
             Fact::Admitted { slot, waited } => gossip.begin_first_exchange(slot, waited, cx),
+            Fact::MissingListWithheld(slot) => membership.missing_list_withheld(slot),
             Fact::PortsChanged(slot) => {
                 tracer.ports_changed(slot, ecmp.flows(slot), cx);
                 // If the survey of this pair has ended, another pair takes its place.

@@ -1,8 +1,8 @@
-//! Failure detection. When an attempt fails, this bot verifies at once whether the cause is the node,
-//! the path to it, or this bot itself.
+//! Failure detection. When an attempt fails, this bot verifies at once whether the cause is the
+//! node, the path to it, or this bot itself.
 //!
-//! [`Detector`] owns the running verifications. A verification ends with a suspicion, or without a verdict if there
-//! is newer evidence that the node is alive.
+//! [`Detector`] owns the running verifications. A verification ends with a suspicion, or without a
+//! verdict if there is newer evidence that the node is alive.
 
 pub mod liveness;
 pub(crate) mod local_health;
@@ -14,6 +14,7 @@ use crate::context::counters::Refusal;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::output::{Order, RequestId};
+use crate::context::per_member::PerMember;
 use crate::context::probes_in_flight::{Lane, Purpose};
 use crate::context::{CallPurpose, Context, Fact, PeerDeadline};
 use crate::detector::liveness::{Change, FailedAttempts, Liveness, Status};
@@ -31,10 +32,11 @@ use crate::util::token_bucket::Bucket;
 /// A verification of a member that failed to answer: this bot and a few peers probe it again.
 #[derive(Debug)]
 pub(crate) struct Verification {
-    /// Identifies this verification. Answers to an earlier verification of the same member are ignored.
+    /// Identifies this verification. Answers to an earlier verification of the same member are
+    /// ignored.
     number: Order,
-    /// The overdue probe or call that started this verification, while nothing else has failed. If it is
-    /// answered after all, the verification is dropped.
+    /// The overdue probe or call that started this verification, while nothing else has failed. If
+    /// it is answered after all, the verification is dropped.
     raised_by: Option<Order>,
     first_failure: Time,
     /// `first_failure` on the active clock, which stops while this bot's loop does not run.
@@ -52,10 +54,15 @@ pub(crate) struct Verification {
     confirmed: bool,
 }
 
-/// The open verifications, and the rate limit for heartbeat requests to nodes that other bots suspect.
+/// The open verifications, and the rate limit for heartbeat requests to nodes that other bots
+/// suspect.
 #[derive(Debug)]
 pub(crate) struct Detector {
     open: BTreeMap<Slot, Verification>,
+    /// When this bot last asked other members to probe each member.
+    verified_at: PerMember<Time>,
+    /// When this bot last reacted to a peer's suspicion of each member.
+    reacted_at: PerMember<Time>,
     inquiries: Bucket,
     /// Empty while peers suspect many nodes.
     suspects: Bucket,
@@ -65,6 +72,8 @@ impl Detector {
     pub(crate) fn new(now: Time) -> Self {
         Self {
             open: BTreeMap::new(),
+            verified_at: PerMember::default(),
+            reacted_at: PerMember::default(),
             inquiries: Bucket::new(INQUIRIES, now),
             suspects: Bucket::new(FEW_SUSPECTS, now),
         }
@@ -109,7 +118,7 @@ impl Detector {
         let present = cx.members.present();
         if !cx.load.keeps_up()
             && member.flaps(now.time)
-            && now.time.since(member.verified_at)
+            && now.time.since(self.verified_at.get(slot))
                 < (FLAP_PAUSE * present as u32).min(FLAP_PAUSE_MAX)
         {
             cx.refuse(Refusal::VerificationsFull);
@@ -117,14 +126,15 @@ impl Detector {
         }
         let full = self.open.len()
             >= (present / NODES_PER_VERIFICATION).clamp(VERIFICATIONS_MIN, VERIFICATIONS_MAX);
-        // Keep a place free for the second probe of every open verification, and two for this one. The
-        // probes of a verification that ended early hold their places until they time out.
+        // Keep room for the second probe of every open verification, and two for this one. The
+        // probes of a verification that ended early hold their room until they time out.
         if full || cx.probes.free(Lane::Verification) < self.open.len() + 2 {
             cx.refuse(Refusal::VerificationsFull);
             return;
         }
         let about = member.record.instance;
-        // If no node answers at all, a few verifications are enough to find out that peers do not either.
+        // If no node answers at all, a few verifications are enough to find out that peers do not
+        // either.
         let is_futile = self.open.len() >= VERIFICATIONS_MIN && cx.receives_nothing();
         let peers = if is_futile { Vec::new() } else { self.peers_to_ask(slot, cx) };
         let number = cx.outbox.number();
@@ -141,9 +151,7 @@ impl Detector {
             confirmed: false,
         };
         self.open.insert(slot, verification);
-        if let Some(member) = cx.members.get_mut(slot) {
-            member.verified_at = now.time;
-        }
+        *self.verified_at.get_mut(slot) = now.time;
         cx.order_probe(slot, Purpose::Verification(number));
         cx.deadlines.peers.set(PeerDeadline::Repeat(slot), now.active + REPEAT_DELAY);
         cx.deadlines
@@ -185,8 +193,8 @@ impl Detector {
         }
     }
 
-    /// Handles the result of an own probe for the verification with this number. `failure` is `None` if
-    /// the probe shows nothing about the member.
+    /// Handles the result of an own probe for the verification with this number. `failure` is
+    /// `None` if the probe shows nothing about the member.
     pub(crate) fn probed(
         &mut self,
         slot: Slot,
@@ -239,8 +247,8 @@ impl Detector {
         self.answered_enough(slot, cx);
     }
 
-    /// An overdue probe or call was answered. Drops the verification that it started, unless another
-    /// attempt has failed.
+    /// An overdue probe or call was answered. Drops the verification that it started, unless
+    /// another attempt has failed.
     pub(crate) fn overdue_answered(&mut self, slot: Slot, order: Order, cx: &mut Context) {
         if self.open.get(&slot).is_some_and(|verification| verification.raised_by == Some(order)) {
             self.cancel(slot, cx);
@@ -255,9 +263,9 @@ impl Detector {
         }
     }
 
-    /// Ends a verification in which no bot reached the member, and suspects the member. Newer evidence can
-    /// refute the suspicion until its deadline. The suspicion is shared unless our own network may
-    /// be at fault.
+    /// Ends a verification in which no bot reached the member, and suspects the member. Newer
+    /// evidence can refute the suspicion until its deadline. The suspicion is shared unless our own
+    /// network may be at fault.
     pub(crate) fn conclude(&mut self, slot: Slot, cx: &mut Context) {
         let now = cx.now;
         let Some(verification) = self.cancel(slot, cx) else {
@@ -334,7 +342,7 @@ impl Detector {
         match change {
             Change::Refuted if !pushed => {}
             Change::Refuted if beat_at > Some(attempts.first_failure) => {
-                refute(slot, suspicion, cx);
+                self.refute(slot, suspicion, cx);
             }
             Change::Refuted | Change::Suspected => self.inquire(slot, suspicion, cx),
             _ => {}
@@ -353,7 +361,7 @@ impl Detector {
                 && member.pair.failing_since().is_none()
         };
         if cx.members.get(slot).is_some_and(is_reached)
-            && is_first_reaction(slot, cx)
+            && self.is_first_reaction(slot, cx.now.time)
             && self.is_inquirer(cx)
             && self.inquiries.take(1.0, cx.now.time)
         {
@@ -361,9 +369,27 @@ impl Detector {
         }
     }
 
-    /// Whether this bot asks a suspected node this time. Usually about [`INQUIRERS`] random bots do.
-    /// If many nodes are suspected, the mesh may be cut, and only few bots may reach both sides. Then
-    /// every bot asks whose host is not overloaded.
+    /// Reports a suspicion that this bot can refute, if the suspicion could still lead to a death.
+    fn refute(&mut self, slot: Slot, suspicion: Suspicion, cx: &mut Context) {
+        if suspicion.age < DEATH_AFTER_SILENCE * 2 && self.is_first_reaction(slot, cx.now.time) {
+            cx.add(Fact::Refuted(slot));
+        }
+    }
+
+    /// Whether this bot may react to a suspicion of this member: once per [`INQUIRY_PAUSE`],
+    /// because peers may repeat the suspicion.
+    fn is_first_reaction(&mut self, slot: Slot, now: Time) -> bool {
+        let reacted_at = self.reacted_at.get_mut(slot);
+        let is_first = now.since(*reacted_at) > INQUIRY_PAUSE;
+        if is_first {
+            *reacted_at = now;
+        }
+        is_first
+    }
+
+    /// Whether this bot asks a suspected node this time. Usually about [`INQUIRERS`] random bots
+    /// do. If many nodes are suspected, the mesh may be cut, and only few bots may reach both
+    /// sides. Then every bot asks whose host is not overloaded.
     fn is_inquirer(&mut self, cx: &mut Context) -> bool {
         let present = cx.members.present_known();
         let may_be_cut = !self.suspects.take(1.0, cx.now.time) && cx.load.keeps_up();
@@ -379,25 +405,6 @@ impl Detector {
             cx.suspect(slot, FailedAttempts::shared(cx.now.time, false, cx.now));
         }
     }
-}
-
-/// Reports a suspicion that this bot can refute, if the suspicion could still lead to a death.
-fn refute(slot: Slot, suspicion: Suspicion, cx: &mut Context) {
-    if suspicion.age < DEATH_AFTER_SILENCE * 2 && is_first_reaction(slot, cx) {
-        cx.add(Fact::Refuted(slot));
-    }
-}
-
-/// Whether this bot may react to a suspicion of this member: once per [`INQUIRY_PAUSE`], because
-/// peers may repeat the suspicion.
-fn is_first_reaction(slot: Slot, cx: &mut Context) -> bool {
-    let now = cx.now.time;
-    let member = cx.members.get_mut(slot);
-    let Some(member) = member.filter(|member| now.since(member.inquired_at) > INQUIRY_PAUSE) else {
-        return false;
-    };
-    member.inquired_at = now;
-    true
 }
 
 /// Handles the deadline of a suspicion.

@@ -26,8 +26,9 @@ use crate::config::Config;
 use crate::context::counters::Refusal;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
+use crate::context::per_member::PerMember;
 use crate::context::request_budget::Priority;
-use crate::context::{CallPurpose, Context, Leg, PeerDeadline, SentExchange, Timer};
+use crate::context::{CallPurpose, Context, Fact, Leg, PeerDeadline, SentExchange, Timer};
 use crate::gossip::message::{Exchange, InstanceRange, Request};
 use crate::gossip::replication::Replication;
 use crate::limits::{
@@ -57,6 +58,10 @@ pub(crate) struct Gossip {
     neighbours: Neighbours,
     /// Peers that have not been contacted in this round, in random order.
     partners: VecDeque<Slot>,
+    /// Whether an exchange with each member is under way.
+    exchanging: PerMember<bool>,
+    /// The budget for answers to each member. `None` before its first request.
+    askers: PerMember<Option<Bucket>>,
     broadcasts: BTreeMap<Broadcast, Waiting>,
     /// How many regular exchanges of this interval may still follow the latest one at once.
     following: u64,
@@ -80,6 +85,8 @@ impl Gossip {
             own: Bucket::new(share(1.0 - ANSWERS_RATE_SHARE), now),
             neighbours: Neighbours::default(),
             partners: VecDeque::new(),
+            exchanging: PerMember::default(),
+            askers: PerMember::default(),
             broadcasts: BTreeMap::new(),
             following: 0,
             pushed_at: Time::ZERO,
@@ -133,8 +140,8 @@ impl Gossip {
     }
 
     /// Whether the next regular exchange should begin now, right after one was answered. This saves
-    /// a wake-up. In a small mesh, exchanges are spread over the interval, because they are the first
-    /// to notice a crash.
+    /// a wake-up. In a small mesh, exchanges are spread over the interval, because they are the
+    /// first to notice a crash.
     pub(crate) fn may_follow(&self, cx: &Context) -> bool {
         self.following > 0
             && cx.members.present_gossipers() >= EXCHANGES_TOGETHER_FROM
@@ -159,7 +166,9 @@ impl Gossip {
             }
             while let Some(slot) = self.partners.pop_front() {
                 let is_free = |member: &Member| {
-                    member.is_partner() && !member.exchanging && !member.is_spared(cx.now.time)
+                    member.is_partner()
+                        && !self.is_exchanging(slot)
+                        && !member.is_spared(cx.now.time)
                 };
                 if slot != ME && cx.members.get(slot).is_some_and(is_free) {
                     return Some(slot);
@@ -199,10 +208,10 @@ impl Gossip {
 
     /// Sends a digest to a member, unless an exchange with it is under way.
     pub(crate) fn begin_exchange(&mut self, slot: Slot, cx: &mut Context) {
-        let Some(member) = cx.members.get_mut(slot) else {
+        let Some(member) = cx.members.get(slot) else {
             return;
         };
-        if std::mem::replace(&mut member.exchanging, true) {
+        if std::mem::replace(self.exchanging.get_mut(slot), true) {
             return;
         }
         // An exchange with a node outside gossip is followed at once by one with a gossiping node.
@@ -219,6 +228,15 @@ impl Gossip {
             ..self.digest(advances, cx)
         };
         self.send_exchange(slot, exchange, Leg::Digest, cx);
+    }
+
+    pub(crate) fn is_exchanging(&self, slot: Slot) -> bool {
+        self.exchanging.get(slot)
+    }
+
+    /// Handles the end of an exchange with a member. A restart of the member ends it, too.
+    pub(crate) fn exchange_ended(&mut self, slot: Slot) {
+        self.exchanging.reset(slot);
     }
 
     /// Sends a gossip message to a member.
@@ -260,10 +278,8 @@ impl Gossip {
             }
         }
         self.rows.withdraw_rosters(&unsent.wants_rosters);
-        if !unsent.missing.is_empty()
-            && let Some(member) = cx.members.get_mut(slot)
-        {
-            member.sent_missing_at = Time::ZERO;
+        if !unsent.missing.is_empty() {
+            cx.add(Fact::MissingListWithheld(slot));
         }
     }
 
@@ -285,8 +301,8 @@ impl Gossip {
     }
 }
 
-/// Whether a round has all partners, and not only the neighbours. A node outside gossip gets the row
-/// of each bot from that bot itself.
+/// Whether a round has all partners, and not only the neighbours. A node outside gossip gets the
+/// row of each bot from that bot itself.
 fn visits_all(cx: &Context) -> bool {
     cx.members.present_gossipers() < cx.members.present_known()
 }

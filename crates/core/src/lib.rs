@@ -34,7 +34,7 @@
 //!   bot writes this row. Rows travel by push-pull gossip, as immutable [`Frame`]s (whole versions)
 //!   and [`Patch`]es (changes). A [`Roster`] defines the order of the cells, so a cell needs no
 //!   name and takes a few bytes.
-//! * **External checks.** Bots with the same check of a service outside the mesh, such as a name
+//! * **Service checks.** Bots with the same check of a service outside the mesh, such as a name
 //!   server, share the work ([`ServiceCheck`]).
 //! * **Views.** Readers get a [`Snapshot`]. It shares rows and pairs instead of copying them.
 //!

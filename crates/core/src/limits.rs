@@ -72,9 +72,9 @@ pub const SEEDS_MAX: usize = 4096;
 /// Joining nodes whose address is being proven at once: when a whole mesh starts together, all
 /// nodes join at a few seeds. Above this limit, the joining node is asked to try again later.
 pub const JOINS_PENDING_MAX: usize = 1024;
-/// Probes in flight for each purpose, such as the schedule, checks or dials of dead nodes. It is
-/// enough for three seconds of timeouts at the default probe budget. Above this limit, the schedule
-/// waits, a check is not started but counted, and a dial waits for its next turn.
+/// Probes in flight for each purpose, such as the schedule, verifications or dials of dead nodes.
+/// It is enough for three seconds of timeouts at the default probe budget. Above this limit, the
+/// schedule waits, a verification is not started but counted, and a dial waits for its next turn.
 pub const PROBES_IN_FLIGHT_MAX: usize = 256;
 /// Initial limit of scheduled probes in flight. While at least half of the limit is used, it grows
 /// with every probe that this host carries out in time, up to [`PROBES_IN_FLIGHT_MAX`]. It is
@@ -83,13 +83,13 @@ pub const PROBE_WINDOW_FIRST: f64 = 16.0;
 /// Requests to other nodes that may be under way: at the start, and at most. While answers are
 /// late, the number is halved again and again. Above it, joins and gossip wait.
 pub const REQUESTS_UNDER_WAY: (f64, f64) = (32.0, 64.0);
-/// Largest number of open checks. A check is a round of direct and indirect probes after an
-/// attempt to reach a node failed. If many attempts fail at once, this host is the likely cause,
-/// and other bots check the nodes as well.
+/// Largest number of open verifications. A verification is a round of direct and indirect probes
+/// after an attempt to reach a node failed. If many attempts fail at once, this host is the likely
+/// cause, and other bots verify the nodes as well.
 pub const VERIFICATIONS_MAX: usize = 64;
-/// Number of open checks that is allowed in every mesh, however small.
+/// Number of open verifications that is allowed in every mesh, however small.
 pub const VERIFICATIONS_MIN: usize = 4;
-/// Between these two limits, one check may be open for every this many present nodes.
+/// Between these two limits, one verification may be open for every this many present nodes.
 pub const NODES_PER_VERIFICATION: usize = 4;
 /// Probes in flight on behalf of other bots. Above this limit, the answer is "unknown".
 pub const INDIRECT_PROBES_IN_FLIGHT_MAX: usize = 64;
@@ -108,22 +108,22 @@ pub const PENDING_JOINS_MAX: usize = 64;
 pub const REFUSED_HOSTS_MAX: usize = 16;
 /// Alerts in one row that a receiver already has. There are at most this many open incidents.
 pub const SENT_ALERTS_MAX: usize = 64;
-/// External checks of one bot. Each takes about 40 bytes in the rows of the bots that measure it,
+/// Service checks of one bot. Each takes about 40 bytes in the rows of the bots that measure it,
 /// and 5 in all others.
 pub const SERVICE_CHECKS_MAX: usize = 32;
-/// Longest text of an external check in bytes: a URL with a path fits.
+/// Longest text of a service check in bytes: a URL with a path fits.
 pub const SERVICE_CHECK_BYTES_MAX: usize = 200;
-/// Different external checks of all bots that are shown. Each host may have checks of its own, such
+/// Different service checks of all bots that are shown. Each host may have checks of its own, such
 /// as those of its gateway.
 pub const SERVICE_CHECKS_LISTED_MAX: usize = 512;
 /// Rows and rosters in one exchange, in bytes. The rest of [`EXCHANGE_BYTES_MAX`] is for records,
 /// the digest and framing.
 pub const EXCHANGE_CONTENT_BYTES_MAX: usize = 320 * 1024;
-/// Rows in the answer of a bot that is behind with its input, in bytes. A small mesh has no more, and
-/// in a large one other members have the rest.
+/// Rows in the answer of a bot that is behind with its input, in bytes. A small mesh has no more,
+/// and in a large one other members have the rest.
 pub const BUSY_ROW_BYTES: usize = 4 * 1024;
-/// Records in such an answer. They are more than [`NEIGHBOURS_MAX`], so that a newcomer sees that the
-/// mesh is large.
+/// Records in such an answer. They are more than [`NEIGHBOURS_MAX`], so that a newcomer sees that
+/// the mesh is large.
 pub const BUSY_RECORDS: usize = 48;
 /// Records in one exchange, in bytes.
 pub const RECORD_BYTES_MAX: usize = 128 * 1024;
@@ -182,8 +182,8 @@ pub const EVENTS_MAX: usize = 256;
 /// the one that may be dialled soonest is dropped.
 pub const DIAL_HOLDS_MAX: usize = 4096;
 
-/// A probe or a call that is unanswered for this long makes the bot check the node, unless the pair
-/// usually takes longer.
+/// A probe or a call that is unanswered for this long makes the bot verify the node, unless the
+/// pair usually takes longer.
 pub const VERIFY_AFTER: Duration = Duration::from_secs(1);
 /// Time from the first failure until a node is considered dead, if any attempt got no answer.
 pub const DEATH_AFTER_SILENCE: Duration = Duration::from_secs(3);
@@ -194,9 +194,10 @@ pub const DEATH_AFTER_REFUSAL: Duration = Duration::from_millis(1500);
 /// the node itself, if our path to it works, and to receive newer evidence from bots that reached
 /// it.
 pub const LATE_SUSPICION_TIME: Duration = Duration::from_millis(500);
-/// Pause between the two repeated probes of a check.
+/// Pause between the two repeated probes of a verification.
 pub const REPEAT_DELAY: Duration = Duration::from_millis(200);
-/// A check ends after this time. If no bot has reached the node by then, the node is suspected.
+/// A verification ends after this time. If no bot has reached the node by then, the node is
+/// suspected.
 pub const VERIFICATION_TIME: Duration = Duration::from_millis(1300);
 /// While only our own attempts fail, a node is not suspected if other bots have evidence that is
 /// younger than this. Such evidence may take several hops, and a single node may be the only one
@@ -219,10 +220,10 @@ pub const CATCHING_UP: Duration = Duration::from_millis(100);
 
 /// A node flaps if it is suspected again within this time after it was found alive again.
 pub const FLAP_MEMORY: Duration = Duration::from_secs(60);
-/// Shortest pause between two checks of a flapping node on an overloaded host, for each node
-/// of the mesh. A check adds five probes to the load of the node. If all hosts lack CPU time,
-/// these probes keep the node from answering the next ones. In a small mesh the pause is short:
-/// there the probes are no load, and a node that really died is found soon.
+/// Shortest pause between two verifications of a flapping node on an overloaded host, for each node
+/// of the mesh. A verification adds five probes to the load of the node. If all hosts lack CPU
+/// time, these probes keep the node from answering the next ones. In a small mesh the pause is
+/// short: there the probes are no load, and a node that really died is found soon.
 pub const FLAP_PAUSE: Duration = Duration::from_millis(100);
 /// Upper limit of the whole pause.
 pub const FLAP_PAUSE_MAX: Duration = Duration::from_secs(10);
@@ -238,7 +239,8 @@ pub const OVERLOAD_STRETCH: Stretch =
     Stretch { up: 1.5, longest: 16.0, down: 0.95, down_fast: 0.75 };
 /// Seconds without overload after which the interval shrinks faster.
 pub const OVERLOAD_CALM: u32 = 5;
-/// For this long after this host discarded a probe, a late answer alone does not raise a check.
+/// For this long after this host discarded a probe, a late answer alone does not raise a
+/// verification.
 pub const STARVED_FOR: Duration = Duration::from_secs(1);
 
 /// A node that never answered and that no member reaches is forgotten after this long without
@@ -255,8 +257,8 @@ pub const JOINED_AFTER: Duration = Duration::from_secs(3);
 /// A bot with other members stops waiting for the list of expected nodes after this time. Members
 /// of the first release do not send the list, and by then their rows have been read.
 pub const SETTLED_AFTER: Duration = Duration::from_secs(15);
-/// A node from before the restart of this bot is missing if the bot has not found it this long after
-/// the start.
+/// A node from before the restart of this bot is missing if the bot has not found it this long
+/// after the start.
 pub const RETURN_WAIT: Duration = Duration::from_secs(10);
 /// The join targets may be down, too. After this time, the bot asks other nodes from before its
 /// restart to admit it.
@@ -349,11 +351,11 @@ pub const LEAVE_TIME: Duration = Duration::from_secs(1);
 /// half of the mesh leaves at once, one goodbye in four thousand is lost.
 pub const LEAVE_PEERS: usize = 12;
 
-/// Most partners with which a bot gossips at a time. At two exchanges a second it calls each of them
-/// every 20 s, so their connections stay open.
+/// Most partners with which a bot gossips at a time. At two exchanges a second it calls each of
+/// them every 20 s, so their connections stay open.
 pub const NEIGHBOURS_MAX: usize = 40;
-/// With at least this many partners, the regular exchanges of one interval follow each other at once.
-/// Each node then still gets several exchanges and probes a second, from different bots.
+/// With at least this many partners, the regular exchanges of one interval follow each other at
+/// once. Each node then still gets several exchanges and probes a second, from different bots.
 pub(crate) const EXCHANGES_TOGETHER_FROM: usize = 16;
 /// If the gossip interval is longer, its exchanges are always spread over it, and none is left out.
 /// Each of them carries a new heartbeat.
@@ -362,8 +364,8 @@ pub(crate) const GOSSIP_PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(crate) const CALM_AFTER: Duration = Duration::from_secs(10);
 /// The numbers of partners with which it does so. With more, digests are a small part of the cost.
 pub(crate) const CALM_PARTNERS: RangeInclusive<usize> = EXCHANGES_TOGETHER_FROM..=64;
-/// It does so only if each node gets this many probes a second. Otherwise digests are often the first
-/// to notice a crash.
+/// It does so only if each node gets this many probes a second. Otherwise digests are often the
+/// first to notice a crash.
 pub(crate) const CALM_PROBE_RATE_MIN: f64 = 10.0;
 /// And the publish interval must be this many gossip intervals long. A row needs nearly that many
 /// digests to reach all bots.
@@ -379,8 +381,8 @@ pub const PUSHES_PER_BROADCAST: u8 = 2;
 /// How often a bot pushes a changed row. It reaches 19 of 20 bots at once. The others get it with
 /// the regular exchange of digests, like everything in rows.
 pub const PUSHES_PER_ROW: u8 = 1;
-/// Rate of pushes that pass on rows of others. A single change is passed on at once. If changes never
-/// end, as after the restart of a switch, the regular exchanges carry them at a lower cost.
+/// Rate of pushes that pass on rows of others. A single change is passed on at once. If changes
+/// never end, as after the restart of a switch, the regular exchanges carry them at a lower cost.
 pub const ROW_PUSHES: Rate = Rate { per_second: 0.5, burst: 20.0 };
 /// A push counts once for this many rows.
 pub const ROWS_PER_PUSH: usize = 16;
@@ -391,18 +393,18 @@ pub const WANT_TIMEOUT: Duration = Duration::from_secs(2);
 pub const PATCH_INTERVAL: Duration = Duration::from_millis(200);
 /// State changes older than this many versions are not announced: every bot has a newer row.
 pub const CHANGE_STEPS_MAX: u64 = 64;
-/// Shortest pause between two patches that only report changed latencies, and the same for each node
-/// of the mesh. On a noisy host latencies jump all the time, and every bot receives these patches of
-/// all bots.
+/// Shortest pause between two patches that only report changed latencies, and the same for each
+/// node of the mesh. On a noisy host latencies jump all the time, and every bot receives these
+/// patches of all bots.
 pub const JUMP_INTERVAL: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(50));
-/// Rate of patches of a bot. A few changes are published at once. If many pairs change one after the
-/// other, as after the restart of a switch, each patch carries several of them.
+/// Rate of patches of a bot. A few changes are published at once. If many pairs change one after
+/// the other, as after the restart of a switch, each patch carries several of them.
 pub const PATCHES: Rate = Rate { per_second: 0.5, burst: 10.0 };
 /// For this long after its start, a bot is young: its row also lists nodes that have not answered
 /// yet. The time is longer than it takes to measure all nodes once.
 pub const YOUNG: Duration = Duration::from_secs(60);
-/// A bot that has not probed each node by the end of [`YOUNG`] stays young until it has, but at most
-/// this much longer.
+/// A bot that has not probed each node by the end of [`YOUNG`] stays young until it has, but at
+/// most this much longer.
 pub const YOUNG_EXTENSION_MAX: Duration = Duration::from_secs(240);
 /// A young bot lists nodes that have not answered yet, unless there are more than this. The limit
 /// is enough for 2,000 bots that start at once. With half of it, each of them had its own roster.
@@ -489,22 +491,22 @@ pub const ROUTE_RELAYS_MAX: usize = 8;
 /// Requests for routes that are passed on at once, so that a peer cannot make this bot call others
 /// without end.
 pub const ROUTES_PASSED_ON_MAX: usize = 8;
-/// How often a bot measures an external check.
+/// How often a bot measures a service check.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The same for a service of the host that never answered. It is probably not reachable by design.
 pub const CHECK_INTERVAL_UNSEEN: Duration = Duration::from_secs(60);
 /// Pause after a first failure. A second one confirms it.
 pub const CHECK_REPEAT: Duration = Duration::from_secs(1);
-/// Failures in a row after which an external check counts as failed. One may be a lost packet.
+/// Failures in a row after which a service check counts as failed. One may be a lost packet.
 pub const CHECK_FAILURES_MIN: u32 = 2;
-/// Bots of each zone that measure an external check while it works. If one of them dies, the others
+/// Bots of each zone that measure a service check while it works. If one of them dies, the others
 /// still detect a fault.
 pub const SERVICE_CHECKERS: usize = 3;
-/// If an external check fails for any bot, all bots measure it. Then the pause of each is at least
-/// this for each bot, so that a service gets 20 requests per second at most, or twice that after the
-/// first failures.
+/// If a service check fails for any bot, all bots measure it. Then the pause of each is at least
+/// this for each bot, so that a service gets 20 requests per second at most, or twice that after
+/// the first failures.
 pub const CHECK_PAUSE_PER_BOT: Duration = Duration::from_millis(50);
-/// After this time without a new result, an external check counts as not measured. It is three
+/// After this time without a new result, a service check counts as not measured. It is three
 /// pauses if that is more.
 pub const CHECK_RESULT_MAX: Duration = Duration::from_secs(35);
 /// Number of latest attempts over which the loss ratio is computed.
@@ -519,7 +521,7 @@ const _: () = {
     const fn before(a: Duration, b: Duration) -> bool {
         a.as_nanos() < b.as_nanos()
     }
-    // A check ends before the deadline of the node, whether attempts were refused or got no
+    // A verification ends before the deadline of the node, whether attempts were refused or got no
     // answer.
     assert!(
         before(REPEAT_DELAY, VERIFICATION_TIME) && before(VERIFICATION_TIME, DEATH_AFTER_REFUSAL)

@@ -28,7 +28,8 @@ use self::name_conflicts::Naming;
 use self::removal::Ends;
 use self::seeds::Seeds;
 use self::stored_members::Stored;
-use crate::context::members::ME;
+use crate::context::members::{ME, Slot};
+use crate::context::per_member::PerMember;
 use crate::context::{Context, Fact};
 use crate::membership::identity::{Incarnation, Instance, Record};
 use crate::row::section::removal::End;
@@ -45,6 +46,8 @@ pub use self::seeds::JoinFailure;
 pub(crate) struct Membership {
     /// The name of this bot, and other nodes that claim it.
     naming: Naming,
+    /// Whether this bot is asking the target of each member which node answers there.
+    identifying: PerMember<bool>,
     /// The targets at which this bot joins.
     seeds: Seeds,
     /// Missing nodes: they are dead, but the mesh still expects them to return.
@@ -61,6 +64,7 @@ impl Membership {
     pub(crate) fn new(now: Time) -> Self {
         Self {
             naming: Naming::new(now),
+            identifying: PerMember::default(),
             seeds: Seeds::new(now),
             expected: Expected::new(now),
             listings: Listings::default(),
@@ -107,6 +111,12 @@ impl Membership {
     /// Remembers that a node left, when the node itself is forgotten.
     pub(crate) fn remember_end(&mut self, instance: Instance, at: Time) {
         self.expected.remember_end(instance, at);
+    }
+
+    /// Drops what was only true of the former incarnation of a member.
+    pub(crate) fn restarted(&mut self, slot: Slot) {
+        self.identifying.reset(slot);
+        self.expected.restarted(slot);
     }
 
     /// Starts a new incarnation under the same name. Its number is larger than the own one and than

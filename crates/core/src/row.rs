@@ -159,7 +159,7 @@ impl Frame {
         Self { carried: self.carried.and(packed), ..self }
     }
 
-    /// Adds packed external checks, unless released bots would not accept another section.
+    /// Adds packed service checks, unless released bots would not accept another section.
     pub(crate) fn with_packed_checks(self, packed: Vec<u8>) -> Self {
         let is_sent = !packed.is_empty() && self.carried.has_room();
         let packed = is_sent.then(|| (kind::SERVICE_CHECKS, packed.into()));
@@ -178,8 +178,8 @@ impl Frame {
         Self { carried: self.carried.and(unresolved.map(pack)), ..self }
     }
 
-    /// Adds all pairs that may be slower than usual, in the order of their indices. `None` while the
-    /// source does not know the usual latencies.
+    /// Adds all pairs that may be slower than usual, in the order of their indices. `None` while
+    /// the source does not know the usual latencies.
     #[must_use]
     pub fn with_slower(self, slower: Option<&[Slower]>) -> Self {
         let packed = slower.map(|pairs| (kind::SLOWER, Slower::pack(pairs)));
@@ -199,8 +199,8 @@ impl Frame {
         Self { carried: self.carried.and(packed), ..self }
     }
 
-    /// Adds lost packets whose direction is known, in ascending order of the indices of their cells.
-    /// They are left out if released bots would not accept another section.
+    /// Adds lost packets whose direction is known, in ascending order of the indices of their
+    /// cells. They are left out if released bots would not accept another section.
     #[must_use]
     pub fn with_lost(self, lost: impl IntoIterator<Item = (u32, Lost)>) -> Self {
         let packed = loss_direction::pack(lost).map(|packed| (kind::LOST, packed));
@@ -518,7 +518,7 @@ impl Row {
         packed.map_or_else(Vec::new, |packed| RefusedHost::unpack(packed, self.framed_at))
     }
 
-    /// The packed external checks of its source, and when they were published.
+    /// The packed service checks of its source, and when they were published.
     pub(crate) fn packed_checks(&self) -> Option<(&[u8], Time)> {
         Some((self.frame.carried.get(kind::SERVICE_CHECKS)?, self.framed_at))
     }

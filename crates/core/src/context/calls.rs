@@ -171,8 +171,8 @@ pub(crate) enum IdentifyOutcome {
 }
 
 impl IdentifyOutcome {
-    /// Evaluates the answer to [`Request::Identify`](crate::gossip::message::Request::Identify) from the
-    /// target of `expected`.
+    /// Evaluates the answer to [`Request::Identify`](crate::gossip::message::Request::Identify)
+    /// from the target of `expected`.
     pub(crate) fn evaluate(expected: &Record, result: Result<Response, CallError>) -> Self {
         match result {
             Ok(Response::Identify(record)) if record.name != expected.name => {

@@ -12,6 +12,7 @@ use tracing::{debug, error, info, warn};
 use super::{Context, PartnerRows, ROWS_READ_MAX};
 use crate::context::log_throttle::LogThrottle;
 use crate::context::members::Slot;
+use crate::context::per_member::PerMember;
 use crate::membership::identity::{NodeName, Record, Target};
 use crate::row::cell::{Failure, State};
 use crate::row::section::failure_detail::FailureDetail;
@@ -74,6 +75,8 @@ pub(crate) struct Log {
     /// Since when all others have failed to reach this bot, and whether that was logged.
     unreached: Option<(Time, bool)>,
     clock_again: Time,
+    /// Since when probes to each member have been failing, once the log has a message about it.
+    failing_since: PerMember<Option<Time>>,
 }
 
 impl Log {
@@ -88,6 +91,7 @@ impl Log {
             looked_at: started,
             unreached: None,
             clock_again: started,
+            failing_since: PerMember::default(),
         }
     }
 
@@ -189,11 +193,11 @@ impl Context {
     /// Reports a node that others reach and this bot never did.
     pub(crate) fn report_vouched(&mut self, slot: Slot) {
         let now = self.now;
-        let Some(member) = self.members.get_mut(slot) else {
+        let Some(member) = self.members.get(slot) else {
             return;
         };
         let since = member.pair.failing_since().unwrap_or(now.time);
-        member.path_reported = Some(since);
+        *self.log.failing_since.get_mut(slot) = Some(since);
         let (kind, lasted) = (member.pair.main().latest_failure(), now.time.since(since));
         self.gather(slot, Topic::Unreached, kind, lasted);
     }
@@ -202,16 +206,16 @@ impl Context {
     /// success that ends the failures.
     pub(crate) fn report_path(&mut self, slot: Slot) {
         let now = self.now;
-        let Some(member) = self.members.get_mut(slot) else {
+        let Some(member) = self.members.get(slot) else {
             return;
         };
         let failed_again =
             member.pair.failed_again().then(|| member.pair.failing_since()).flatten();
-        match (member.path_reported, failed_again) {
+        match (self.log.failing_since.get(slot), failed_again) {
             (None, Some(since)) if member.is_present() => {
                 let (kind, lasted, known) =
                     (member.pair.main().latest_failure(), now.time.since(since), member.known);
-                member.path_reported = Some(since);
+                *self.log.failing_since.get_mut(slot) = Some(since);
                 if known {
                     self.gather(slot, Topic::Unreached, kind, lasted);
                 } else if let Some(left_out) = self.log.unknown_nodes.allows(now.time) {
@@ -221,7 +225,7 @@ impl Context {
                 }
             }
             (Some(since), None) if member.pair.failing_since().is_none() => {
-                member.path_reported = None;
+                *self.log.failing_since.get_mut(slot) = None;
                 let (lasted, there) = (now.time.since(since), member.is_present());
                 if there {
                     self.gather(slot, Topic::Reached, None, lasted);

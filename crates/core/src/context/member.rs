@@ -1,4 +1,4 @@
-//! The state that this bot keeps about one member.
+//! The shared state of one member.
 
 use std::sync::Arc;
 
@@ -6,36 +6,13 @@ use crate::detector::liveness::{Liveness, Status};
 use crate::gossip::digest::{Entry, Line, earliest_change};
 use crate::gossip::message::{Heard, Suspicion};
 use crate::limits::{BROKEN_PATH_EVIDENCE, FLAP_MEMORY, LEFT_LISTED, VERIFY_AFTER};
-use crate::measure::mtu::MtuDiscovery;
 use crate::measure::pair::Pair;
 use crate::membership::identity::{Instance, Record, Target};
 use crate::row::Version;
 use crate::util::time::{Moment, Time};
-use crate::util::token_bucket::Bucket;
 
-/// The members that report a node as missing. Reports of two members are enough to accept it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Reporters([Option<Instance>; 2]);
-
-impl Reporters {
-    pub(crate) fn add(&mut self, reporter: Instance) {
-        if !self.0.contains(&Some(reporter))
-            && let Some(stored) = self.0.iter_mut().find(|stored| stored.is_none())
-        {
-            *stored = Some(reporter);
-        }
-    }
-
-    pub(crate) fn count(self) -> usize {
-        self.0.into_iter().flatten().count()
-    }
-
-    pub(crate) fn has(self, reporter: Instance) -> bool {
-        self.0.contains(&Some(reporter))
-    }
-}
-
-/// The state that this bot keeps about one member, except the rows that the member published.
+/// What several machines need to know about one member. State that only one machine needs is
+/// private to that machine, in a [`PerMember`](super::per_member::PerMember).
 #[derive(Debug)]
 pub(crate) struct Member {
     pub(crate) record: Arc<Record>,
@@ -48,60 +25,26 @@ pub(crate) struct Member {
     pub(crate) known: bool,
     /// Whether it is known only because other members reach it.
     pub(crate) vouched: bool,
-    /// Members that report it as missing, while this bot does not know it.
-    pub(crate) missed_by: Reporters,
-    /// When one of them last did so.
-    pub(crate) missed_at: Time,
     /// When this bot first received its name. [`Time::ZERO`] if it knew the node before it was
     /// restarted.
     pub(crate) learned_at: Time,
-    /// When a DNS name last listed its address.
-    pub(crate) listed_at: Option<Time>,
-    /// Since when the DNS names that define the members of the mesh no longer list it. Set only for
-    /// a dead node.
-    pub(crate) unlisted_since: Option<Time>,
     /// Whether it was removed from the mesh while it was dead. It may still run behind a network
     /// partition.
     pub(crate) removed: bool,
     /// When it was removed, until that is recorded as an event.
     pub(crate) ended_at: Option<Time>,
     /// The member that reported it first, while it is not proven.
-    pub(crate) introducer: Option<Instance>,
+    pub(super) introducer: Option<Instance>,
     /// The measurements of it by this bot. They survive restarts of the node, so that counters only
     /// grow.
     pub(crate) pair: Arc<Pair>,
-    /// An exchange with it is under way.
-    pub(crate) exchanging: bool,
-    /// It was slow to admit this bot, because it is busy with other newcomers. Until this time, this
-    /// bot only asks it for its members, and sends it no probes.
+    /// It was slow to admit this bot, because it is busy with other newcomers. Until this time,
+    /// this bot only asks it for its members, and sends it no probes.
     pub(crate) spared_until: Time,
-    /// A scheduled probe of it is under way.
-    pub(crate) probing: bool,
-    /// When large packets to it are tried.
-    pub(crate) large: MtuDiscovery,
-    /// Its budget for answers to its requests; none before the first request.
-    pub(crate) asker: Option<Bucket>,
-    /// Whether it reports missing nodes. Bots of the first release do not.
-    pub(crate) reports_missing: bool,
-    /// When it was last sent the list of missing nodes.
-    pub(crate) sent_missing_at: Time,
-    /// How many scheduled probes of it in a row were discarded because this host was late.
-    pub(crate) discarded: u32,
-    /// Whether its last turn came early, because of an event that many bots saw at the same time.
-    /// Once it answers, its next turn is random. Otherwise these bots would probe it in step.
-    pub(crate) in_step: bool,
-    /// Whether this bot is asking its target which node answers there.
-    pub(crate) identifying: bool,
-    /// When this bot last asked it for its heartbeat, because another member suspected it.
-    pub(crate) inquired_at: Time,
-    /// When this bot last asked other members to probe it.
-    pub(crate) verified_at: Time,
     /// When it was last found alive after it was suspected or lost.
     pub(crate) revived_at: Option<Time>,
     /// When it died or left. `None` again once it is back.
     pub(crate) lost_at: Option<Time>,
-    /// Since when probes to it have been failing, once the log has a message about it.
-    pub(crate) path_reported: Option<Time>,
     /// When its entry last changed in a way that peers should learn soon.
     pub(crate) changed_at: Time,
     /// Whether it takes part in gossip. If not, two other members publish its row, and it is asked
@@ -124,30 +67,14 @@ impl Member {
             proven: introducer.is_none(),
             known: introducer.is_none(),
             vouched: false,
-            missed_by: Reporters::default(),
-            missed_at: Time::ZERO,
             learned_at: now,
-            listed_at: None,
-            unlisted_since: None,
             removed: false,
             ended_at: None,
             introducer,
             pair: Arc::default(),
-            exchanging: false,
             spared_until: Time::ZERO,
-            probing: false,
-            large: MtuDiscovery::default(),
-            asker: None,
-            reports_missing: false,
-            sent_missing_at: Time::ZERO,
-            discarded: 0,
-            in_step: false,
-            identifying: false,
-            inquired_at: Time::ZERO,
-            verified_at: Time::ZERO,
             revived_at: None,
             lost_at: None,
-            path_reported: None,
             changed_at: now,
             can_gossip,
         }

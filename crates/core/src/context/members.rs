@@ -224,11 +224,9 @@ impl Members {
         member.proven = introducer.is_none();
         member.known |= introducer.is_none();
         member.introducer = introducer;
-        (member.exchanging, member.spared_until) = (false, Time::ZERO);
-        member.identifying = false;
+        member.spared_until = Time::ZERO;
         member.lost_at = None;
         (member.removed, member.ended_at) = (false, None);
-        (member.reports_missing, member.sent_missing_at) = (false, Time::ZERO);
         member.changed_at = now;
         if let Some(introducer) = introducer {
             *self.introduced.entry(introducer).or_default() += 1;

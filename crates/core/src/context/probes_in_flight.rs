@@ -252,6 +252,11 @@ impl Probes {
         self.lanes[Lane::Schedule as usize].in_flight - self.overdue
     }
 
+    /// Whether a scheduled probe of this member is in flight.
+    pub(crate) fn is_scheduled(&self, slot: Slot) -> bool {
+        self.open.values().any(|open| open.slot == slot && open.purpose == Purpose::Schedule)
+    }
+
     pub(crate) fn insert(&mut self, id: ProbeId, probing: Probing) {
         if let Some(lane) = probing.purpose.lane() {
             self.lanes[lane as usize].in_flight += 1;

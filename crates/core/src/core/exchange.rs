@@ -55,13 +55,11 @@ impl Core {
         result: Result<Response, CallError>,
     ) {
         let SentExchange { instance, leg, range, sent_at } = sent;
-        let Self { cx, membership, detector, .. } = self;
+        let Self { cx, membership, detector, schedule, gossip, .. } = self;
         let Some(slot) = cx.members.of_instance(instance) else {
             return;
         };
-        if let Some(member) = cx.members.get_mut(slot) {
-            member.exchanging = false;
-        }
+        gossip.exchange_ended(slot);
         match result {
             Ok(Response::Exchange(mut answer)) => {
                 membership.prove(slot, cx);
@@ -117,10 +115,8 @@ impl Core {
             Err(error) => {
                 // This message may have filled whole packets, and perhaps only large packets are
                 // lost. The next probe tests that.
-                if error.failure == Failure::Timeout
-                    && let Some(member) = cx.members.get_mut(slot)
-                {
-                    member.large.hint();
+                if error.failure == Failure::Timeout {
+                    schedule.try_large(slot);
                 }
                 detector.attempt_failed(slot, error.failure.is_refusal(), cx);
             }
@@ -271,18 +267,15 @@ impl Core {
         }
         match self.gossip.rows.receive_row(news, &self.cx.members, now) {
             Ok(Received { push_since, tells_of_large_lost }) => {
-                // Only neighbours send digests, so the release of other members is read from their rows.
+                // Only neighbours send digests, so the release of other members is read from their
+                // rows.
                 let is_later =
                     news.frame.as_ref().is_some_and(|(frame, _)| frame.is_of_later_release());
-                let members = &mut self.cx.members;
-                if is_later
-                    && let Some(source) =
-                        members.of_instance(news.source).and_then(|slot| members.get_mut(slot))
-                {
-                    source.reports_missing |= source.can_gossip;
+                if is_later && let Some(source) = self.cx.members.of_instance(news.source) {
+                    self.membership.runs_later_release(source, &self.cx);
                 }
                 if tells_of_large_lost {
-                    self.cx.try_large_everywhere();
+                    self.schedule.try_large_everywhere(now);
                 }
                 if let Some(since) = push_since {
                     self.gossip.spread_row(news.source, since, &mut self.cx);

@@ -27,7 +27,7 @@ impl Core {
         membership.find_vouchers(&rows, cx);
         membership.learn_names_from_rows(&rows, cx);
         if cx.members.unproven() > 0 && !membership.yields() && gossip.may_begin(cx) {
-            for slot in membership.slow_nodes_to_call(cx) {
+            for slot in membership.slow_nodes_to_call(|slot| gossip.is_exchanging(slot), cx) {
                 gossip.begin_exchange(slot, cx);
             }
         }
@@ -69,7 +69,7 @@ impl Core {
         let lost_at = member.lost_at.unwrap_or_default();
         let changed_at = member.liveness.since().max(member.learned_at).max(lost_at);
         let changed_just_now = now.time.since(changed_at) <= grace;
-        let is_missed = now.time.since(member.missed_at) <= UNPROVEN_FORGET_AFTER;
+        let is_missed = membership.is_missed(slot, now.time);
         let is_only_a_name =
             !member.known && !is_missed && silence > UNPROVEN_FORGET_AFTER && !changed_just_now;
         let longest = match member.liveness.status() {

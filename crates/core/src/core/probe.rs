@@ -60,11 +60,6 @@ impl Core {
             return self.schedule.fire_ready(cx);
         };
         let under_way = cx.probes.under_way() + 1;
-        if let Some(member) = cx.members.get_mut(slot)
-            && probing.purpose == Purpose::Schedule
-        {
-            member.probing = false;
-        }
         if let ProbeOutcome::Reached(timing) | ProbeOutcome::OtherIncarnation(timing) = &outcome {
             // Use the time of the answer. The report may have waited for a second request that was
             // never answered.

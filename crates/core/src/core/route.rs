@@ -68,8 +68,8 @@ impl Core {
         }
     }
 
-    /// The nodes that can ask a member for this bot, because they reach it. None if this bot reaches
-    /// it itself.
+    /// The nodes that can ask a member for this bot, because they reach it. None if this bot
+    /// reaches it itself.
     fn relays_to(&self, slot: Slot) -> Vec<Slot> {
         let cx = &self.cx;
         let is_reached =

@@ -43,7 +43,8 @@ impl Snapshot {
             left.extend(checks.others.into_iter().map(|id| (id, record)));
             results.extend(checks.results.into_iter().map(|result| (record, result)));
         }
-        // Each node may have a gateway of its own. If the list is full, working gateways are left out.
+        // Each node may have a gateway of its own. If the list is full, working gateways are left
+        // out.
         results.sort_by_key(|(_, result)| {
             result.check.kind() == CheckKind::Gateway && !result.state.is_failed()
         });

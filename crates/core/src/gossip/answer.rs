@@ -25,7 +25,7 @@ impl Gossip {
     ) -> Exchange {
         let now = cx.now.time;
         let asker = asker_of(from, cx);
-        let credit = asker_credit(asker, cx);
+        let credit = self.asker_credit(asker, cx);
         // Without credit, the answer contains only our own heartbeat, which refutes a suspicion.
         let mut answer = Exchange::default();
         if credit > 0.0 {
@@ -55,10 +55,20 @@ impl Gossip {
         let bytes = answer.packed_len() as f64;
         self.rate.charge(bytes, now);
         self.answers.charge(bytes, now);
-        if let Some(asker) = cx.members.get_mut(asker).and_then(|member| member.asker.as_mut()) {
+        if let Some(asker) = self.askers.get_mut(asker) {
             asker.charge(bytes, now);
         }
         answer
+    }
+
+    /// How many bytes an answer to this peer may have, so that the requests of one peer cannot
+    /// delay the answers to others. Records have no other limit, because a new bot needs the
+    /// records of all members.
+    fn asker_credit(&mut self, asker: Slot, cx: &Context) -> f64 {
+        let now = cx.now.time;
+        let per_second = cx.config.gossip_rate_max as f64 * ASKER_RATE_SHARE;
+        let rate = Rate { per_second, burst: EXCHANGE_CONTENT_BYTES_MAX as f64 };
+        self.askers.get_mut(asker).get_or_insert_with(|| Bucket::new(rate, now)).level(now)
     }
 
     /// Fills an answer with what the peer is missing, as much as one message and the rate allow. A
@@ -105,17 +115,4 @@ impl Gossip {
 /// The member whose budget pays for an answer. Peers that never answered this bot share one budget.
 fn asker_of(from: Slot, cx: &Context) -> Slot {
     if cx.members.get(from).is_some_and(|member| member.proven) { from } else { ME }
-}
-
-/// How many bytes an answer to this peer may have, so that the requests of one peer cannot delay
-/// the answers to others. Records have no other limit, because a new bot needs the records of all
-/// members.
-fn asker_credit(asker: Slot, cx: &mut Context) -> f64 {
-    let now = cx.now.time;
-    let per_second = cx.config.gossip_rate_max as f64 * ASKER_RATE_SHARE;
-    let rate = Rate { per_second, burst: EXCHANGE_CONTENT_BYTES_MAX as f64 };
-    let Some(member) = cx.members.get_mut(asker) else {
-        return 0.0;
-    };
-    member.asker.get_or_insert_with(|| Bucket::new(rate, now)).level(now)
 }

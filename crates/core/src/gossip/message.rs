@@ -51,8 +51,8 @@ pub enum Response {
     Route(Result<Box<Route>, NoTrace>),
     /// To any request: the peer is alive, but has no time to handle it.
     Busy,
-    /// To [`Request::Exchange`]: the peer is alive, but its answer has a type of a later release. To
-    /// [`Request::Route`]: the peer is of a release that does not know this request.
+    /// To [`Request::Exchange`]: the peer is alive, but its answer has a type of a later release.
+    /// To [`Request::Route`]: the peer is of a release that does not know this request.
     Unknown,
 }
 

@@ -26,10 +26,10 @@ const FAST_MEDIAN: u16 = 8;
 const SLOW_TIMES: f64 = 1.5;
 /// Smaller differences are noise of the hosts.
 const SLOW_MIN: Duration = Duration::from_millis(5);
-/// How much a slow attempt raises, and a fast one lowers, the cumulative sum (CUSUM) of slowness, in
-/// tenths of a nat (the natural unit of information). On a slow pair nine of ten attempts are slow.
-/// On any other pair one of twenty is slow by chance. Successive attempts are correlated, so each
-/// counts half.
+/// How much a slow attempt raises, and a fast one lowers, the cumulative sum (CUSUM) of slowness,
+/// in tenths of a nat (the natural unit of information). On a slow pair nine of ten attempts are
+/// slow. On any other pair one of twenty is slow by chance. Successive attempts are correlated, so
+/// each counts half.
 const SLOW: u8 = 15;
 const FAST: u8 = 11;
 /// Upper limit of the sum. More would add no certainty, and would take longer to decay.
@@ -130,8 +130,8 @@ impl Usual {
         self.usual
     }
 
-    /// Continues with the usual latency from before a restart of this bot, unless a new one is known
-    /// already.
+    /// Continues with the usual latency from before a restart of this bot, unless a new one is
+    /// known already.
     pub(crate) fn resume(&mut self, usual: LatencyCode) {
         if self.usual.is_none() {
             *self =
@@ -140,8 +140,8 @@ impl Usual {
         }
     }
 
-    /// The cumulative sum and the usual latency to publish. `None` while there is no evidence that the
-    /// pair is slow.
+    /// The cumulative sum and the usual latency to publish. `None` while there is no evidence that
+    /// the pair is slow.
     pub(crate) fn slower(&self) -> Option<(u8, LatencyCode)> {
         self.usual.filter(|_| self.cusum > 0).map(|usual| (self.cusum, usual))
     }

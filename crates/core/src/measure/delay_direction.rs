@@ -28,8 +28,8 @@ const UNCHANGED_PARTS: i64 = 6;
 const LEVEL_PARTS: i64 = 8;
 /// After this many probes in a row on another level, the delay has changed. Fewer are outliers.
 const OFF_LEVEL_MAX: u8 = 4;
-/// After this many changes of its level, a delay must still be on the ways where it began. If a clock
-/// drifts too fast, each change moves a part of the delay to the wrong way.
+/// After this many changes of its level, a delay must still be on the ways where it began. If a
+/// clock drifts too fast, each change moves a part of the delay to the wrong way.
 const CHANGES_MAX: u8 = 3;
 /// One in this many parts of a delay may vary without a change of the path.
 const NOISE_PARTS: i64 = 16;

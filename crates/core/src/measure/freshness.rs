@@ -4,8 +4,8 @@
 //! A row is current while it arrives and no newer result is known to be missing
 //! ([`Snapshot::row_state`]). In a current row, a failure is valid until the source publishes a
 //! successful attempt. A success is valid if the source measured the pair in one of its latest
-//! turns before it published the row ([`Snapshot::success_valid_for`], [`unmeasured`]). So no reader needs a
-//! timer for each pair.
+//! turns before it published the row ([`Snapshot::success_valid_for`], [`unmeasured`]). So no
+//! reader needs a timer for each pair.
 
 use std::time::Duration;
 

@@ -7,7 +7,7 @@
 //! * A request that was lost arrives late. If it is on time and its answer is late, the answer was
 //!   lost.
 //!
-//! `delay.rs` finds the direction of a [`Delay`].
+//! `delay_direction.rs` finds the direction of a [`Delay`].
 
 use std::ops::AddAssign;
 use std::time::Duration;
@@ -108,8 +108,8 @@ impl UsualTransit {
     }
 }
 
-/// Packs the counts of pairs in ascending order of their indices. Each has the number of indices that
-/// are skipped before it, and both counts. `None` if there are none.
+/// Packs the counts of pairs in ascending order of their indices. Each has the number of indices
+/// that are skipped before it, and both counts. `None` if there are none.
 pub(crate) fn pack(lost: impl IntoIterator<Item = (u32, Lost)>) -> Option<Box<[u8]>> {
     let (mut packed, mut next) = (Vec::new(), 0);
     for (index, Lost { to_target, to_source }) in lost {

@@ -8,10 +8,12 @@ use crate::context::counters::{EventKind, Histogram, Refusal};
 use crate::context::member::Member;
 use crate::context::members::Slot;
 use crate::context::output::Packets;
+use crate::context::per_member::PerMember;
 use crate::context::probes_in_flight::{Full, Lane, ProbeOutcome, Probing, Purpose};
 use crate::context::{Context, SHORTEST_TURN, Timer};
 use crate::detector::liveness::Status;
-use crate::limits::{ARRIVAL_SPREAD_PER_NODE, DEAD_DIAL_INTERVAL_OTHERS};
+use crate::limits::{ARRIVAL_SPREAD_PER_NODE, DEAD_DIAL_INTERVAL_OTHERS, LARGE_ROUND_PAUSE};
+use crate::measure::mtu::MtuDiscovery;
 use crate::measure::pair::{Probe, Urgency};
 use crate::measure::series::Attempt;
 use crate::membership::identity::NodeName;
@@ -81,12 +83,25 @@ struct Batch {
     pairs: u32,
 }
 
-/// The pairs whose turn has come.
+/// The turns of one pair.
+#[derive(Debug, Default)]
+struct Turns {
+    /// When large packets are tried.
+    mtu: MtuDiscovery,
+    /// How many scheduled probes in a row were discarded because this host was late.
+    discarded: u32,
+    /// Whether the last turn came early, because of an event that many bots saw at the same time.
+    /// Once the node answers, the next turn is random. Otherwise these bots would probe it in step.
+    in_step: bool,
+}
+
+/// When each pair is measured.
 #[derive(Debug, Default)]
 pub(crate) struct Schedule {
-    /// Pairs that wait for a free place or for the budget. Those that were never measured come
+    /// Pairs that wait for capacity or for the budget. Those that were never measured come
     /// first, then those that have waited longest.
     ready: Queue<Slot, (Measured, Time)>,
+    turns: PerMember<Turns>,
     delay: Histogram,
     /// When the latest probe was ordered.
     fired_at: Time,
@@ -95,6 +110,8 @@ pub(crate) struct Schedule {
     batch: Batch,
     /// A search for the largest packet that reaches a node is running. There is one at a time.
     seeks_largest: bool,
+    /// After this time, every pair tries large packets once.
+    large_round: Time,
 }
 
 /// A recorded result, as it concerns other parts of the core.
@@ -123,11 +140,12 @@ impl Schedule {
         let Some(member) = cx.members.get_mut(slot) else {
             return;
         };
+        let turns = self.turns.get_mut(slot);
         match reason {
             // All bots learn of a new node at the same time. A node outside gossip has a limit of
             // probes per second, so its first probes are spread over a whole interval.
             TurnReason::New | TurnReason::AtOnce => {
-                member.in_step = can_gossip;
+                turns.in_step = can_gossip;
                 let all_probe = ARRIVAL_SPREAD_PER_NODE * cx.members.present_known() as u32;
                 let within = match reason {
                     _ if !can_gossip => interval,
@@ -167,7 +185,7 @@ impl Schedule {
             TurnReason::Discarded => {
                 let is_outdated = member.flaps(now.time)
                     && member.pair.has_failed()
-                    && member.discarded < DISCARDED_IN_A_ROW_MAX;
+                    && turns.discarded < DISCARDED_IN_A_ROW_MAX;
                 let is_unknown = member.pair.main().latest().is_none() || is_outdated;
                 if cx.deadlines.turns.at(slot).is_some() && is_unknown {
                     let turn = now.time
@@ -186,13 +204,13 @@ impl Schedule {
                 let share = SHORTEST_TURN + 2.0 * (1.0 - SHORTEST_TURN) * cx.rng.f64();
                 cx.deadlines.turns.set(slot, now.time + interval.mul_f64(share));
             }
-            // The next turn is at a random time of the interval. Otherwise the burst of probes after
-            // a start or an outage would return one interval later, and all bots would miss a fault
-            // that begins in between.
+            // The next turn is at a random time of the interval. Otherwise the burst of probes
+            // after a start or an outage would return one interval later, and all bots would miss a
+            // fault that begins in between.
             TurnReason::AnsweredInStep => {
                 let turn = now.time + interval.mul_f64(1.0 - SHORTEST_TURN + cx.rng.f64());
                 // If an earlier turn remains, the pair is still in step.
-                member.in_step = cx.deadlines.turns.at(slot).is_some_and(|at| at < turn);
+                turns.in_step = cx.deadlines.turns.at(slot).is_some_and(|at| at < turn);
                 cx.deadlines.turns.set_earlier(slot, turn);
             }
             // Add a random delay. A host that gets its CPU time in slices could otherwise be late
@@ -346,11 +364,10 @@ impl Schedule {
         if member.is_spared(cx.now.time) {
             return self.give_turn(slot, TurnReason::NotBefore(member.spared_until), cx);
         }
-        let (is_probing, proven, target) =
-            (member.probing, member.proven, member.record.target.clone());
+        let (proven, target) = (member.proven, member.record.target.clone());
         self.give_turn(slot, TurnReason::Regular, cx);
         self.join_batch(slot, due, cx);
-        if is_probing {
+        if cx.probes.is_scheduled(slot) {
             return;
         }
         if !proven && let Err(not_before) = cx.dial_limiter.admit(&target, cx.now.time) {
@@ -359,9 +376,23 @@ impl Schedule {
         }
         cx.probes.spend(Lane::Schedule, cx.now.time);
         self.fired_at = cx.now.time;
-        let ordered = cx.order_probe(slot, Purpose::Schedule).is_some();
-        if ordered && let Some(member) = cx.members.get_mut(slot) {
-            member.probing = true;
+        let Some(member) = cx.members.get(slot) else { return };
+        // Instances are random, so pairs do not try large packets in step.
+        let spread = cx.record().instance.0 ^ member.record.instance.0;
+        let mtu = &mut self.turns.get_mut(slot).mtu;
+        let packets = mtu.next(&member.pair, spread, self.large_round, cx.now.time);
+        cx.order_probe_with(slot, Purpose::Schedule, packets);
+    }
+
+    /// Makes a pair try large packets at its next turn, because a message to the node hung.
+    pub(crate) fn try_large(&mut self, slot: Slot) {
+        self.turns.get_mut(slot).mtu.hint();
+    }
+
+    /// Makes every pair try large packets at its next turn, because they are lost somewhere.
+    pub(crate) fn try_large_everywhere(&mut self, now: Time) {
+        if self.large_round == Time::ZERO || now.since(self.large_round) >= LARGE_ROUND_PAUSE {
+            self.large_round = now;
         }
     }
 
@@ -376,22 +407,23 @@ impl Schedule {
     ) -> Option<Recorded> {
         let (now, slot) = (cx.now, probing.slot);
         let member = cx.members.get_mut(slot)?;
+        let turns = self.turns.get_mut(slot);
         let attempt = match outcome {
             ProbeOutcome::Reached(timing) | ProbeOutcome::OtherIncarnation(timing) => {
                 Attempt::Ok(*timing)
             }
             ProbeOutcome::Failed(kind) => Attempt::Failed(*kind),
             ProbeOutcome::Discarded if probing.purpose == Purpose::Schedule => {
-                member.discarded += 1;
-                if member.discarded < DISCARDED_IN_A_ROW_MAX {
+                turns.discarded += 1;
+                if turns.discarded < DISCARDED_IN_A_ROW_MAX {
                     return None;
                 }
                 Attempt::Failed(Failure::Local)
             }
             ProbeOutcome::Discarded => return None,
         };
-        member.discarded =
-            if attempt == Attempt::Failed(Failure::Local) { member.discarded } else { 0 };
+        turns.discarded =
+            if attempt == Attempt::Failed(Failure::Local) { turns.discarded } else { 0 };
         let before = member.pair.latest().map(|(attempt, _)| attempt);
         let lost_before = member.pair.loses_large();
         let urgency = Arc::make_mut(&mut member.pair).record(
@@ -402,7 +434,7 @@ impl Schedule {
         );
         let after = member.pair.latest().map_or(attempt, |(attempt, _)| attempt);
         let (lost_after, detail) = (member.pair.loses_large(), member.pair.note());
-        let is_in_step = member.in_step && probing.purpose == Purpose::Schedule;
+        let is_in_step = turns.in_step && probing.purpose == Purpose::Schedule;
         let (name, proven, target) =
             (member.record.name.clone(), member.proven, member.record.target.clone());
         if is_in_step && matches!(attempt, Attempt::Ok(_)) {
@@ -412,13 +444,13 @@ impl Schedule {
         cx.report_path(slot);
         if lost_before != lost_after {
             cx.report_large(slot, lost_after);
-            cx.try_large_everywhere();
+            self.try_large_everywhere(now.time);
         }
         if let Some(detail) = detail.filter(|detail| detail.is_large_lost()) {
             self.seek_largest(slot, detail, cx);
         }
-        // The connection was accepted, but no answer came. The timeout is published now. Another probe
-        // finds out whether large packets are lost, before an incident names the cause.
+        // The connection was accepted, but no answer came. The timeout is published now. Another
+        // probe finds out whether large packets are lost, before an incident names the cause.
         if detail == Some(FailureDetail::Accepted)
             && probing.packets == Packets::Usual
             && cx.load.keeps_up()
@@ -453,7 +485,8 @@ impl Schedule {
             && !self.seeks_largest
             && cx.probes.admit(Lane::Largest, cx.now.time).is_ok();
         if may {
-            self.seeks_largest = cx.order_probe(slot, Purpose::Largest).is_some();
+            self.seeks_largest =
+                cx.order_probe_with(slot, Purpose::Largest, Packets::Largest).is_some();
         }
     }
 

@@ -46,7 +46,8 @@ pub struct Timing {
     pub request: Option<Duration>,
     /// The kernel's own statistics of the connection, where it offers them.
     pub kernel: Option<KernelTiming>,
-    /// Counters that show the direction of packet loss. `None` if the other node does not report its part.
+    /// Counters that show the direction of packet loss. `None` if the other node does not report
+    /// its part.
     pub both_ends: Option<BothEnds>,
 }
 

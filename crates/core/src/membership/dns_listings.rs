@@ -12,6 +12,7 @@ use super::Membership;
 use super::seeds::Seed;
 use crate::context::member::Member;
 use crate::context::members::Slot;
+use crate::context::per_member::PerMember;
 use crate::context::{Context, PartnerRows};
 use crate::detector::liveness::Status;
 use crate::membership::identity::{Instance, NodeName, Target};
@@ -52,11 +53,21 @@ pub struct SilentAddress {
     pub left: Option<NodeName>,
 }
 
+/// Whether the names list one member.
+#[derive(Clone, Copy, Debug, Default)]
+struct Listed {
+    /// When a name last listed its address.
+    at: Option<Time>,
+    /// Since when the names that decide no longer list it. Set only for a dead node.
+    dropped_since: Option<Time>,
+}
+
 /// The current lists of all names.
 #[derive(Debug, Default)]
 pub(crate) struct Listings {
     all: Arc<[Listing]>,
     answered_at: Time,
+    members: PerMember<Listed>,
 }
 
 impl Listings {
@@ -81,32 +92,32 @@ impl Membership {
         let listed: BTreeSet<Target> = addresses.cloned().collect();
         let deciding = listings.iter().filter(|listing| listing.decides);
         let ports: BTreeSet<u16> = deciding.map(|listing| listing.source.port()).collect();
-        let is_lacking = |member: &Member| {
+        let is_lacking = |(slot, member): (Slot, &Member)| {
             let was_listed = |at: Time| now.time.since(at) <= LISTED_LATELY;
             member.is_present()
-                && member.listed_at.is_some_and(was_listed)
+                && self.listings.members.get(slot).at.is_some_and(was_listed)
                 && !listed.contains(&member.record.target)
         };
-        let is_complete = !cx.members.others().any(|(_, member)| is_lacking(member));
+        let is_complete = !cx.members.others().any(is_lacking);
         let all_are_listed = cx
             .members
             .others()
             .all(|(_, member)| !member.is_present() || listed.contains(&member.record.target));
-        for slot in cx.members.other_slots() {
-            let Some(member) = cx.members.get_mut(slot) else { continue };
+        for (slot, member) in cx.members.others() {
+            let state = self.listings.members.get_mut(slot);
             if listed.contains(&member.record.target) {
-                (member.listed_at, member.unlisted_since) = (Some(now.time), None);
+                *state = Listed { at: Some(now.time), dropped_since: None };
                 continue;
             }
             // If a node died before this bot started, it is unknown whether the node was listed.
             // Assume that it was if all living nodes are.
-            let was_listed = member.listed_at.is_some()
+            let was_listed = state.at.is_some()
                 || all_are_listed && ports.contains(&member.record.target.port());
             let is_dropped = !ports.is_empty()
                 && is_complete
                 && was_listed
                 && member.liveness.status() == Status::Dead;
-            member.unlisted_since = is_dropped.then(|| member.unlisted_since.unwrap_or(now.time));
+            state.dropped_since = is_dropped.then(|| state.dropped_since.unwrap_or(now.time));
         }
         if *self.listings.all != *listings {
             self.listings.all = listings.into();
@@ -124,6 +135,11 @@ impl Membership {
         targets.chain(addresses).filter(|target| **target != me.target)
     }
 
+    /// Whether a member is dead, and the deciding names no longer list it.
+    pub(crate) fn is_unlisted(&self, slot: Slot) -> bool {
+        self.listings.members.get(slot).dropped_since.is_some()
+    }
+
     /// Dead nodes that the deciding names have not listed for a while. `None` if no name decides.
     pub(crate) fn unlisted(&self, cx: &Context) -> Option<Vec<Instance>> {
         let now = cx.now;
@@ -132,11 +148,15 @@ impl Membership {
             return None;
         }
         let is_recent = now.time.since(listings.answered_at) <= ANSWER_AGE_MAX;
-        let lasts = |member: &Member| {
+        let lasts = |slot: Slot| {
             is_recent
-                && member.unlisted_since.is_some_and(|since| now.time.since(since) >= UNLISTED_FOR)
+                && listings
+                    .members
+                    .get(slot)
+                    .dropped_since
+                    .is_some_and(|since| now.time.since(since) >= UNLISTED_FOR)
         };
-        let unlisted = cx.members.others().filter(|(_, member)| lasts(member));
+        let unlisted = cx.members.others().filter(|(slot, _)| lasts(*slot));
         Some(unlisted.map(|(_, member)| member.record.instance).collect())
     }
 

@@ -1,5 +1,6 @@
 //! Merges reports about members, and decides how far to trust each source. Also decides whether a
-//! restarted node replaces its former incarnation, or whether `names.rs` must ask it first.
+//! restarted node replaces its former incarnation, or whether `name_conflicts.rs` must ask it
+//! first.
 
 use std::sync::Arc;
 
@@ -150,10 +151,8 @@ impl Membership {
             }
             None => self.take_in(record, liveness, introducer, cx)?,
         };
-        if let Some(reporters) = reporters
-            && let Some(member) = cx.members.get_mut(slot)
-        {
-            member.missed_by = reporters;
+        if let Some(reporters) = reporters {
+            self.expected.set_reporters(slot, reporters);
             self.confirm_missing(slot, cx);
         }
         if first_hand {
@@ -246,11 +245,15 @@ impl Membership {
 
     /// New nodes outside gossip that this bot calls now, because their first probe may be some time
     /// away. Runs once a second.
-    pub(crate) fn slow_nodes_to_call(&self, cx: &mut Context) -> Vec<Slot> {
-        let is_new = |member: &Member| {
-            !member.proven && member.is_present() && !member.exchanging && !member.can_gossip
+    pub(crate) fn slow_nodes_to_call(
+        &self,
+        is_exchanging: impl Fn(Slot) -> bool,
+        cx: &mut Context,
+    ) -> Vec<Slot> {
+        let is_new = |(slot, member): &(Slot, &Member)| {
+            !member.proven && member.is_present() && !is_exchanging(*slot) && !member.can_gossip
         };
-        let new = cx.members.others().filter(|(_, member)| is_new(member));
+        let new = cx.members.others().filter(is_new);
         let new: Vec<_> = new.map(|(slot, member)| (slot, member.record.target.clone())).collect();
         let may_call =
             |(_, target): &(Slot, Target)| cx.dial_limiter.admit(target, cx.now.time).is_ok();

@@ -14,8 +14,9 @@ use tracing::info;
 
 use super::Membership;
 use crate::context::counters::{EventKind, Refusal};
-use crate::context::member::{Member, Reporters};
+use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
+use crate::context::per_member::PerMember;
 use crate::context::{Context, Fact, Timer};
 use crate::detector::liveness::{Liveness, Status};
 use crate::gossip::digest::{Entry, Line};
@@ -42,10 +43,51 @@ const LISTED_AFTER_END: Duration = Duration::from_secs(600);
 /// A missing node that others reported is dialled for the first time within this time.
 const FIRST_DIAL: Duration = Duration::from_secs(2);
 
+/// The members that report a node as missing. Reports of two members are enough to accept it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Reporters([Option<Instance>; 2]);
+
+impl Reporters {
+    pub(crate) fn add(&mut self, reporter: Instance) {
+        if !self.0.contains(&Some(reporter))
+            && let Some(stored) = self.0.iter_mut().find(|stored| stored.is_none())
+        {
+            *stored = Some(reporter);
+        }
+    }
+
+    pub(crate) fn count(self) -> usize {
+        self.0.into_iter().flatten().count()
+    }
+
+    pub(crate) fn has(self, reporter: Instance) -> bool {
+        self.0.contains(&Some(reporter))
+    }
+}
+
+/// The reports that a member is missing, while this bot does not know it.
+#[derive(Clone, Copy, Debug, Default)]
+struct Missed {
+    by: Reporters,
+    /// When the latest one arrived.
+    at: Time,
+}
+
+/// The exchange of lists of missing nodes with one peer.
+#[derive(Clone, Copy, Debug, Default)]
+struct Lists {
+    /// Whether the peer reports missing nodes. Bots of the first release do not.
+    are_reported: bool,
+    /// When this bot last sent it a list.
+    sent_at: Time,
+}
+
 /// Missing nodes that others reported, and nodes that are known to have ended.
 #[derive(Debug)]
 pub(crate) struct Expected {
     started: Time,
+    missed: PerMember<Missed>,
+    lists: PerMember<Lists>,
     /// The members that reported each missing node whose record has not arrived yet.
     reported: BTreeMap<Instance, Reporters>,
     /// When `reported` was last cleared.
@@ -66,6 +108,8 @@ impl Expected {
     pub(crate) fn new(now: Time) -> Self {
         Self {
             started: now,
+            missed: PerMember::default(),
+            lists: PerMember::default(),
             reported: BTreeMap::new(),
             reported_since: now,
             read: Reporters::default(),
@@ -111,6 +155,14 @@ impl Expected {
         self.reported.remove(&instance)
     }
 
+    pub(super) fn set_reporters(&mut self, slot: Slot, reporters: Reporters) {
+        self.missed.get_mut(slot).by = reporters;
+    }
+
+    pub(super) fn restarted(&mut self, slot: Slot) {
+        self.lists.reset(slot);
+    }
+
     /// Remembers that a node left, with the time of the latest evidence of it.
     pub(crate) fn remember_end(&mut self, instance: Instance, at: Time) {
         let ended = Arc::make_mut(&mut self.ended);
@@ -153,7 +205,7 @@ impl Membership {
         let Some(peer) = cx.members.get(from).filter(|peer| peer.proven && peer.can_gossip) else {
             return;
         };
-        let (reporter, sent_at) = (peer.record.instance, peer.sent_missing_at);
+        let (reporter, sent_at) = (peer.record.instance, self.expected.lists.get(from).sent_at);
         for instance in reported.iter().take(MISSING_MAX) {
             self.missing_reported(*instance, reporter, reaction, cx);
         }
@@ -166,9 +218,7 @@ impl Membership {
             self.stored.compared_with(reporter);
             return;
         }
-        if let Some(peer) = cx.members.get_mut(from) {
-            peer.reports_missing = true;
-        }
+        self.expected.lists.get_mut(from).are_reported = true;
         let missing = missing(cx);
         let differs = digest != digest_of(&missing);
         if !differs || !reported.is_empty() {
@@ -177,10 +227,30 @@ impl Membership {
         }
         if differs && !missing.is_empty() && now.time.since(sent_at) > LIST_PAUSE {
             reaction.answer.missing = missing;
-            if let Some(peer) = cx.members.get_mut(from) {
-                peer.sent_missing_at = now.time;
-            }
+            self.expected.lists.get_mut(from).sent_at = now.time;
         }
+    }
+
+    /// Lets the next answer to a peer have the list of missing nodes.
+    pub(crate) fn missing_list_withheld(&mut self, peer: Slot) {
+        self.expected.lists.get_mut(peer).sent_at = Time::ZERO;
+    }
+
+    /// Handles a row that shows that its source runs a later release than the first one.
+    pub(crate) fn runs_later_release(&mut self, source: Slot, cx: &Context) {
+        if cx.members.get(source).is_some_and(|member| member.can_gossip) {
+            self.expected.lists.get_mut(source).are_reported = true;
+        }
+    }
+
+    /// Whether a member reports missing nodes.
+    pub(crate) fn reports_missing(&self, slot: Slot) -> bool {
+        self.expected.lists.get(slot).are_reported
+    }
+
+    /// Whether another member reported this one as missing recently.
+    pub(crate) fn is_missed(&self, slot: Slot, now: Time) -> bool {
+        now.since(self.expected.missed.get(slot).at) <= UNPROVEN_FORGET_AFTER
     }
 
     /// Handles a report that a member expects this node and considers it dead.
@@ -195,12 +265,13 @@ impl Membership {
         match cx.members.of_instance(instance) {
             Some(ME) => {}
             Some(slot) => {
-                let Some(member) = cx.members.get_mut(slot) else { return };
+                let Some(member) = cx.members.get(slot) else { return };
                 if member.liveness.status() == Status::Left {
                     reaction.answer.entries.push(member.entry(0, now.time));
                 } else if !member.known {
-                    member.missed_by.add(reporter);
-                    member.missed_at = now.time;
+                    let missed = self.expected.missed.get_mut(slot);
+                    missed.by.add(reporter);
+                    missed.at = now.time;
                     self.confirm_missing(slot, cx);
                 }
             }
@@ -266,7 +337,7 @@ impl Membership {
             |member: &&Member| !member.known && member.liveness.status() == Status::Dead;
         let Some(member) = cx.members.get(slot).filter(is_missing) else { return };
         let fails_here = matches!(member.pair.latest(), Some((Attempt::Failed(_), _)));
-        let is_believed = match member.missed_by.count() {
+        let is_believed = match self.expected.missed.get(slot).by.count() {
             0 => false,
             1 => cx.members.present() < 2 || fails_here && self.believes_one(cx),
             _ => true,
@@ -351,8 +422,9 @@ impl Membership {
     /// How many nodes are reported as missing by a single member. The count has a limit, because a
     /// malicious member can invent nodes.
     pub(crate) fn unconfirmed(&self, cx: &Context) -> usize {
-        let unconfirmed =
-            cx.members.others().filter(|(_, member)| !member.known && member.missed_by.count() > 0);
+        let unconfirmed = cx.members.others().filter(|(slot, member)| {
+            !member.known && self.expected.missed.get(*slot).by.count() > 0
+        });
         unconfirmed.take(UNCONFIRMED_MAX).count()
     }
 

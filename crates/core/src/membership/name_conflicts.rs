@@ -123,10 +123,10 @@ impl Membership {
     /// Requests the record of the node at a member's target, because another incarnation answered
     /// there.
     pub(crate) fn identify(&mut self, slot: Slot, cx: &mut Context) {
-        let Some(member) = cx.members.get_mut(slot) else {
+        let Some(member) = cx.members.get(slot) else {
             return;
         };
-        if !std::mem::replace(&mut member.identifying, true) {
+        if !std::mem::replace(self.identifying.get_mut(slot), true) {
             let peer = Arc::clone(&member.record);
             cx.call(&peer, CallPurpose::Identify { slot }, Request::Identify, IDENTIFY_TIMEOUT);
         }
@@ -138,10 +138,10 @@ impl Membership {
         result: Result<Response, CallError>,
         cx: &mut Context,
     ) {
-        let Some(member) = cx.members.get_mut(slot) else {
+        let Some(member) = cx.members.get(slot) else {
             return;
         };
-        member.identifying = false;
+        *self.identifying.get_mut(slot) = false;
         let expected = Arc::clone(&member.record);
         if let Some(record) = IdentifyOutcome::evaluate(&expected, result).with_expected_name() {
             let source = if record.target == expected.target {
@@ -164,20 +164,18 @@ impl Membership {
         cx: &mut Context,
     ) {
         let now = cx.now;
-        let Some(member) = cx.members.get_mut(slot) else {
+        let Some(member) = cx.members.get(slot) else {
             return;
         };
         let incumbent = Arc::clone(&member.record);
-        let same_place = incumbent.target == successor.target;
-        if member.identifying
-            || (!same_place && cx.dial_limiter.admit(&successor.target, now.time).is_err())
+        let same_target = incumbent.target == successor.target;
+        if self.identifying.get(slot)
+            || (!same_target && cx.dial_limiter.admit(&successor.target, now.time).is_err())
         {
             return;
         }
-        if let Some(member) = cx.members.get_mut(slot) {
-            member.identifying = true;
-        }
-        let (peer, asked) = if same_place {
+        *self.identifying.get_mut(slot) = true;
+        let (peer, asked) = if same_target {
             (Arc::clone(&successor), Succession::Successor)
         } else {
             (incumbent, Succession::Incumbent)
@@ -200,11 +198,11 @@ impl Membership {
     ) {
         let now = cx.now;
         let Some(member) =
-            cx.members.get_mut(slot).filter(|member| member.record.name == successor.name)
+            cx.members.get(slot).filter(|member| member.record.name == successor.name)
         else {
             return;
         };
-        member.identifying = false;
+        *self.identifying.get_mut(slot) = false;
         let found = IdentifyOutcome::evaluate(&successor, result);
         if found == IdentifyOutcome::Busy && asked == Succession::Incumbent {
             return;
@@ -223,7 +221,7 @@ impl Membership {
                 self.learn(Heard::answered(record), Source::Answered, cx);
             }
             (Succession::Incumbent, _) => {
-                member.identifying = true;
+                *self.identifying.get_mut(slot) = true;
                 let peer = Arc::clone(&successor);
                 let purpose =
                     CallPurpose::Succession { slot, successor, asked: Succession::Successor };

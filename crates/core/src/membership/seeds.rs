@@ -30,8 +30,8 @@ const JOINS_OUT_MAX: usize = 32;
 /// How soon a target is tried again if too many requests were in flight.
 const JOIN_TURN: Duration = Duration::from_millis(250);
 
-/// For this long after a target stopped working, the bots of a large mesh ask it four times as often.
-/// A single failure must not last long enough to become an incident.
+/// For this long after a target stopped working, the bots of a large mesh ask it four times as
+/// often. A single failure must not last long enough to become an incident.
 const NEW_PROBLEM: Duration = Duration::from_secs(20);
 
 /// How long this bot may know no other node, and how long a target may fail, before that is logged.
@@ -140,7 +140,8 @@ impl Seeds {
     }
 
     /// Listed targets that do not admit this bot and that may be wrong. Nodes that cannot admit
-    /// this bot for now are left out: [`PendingJoin`](crate::row::section::pending_joins::PendingJoin) reports those.
+    /// this bot for now are left out:
+    /// [`PendingJoin`](crate::row::section::pending_joins::PendingJoin) reports those.
     pub(crate) fn wrong(&mut self) -> impl Iterator<Item = &mut Seed> {
         let is_wrong = |seed: &Seed| seed.problem.is_some() && !seed.is_deferred;
         self.all.iter_mut().filter(move |seed| seed.listed && !seed.watched && is_wrong(seed))

@@ -7,7 +7,8 @@
 //! the meantime. So the stored list counts only if no such member reports its own one.
 //!
 //! The bot may have moved to another mesh, and both may have no name. So the list counts only if a
-//! member or a join target is one of the stored nodes. Otherwise this bot would join the two meshes.
+//! member or a join target is one of the stored nodes. Otherwise this bot would join the two
+//! meshes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -84,8 +85,8 @@ impl Membership {
         self.expect_stored(cx);
     }
 
-    /// Continues with the usual latencies of nodes that have returned to the same address. So a path
-    /// that is slow now does not pass for a usual one. Runs once a second.
+    /// Continues with the usual latencies of nodes that have returned to the same address. So a
+    /// path that is slow now does not pass for a usual one. Runs once a second.
     pub(crate) fn resume_usual(&mut self, cx: &mut Context) {
         // By then this bot has measured them itself.
         if cx.now.time.since(self.expected.started()) > YOUNG {

@@ -1,10 +1,10 @@
 //! Finds out whether one of several parallel links to a node is broken.
 //!
-//! If a probe of a living node fails, its packets may have been lost by chance, the whole way may be
-//! down, or the probe took one of several parallel links that is broken. Only in the last case do
-//! the same source ports fail every time while others work. So this bot tries the port that failed
-//! once more. If it still fails, a burst of other ports follows. Those that fail are tried again,
-//! each time together with a port that works.
+//! If a probe of a living node fails, its packets may have been lost by chance, the whole way may
+//! be down, or the probe took one of several parallel links that is broken. Only in the last case
+//! do the same source ports fail every time while others work. So this bot tries the port that
+//! failed once more. If it still fails, a burst of other ports follows. Those that fail are tried
+//! again, each time together with a port that works.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,8 +32,8 @@ const PATIENCE_MIN: Duration = Duration::from_millis(300);
 const RECOVERED_MAX: u8 = 1;
 /// Failing ports are forgotten if this many confirmations in a row had no result.
 const UNCONFIRMED_MAX: u32 = 3;
-/// A suspect is forgotten if none of its ports was tried for this long. This is also the pause after
-/// a burst without a result, so that a pair that fails often causes few of them.
+/// A suspect is forgotten if none of its ports was tried for this long. This is also the pause
+/// after a burst without a result, so that a pair that fails often causes few of them.
 const KEPT: Duration = Duration::from_secs(20);
 /// A source port that the kernel chooses. Firewalls may allow only the ports of its range.
 const ANY_PORT: u16 = 0;

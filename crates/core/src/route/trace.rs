@@ -74,9 +74,9 @@ pub struct DatedTrace {
 pub struct Route {
     /// The latest trace.
     pub now: DatedTrace,
-    /// An earlier trace for comparison. If the latest one did not reach the target, it is the latest
-    /// one that did, or that reached another node in its zone. Otherwise it is the latest one that
-    /// did not, if there is one.
+    /// An earlier trace for comparison. If the latest one did not reach the target, it is the
+    /// latest one that did, or that reached another node in its zone. Otherwise it is the latest
+    /// one that did not, if there is one.
     pub before: Option<DatedTrace>,
 }
 

@@ -1,8 +1,8 @@
 //! Decides which routes this bot traces, and keeps the traces.
 //!
 //! A pair that fails is traced with the ports of the probe that failed, because routers choose one
-//! of several parallel links by them. While all is well, one node in each zone is traced every hour.
-//! Without this comparison, a router that never answers looks like the place of a fault.
+//! of several parallel links by them. While all is well, one node in each zone is traced every
+//! hour. Without this comparison, a router that never answers looks like the place of a fault.
 
 mod survey;
 
@@ -141,7 +141,8 @@ impl Tracer {
             failure,
             Failure::Timeout | Failure::Unreachable | Failure::Refused | Failure::Reset
         );
-        // A router may have reported this failure. Routers limit their reports, so a trace may have got none.
+        // A router may have reported this failure. Routers limit their reports, so a trace may have
+        // got none.
         let has_missed_report = |tried: Tried| {
             matches!(failure, Failure::Unreachable | Failure::Refused)
                 && tried.attempts < TRACE_ATTEMPTS_MAX

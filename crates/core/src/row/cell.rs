@@ -66,8 +66,8 @@ impl Failure {
         matches!(self, Self::Refused | Self::Unreachable | Self::Timeout | Self::Reset)
     }
 
-    /// The code on the wire. This enum gets no new variants: add a [`FailureDetail`](crate::Note), as
-    /// CONTRIBUTING.md describes.
+    /// The code on the wire. This enum gets no new variants: add a [`FailureDetail`](crate::Note),
+    /// as CONTRIBUTING.md describes.
     pub const fn code(self) -> u8 {
         match self {
             Self::Dns => 0,

@@ -291,7 +291,7 @@ impl Publisher {
         }
     }
 
-    /// Replaces the results of external checks. Other bots receive them with the next frame, which
+    /// Replaces the results of service checks. Other bots receive them with the next frame, which
     /// comes soon if they are urgent.
     pub(crate) fn publish_checks(&mut self, checks: HostChecks, is_urgent: bool, cx: &mut Context) {
         // Only a peer causes the first row. A bot that has none shows its results all the same.
@@ -336,9 +336,12 @@ impl Publisher {
     /// all names long before they have measured all pairs. Until then each bot would have a
     /// different roster, and these rosters would take more bytes than the rows.
     pub(crate) fn lists_all(&self, cx: &Context) -> bool {
-        let is_untried = |(_, member): (Slot, &Member)| {
-            let is_tried = member.known || member.probing || member.pair.main().latest().is_some();
-            !is_tried && member.is_present() && member.learned_at < self.young_until
+        let is_untried = |(slot, member): (Slot, &Member)| {
+            !member.known
+                && member.pair.main().latest().is_none()
+                && member.is_present()
+                && member.learned_at < self.young_until
+                && !cx.probes.is_scheduled(slot)
         };
         let late = cx.now.time.since(self.young_until);
         let is_young = cx.now.time < self.young_until

@@ -16,9 +16,9 @@ const TRACE: u8 = 1;
 const PORTS: u8 = 2;
 
 impl Frame {
-    /// Adds traces of routes, and pairs in which the same source ports fail every time. Each has the
-    /// index of its cell and its age. They are left out if released bots would not accept another
-    /// section.
+    /// Adds traces of routes, and pairs in which the same source ports fail every time. Each has
+    /// the index of its cell and its age. They are left out if released bots would not accept
+    /// another section.
     #[must_use]
     pub fn with_routes(
         self,

@@ -14,7 +14,7 @@ use crate::row::{Frame, Row};
 use crate::util::hash::stable_hash;
 use crate::util::time::{Time, Wall};
 
-/// The kind of an external check.
+/// The kind of a service check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum CheckKind {
@@ -195,8 +195,8 @@ pub struct CheckResult {
     pub status: Option<u16>,
     /// When the certificate of the service expires, if it has one.
     pub expires: Option<Wall>,
-    /// Whether the service works again after it failed on this host. Then `since` is the end of that
-    /// fault. Otherwise it may have worked for longer.
+    /// Whether the service works again after it failed on this host. Then `since` is the end of
+    /// that fault. Otherwise it may have worked for longer.
     pub has_recovered: bool,
 }
 
@@ -210,7 +210,7 @@ pub struct HostChecks {
 }
 
 impl Frame {
-    /// Adds the results of external checks. The frame is published at `now`. They are left out if
+    /// Adds the results of service checks. The frame is published at `now`. They are left out if
     /// released bots would not accept another section.
     #[must_use]
     pub fn with_checks(self, checks: &HostChecks, now: Time) -> Self {
@@ -219,7 +219,7 @@ impl Frame {
 }
 
 impl Row {
-    /// The external checks of its source, with their results at the time of the frame. `None` if the
+    /// The service checks of its source, with their results at the time of the frame. `None` if the
     /// source has none.
     pub fn checks(&self) -> Option<HostChecks> {
         let (packed, published) = self.packed_checks()?;

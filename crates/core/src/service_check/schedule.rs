@@ -1,8 +1,8 @@
 //! Decides when this bot measures services outside the mesh, and when it leaves them to others.
 //!
-//! Three bots of each zone measure each check that they have in common. If the service fails for any
-//! bot, all bots measure it. Then the results show where the fault is. Each bot itself measures the
-//! gateway and the name servers of its host.
+//! Three bots of each zone measure each check that they have in common. If the service fails for
+//! any bot, all bots measure it. Then the results show where the fault is. Each bot itself measures
+//! the gateway and the name servers of its host.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -119,8 +119,8 @@ impl ServiceChecks {
         }
     }
 
-    /// Orders the measurements that are due. Returns the state to publish, or `None` if this bot has
-    /// no checks and its row has none.
+    /// Orders the measurements that are due. Returns the state to publish, or `None` if this bot
+    /// has no checks and its row has none.
     pub(crate) fn look(&mut self, rows: &PartnerRows, cx: &mut Context) -> Option<ChecksToPublish> {
         // After the last check was removed, the row is published once without any.
         let was_listed = std::mem::replace(&mut self.is_listed, !self.checks.is_empty());

@@ -74,8 +74,8 @@ impl FailureDetail {
     }
 }
 
-/// Packs notes in ascending order of the indices of their cells. Each has the number of indices that
-/// are skipped before it, and a code. `None` if there are no notes.
+/// Packs notes in ascending order of the indices of their cells. Each has the number of indices
+/// that are skipped before it, and a code. `None` if there are no notes.
 pub(crate) fn pack(details: impl IntoIterator<Item = (u32, FailureDetail)>) -> Option<Box<[u8]>> {
     let (mut packed, mut next) = (Vec::new(), 0);
     for (index, detail) in details {
