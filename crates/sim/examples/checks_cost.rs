@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use canary_core::{Config, Failure, Labels};
 use canary_insight::Insight;
-use canary_sim::judge::ten_checks;
-use canary_sim::{HostId, Link, World, check};
+use canary_sim::score::ten_checks;
+use canary_sim::{HostId, Link, World, invariant};
 
 const ZONES: usize = 4;
 /// Simulated seconds before each measurement, and of each measurement.
@@ -37,7 +37,7 @@ impl Mesh {
             let labels = Labels::new([zone]).expect("the label is valid");
             world.add_labelled(&format!("bot-{index:03}"), labels, &seeds);
         }
-        world.run_until(Duration::from_secs(120), check::all_know_all);
+        world.run_until(Duration::from_secs(120), invariant::all_know_all);
         Self { world, insight: Insight::new() }
     }
 

@@ -1,5 +1,6 @@
 //! Delays or loses packets in one direction, and checks the direction that incidents name. Every
-//! host has a clock with its own origin and drift.
+//! host has a clock with its own origin and drift. Only the direction counts here: whether the
+//! culprit is exact is the subject of [`score`](crate::score).
 
 use std::time::Duration;
 

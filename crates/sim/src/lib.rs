@@ -7,19 +7,19 @@
 //! [`World::fingerprint`] proves it.
 //!
 //! A [`scenario`] changes a mesh on a [`stage`], which records the faults and the findings. The
-//! checks in [`check`] read only snapshots and this record, never the inner state of a core. The
-//! program `canary-sim` runs scenarios and prints their findings. [`hunt`] draws random scenarios,
-//! and [`fingerprint`] compares two builds.
+//! checks in [`invariant`] read only snapshots and this record, never the inner state of a core.
+//! The program `canary-sim` runs scenarios and prints their findings. [`hunt`] draws random
+//! scenarios, and [`fingerprint`] compares two builds.
 
 mod setup;
 mod world;
 
-pub mod check;
 pub mod direction;
 pub mod fingerprint;
 pub mod hunt;
-pub mod judge;
+pub mod invariant;
 pub mod scenario;
+pub mod score;
 pub mod stage;
 pub mod table;
 

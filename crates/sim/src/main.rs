@@ -8,7 +8,7 @@ use canary_sim::hunt::hunt;
 use canary_sim::scenario::{ALL, Scenario};
 use canary_sim::stage::{Observers, Setup, Stage};
 use canary_sim::table::{self, LOSSES, detector};
-use canary_sim::{fingerprint, judge};
+use canary_sim::{fingerprint, score};
 use clap::Parser;
 
 /// Runs scenarios on simulated meshes of the real cores, and exits with 1 when a promise is
@@ -124,9 +124,9 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         return Ok(detector(setup, &losses, &kinds, seeds, &mut out)?);
     }
     if args.insight {
-        let unknown = |name: &&String| judge::all().all(|fault| fault.name != **name);
+        let unknown = |name: &&String| score::all().all(|fault| fault.name != **name);
         if let Some(name) = args.scenario.iter().find(unknown) {
-            let known: Vec<_> = judge::all().map(|fault| fault.name).collect();
+            let known: Vec<_> = score::all().map(|fault| fault.name).collect();
             return Err(format!("there is no fault {name}; there are: {}", known.join(", ")).into());
         }
         return Ok(table::insight(

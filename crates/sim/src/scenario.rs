@@ -12,7 +12,7 @@ use canary_core::{Config, Target};
 
 use self::chaos::{chaos, peace};
 use self::detection::{detect, detected_bound};
-use crate::check;
+use crate::invariant;
 use crate::stage::{Setup, Stage};
 use crate::world::{HostId, Link, Release, Starvation, World};
 
@@ -218,7 +218,7 @@ fn rest(stage: &mut Stage) {
     }
     let limit = Config::default().gossip_rate_max as f64 / 1000.0;
     stage.found_number("gossip of the busiest bot against the rate limit", highest, limit, "kB/s");
-    let oldest = check::oldest_row(&stage.world);
+    let oldest = invariant::oldest_row(&stage.world);
     stage.found("age of the oldest row anywhere", oldest, publish * 2 + Duration::from_secs(5));
 }
 
@@ -234,7 +234,7 @@ fn whole_again_while(stage: &mut Stage, look: impl FnMut(&World)) {
     );
     let mut healed = stage.wait_whole_while(bound, look);
     if healed.is_none() {
-        let lacks = check::lacks(&stage.world);
+        let lacks = invariant::lacks(&stage.world);
         stage.found_that("nothing is lacking in time", false, lacks);
         healed = stage.wait_whole(bound * 3).map(|more| more + bound);
     }
@@ -251,7 +251,7 @@ fn partition(stage: &mut Stage) {
     stage.part(&island);
     stage.run(Duration::from_secs(300));
     let across = |a: HostId, b: HostId| island.contains(&a) == island.contains(&b);
-    let within = check::false_deaths(&stage.world, across).len();
+    let within = invariant::false_deaths(&stage.world, across).len();
     let what = format!("deaths on a side of {}", island.len());
     stage.found_none("no node is dead on its own side", within, &what);
     stage.unite();
@@ -273,8 +273,8 @@ fn bridge(stage: &mut Stage) {
     let mut longest = Some(Duration::ZERO);
     for _ in 0..18 {
         stage.run(Duration::from_secs(5));
-        longest =
-            longest.and_then(|longest| Some(longest.max(check::longest_unmeasured(&stage.world)?)));
+        longest = longest
+            .and_then(|longest| Some(longest.max(invariant::longest_unmeasured(&stage.world)?)));
     }
     // An attempt takes until its timeout, and a turn in this time is left to the next one. Turns
     // have a random offset. Probes that follow a suspicion take no turns of the schedule.
@@ -345,7 +345,7 @@ fn upgrade(stage: &mut Stage) {
                 // Wait for longer than any effect of a restart. If a node is suspected after this,
                 // the reason is the data that it sends.
                 stage.run(Duration::from_secs(40));
-                let suspected = check::false_suspicions(&stage.world);
+                let suspected = invariant::false_suspicions(&stage.world);
                 // A lost packet can also cause a suspicion.
                 let held = suspected == 0 || stage.setup.loss > 0.0;
                 let detail = format!("{suspected} suspicions");
@@ -388,7 +388,7 @@ fn pause(stage: &mut Stage) {
         if world.len() <= READ_ALL_THE_TIME_MAX {
             looks += 1;
             let timeout = Config::default().probe_timeout;
-            bogus += usize::from(!check::no_bogus_latency(world, timeout));
+            bogus += usize::from(!invariant::no_bogus_latency(world, timeout));
         }
     });
     let seen = format!("{bogus} of {looks} looks");
@@ -408,7 +408,7 @@ fn restart(stage: &mut Stage) {
     stage.crash(last);
     stage.world.move_to(last, Target::new("elsewhere", 9000).expect("a valid target"));
     stage.start(last);
-    let moved = stage.wait(HEALED, |world| check::alive_to_all(world, last));
+    let moved = stage.wait(HEALED, |world| invariant::alive_to_all(world, last));
     stage.found("a restart elsewhere is followed", moved, HEALED);
     let measured = stage.wait_whole(HEALED);
     stage.found("and measured there", measured, HEALED);
@@ -422,17 +422,17 @@ fn restart(stage: &mut Stage) {
     let seeds = stage.world.seeds_of(dead);
     let heir = stage.world.add_at("heir", address, &seeds);
     // Most bots learn at once that it was replaced.
-    let dropped = stage.wait(HEALED, |world| check::dropped_by_all(world, &name));
+    let dropped = stage.wait(HEALED, |world| invariant::dropped_by_all(world, &name));
     let bound = detected_bound(stage);
     stage.found("a dead one is dropped though another has its address", dropped, bound);
-    let known = stage.wait(HEALED, |world| check::alive_to_all(world, heir));
+    let known = stage.wait(HEALED, |world| invariant::alive_to_all(world, heir));
     stage.found("the heir of the address is known to all", known, HEALED);
     // The heir replaced it, so no bot expects it any more.
     stage.ambiguous.insert(name.clone());
     stage.run(Duration::from_secs(60));
     let missed = stage.world.running().filter(|id| stage.world.misses(*id).contains(&name)).count();
     stage.found_none("no bot misses a replaced node", missed, "bots miss it");
-    let still = check::dropped_by_all(&stage.world, &name);
+    let still = invariant::dropped_by_all(&stage.world, &name);
     stage.found_that("the dead do not come back", still, "60 s later");
 }
 
@@ -449,7 +449,7 @@ fn clocks(stage: &mut Stage) {
     stage.run(Duration::from_secs(600));
     stage.resume(suspended);
     stage.run(Duration::from_millis(100));
-    let deaths = check::false_deaths(&stage.world, |observer, _| observer == suspended).len();
+    let deaths = invariant::false_deaths(&stage.world, |observer, _| observer == suspended).len();
     stage.found_none("the suspended host considers no node dead", deaths, "deaths");
     whole_again(stage);
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use canary_core::{Attempt, Config, EventKind, NodeName};
 use fastrand::Rng;
 
-use crate::check::{self, Matrix, Verdicts};
+use crate::invariant::{self, Matrix, Verdicts};
 use crate::world::{HostId, Link, Starvation, World};
 
 pub use crate::setup::{Observers, Setup};
@@ -260,11 +260,11 @@ impl Stage {
     pub fn wait_known(&mut self, limit: Duration) -> Option<Duration> {
         let mut behind = None;
         let taken = self.wait(limit, |world| {
-            behind = check::incomplete_view(world, behind);
+            behind = invariant::incomplete_view(world, behind);
             behind.is_none()
         });
         if let Some(id) = behind {
-            self.write(check::gap(&self.world, id));
+            self.write(invariant::gap(&self.world, id));
         }
         taken
     }
@@ -284,7 +284,7 @@ impl Stage {
         let taken = self.wait(limit, |world| {
             look(world);
             // The matrix comes first, because it is complete last.
-            matrix.full(world) && check::all_know_all(world)
+            matrix.full(world) && invariant::all_know_all(world)
         });
         self.matrix = matrix;
         taken
@@ -583,11 +583,11 @@ impl Stage {
 
     /// Checks the promises that hold at the end of every scenario.
     pub fn conclude(&mut self) {
-        let before = check::probes_ended(&self.world);
+        let before = invariant::probes_ended(&self.world);
         // A bot that lacked time measures less often for a while, and publishes this.
         let slowest = self.world.snapshots().map(|snapshot| snapshot.pair_interval).max();
         self.run(Duration::from_secs(10).max(slowest.unwrap_or_default() * 2));
-        let after = check::probes_ended(&self.world);
+        let after = invariant::probes_ended(&self.world);
         let free = before.iter().filter(|(id, _)| self.world.runs_freely(**id));
         let stuck = free.filter(|(id, ended)| {
             self.world.len() > 1 && after.get(id).is_some_and(|now| now <= ended)
@@ -595,8 +595,9 @@ impl Stage {
         self.found_none("no bot is stuck", stuck.count(), "bots are stuck");
         // All bots must agree on which hosts are missing.
         let ambiguous = self.ambiguous.clone();
-        let agreed = self.wait(AGREED, |world| check::wrongly_missing(world, &ambiguous).is_none());
-        let example = check::wrongly_missing(&self.world, &self.ambiguous).unwrap_or_default();
+        let agreed =
+            self.wait(AGREED, |world| invariant::wrongly_missing(world, &ambiguous).is_none());
+        let example = invariant::wrongly_missing(&self.world, &self.ambiguous).unwrap_or_default();
         self.found_that("all bots miss exactly the crashed nodes", agreed.is_some(), example);
         self.read();
         let false_deaths = self.false_deaths();
@@ -618,7 +619,7 @@ impl Stage {
             self.found_none(promise, lies.len(), &format!("lies {example}"));
         }
         if self.world.len() <= 200 {
-            let sane = check::no_bogus_latency(&self.world, Config::default().probe_timeout);
+            let sane = invariant::no_bogus_latency(&self.world, Config::default().probe_timeout);
             self.found_that("no latency is above the probe timeout", sane, "all rows read");
         }
         self.check_calm();

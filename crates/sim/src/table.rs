@@ -4,8 +4,8 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::judge::{self, Judge, Outcome};
 use crate::scenario::{Detections, Fault, Scenario, detections};
+use crate::score::{self, Outcome, Scorer};
 use crate::stage::{Death, Observers, Setup, Stage};
 use crate::world::{HostId, Link};
 
@@ -203,11 +203,11 @@ pub fn insight(
         "nodes,labels,fault,causes,plays,right,misled,p50_s,p95_s,worst_s,closed_s,disagree,left_open,took_s,wrong"
     )?;
     let mut held = true;
-    let mut judges: Vec<_> = seeds.map(|seed| (seed, Judge::new(nodes, seed, labelled))).collect();
-    let is_chosen = |fault: &&judge::Fault| {
+    let mut judges: Vec<_> = seeds.map(|seed| (seed, Scorer::new(nodes, seed, labelled))).collect();
+    let is_chosen = |fault: &&score::Fault| {
         if only.is_empty() { !fault.is_long } else { only.iter().any(|only| only == fault.name) }
     };
-    for fault in judge::all().filter(is_chosen) {
+    for fault in score::all().filter(is_chosen) {
         let begun = clock();
         let outcomes: Vec<_> = judges
             .iter_mut()

@@ -5,6 +5,7 @@ mod direction;
 mod faults;
 mod fingerprint;
 mod host;
+mod input;
 mod network;
 mod old_bots;
 mod release;
@@ -25,8 +26,9 @@ use fastrand::Rng;
 
 pub use direction::{Clock, OneWay};
 pub(crate) use fingerprint::Fingerprint;
+use host::Host;
 pub use host::Starvation;
-use host::{Host, Input};
+use input::Input;
 pub use old_bots::OldBot;
 pub use release::Release;
 pub use routers::{PARALLEL_LINKS, Router, Routers, Wire};

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use canary_core::{Config, Failure, Labels, SentAlerts};
 use canary_insight::{AlertMessage, AlertPlanner, Culprit, Id, Insight, MessageKind, Severity};
-use canary_sim::judge::ten_checks;
-use canary_sim::{HostId, Link, World, check};
+use canary_sim::score::ten_checks;
+use canary_sim::{HostId, Link, World, invariant};
 use fastrand::Rng;
 
 const RUNS: u64 = 50;
@@ -89,7 +89,7 @@ impl Run {
                 world.add_labelled(&format!("bot-{index}"), Labels::new(label).unwrap(), &seeds);
             world.set_checks(id, ten_checks(zone));
         }
-        world.run_until(Duration::from_secs(60), check::all_know_all).unwrap();
+        world.run_until(Duration::from_secs(60), invariant::all_know_all).unwrap();
         let senders = (0..nodes).map(|_| Sender::new()).collect();
         let (cut_off, alerts, killed, log) = Default::default();
         let mut run = Self { world, rng, senders, cut_off, alerts, kill: None, killed, log };

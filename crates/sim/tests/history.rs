@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use canary_core::{Config, NodeName};
 use canary_history::{Answer, Finding, History, Minute, Question, Record, Recorder, answer};
-use canary_sim::check::is_settled;
+use canary_sim::invariant::is_settled;
 use canary_sim::{HostId, Link, World};
 
 /// So many hosts have more than a hundred pairs. Each fault gets a pair of its own.

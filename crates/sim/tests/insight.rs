@@ -1,10 +1,10 @@
-//! Simulates faults and judges the reports of the bots.
+//! Simulates faults and scores the reports of the bots.
 
 #![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
 
-use canary_sim::judge::{ALL, Fault, Judge, all};
+use canary_sim::score::{ALL, Fault, Scorer, all};
 
 /// How long an incident may stay open after the repair. Each row is published every 10 s.
 const CLOSED_WITHIN: Duration = Duration::from_secs(30);
@@ -12,22 +12,21 @@ const CLOSED_WITHIN: Duration = Duration::from_secs(30);
 const STEADY_WITHIN: Duration = Duration::from_secs(45);
 
 /// Simulates faults in small meshes, with and without labels.
-fn judge(wanted: impl Fn(&Fault) -> bool) {
+fn score(wanted: impl Fn(&Fault) -> bool) {
     let mut wrong = Vec::new();
     for fault in all().filter(|fault| !fault.is_long && wanted(fault)) {
         for (nodes, labelled) in [(8, true), (20, false)] {
-            let Some(outcome) = Judge::new(nodes, 7, labelled).play(fault) else { continue };
-            let comes_and_goes =
-                ["flaps", "flows", "link of four"].iter().any(|word| fault.name.contains(word));
-            let bound = if comes_and_goes { STEADY_WITHIN } else { CLOSED_WITHIN };
+            let Some(outcome) = Scorer::new(nodes, 7, labelled).play(fault) else { continue };
+            let bound = if fault.is_intermittent { STEADY_WITHIN } else { CLOSED_WITHIN };
             let is_late =
                 fault.needs_warmth && outcome.closed.last().is_some_and(|taken| *taken > bound);
             if !outcome.is_right() || outcome.disagree || is_late {
                 wrong.push(format!(
-                    "{} with {nodes} nodes: {:?}, closed after {:?}\n{}",
+                    "{} with {nodes} nodes: {:?}, closed after {:?}, {} left open\n{}",
                     fault.name,
                     outcome.wrong,
                     outcome.closed,
+                    outcome.left_open,
                     outcome.log.join("\n")
                 ));
             }
@@ -38,34 +37,34 @@ fn judge(wanted: impl Fn(&Fault) -> bool) {
 
 #[test]
 fn the_culprit_of_a_single_fault_is_named_by_all_and_alone() {
-    judge(|fault| fault.causes == 1 && !fault.needs_warmth);
+    score(|fault| fault.causes == 1 && !fault.needs_warmth);
 }
 
 #[test]
 fn slowness_and_loss_are_blamed_on_the_right_node_and_end_with_the_repair() {
-    judge(|fault| fault.causes == 1 && fault.needs_warmth);
+    score(|fault| fault.causes == 1 && fault.needs_warmth);
 }
 
 #[test]
 fn two_faults_at_once_are_two_incidents() {
-    judge(|fault| fault.causes == 2);
+    score(|fault| fault.causes == 2);
 }
 
 #[test]
 fn restarts_goodbyes_and_newcomers_are_no_incidents() {
-    judge(|fault| fault.causes == 0 && !fault.needs_warmth);
+    score(|fault| fault.causes == 0 && !fault.needs_warmth);
 }
 
 #[test]
 fn latency_that_follows_the_day_and_a_lost_packet_in_a_hundred_are_no_incidents() {
-    judge(|fault| fault.causes == 0 && fault.needs_warmth);
+    score(|fault| fault.causes == 0 && fault.needs_warmth);
 }
 
 #[test]
 fn checks_of_services_change_no_diagnosis_of_the_mesh() {
     let mut wrong = Vec::new();
     for fault in ALL.iter().filter(|fault| !fault.needs_warmth) {
-        let Some(outcome) = Judge::new(8, 7, true).play_with_checks(fault) else { continue };
+        let Some(outcome) = Scorer::new(8, 7, true).play_with_checks(fault) else { continue };
         if !outcome.is_right() || outcome.disagree {
             wrong.push(format!("{}: {:?}\n{}", fault.name, outcome.wrong, outcome.log.join("\n")));
         }
@@ -76,7 +75,7 @@ fn checks_of_services_change_no_diagnosis_of_the_mesh() {
 /// Checks one fault in a mesh with labels.
 fn is_right(name: &str, nodes: usize, seed: u64) {
     let fault = ALL.iter().find(|fault| fault.name == name).unwrap();
-    let outcome = Judge::new(nodes, seed, true).play(fault).unwrap();
+    let outcome = Scorer::new(nodes, seed, true).play(fault).unwrap();
     assert!(outcome.is_right(), "{:?}\n{}", outcome.wrong, outcome.log.join("\n"));
 }
 

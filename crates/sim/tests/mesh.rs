@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use canary_core::{Config, Status};
-use canary_sim::check::{
+use canary_sim::invariant::{
     all_know_all, dropped_by_all, false_deaths, full_matrix, is_settled, no_bogus_latency,
 };
 use canary_sim::{HostId, Link, World};

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use canary_core::Config;
-use canary_sim::check;
+use canary_sim::invariant;
 use canary_sim::scenario::{ALL, Fault, Scenario, detections};
 use canary_sim::stage::{Observers, Setup, Stage};
 use canary_sim::{HostId, Link, Release, World, table};
@@ -152,7 +152,7 @@ fn a_crowd_is_admitted_by_targets_with_little_cpu_time() {
     let mut stage = Stage::new(setup(300, 1));
     (0..3).for_each(|seed| stage.world.limit_cpu(HostId(seed), Some(0.015)));
     let known = stage.wait_known(Duration::from_secs(120));
-    assert!(known.is_some(), "{}", check::gap(&stage.world, HostId(299)));
+    assert!(known.is_some(), "{}", invariant::gap(&stage.world, HostId(299)));
 }
 
 #[test]
@@ -221,12 +221,13 @@ fn the_checker_of_green_verdicts_fails_on_bots_that_hardly_measure() {
 #[test]
 fn the_checkers_of_an_upgrade_fail_on_lost_data_and_suspicions() {
     let mut stage = settled(6);
-    assert_eq!((stage.world.rows_cut_short(), check::false_suspicions(&stage.world)), (0, 0));
+    assert_eq!((stage.world.rows_cut_short(), invariant::false_suspicions(&stage.world)), (0, 0));
     // The published row has no data of the next release yet.
     stage.world.set_release(HostId(3), Release::Next);
     assert!(stage.world.rows_cut_short() > 0);
     stage.world.silence(HostId(3), true);
-    let suspected = stage.wait(Duration::from_secs(10), |world| check::false_suspicions(world) > 0);
+    let suspected =
+        stage.wait(Duration::from_secs(10), |world| invariant::false_suspicions(world) > 0);
     assert!(suspected.is_some());
 }
 
@@ -237,7 +238,7 @@ fn the_checkers_of_the_whole_mesh_fail_while_one_is_lacking() {
     stage.run(Duration::from_secs(10));
     assert!(stage.wait_known(Duration::from_secs(5)).is_none());
     assert!(stage.wait_whole(Duration::from_secs(5)).is_none());
-    assert!(check::lacks(&stage.world).contains("bot-0003"));
+    assert!(invariant::lacks(&stage.world).contains("bot-0003"));
     stage.found("whole", None, Duration::from_secs(5));
     assert_broken(&stage, "whole");
 }
@@ -348,8 +349,8 @@ fn the_checkers_of_gossip_fail_on_bots_that_talk_all_the_time() {
 #[test]
 fn the_checker_of_rows_fails_on_one_that_grows_old() {
     let mut stage = settled(6);
-    let before = check::oldest_row(&stage.world).unwrap();
+    let before = invariant::oldest_row(&stage.world).unwrap();
     stage.world.silence(HostId(3), true);
     stage.run(Duration::from_secs(60));
-    assert!(check::oldest_row(&stage.world).unwrap() > before + Duration::from_secs(40));
+    assert!(invariant::oldest_row(&stage.world).unwrap() > before + Duration::from_secs(40));
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use canary_core::{Client, Listing, RefusedFor, RefusedHost, Target};
 
 use super::{HEALED, whole_again};
-use crate::check;
+use crate::invariant;
 use crate::stage::Stage;
 use crate::world::HostId;
 
@@ -28,12 +28,12 @@ pub(super) fn outage(stage: &mut Stage) {
         stage.leave(id);
         stage.run(Duration::from_secs(2));
         stage.start(id);
-        let learned = stage.wait(LEARNED * 3, |world| check::misses(world, id).is_ok());
+        let learned = stage.wait(LEARNED * 3, |world| invariant::misses(world, id).is_ok());
         stage.found("a bot that starts in an outage learns of it", learned, LEARNED);
     }
     stage.run(Duration::from_secs(60));
     for id in others {
-        let wrong = check::misses(&stage.world, id).err().unwrap_or_default();
+        let wrong = invariant::misses(&stage.world, id).err().unwrap_or_default();
         stage.found_that("no bot forgets a dead node during restarts", wrong.is_empty(), wrong);
     }
     stage.start(dead);

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::Stage;
-use crate::check;
+use crate::invariant;
 
 /// A check and its result.
 #[derive(Clone, Debug)]
@@ -63,6 +63,6 @@ impl Stage {
 
     /// Records how many running bots consider a running bot dead now. None may.
     pub fn found_no_death(&mut self, promise: &str) {
-        self.found_none(promise, check::false_deaths(&self.world, |_, _| true).len(), "deaths");
+        self.found_none(promise, invariant::false_deaths(&self.world, |_, _| true).len(), "deaths");
     }
 }

@@ -33,8 +33,8 @@ impl Stage {
         self.load_during(MEASURED)
     }
 
-    /// The same for a time in which each bot publishes its whole row. In a large mesh, the load of a
-    /// shorter time depends on how many rows fall into it.
+    /// The same for a time in which each bot publishes its whole row. In a large mesh, the load of
+    /// a shorter time depends on how many rows fall into it.
     pub(crate) fn average_load(&mut self) -> Load {
         self.load_during(self.world.publish_interval().max(MEASURED))
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use canary_core::{Request, Response, Time};
 
-use super::host::Input;
+use super::input::Input;
 use super::{HostId, World};
 
 /// A connection, at each of its ends.

@@ -46,8 +46,8 @@ impl Directions {
         Link { delay: link.delay + fault.delay, loss: link.loss + fault.loss, ..link }
     }
 
-    /// The facts of both hosts about a probe. The last argument has the packets of the handshake that
-    /// were lost on the way to the target, and on the way back.
+    /// The facts of both hosts about a probe. The last argument has the packets of the handshake
+    /// that were lost on the way to the target, and on the way back.
     pub(super) fn both_ends(
         &self,
         (source, sent): (HostId, Time),

@@ -78,8 +78,8 @@ impl World {
         };
     }
 
-    /// All packets between two hosts are lost for a time. Unlike with [`cut`](Self::cut), the kernel
-    /// sends the first packet of a connection again, so a short break only delays a probe.
+    /// All packets between two hosts are lost for a time. Unlike with [`cut`](Self::cut), the
+    /// kernel sends the first packet of a connection again, so a short break only delays a probe.
     pub fn interrupt(&mut self, a: HostId, b: HostId, duration: Duration) {
         self.breaks.insert((a.min(b), a.max(b)), self.now + duration);
     }

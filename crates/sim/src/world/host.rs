@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use canary_core::{
-    BothEnds, BurstId, CallError, CallId, Core, Failure, FailureDetail, Flow, Labels, NodeName,
-    Output, PortResult, ProbeId, ProbeReport, Request, RequestId, Response, Target, Time, Trace,
-    TraceId,
+    CallId, Core, Failure, Flow, Labels, NodeName, Output, ProbeId, ProbeReport, RequestId, Target,
+    Time,
 };
 
 use super::cpu::{self, Cpu};
-use super::old_bots::{Hosts, OldBot, Then, V1};
-use super::services::Checked;
+use super::input::{Input, Waiting};
+use super::old_bots::{Hosts, OldBot, Then};
 use super::{HostId, Link, Release, World};
 
 /// If a prober is later than this, its measurement shows its own delay rather than that of the
@@ -172,83 +171,6 @@ impl Host {
     pub(super) fn next_request_id(&mut self) -> RequestId {
         self.next_request += 1;
         RequestId(self.next_request)
-    }
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Waiting {
-    pub(super) caller: HostId,
-    pub(super) caller_run: u64,
-    pub(super) call: CallId,
-}
-
-/// The request of a probe, when it arrives at the host that it measures.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct ProbeRequest {
-    pub(super) prober: HostId,
-    pub(super) prober_run: u64,
-    pub(super) probe: ProbeId,
-    /// When it was sent.
-    pub(super) sent: Time,
-    pub(super) connect: Duration,
-    /// Segments that the prober's kernel has retransmitted so far.
-    pub(super) retransmissions: u32,
-    /// More details of the result.
-    pub(super) detail: Option<FailureDetail>,
-    /// `None` unless both hosts have a [`Clock`](super::Clock).
-    pub(super) both_ends: Option<BothEnds>,
-}
-
-#[derive(Debug)]
-pub(super) enum Input {
-    Wake,
-    /// A message between old bots and new ones.
-    V1(V1),
-    /// A starved process may run again.
-    Thaw,
-    ProbeRequest(ProbeRequest),
-    /// The result of a check of a service outside the mesh.
-    Checked(Box<Checked>),
-    Request {
-        request: Request,
-        from: Waiting,
-    },
-    Response {
-        call: CallId,
-        result: Result<Response, CallError>,
-        /// The host that answered; `None` if none did.
-        from: Option<HostId>,
-    },
-    Probe {
-        probe: ProbeId,
-        report: ProbeReport,
-        /// The host that answered; `None` if none did.
-        from: Option<HostId>,
-    },
-    Trace {
-        id: TraceId,
-        result: Result<Trace, String>,
-    },
-    Burst {
-        id: BurstId,
-        results: Vec<PortResult>,
-    },
-}
-
-impl Input {
-    /// The host that sent the packet with this input; `None` if there was no packet.
-    pub(super) fn sender(&self) -> Option<HostId> {
-        match self {
-            Self::Wake
-            | Self::Thaw
-            | Self::Checked(_)
-            | Self::Trace { .. }
-            | Self::Burst { .. } => None,
-            Self::V1(v1) => v1.sender(),
-            Self::ProbeRequest(request) => Some(request.prober),
-            Self::Request { from, .. } => Some(from.caller),
-            Self::Response { from, .. } | Self::Probe { from, .. } => *from,
-        }
     }
 }
 

@@ -10,7 +10,7 @@ use canary_core::{
 };
 
 use super::cpu;
-use super::host::{Input, ProbeRequest, Waiting};
+use super::input::{Input, ProbeRequest, Waiting};
 use super::{HostId, Link, REORDERED_BY, Release, World};
 
 /// How long the kernel waits before it sends a lost SYN again (RFC 6298 section 2).

@@ -5,40 +5,15 @@ mod hosting;
 mod old_bot;
 mod tasks;
 
-use std::sync::Arc;
-
-use canary_core::{Failure, NodeName, Record, Target, Time};
-use canary_old_bots::{JOIN_TIMEOUT, Sample};
+use canary_core::{Failure, NodeName, Target, Time};
+use canary_old_bots::JOIN_TIMEOUT;
 
 pub(super) use hosting::Hosts;
 pub use old_bot::OldBot;
 use tasks::Outcome;
 
-use super::host::Input;
+use super::input::{Input, Message, Reply, V1};
 use super::{HostId, World};
-
-/// A message of `mesh.v1`, or the request by which new bots recognize each other.
-#[derive(Clone, Debug)]
-pub(super) enum Message {
-    Identify,
-    Join(NodeName, Target),
-    Ping(NodeName, Target),
-    /// Reports a node.
-    Discover(NodeName, Target),
-    Push(Vec<Sample>),
-    Rtt,
-}
-
-#[derive(Clone, Debug)]
-pub(super) enum Reply {
-    Empty,
-    NewBot(Arc<Record>),
-    /// The bot does not speak `mesh.v2`.
-    Unimplemented,
-    /// Its name, and the nodes that it knows.
-    Joined(NodeName, Vec<(NodeName, Target)>),
-    NotUnique,
-}
 
 /// How the caller handles an answer.
 #[derive(Debug)]
@@ -50,45 +25,6 @@ pub(super) enum Then {
     Measured(NodeName, Time),
     /// A task of a new bot waits for the answer with this number.
     Awaited(u64),
-}
-
-#[derive(Debug)]
-pub(super) enum V1 {
-    /// A new bot checks its old bots.
-    Update,
-    /// A loop of an old bot.
-    Join,
-    Measure,
-    Push,
-    Ping,
-    PingAgain(NodeName, u32),
-    Call {
-        message: Message,
-        from: HostId,
-        from_run: u64,
-        number: u64,
-    },
-    Answer {
-        number: u64,
-        answer: Result<Reply, Failure>,
-        from: Option<HostId>,
-    },
-    /// The time of the task that waits by this number is over. If the task needs it, `listening`
-    /// has the process that listened at an address.
-    Over {
-        number: u64,
-        listening: Option<(Target, Option<u64>)>,
-    },
-}
-
-impl V1 {
-    pub(super) fn sender(&self) -> Option<HostId> {
-        match self {
-            Self::Call { from, .. } => Some(*from),
-            Self::Answer { from, .. } => *from,
-            _ => None,
-        }
-    }
 }
 
 /// Functions for tests and scenarios.

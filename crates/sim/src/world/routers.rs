@@ -17,7 +17,7 @@ use canary_core::{
 };
 use fastrand::Rng;
 
-use super::host::Input;
+use super::input::Input;
 use super::{HostId, World};
 
 /// Parallel links between the two routers of a zone.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use canary_core::{CheckKind, CheckReport, Failure, PlannedCheck, ServiceCheck};
 
-use super::host::Input;
+use super::input::{Checked, Input};
 use super::{HostId, World, set_or_remove};
 
 /// How long a service takes to answer.
@@ -24,14 +24,6 @@ const GATEWAY_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Services {
     checks: BTreeMap<HostId, Vec<ServiceCheck>>,
     faults: BTreeMap<(HostId, ServiceCheck), Failure>,
-}
-
-/// The result of one measurement.
-#[derive(Debug)]
-pub(super) struct Checked {
-    pub(super) check: ServiceCheck,
-    /// `None` if the host could not try.
-    pub(super) report: Option<CheckReport>,
 }
 
 impl World {

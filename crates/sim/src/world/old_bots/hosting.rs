@@ -10,7 +10,7 @@ use canary_old_bots::{
 
 use super::tasks::{Action, Ended, Mailbox, Outcome, Task};
 use super::{Message, Reply, Then, V1};
-use crate::world::host::Input;
+use crate::world::input::Input;
 use crate::world::{HostId, World};
 
 /// The state of a new bot that hosts old bots.

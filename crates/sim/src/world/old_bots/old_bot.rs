@@ -8,7 +8,7 @@ use canary_core::{Failure, NodeName, Target};
 use canary_old_bots::Sample;
 
 use super::{Message, Reply, Then, V1};
-use crate::world::host::Input;
+use crate::world::input::Input;
 use crate::world::{HostId, World};
 
 /// How often an old bot joins, measures, pushes and pings, and when it repeats a ping that was

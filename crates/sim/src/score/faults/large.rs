@@ -3,7 +3,7 @@
 use canary_insight::Kind;
 
 use super::{CUT, Expect, Fault, PATH, each_pair, fault, one, two, zone};
-use crate::judge::Mesh;
+use crate::score::Mesh;
 use crate::world::HostId;
 
 /// The largest packets that arrive.

@@ -81,6 +81,8 @@ pub struct Fault {
     pub needs_warmth: bool,
     /// The number of turns after which each pair shows the fault.
     pub turns: u32,
+    /// Whether attempts fail only now and then, so that it takes longer to see the repair.
+    pub is_intermittent: bool,
     /// Whether a test run takes hours. Then it only runs on request.
     pub is_long: bool,
     /// Whether the mesh remains changed, even after the repair.
@@ -93,4 +95,57 @@ pub struct Fault {
     pub act: Act,
     /// Repairs the fault.
     pub repair: Act,
+}
+
+pub(super) const fn fault(name: &'static str, choose: Act, act: Act, repair: Act) -> Fault {
+    Fault {
+        name,
+        nodes_min: 5,
+        nodes_max: usize::MAX,
+        causes: 1,
+        needs_warmth: false,
+        turns: 1,
+        is_intermittent: false,
+        is_long: false,
+        lasts: false,
+        config: Config::default,
+        choose,
+        act,
+        repair,
+    }
+}
+
+pub(super) const fn warm(fault: Fault) -> Fault {
+    Fault { needs_warmth: true, ..fault }
+}
+
+pub(super) const fn intermittent(fault: Fault) -> Fault {
+    Fault { is_intermittent: true, ..warm(fault) }
+}
+
+pub(super) const fn at_length(fault: Fault) -> Fault {
+    Fault { is_long: true, ..fault }
+}
+
+pub(super) const fn lasting(fault: Fault) -> Fault {
+    Fault { lasts: true, ..fault }
+}
+
+/// Uses a mesh of 60 to 200 nodes in which data spreads as slowly as in one of many hundreds:
+/// gossip may send little more than the rows need.
+pub(super) const fn scarce(fault: Fault) -> Fault {
+    let config = || Config { probe_rate_max: 10.0, gossip_rate_max: 8_000, ..Config::default() };
+    Fault { nodes_min: 60, nodes_max: 200, config, ..fault }
+}
+
+pub(super) const fn double(fault: Fault) -> Fault {
+    Fault { causes: 2, nodes_min: 8, ..fault }
+}
+
+pub(super) const fn healthy(fault: Fault) -> Fault {
+    Fault { causes: 0, ..fault }
+}
+
+pub(super) const fn from(nodes_min: usize, fault: Fault) -> Fault {
+    Fault { nodes_min, ..fault }
 }

@@ -1,12 +1,12 @@
-//! Faults of the routers of a zone. The bots must name the place, too.
+//! Faults of the routers of a zone. The bots must name the router, too.
 
 use std::time::Duration;
 
 use canary_insight::Kind;
 
-use super::{CUT, Expect, Fault, PATH, double, each_pair, fault, join_groups, warm, zone};
-use crate::judge::Mesh;
-use crate::judge::wording::PARALLEL_LINK;
+use super::{CUT, Expect, Fault, PATH, double, each_pair, fault, intermittent, join_groups, zone};
+use crate::score::Mesh;
+use crate::score::wording::PARALLEL_LINK;
 use crate::world::{PARALLEL_LINKS, Router, Wire};
 
 /// How many answers a router sends a second if it limits them. Some real ones send even fewer.
@@ -21,7 +21,7 @@ fn wires(zone: usize) -> impl Iterator<Item = Wire> {
     (0..PARALLEL_LINKS).flat_map(both)
 }
 
-/// Expects that no router of another zone is named as the place.
+/// Expects that no router of another zone is named.
 fn spare_other_zones(mesh: &Mesh, expect: &mut Expect) {
     for zone in 0..last_zone(mesh) {
         let routers = [Router::Inner(zone), Router::Border(zone)].map(Router::address);
@@ -31,7 +31,7 @@ fn spare_other_zones(mesh: &Mesh, expect: &mut Expect) {
     }
 }
 
-/// Expects that a router before the parallel links of the last zone is named as the place.
+/// Expects that a router before the parallel links of the last zone is named.
 fn expect_router(mesh: &Mesh, expect: &mut Expect) {
     let zone = last_zone(mesh);
     let routers = [Router::Inner(zone), Router::Border(zone)];
@@ -95,9 +95,10 @@ fn dead_hop(mesh: &mut Mesh, expect: &mut Expect) {
     expect_router(mesh, expect);
 }
 
-pub(super) const LINK: Fault = warm(fault("one link of four broken", zone, broken_link, repair));
+pub(super) const LINK: Fault =
+    intermittent(fault("one link of four broken", zone, broken_link, repair));
 
-pub(super) const LINK_ONE_WAY: Fault = warm(fault(
+pub(super) const LINK_ONE_WAY: Fault = intermittent(fault(
     "one link of four broken one way",
     zone,
     |mesh, expect| {
@@ -107,7 +108,7 @@ pub(super) const LINK_ONE_WAY: Fault = warm(fault(
     repair,
 ));
 
-pub(super) const LINK_SILENT_ROUTERS: Fault = warm(fault(
+pub(super) const LINK_SILENT_ROUTERS: Fault = intermittent(fault(
     "one link of four broken, silent routers",
     zone_behind_silent_routers,
     broken_link,
@@ -115,7 +116,7 @@ pub(super) const LINK_SILENT_ROUTERS: Fault = warm(fault(
 ));
 
 /// With so few answers the place may stay unknown, but it must not be wrong.
-pub(super) const LINK_FEW_ANSWERS: Fault = warm(fault(
+pub(super) const LINK_FEW_ANSWERS: Fault = intermittent(fault(
     "one link of four broken, routers limit answers",
     zone_with_few_answers,
     |mesh, expect| break_link(mesh, expect, &[true]),
@@ -123,7 +124,7 @@ pub(super) const LINK_FEW_ANSWERS: Fault = warm(fault(
 ));
 
 /// Other pairs of the zone fail several times in a row by chance, so the path takes long.
-pub(super) const LINK_AND_PATH: Fault = double(warm(fault(
+pub(super) const LINK_AND_PATH: Fault = double(intermittent(fault(
     "one link of four broken, and a path cut",
     zone,
     |mesh, expect| {

@@ -6,9 +6,9 @@ use std::time::Duration;
 use canary_core::{Failure, ServiceCheck};
 use canary_insight::Kind;
 
-use super::expect::{Act, Expect, Fault};
-use super::faults::{self, DOWN};
-use super::{Blame, Judge, Mesh, Outcome, play};
+use super::expect::{self, Act, Expect, Fault};
+use super::faults::DOWN;
+use super::{Blame, Mesh, Outcome, Scorer, play};
 use crate::world::HostId;
 
 /// The kind of all incidents about checks.
@@ -24,8 +24,8 @@ const OTHERS: [&str; 2] = ["api-server:10.96.0.1:443", "http://10.0.0.10/"];
 
 /// By then each bot has left the checks to three of its zone, and their first results have expired.
 const SHARED_AFTER: Duration = Duration::from_secs(50);
-/// A timeout is known after a pause of 10 s and two attempts of 5 s. Then the other bots measure the
-/// service. These are turns of 3 s.
+/// A timeout is known after a pause of 10 s and two attempts of 5 s. Then the other bots measure
+/// the service. These are turns of 3 s.
 const TURNS: u32 = 9;
 
 /// The gateway of a zone.
@@ -43,9 +43,9 @@ pub fn ten_checks(zone: usize) -> Vec<ServiceCheck> {
     named.map(parsed).chain([parsed(&gateway(zone))]).collect()
 }
 
-impl Judge {
-    /// Tests a fault in a new mesh whose bots have ten checks; `None` if it makes no sense in a mesh
-    /// of this size.
+impl Scorer {
+    /// Tests a fault in a new mesh whose bots have ten checks; `None` if it makes no sense in a
+    /// mesh of this size.
     pub fn play_with_checks(&self, fault: &Fault) -> Option<Outcome> {
         (fault.nodes_min..=fault.nodes_max).contains(&self.nodes).then(|| {
             let config = (fault.config)();
@@ -107,7 +107,7 @@ fn repair(mesh: &mut Mesh, expect: &mut Expect) {
 
 const fn fault(name: &'static str, act: Act) -> Fault {
     // The bots keep their checks after the repair.
-    Fault { turns: TURNS, lasts: true, ..faults::fault(name, choose, act, repair) }
+    Fault { turns: TURNS, lasts: true, ..expect::fault(name, choose, act, repair) }
 }
 
 const fn with_causes(causes: usize, fault: Fault) -> Fault {

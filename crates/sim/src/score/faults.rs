@@ -5,10 +5,12 @@ mod routers;
 
 use std::time::Duration;
 
-use canary_core::{Config, Failure};
+use canary_core::Failure;
 use canary_insight::Kind;
 
-use super::expect::{Act, Expect, Fault};
+use super::expect::{
+    Expect, Fault, at_length, double, fault, from, healthy, intermittent, lasting, scarce, warm,
+};
 use super::{Blame, Mesh};
 use crate::world::{HostId, Link, Starvation, target_of};
 
@@ -150,54 +152,6 @@ const fn half_broken() -> Link {
 
 const fn lossy() -> Link {
     Link { delay: Duration::from_micros(500), loss: 0.15, ..slow() }
-}
-
-pub(super) const fn fault(name: &'static str, choose: Act, act: Act, repair: Act) -> Fault {
-    Fault {
-        name,
-        nodes_min: 5,
-        nodes_max: usize::MAX,
-        causes: 1,
-        needs_warmth: false,
-        turns: 1,
-        is_long: false,
-        lasts: false,
-        config: Config::default,
-        choose,
-        act,
-        repair,
-    }
-}
-
-const fn warm(fault: Fault) -> Fault {
-    Fault { needs_warmth: true, ..fault }
-}
-
-const fn at_length(fault: Fault) -> Fault {
-    Fault { is_long: true, ..fault }
-}
-
-const fn lasting(fault: Fault) -> Fault {
-    Fault { lasts: true, ..fault }
-}
-
-/// Uses a mesh of 60 to 200 nodes in which data spreads as slowly as in one of many hundreds:
-/// gossip may send little more than the rows need.
-const fn scarce(fault: Fault) -> Fault {
-    let config = || Config { probe_rate_max: 10.0, gossip_rate_max: 8_000, ..Config::default() };
-    Fault { nodes_min: 60, nodes_max: 200, config, ..fault }
-}
-
-const fn double(fault: Fault) -> Fault {
-    Fault { causes: 2, nodes_min: 8, ..fault }
-}
-
-const fn healthy(fault: Fault) -> Fault {
-    Fault { causes: 0, ..fault }
-}
-
-const fn from(nodes_min: usize, fault: Fault) -> Fault {
-    Fault { nodes_min, ..fault }
 }
 
 /// All faults: single ones, then double ones, then changes that are no fault.
@@ -460,7 +414,7 @@ pub const ALL: &[Fault] = &[
         },
         join_groups,
     )),
-    warm(fault(
+    intermittent(fault(
         "half of the flows lost",
         zone,
         |mesh, expect| {
@@ -469,7 +423,7 @@ pub const ALL: &[Fault] = &[
         },
         join_groups,
     )),
-    warm(fault(
+    intermittent(fault(
         "uplink of a zone flaps",
         zone,
         |mesh, expect| {
@@ -478,7 +432,7 @@ pub const ALL: &[Fault] = &[
         },
         join_groups,
     )),
-    warm(fault(
+    intermittent(fault(
         "link of a node flaps",
         one,
         |mesh, expect| {

@@ -12,7 +12,7 @@ use canary_insight::{Change, Confidence, Culprit, Incident, Insight};
 use fastrand::Rng;
 
 use self::wording::Wording;
-use crate::check;
+use crate::invariant;
 use crate::world::{HostId, Link, World};
 
 mod checks;
@@ -46,7 +46,8 @@ pub enum Blame {
     Groups(Vec<HostId>, Vec<HostId>),
     /// Several hosts.
     Nodes(Vec<HostId>),
-    /// Services outside the mesh, by the texts of their checks. An incident may begin with one of them.
+    /// Services outside the mesh, by the texts of their checks. An incident may begin with one of
+    /// them.
     Service(String),
 }
 
@@ -100,10 +101,11 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Whether all observers named the right culprit in time, and nothing else.
+    /// Whether all observers named the right culprit in time and nothing else, and closed every
+    /// incident after the repair.
     pub fn is_right(&self) -> bool {
         let in_time = self.named.iter().filter(|taken| **taken <= self.bound).count();
-        self.wrong.is_empty() && in_time >= self.expected
+        self.wrong.is_empty() && in_time >= self.expected && self.left_open == 0
     }
 
     /// Whether an observer blamed a wrong culprit with high confidence.
@@ -272,7 +274,7 @@ const SHARED_FROM: usize = 300;
 
 /// Tests faults, each in a settled mesh.
 #[derive(Debug)]
-pub struct Judge {
+pub struct Scorer {
     nodes: usize,
     seed: u64,
     labelled: bool,
@@ -280,7 +282,7 @@ pub struct Judge {
     settled: Option<Mesh>,
 }
 
-impl Judge {
+impl Scorer {
     /// Uses meshes of this many nodes. If `labelled` is set, each node has a label with its zone.
     pub fn new(nodes: usize, seed: u64, labelled: bool) -> Self {
         Self { nodes, seed, labelled, settled: None }
@@ -311,7 +313,7 @@ impl Mesh {
     fn settled(nodes: usize, seed: u64, labelled: bool, config: &Config) -> Self {
         let mut mesh = Self::new(nodes, seed, labelled, config.clone());
         let pair_interval = pair_interval(nodes, config);
-        mesh.world.run_until(Duration::from_secs(60) + pair_interval * 4, check::all_know_all);
+        mesh.world.run_until(Duration::from_secs(60) + pair_interval * 4, invariant::all_know_all);
         mesh.world.run(pair_interval * 2 + Duration::from_secs(10));
         mesh
     }
