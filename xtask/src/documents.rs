@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::tidy::files_below;
+use crate::files::files_below;
 
 /// Words that are hard to understand, with replacements. They must not appear in documents,
 /// comments or other texts in source files, because the second language of many readers is English.

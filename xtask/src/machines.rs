@@ -4,22 +4,19 @@
 use std::fs;
 use std::path::Path;
 
-use crate::tidy::files_below;
+use crate::files::files_below;
 
-/// The machines, each with the modules that belong to it.
-const MACHINES: &[(&str, &[&str])] = &[
-    ("checks", &[]),
-    ("external", &[]),
-    ("gossip", &["replication"]),
-    ("membership", &[]),
-    ("own_row", &[]),
-    ("parallel", &[]),
-    ("routes", &[]),
-    ("schedule", &[]),
+/// The type of each machine, and the module that defines it.
+const MACHINES: &[(&str, &str)] = &[
+    ("Detector", "detector"),
+    ("Ecmp", "route/ecmp"),
+    ("Gossip", "gossip"),
+    ("Membership", "membership"),
+    ("Publisher", "row/publisher"),
+    ("Schedule", "measure/schedule"),
+    ("ServiceChecks", "service_check/schedule"),
+    ("Tracer", "route/tracer"),
 ];
-
-/// Modules that all machines use. They must not know any machine.
-const SHARED: &[&str] = &["context", "members", "member", "orders", "probes"];
 
 const SOURCE: &str = "crates/core/src";
 
@@ -27,24 +24,28 @@ pub(crate) fn problems(root: &Path) -> Vec<String> {
     let mut problems = Vec::new();
     for path in files_below(root, &[SOURCE], "rs") {
         let shown = path.strip_prefix(root).unwrap_or(&path).display().to_string();
-        let inside = shown.trim_start_matches(SOURCE).trim_start_matches('/');
-        let module = inside.split(['/', '.']).next().unwrap_or_default();
-        let text = fs::read_to_string(&path).unwrap_or_default();
-        if module != "core" && text.lines().any(|line| line.starts_with("impl Core ")) {
-            problems.push(format!("{shown}: only core.rs and its folder may extend Core"));
-        }
-        let own = MACHINES.iter().find(|(name, parts)| *name == module || parts.contains(&module));
-        if own.is_none() && !SHARED.contains(&module) {
+        let is_in = |module: &str| {
+            shown == format!("{SOURCE}/{module}.rs")
+                || shown.starts_with(&format!("{SOURCE}/{module}/"))
+        };
+        if is_in("core") {
             continue;
         }
-        let others = MACHINES.iter().filter(|other| Some(*other) != own);
-        for (other, parts) in others {
-            for name in std::iter::once(other).chain(*parts) {
-                if text.contains(&format!("crate::{name}::")) {
-                    problems.push(format!(
-                        "{shown}: a machine must not know {name}; add a Fact, and let Core follow it"
-                    ));
-                }
+        let text = fs::read_to_string(&path).unwrap_or_default();
+        if text.lines().any(|line| line.starts_with("impl Core ")) {
+            problems.push(format!("{shown}: only core.rs and its folder may extend Core"));
+        }
+        for (machine, module) in MACHINES.iter().filter(|(_, module)| !is_in(module)) {
+            // The folder of a machine also has data types, which others may use.
+            let start = format!("crate::{}::", module.replace('/', "::"));
+            let names_it = |rest: &str| {
+                let statement = rest.split(';').next().unwrap_or_default();
+                statement.split(|c: char| !c.is_alphanumeric()).any(|word| word == *machine)
+            };
+            if text.split(&start).skip(1).any(names_it) {
+                problems.push(format!(
+                    "{shown}: only Core may know {machine}; add a Fact, and let Core follow it"
+                ));
             }
         }
     }

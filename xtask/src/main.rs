@@ -5,7 +5,9 @@
 
 mod cargo;
 mod chart;
+mod circles;
 mod documents;
+mod files;
 mod machines;
 mod tidy;
 mod upgrade;

@@ -1,12 +1,13 @@
 //! Checks rules of the code base that no lint covers: the dependencies between crates, and
 //! forbidden texts in sources.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
+
+use crate::files::files_below;
 
 /// The crates of this workspace that each crate may use. Crates without an entry may use none.
 const ARROWS: &[(&str, &[&str])] = &[
@@ -71,7 +72,7 @@ const BANS: &[(&str, &str, &str, &str)] = &[
     (
         "crates/node/src",
         "pb::",
-        "transport,/v1/",
+        "transport,/old_bots/",
         "generated types stop at the transport, and at the bridge to old bots",
     ),
     ("crates/api/src", "canary_node::", "", "node and api meet in bot"),
@@ -92,7 +93,7 @@ pub(crate) fn run(root: &Path) -> bool {
     for path in &sources {
         problems.extend(source(root, path));
     }
-    problems.extend(no_circles(root));
+    problems.extend(crate::circles::problems(root));
     problems.extend(crate::machines::problems(root));
     problems.extend(scripts(root));
     problems.extend(crate::documents::problems(root));
@@ -217,131 +218,4 @@ fn source(root: &Path, path: &Path) -> Vec<String> {
         }
     }
     problems
-}
-
-/// Crates whose files must not import each other in a circle, so that a reader can start with the
-/// files that have no imports. A parent module and its children may import each other, and
-/// re-exports of a child count as items of the parent.
-const WITHOUT_CIRCLES: &[&str] =
-    &["core", "old-bots", "insight", "history", "net", "rpc", "node", "api", "bot"];
-
-fn no_circles(root: &Path) -> Vec<String> {
-    let circle = |name: &&str| {
-        let files = circle_in(root, &format!("crates/{name}/src"))?;
-        Some(format!("files of {name} import each other in a circle, among {}", files.join(", ")))
-    };
-    WITHOUT_CIRCLES.iter().filter_map(circle).collect()
-}
-
-/// Returns the files of a crate that are part of a circle or between two circles. Each is listed
-/// with its imports from this group.
-fn circle_in(root: &Path, source: &str) -> Option<Vec<String>> {
-    let module = |path: &Path| {
-        let path = path.strip_prefix(root.join(source)).ok()?.with_extension("");
-        Some(path.to_str()?.replace('/', "::"))
-    };
-    let files: BTreeMap<_, _> = files_below(root, &[source], "rs")
-        .into_iter()
-        .filter_map(|path| Some((module(&path)?, fs::read_to_string(&path).ok()?)))
-        .filter(|(module, _)| {
-            !matches!(module.as_str(), "lib" | "main") && !module.contains("tests")
-        })
-        .collect();
-    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for (module, text) in &files {
-        let code: String = text
-            .split("#[cfg(test)]\nmod tests {")
-            .next()
-            .unwrap_or_default()
-            .lines()
-            .filter(|line| !line.trim_start().starts_with("//"))
-            .flat_map(|line| [line, "\n"])
-            .collect();
-        let parent = module.rsplit_once("::").map_or("", |(parent, _)| parent);
-        let used = named_after(&code, "crate::", "")
-            .into_iter()
-            .chain(named_after(&code, "super::", parent))
-            .filter_map(|path| file_of(&path, &files))
-            .filter(|other| {
-                let below = |a: &str, b: &str| a.starts_with(&format!("{b}::"));
-                other != module && !below(other, module) && !below(module, other)
-            });
-        imports.insert(module.clone(), used.collect());
-    }
-    // A file without imports from the remaining files is not part of a circle, and neither is a
-    // file that no remaining file imports.
-    loop {
-        let before = imports.len();
-        let left: BTreeSet<_> = imports.keys().cloned().collect();
-        imports.retain(|_, used| {
-            used.retain(|other| left.contains(other));
-            !used.is_empty()
-        });
-        let used: BTreeSet<_> = imports.values().flatten().cloned().collect();
-        imports.retain(|file, _| used.contains(file));
-        if imports.is_empty() {
-            return None;
-        }
-        if imports.len() == before {
-            let shown = |(file, used): (String, BTreeSet<String>)| {
-                format!("{file} (of {})", used.into_iter().collect::<Vec<_>>().join(" "))
-            };
-            return Some(imports.into_iter().map(shown).collect());
-        }
-    }
-}
-
-/// Returns the paths after each `start` in a source, below `parent`. Groups in braces are split
-/// into separate paths.
-fn named_after(code: &str, start: &str, parent: &str) -> Vec<String> {
-    let mut paths = Vec::new();
-    let below = |path: &str| match parent {
-        "" => path.to_owned(),
-        parent => format!("{parent}::{path}"),
-    };
-    let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == ':';
-    for rest in code.split(start).skip(1) {
-        let path: String = rest.chars().take_while(|c| is_word(*c)).collect();
-        let Some(group) = rest[path.len()..].strip_prefix('{') else {
-            paths.push(below(&path));
-            continue;
-        };
-        // One level of braces is enough, because deeper paths are in the same file or below it.
-        let group: String = group.chars().take_while(|c| *c != ';').collect();
-        let items = group.split([',', '{', '}']).map(str::trim).filter(|item| !item.is_empty());
-        paths.extend(items.map(|item| {
-            let item: String = item.chars().take_while(|c| is_word(*c)).collect();
-            below(&format!("{path}{item}"))
-        }));
-    }
-    paths
-}
-
-/// Returns the most specific file that contains a path.
-fn file_of(path: &str, files: &BTreeMap<String, String>) -> Option<String> {
-    let mut path = path.trim_end_matches("::");
-    loop {
-        if files.contains_key(path) {
-            return Some(path.to_owned());
-        }
-        path = path.rsplit_once("::")?.0;
-    }
-}
-
-/// Returns the files with this extension below these folders, sorted by path.
-pub(crate) fn files_below(root: &Path, folders: &[&str], extension: &str) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    let mut open: Vec<_> = folders.iter().map(|folder| root.join(folder)).collect();
-    while let Some(folder) = open.pop() {
-        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            let path = entry.path();
-            if path.is_dir() {
-                open.push(path);
-            } else if path.extension().is_some_and(|found| found == extension) {
-                found.push(path);
-            }
-        }
-    }
-    found.sort();
-    found
 }
