@@ -5,6 +5,7 @@ mod alerts;
 mod config;
 #[doc(hidden)]
 pub mod fuzz;
+pub mod json;
 mod metrics;
 mod page;
 mod pair_matrix;

@@ -1,9 +1,8 @@
 //! API v2: the state of the mesh, as this bot sees it.
 //!
-//! Handlers select the data for a request. The JSON shapes are in `views.rs`, or beside the handler
-//! if only one handler uses them. The OpenAPI document is `docs/openapi.json`. A test generates it
-//! from the handlers and shapes ([`document`]), so that builds of the product do not need the
-//! generator.
+//! Handlers select the data for a request, and answer with the shapes of [`crate::json`]. The
+//! OpenAPI document is `docs/openapi.json`. A test generates it from the handlers and shapes
+//! ([`document`]), so that builds of the product do not need the generator.
 
 #![cfg_attr(test, allow(unused_qualifications, reason = "generated code names types in full"))]
 
@@ -25,7 +24,7 @@ mod response;
 mod route;
 mod stored_events;
 mod stream;
-pub(crate) mod views;
+mod views;
 
 use std::sync::Arc;
 
@@ -35,10 +34,12 @@ use axum::routing::{MethodRouter, get, post};
 use http::HeaderMap;
 use serde_json::Value;
 
+use crate::json::Problem;
 use crate::server::etag::{JSON, tagged};
 use crate::server::state::Api;
-pub(crate) use response::{BODY_BYTES_MAX, Problem, refuse};
+pub(crate) use response::{BODY_BYTES_MAX, refuse};
 pub use stored_events::{marks, open_at_end};
+pub(crate) use views::time;
 
 /// The OpenAPI document of API v2.
 pub const OPENAPI: &str = include_str!("../../../docs/openapi.json");

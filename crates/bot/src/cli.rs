@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use canary_core::Target;
+use canary_history::Answer;
 use canary_net::Token;
 use canary_net::tls::{Material, Materials, Mode};
 use canary_node::Prober;
@@ -19,20 +20,22 @@ use crate::cli::args::command;
 use crate::cli::error::RunError;
 use crate::client::local_bot;
 use crate::client::local_bot::Access;
+use crate::client::older::Older;
 use crate::client::{AskError, Server, query};
 use crate::command::demo::Demo;
 use crate::command::doctor::FindingWriter;
-use crate::command::history::{Answer, PairPast, with_whole_times};
+use crate::command::history::{PairPast, with_whole_times};
 use crate::command::list::{self, Form, List};
 use crate::command::probe::Ping;
 use crate::command::route::PairRoute;
-use crate::command::status::{Status, escaped};
+use crate::command::status::Status;
 use crate::command::{assets, config, credentials, demo, top};
 use crate::daemon::Ended;
 use crate::daemon::{self, log};
 use crate::render::matrix::Grid;
 use crate::render::service_checks::Services;
 use crate::render::short_names::folded;
+use crate::render::text::escaped;
 use crate::settings::Settings;
 use crate::settings::flags;
 use crate::settings::secrets::Secrets;
@@ -201,7 +204,15 @@ fn form(matches: &ArgMatches) -> Form {
 /// Writes a list to stdout.
 fn put(list: &List, form: Form) -> Result<ExitCode, RunError> {
     print(|out| list.write(form, room(), out))?;
+    warn(list.older.as_ref());
     Ok(ExitCode::SUCCESS)
+}
+
+/// Says on stderr what the output lacks.
+fn warn(older: Option<&Older>) {
+    if let Some(older) = older {
+        log::say(format!("canary-bot: {older}"));
+    }
 }
 
 /// The node name that the user gives. A name that is copied from a page or a terminal may have
@@ -255,7 +266,7 @@ fn matrix(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let (metric, at) = (chosen(matches, "metric").unwrap_or("total"), chosen(matches, "at"));
     if matches.get_flag("json") {
         let path = query("/api/v2/matrix", &[("metric", Some(metric)), ("at", at)]);
-        let matrix = request(server.get(&path))?;
+        let matrix: serde_json::Value = request(server.get(&path))?;
         print(|out| writeln!(out, "{}", escaped(&format!("{matrix:#}"))))?;
         return Ok(ExitCode::SUCCESS);
     }
@@ -263,7 +274,11 @@ fn matrix(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         let grid = Grid::of(&server, metric, at).await?;
         let services = match at {
             Some(_) => Services::default(),
-            None => Services::of(&server, &server.get("/api/v2/verdict").await?).await?,
+            None => {
+                let verdict = server.verdict(None).await?.shape;
+                warn(Older::of_verdict(&verdict).as_ref());
+                Services::of(&server, &verdict).await?
+            }
         };
         Ok((grid, services))
     })?;

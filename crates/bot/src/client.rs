@@ -1,6 +1,7 @@
 //! Sends requests to the API of a running bot, for the commands that people use.
 
 pub(crate) mod local_bot;
+pub(crate) mod older;
 
 use std::fmt;
 use std::io;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use canary_api::json::{NewMark, Problem, Verdict};
 use canary_net::Token;
 use canary_net::origin::{DialError, Origin};
 use canary_net::tls::{Material, Materials, Mode, TlsError};
@@ -18,7 +20,11 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Status
 use http_body_util::{BodyExt as _, Collected, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
+use crate::client::older::Older;
+use crate::render::text::printable;
 use crate::settings::flags;
 use crate::settings::tokens::TokenSource;
 
@@ -55,6 +61,14 @@ pub(crate) struct Endpoint {
     pub(crate) address: Option<SocketAddr>,
     /// Whether the token is sent there.
     pub(crate) gets_token: bool,
+}
+
+/// A response of a bot.
+#[derive(Debug)]
+pub(crate) struct Reply<T> {
+    pub(crate) shape: T,
+    /// The same for `--json`, with the fields of a newer release.
+    pub(crate) json: Value,
 }
 
 /// Carries the bot's token if a proxy in front of the bot needs `Authorization`.
@@ -100,8 +114,12 @@ pub(crate) enum AskError {
         "{url} answered {status}; is that the API port of a bot, and is its path right, and http or https?"
     )]
     Status { url: String, status: StatusCode },
-    #[error("the answer of {0} cannot be read; is it a bot of this release?")]
-    Answer(String),
+    #[error(
+        "the answer of {url} cannot be read: {why}; if that is a bot of another release, ask another bot by --server HOST:PORT"
+    )]
+    Answer { url: String, why: String },
+    #[error("{url}: {older}")]
+    Older { url: String, older: Older },
     #[error("{node} stays in the mesh: {why}")]
     Kept { node: String, why: String },
     #[error("no node is called {0}; canary-bot nodes lists all")]
@@ -222,16 +240,40 @@ impl Server {
     }
 
     /// Sends a GET request for `path`, and parses the response as JSON.
-    pub(crate) async fn get(&self, path: &str) -> Result<serde_json::Value, AskError> {
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, AskError> {
         let answer = self.in_time(self.fetch(path)).await?;
-        serde_json::from_slice(&answer).map_err(|_| AskError::Answer(self.url()))
+        serde_json::from_slice(&answer).map_err(|why| self.unreadable(why))
+    }
+
+    /// The same for a command that has `--json`.
+    pub(crate) async fn reply<T: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<Reply<T>, AskError> {
+        let json: Value = self.get(path).await?;
+        Ok(Reply { shape: T::deserialize(&json).map_err(|why| self.unreadable(why))?, json })
+    }
+
+    /// The verdict, now or at an earlier time.
+    pub(crate) async fn verdict(&self, at: Option<&str>) -> Result<Reply<Verdict>, AskError> {
+        let verdict: Reply<Verdict> = self.reply(&query("/api/v2/verdict", &[("at", at)])).await?;
+        // A bot without `coverage` ignores `at`, and answers with the present.
+        if at.is_some() && verdict.shape.coverage.is_none() {
+            return Err(AskError::Older { url: self.url(), older: Older::without_parameter("at") });
+        }
+        Ok(verdict)
+    }
+
+    /// The error for a response that has another structure.
+    pub(crate) fn unreadable(&self, why: impl fmt::Display) -> AskError {
+        AskError::Answer { url: self.url(), why: printable(&why.to_string()) }
     }
 
     /// Removes a dead node from the mesh. `by` names the person who removes it.
     pub(crate) async fn remove(&self, node: &str, by: &str) -> Result<(), AskError> {
         let path = format!("/api/v2/nodes/{}?by={}", encoded(node), encoded(by));
         let response = self.in_time(self.send(Method::DELETE, &path, Bytes::new())).await?;
-        match self.with_status(response, StatusCode::NO_CONTENT).await {
+        match self.with_status(response, &path, StatusCode::NO_CONTENT).await {
             Err(AskError::Refused(why)) => Err(AskError::Kept { node: node.to_owned(), why }),
             other => other.map(drop),
         }
@@ -239,9 +281,10 @@ impl Server {
 
     /// Sets a mark, which the bot sends to the others.
     pub(crate) async fn mark(&self, text: &str) -> Result<(), AskError> {
-        let body = Bytes::from(serde_json::json!({ "text": text }).to_string());
-        let response = self.in_time(self.send(Method::POST, "/api/v2/marks", body)).await?;
-        self.with_status(response, StatusCode::CREATED).await.map(drop)
+        let (path, mark) = ("/api/v2/marks", NewMark { text: text.to_owned() });
+        let body = Bytes::from(serde_json::json!(mark).to_string());
+        let response = self.in_time(self.send(Method::POST, path, body)).await?;
+        self.with_status(response, path, StatusCode::CREATED).await.map(drop)
     }
 
     async fn in_time<T>(
@@ -256,21 +299,25 @@ impl Server {
     async fn with_status(
         &self,
         response: Response<Incoming>,
+        path: &str,
         expected: StatusCode,
     ) -> Result<Incoming, AskError> {
         match response.status() {
             status if status == expected => Ok(response.into_body()),
             StatusCode::UNAUTHORIZED => Err(self.unauthorized(response.headers())),
-            status => {
-                let unexplained = AskError::Status { url: self.url(), status };
-                Err(explained(response).await.map_or(unexplained, AskError::Refused))
-            }
+            status => Err(match explained(response).await {
+                Some(problem) => match Older::of_refusal(&problem, path) {
+                    Some(older) => AskError::Older { url: self.url(), older },
+                    None => AskError::Refused(problem.detail),
+                },
+                None => AskError::Status { url: self.url(), status },
+            }),
         }
     }
 
     async fn fetch(&self, path: &str) -> Result<Bytes, AskError> {
         let response = self.send(Method::GET, path, Bytes::new()).await?;
-        let body = self.with_status(response, StatusCode::OK).await?;
+        let body = self.with_status(response, path, StatusCode::OK).await?;
         match Limited::new(body, ANSWER_BYTES_MAX).collect().await {
             Ok(body) => Ok(body.to_bytes()),
             Err(why) if why.is::<LengthLimitError>() => Err(AskError::Large { url: self.url() }),
@@ -381,11 +428,10 @@ impl Server {
 }
 
 /// The words with which a bot refuses a request. `None` if the response has none.
-async fn explained(response: Response<Incoming>) -> Option<String> {
+async fn explained(response: Response<Incoming>) -> Option<Problem> {
     let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await.ok()?;
-    let said: serde_json::Value = serde_json::from_slice(&body.to_bytes()).ok()?;
-    let detail = said["detail"].as_str()?;
-    Some(detail.chars().filter(|c| !canary_core::is_invisible(*c)).collect())
+    let problem: Problem = serde_json::from_slice(&body.to_bytes()).ok()?;
+    Some(Problem { detail: printable(&problem.detail), ..problem })
 }
 
 /// Returns the response, unless it comes from a mesh port. A mesh port answers without any content
@@ -406,7 +452,7 @@ async fn unless_mesh_port(
         status @ StatusCode::NOT_FOUND if kind == Some(b"application/json") => {
             let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
             let said = body.map(Collected::to_bytes).unwrap_or_default();
-            let said: serde_json::Value = serde_json::from_slice(&said).unwrap_or_default();
+            let said: Value = serde_json::from_slice(&said).unwrap_or_default();
             match said["code"] == "unimplemented" {
                 true => Err(AskError::MeshPort(url.to_owned())),
                 false => Err(AskError::Status { url: url.to_owned(), status }),

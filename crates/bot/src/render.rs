@@ -3,3 +3,4 @@
 pub(crate) mod matrix;
 pub(crate) mod service_checks;
 pub(crate) mod short_names;
+pub(crate) mod text;

@@ -5,7 +5,9 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::path::Path;
 
-use crate::support::{assert_golden, bot_command, stderr, stdout};
+use serde_json::{Map, Value, json};
+
+use crate::support::{assert_exit, assert_golden, bot_command, stderr, stdout};
 
 /// Returns a response that the API tests have reviewed.
 fn reviewed(name: &str) -> String {
@@ -34,60 +36,191 @@ const EVENTS: &str = r#"{ "events": [
 /// The verdict about a time without a record.
 const UNRECORDED: &str = r#"{ "verdict": "There is no record of this time.", "healthy": false, "as_of": "2023-11-14T21:00:00.000Z",
     "node": "owl", "nodes": { "known": 0, "visible": 0 }, "pairs": { "ok": 0, "failed": 0, "unknown": 0 },
-    "incidents": { "critical": 0, "warning": 0 } }"#;
+    "incidents": { "critical": 0, "warning": 0 }, "green": false, "isolated": false, "left": [],
+    "coverage": { "expected_nodes": 0, "expected_pairs": 0, "measured_pairs": 0, "not_measured": { "no_record": 0 },
+        "summary": "0 of 0 pairs have a record" } }"#;
 
-/// Answers requests until the test ends.
-fn serve() -> String {
+/// Answers requests until the test ends. `answer` gets the method and the path, and returns the
+/// status and the body.
+fn serve_with(answer: fn(&str, &str) -> (u16, String)) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for stream in listener.incoming() {
+            let mut stream = stream.unwrap();
+            let mut lines =
+                BufReader::new(stream.try_clone().unwrap()).lines().map_while(Result::ok);
+            let request = lines.next().unwrap_or_default();
+            lines.find(String::is_empty);
+            let [method, path, _] = request.split(' ').collect::<Vec<_>>()[..] else { continue };
+            let (status, body) = answer(method, path);
+            let head = format!("HTTP/1.1 {status} \r\nContent-Length: {}", body.len());
+            let _ = write!(stream, "{head}\r\nConnection: close\r\n\r\n{body}");
+        }
+    });
+    url
+}
+
+fn serve() -> String {
+    serve_with(|_, path| (200, of_this_release(path)))
+}
+
+fn of_this_release(path: &str) -> String {
     let verdict = reviewed("verdict.json")
         .replace("\"healthy\": true", "\"healthy\": false")
         .replace("\"severity\": null", "\"severity\": \"critical\"")
         .replace("\"critical\": 0", "\"critical\": 1")
         .replace("\"failed\": 1,\n    \"ok\": 2", "\"failed\": 2,\n    \"ok\": 1")
         .replace("1 of 12 pairs fails now; the cause is not known yet.", SENTENCE);
-    std::thread::spawn(move || {
-        for stream in listener.incoming() {
-            let mut stream = stream.unwrap();
-            let mut lines =
-                BufReader::new(stream.try_clone().unwrap()).lines().map_while(Result::ok);
-            let path =
-                lines.next().unwrap_or_default().split(' ').nth(1).unwrap_or_default().to_owned();
-            lines.find(String::is_empty);
-            // Simulates a proxy that serves the API under a subpath.
-            let path = path.strip_prefix("/net/canary").unwrap_or(&path);
-            let body = match path.split('?').next().unwrap() {
-                "/api/v2/nodes" => reviewed("nodes.json"),
-                "/api/v2/pairs" => {
-                    assert!(!path.contains("%E2%81"), "{path}");
-                    reviewed("pairs.json")
-                }
-                // Long names, as cloud providers assign them.
-                "/api/v2/matrix" if path.ends_with("jitter") => reviewed("matrix.json")
-                    .replace("\"duck\"", "\"ip-10-0-1-34.eu-central-1.compute.internal\"")
-                    .replace("\"goose\"", "\"ip-10-0-2-34.eu-central-1.compute.internal\"")
-                    .replace("\"owl\"", "\"ip-10-0-3-34.eu-central-1.compute.internal\""),
-                "/api/v2/matrix" if path.contains("at=") => reviewed("matrix-past.json"),
-                "/api/v2/matrix" => reviewed("matrix.json"),
-                "/api/v2/verdict" if path.contains("at=") => UNRECORDED.to_owned(),
-                "/api/v2/verdict" => verdict.clone(),
-                "/api/v2/incidents" if path.contains("at=") => r#"{ "incidents": [] }"#.to_owned(),
-                "/api/v2/incidents" => INCIDENTS.to_owned(),
-                "/api/v2/events" => EVENTS.to_owned(),
-                "/api/v2/history" => reviewed("history.json"),
-                "/api/v2/route" => reviewed("route.json"),
-                "/livez" => "ok\n".to_owned(),
-                other => panic!("{other} is asked"),
-            };
-            let head = format!(
-                "HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
-                body.len()
-            );
-            let _ =
-                stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(body.as_bytes()));
+    // Simulates a proxy that serves the API under a subpath.
+    let path = path.strip_prefix("/net/canary").unwrap_or(path);
+    match path.split('?').next().unwrap() {
+        "/api/v2/nodes" => reviewed("nodes.json"),
+        "/api/v2/pairs" => {
+            assert!(!path.contains("%E2%81"), "{path}");
+            reviewed("pairs.json")
         }
+        // Long names, as cloud providers assign them.
+        "/api/v2/matrix" if path.ends_with("jitter") => reviewed("matrix.json")
+            .replace("\"duck\"", "\"ip-10-0-1-34.eu-central-1.compute.internal\"")
+            .replace("\"goose\"", "\"ip-10-0-2-34.eu-central-1.compute.internal\"")
+            .replace("\"owl\"", "\"ip-10-0-3-34.eu-central-1.compute.internal\""),
+        "/api/v2/matrix" if path.contains("at=") => reviewed("matrix-past.json"),
+        "/api/v2/matrix" => reviewed("matrix.json"),
+        "/api/v2/verdict" if path.contains("at=") => UNRECORDED.to_owned(),
+        "/api/v2/verdict" => verdict,
+        "/api/v2/incidents" if path.contains("at=") => r#"{ "incidents": [] }"#.to_owned(),
+        "/api/v2/incidents" => INCIDENTS.to_owned(),
+        "/api/v2/events" => EVENTS.to_owned(),
+        "/api/v2/history" => reviewed("history.json"),
+        "/api/v2/route" => reviewed("route.json"),
+        "/api/v2/checks" => reviewed("checks.json"),
+        "/livez" => "ok\n".to_owned(),
+        other => panic!("{other} is asked"),
+    }
+}
+
+/// Changes every object in a response.
+fn edit(value: &mut Value, change: &dyn Fn(&mut Map<String, Value>)) {
+    match value {
+        Value::Object(object) => {
+            object.values_mut().for_each(|value| edit(value, change));
+            change(object);
+        }
+        Value::Array(values) => values.iter_mut().for_each(|value| edit(value, change)),
+        _ => {}
+    }
+}
+
+/// The responses of the first release. It has no history, traces, checks or removal of nodes.
+fn of_first_release(method: &str, path: &str) -> (u16, String) {
+    const LATER_FIELDS: &str = "green coverage left history_problem checks gaps subkind advice slower \
+        not_measured failure_note packet_bytes_max usual_rtt_seconds delay_to_target_seconds \
+        delay_to_source_seconds lost_to_target lost_to_source";
+    let refusal = |status, detail: &str| {
+        (status, json!({ "title": "Refused", "status": status, "detail": detail }).to_string())
+    };
+    let (route, query) = path.split_once('?').unwrap_or((path, ""));
+    let mut names = query.split('&').filter_map(|pair| Some(pair.split_once('=')?.0));
+    match (route, names.find(|name| ["at", "from", "to"].contains(name))) {
+        _ if method == "DELETE" => {
+            refusal(405, "this path does not know the method; see the header Allow")
+        }
+        ("/api/v2/history" | "/api/v2/route" | "/api/v2/checks", _) => {
+            refusal(404, "API v2 has no such path; see /docs")
+        }
+        // The verdict ignores all parameters.
+        ("/api/v2/verdict", _) | (_, None) => {
+            let mut body = serde_json::from_str(&of_this_release(route)).unwrap();
+            edit(&mut body, &|object| {
+                object.retain(|key, _| !LATER_FIELDS.split(' ').any(|later| later == key));
+            });
+            (200, body.to_string())
+        }
+        (_, Some(name)) => {
+            let why = format!("{name}: unknown field `{name}`, expected `state`");
+            refusal(400, &format!("the query does not work: {why}; /docs lists the parameters"))
+        }
+    }
+}
+
+#[test]
+fn a_command_says_what_an_older_bot_lacks() {
+    let url = serve_with(of_first_release);
+    let counts = "does not report unmeasured pairs, checks or nodes that left";
+    for (command, code, shown, lacks) in [
+        ("status", 3, SENTENCE, Some(counts)),
+        ("top --once", 0, SENTENCE, Some(counts)),
+        ("matrix", 0, "refused", Some(counts)),
+        (
+            "pairs",
+            0,
+            "failed: refused",
+            Some("does not report delay and lost packets by direction"),
+        ),
+        ("nodes", 0, "this bot", None),
+        ("events", 0, "node_joined", None),
+        ("status --json", 3, "open_incidents", None),
+        ("status --at 21:00", 1, "", Some("does not know --at")),
+        ("top --once --at 21:00", 1, "", Some("does not know --at")),
+        ("top --json --at 21:00", 1, "", Some("does not know --at")),
+        ("matrix --at 21:00", 1, "", Some("does not know --at")),
+        ("events --from 21:00", 1, "", Some("does not know --from")),
+        ("history duck goose", 1, "", Some("does not serve /api/v2/history")),
+        ("route duck goose", 1, "", Some("does not serve /api/v2/route")),
+        ("checks", 1, "", Some("does not serve /api/v2/checks")),
+        ("forget goose", 1, "", Some("cannot change /api/v2/nodes/goose")),
+    ] {
+        let output =
+            bot_command().args(command.split(' ')).args(["--server", &url]).output().unwrap();
+        let (text, all) = (stdout(&output), stdout(&output) + &stderr(&output));
+        assert_eq!(output.status.code(), Some(code), "{command}: {all}");
+        assert!(text.contains(shown) && text.is_empty() == shown.is_empty(), "{command}: {all}");
+        let said = all.split_once("this bot runs an older release that ").map(|(_, rest)| rest);
+        let said = said.and_then(|rest| rest.split_once("; ask another bot by --server"));
+        assert_eq!(said.map(|(lacks, _)| lacks), lacks, "{command}: {all}");
+    }
+}
+
+#[test]
+fn a_missing_field_is_named_and_not_shown_as_zero() {
+    let url = serve_with(|_, path| (200, of_this_release(path).replace("\"failed\":", "\"bad\":")));
+    let output = bot_command().args(["status", "--server", &url]).output().unwrap();
+    assert_exit(&output, 1, &["missing field `failed`", "ask another bot by --server"]);
+    assert_eq!(stdout(&output), "");
+}
+
+#[test]
+fn new_fields_and_words_of_a_newer_bot_break_no_command_and_are_passed_on() {
+    let url = serve_with(|_, path| {
+        let mut body = serde_json::from_str(&of_this_release(path)).unwrap();
+        edit(&mut body, &|object| {
+            let words = ["kind", "type", "state", "failure", "severity", "cause", "end"];
+            for (_, word) in object.iter_mut().filter(|(key, _)| words.contains(&key.as_str())) {
+                *word = "new_word".into();
+            }
+            if !object.is_empty() && object.values().any(|value| !value.is_number()) {
+                object.insert("new_field".to_owned(), "1".into());
+            }
+        });
+        (200, body.to_string())
     });
-    url
+    let commands =
+        "status,nodes,pairs,matrix,checks,events,top --once,history duck goose,route owl duck";
+    for command in commands.split(',') {
+        let run = |form: &[&str]| {
+            let mut program = bot_command();
+            let output = program
+                .args(command.split(' '))
+                .args(form)
+                .args(["--server", &url])
+                .output()
+                .unwrap();
+            assert_eq!(stderr(&output), "", "{command}");
+            stdout(&output)
+        };
+        assert!(!run(&[]).is_empty() && run(&["--json"]).contains("new_field"), "{command}");
+    }
 }
 
 #[test]

@@ -18,12 +18,6 @@ use crate::seconds::{self, Seconds};
 use crate::segment::{Change, Record};
 use crate::when;
 
-/// A minute with fewer probes than this was measured only for some seconds, if the minutes around it
-/// have more than [`FEW_SHARE`] times as many. A copy has six results in a minute.
-const FEW_ATTEMPTS: u16 = 5;
-const FEW_SHARE: u16 = 4;
-/// How many minutes before and after one show how often the pair was measured then.
-const AROUND_MINUTES: i64 = 10;
 /// The usual latency is the median of this many minutes before the period.
 pub const USUAL_MINUTES: i64 = 24 * 60;
 /// The share of a normal distribution below this value is 95 %.
@@ -47,8 +41,6 @@ pub struct History {
     pub changes: Vec<Change>,
     /// When the bot of the target was stopped. No node measures it until it is back.
     pub stops: Vec<Wall>,
-    /// The minute that was not over when the records were read.
-    pub running: Option<Minute>,
 }
 
 /// When a pair was recorded first. `None` if it was not, or if the opposite direction
@@ -96,30 +88,6 @@ impl History {
         self.samples.get(&minute).map_or(Seconds::NONE, |sample| !sample.unmeasured).periods(minute)
     }
 
-    /// Whether the pair was measured only for some seconds of a minute, and the record does not say
-    /// in which, because an earlier release wrote it. That is no gap in the first minute of the
-    /// record, and in the one that is not over.
-    fn is_sparse(&self, minute: Minute, sample: &Sample) -> bool {
-        // A node that does not answer is probed less often.
-        let has_failed = |minute: Minute| {
-            self.samples.get(&minute).is_some_and(|sample| sample.failure.is_some())
-        };
-        if sample.attempts >= FEW_ATTEMPTS
-            || sample.unmeasured != Seconds::NONE
-            || has_failed(minute)
-            || has_failed(minute.plus(-1))
-            || self.samples.keys().next() == Some(&minute)
-            || self.running == Some(minute)
-        {
-            return false;
-        }
-        let around = self.samples.range(minute.plus(-AROUND_MINUTES)..=minute.plus(AROUND_MINUTES));
-        let mut counts: Vec<_> = around.map(|(_, sample)| sample.attempts).collect();
-        counts.sort_unstable();
-        let usual = counts.get(counts.len() / 2).copied().unwrap_or_default();
-        usual > sample.attempts.max(1) * FEW_SHARE
-    }
-
     /// The latency that the fastest quarter of the minutes does not exceed.
     fn fast(&self, minutes: &RangeInclusive<Minute>) -> Option<LatencyCode> {
         let latencies =
@@ -142,14 +110,29 @@ impl History {
 /// An incident that concerns the pair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Incident {
-    /// Its kind, as in the API.
-    pub kind: String,
+    /// What it shows about the pair.
+    pub kind: IncidentKind,
     /// When the problem began.
     pub since: Wall,
     /// When it ended. `None` while it is open.
     pub until: Option<Wall>,
     /// The incident in one sentence.
     pub summary: String,
+}
+
+/// The kinds of incidents that lead to different answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IncidentKind {
+    /// A host is up, and its bot does not run.
+    BotDown,
+    /// A host is silent. It may be down or cut off.
+    NodeUnreachable,
+    /// The bot that reports the incident reaches no other node.
+    HostCutOff,
+    /// Connections fail, and the bot of the target is known to run.
+    TargetRuns,
+    /// Any other problem.
+    Other,
 }
 
 impl Incident {
@@ -160,10 +143,10 @@ impl Incident {
     /// Whether its sentence can stand for the cause. A bot that is cut off cannot know whether all
     /// others are cut off as well. But its report shows that its silent host was not down.
     fn names_cause(&self, all: &[Self]) -> bool {
-        let is_cut_off = |incident: &Self| incident.kind == "host_cut_off";
+        let is_cut_off = |incident: &Self| incident.kind == IncidentKind::HostCutOff;
         let was_cut_off =
             || all.iter().any(|other| is_cut_off(other) && other.overlaps(self.since, self.until));
-        !(is_cut_off(self) || self.kind == "node_unreachable" && was_cut_off())
+        !(is_cut_off(self) || self.kind == IncidentKind::NodeUnreachable && was_cut_off())
     }
 }
 
@@ -315,7 +298,7 @@ pub fn answer(
             (Answer::Unknown, format!("Unknown: {words}."))
         }
         (Some(Fault { cause: Answer::NotNetwork, .. }), Some(incident))
-            if incident.kind == "bot_down" =>
+            if incident.kind == IncidentKind::BotDown =>
         {
             (Answer::NotNetwork, format!("Not the network: {}", question.words(incident)))
         }
@@ -323,12 +306,12 @@ pub fn answer(
             (Answer::NotNetwork, format!("Not the network: {words}."))
         }
         // A silent host looks the same from outside, whether it is down or cut off.
-        (Some(_), Some(incident)) if incident.kind == "node_unreachable" => (
+        (Some(_), Some(incident)) if incident.kind == IncidentKind::NodeUnreachable => (
             Answer::Network,
             format!("It was the network or the host: {}", question.words(incident)),
         ),
         // This incident is about the end of the problem. Before that, the host was silent.
-        (Some(Fault { words, .. }), Some(incident)) if incident.kind == "bot_down" => {
+        (Some(Fault { words, .. }), Some(incident)) if incident.kind == IncidentKind::BotDown => {
             (Answer::Network, format!("It was the network or the host: {words}."))
         }
         (Some(_), Some(incident)) => {
@@ -392,11 +375,8 @@ fn gaps(period: &Range<Wall>, there: &History) -> Vec<Range<Wall>> {
     let unable = there.changes.iter().filter(|change| change.failure == Some(Failure::Local));
     let unable: BTreeSet<_> = unable.map(|change| Minute::of(change.at)).collect();
     seconds::gaps(period, |minute| {
-        let is_measured = |sample: &&Sample| {
-            sample.failure != Some(Failure::Local)
-                && !unable.contains(&minute)
-                && !there.is_sparse(minute, sample)
-        };
+        let is_measured =
+            |sample: &&Sample| sample.failure != Some(Failure::Local) && !unable.contains(&minute);
         there
             .samples
             .get(&minute)

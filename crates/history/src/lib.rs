@@ -27,8 +27,8 @@ mod store;
 pub mod when;
 
 pub use answer::{
-    Answer, Finding, History, Incident, Noticeable, Question, USUAL_MINUTES, answer, first_record,
-    state_at,
+    Answer, Finding, History, Incident, IncidentKind, Noticeable, Question, USUAL_MINUTES, answer,
+    first_record, state_at,
 };
 pub use gather::{add, missing, moved, packed, packed_latest};
 pub use keepers::{Candidate, candidates, keepers, zone};

@@ -27,7 +27,7 @@ pub struct Sample {
     /// The usual latency that the source knew then, if the median is slower than that.
     pub usual: Option<LatencyCode>,
     /// The seconds in which the state of the pair was not known, because one of its bots did not run
-    /// or stood still. Records of earlier releases have none.
+    /// or stood still.
     pub unmeasured: Seconds,
 }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Wall};
 use canary_history::{
-    Answer, Change, Finding, History, Incident, Latency, Minute, Question, Record, Row, Sample,
-    Seconds, add, first_record, state_at,
+    Answer, Change, Finding, History, Incident, IncidentKind, Latency, Minute, Question, Record,
+    Row, Sample, Seconds, add, first_record, state_at,
 };
 
 /// 2026-12-22 02:40:00 UTC.
@@ -92,9 +92,8 @@ fn judge_period(
     )
 }
 
-fn incident(kind: &str, summary: &str) -> Incident {
-    let (kind, summary) = (kind.to_owned(), summary.to_owned());
-    Incident { kind, since: at(251), until: Some(at(362)), summary }
+fn incident(kind: IncidentKind, summary: &str) -> Incident {
+    Incident { kind, since: at(251), until: Some(at(362)), summary: summary.to_owned() }
 }
 
 #[test]
@@ -116,9 +115,9 @@ fn the_first_sentence_says_whether_it_was_the_network() {
         history.samples.insert(BEGIN.plus(3), Sample { losses, ..healthy(300) });
         history
     };
-    let partition = incident("partition", "zone=a and zone=b do not reach each other.");
-    let unreachable = incident("node_unreachable", "db-1 has been unreachable.");
-    let down = incident("bot_down", "The bot of db-1 does not run.");
+    let partition = incident(IncidentKind::Other, "zone=a and zone=b do not reach each other.");
+    let unreachable = incident(IncidentKind::NodeUnreachable, "db-1 has been unreachable.");
+    let down = incident(IncidentKind::BotDown, "The bot of db-1 does not run.");
     let check = |there: History, back: History, incidents: &[Incident], sentence: &str| {
         let cause = match sentence {
             _ if sentence.starts_with("It was the network") => Answer::Network,
@@ -155,7 +154,7 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     let sentence = format!("It was the network: payments-7 did not reach db-1 (timeout) {time}");
     check(broken(Failure::Timeout), good(), &[], &sentence);
     // If a switch fails, every bot considers its own host cut off.
-    let cut_off = incident("host_cut_off", "db-1 has been cut off.");
+    let cut_off = incident(IncidentKind::HostCutOff, "db-1 has been cut off.");
     check(broken(Failure::Timeout), good(), &[cut_off.clone(), unreachable.clone()], &sentence);
     check(broken(Failure::Timeout), good(), &[unreachable.clone(), cut_off.clone()], &sentence);
 
@@ -405,14 +404,14 @@ fn a_firewall_that_refuses_connections_is_the_network() {
     // After less than a minute, only other nodes show that the bot ran.
     let short = with_breaks(&[(251, 280, Failure::Refused)]);
     assert_eq!(ask(&short, &good(), &[]).cause, Answer::NotNetwork);
-    let path = incident("path_failing", "payments-7 does not reach db-1.");
+    let path = incident(IncidentKind::TargetRuns, "payments-7 does not reach db-1.");
     assert_eq!(ask(&short, &good(), &[path]).cause, Answer::Network);
 }
 
 #[test]
 fn a_longer_period_does_not_hide_lost_packets() {
     const DAY: i64 = 24 * 60;
-    let lossy = incident("path_lossy", "Packets between payments-7 and db-1 are lost.");
+    let lossy = incident(IncidentKind::Other, "Packets between payments-7 and db-1 are lost.");
     for (losses, incidents, cause) in [
         (8, vec![], Answer::Network),
         (2, vec![lossy], Answer::Network),
@@ -443,23 +442,6 @@ fn loss_and_slowness_of_the_opposite_direction_count() {
 }
 
 #[test]
-fn a_few_seconds_of_a_minute_are_no_record_of_it() {
-    // The bot of the source did not run from 02:44:03 to 02:45:57.
-    let mut there = good();
-    there.samples.extend([4, 5].map(|at| (BEGIN.plus(at), Sample { attempts: 1, ..healthy(300) })));
-    assert_eq!(
-        ask(&there, &good(), &[]).sentence,
-        "Unknown: no record of payments-7 between 02:44 and 02:46."
-    );
-    // The record begins at the end of a minute, and the last minute has just begun.
-    let mut there = History { running: Some(BEGIN.plus(14)), ..good() };
-    there
-        .samples
-        .extend([0, 14].map(|at| (BEGIN.plus(at), Sample { attempts: 1, ..healthy(300) })));
-    assert_eq!(ask(&there, &good(), &[]).cause, Answer::NotNetwork);
-}
-
-#[test]
 fn a_failure_that_only_a_copy_has_ends_when_it_ended() {
     let samples = vec![(name("db-1"), healthy(300))];
     let own = vec![Record::Row(Row { source: name("payments-7"), minute: BEGIN, samples })];
@@ -473,7 +455,12 @@ fn a_failure_that_only_a_copy_has_ends_when_it_ended() {
 
 /// Asks about a period in seconds.
 fn ask_about(there: &History, from: u64, to: u64) -> Finding {
-    judge_period(at(from)..at(to), there, &good(), &[incident("partition", "The mesh is split.")])
+    judge_period(
+        at(from)..at(to),
+        there,
+        &good(),
+        &[incident(IncidentKind::Other, "The mesh is split.")],
+    )
 }
 
 #[test]

@@ -10,7 +10,7 @@ use canary_insight::{
 use serde_json::{Value, json};
 
 use super::Reporter;
-use crate::v2::views::{self, time};
+use crate::v2::time;
 
 /// How long an alert stays open at an Alertmanager if it is not repeated. Some repetitions may fail
 /// before that.
@@ -86,7 +86,7 @@ pub(super) fn for_webhook(message: &AlertMessage, from: Reporter<'_>) -> Value {
         "event": event,
         "mesh": mesh,
         "node": from.node.as_str(),
-        "incident": views::Incident::of(incident),
+        "incident": crate::json::Incident::of(incident),
     })
 }
 

@@ -24,23 +24,38 @@ fn sample(failures: u16, failure: Option<Failure>) -> Sample {
     Sample { attempts: 20, failures, latency, failure, ..Sample::default() }
 }
 
+/// An incident with all the fields that released bots store. `fields` replace the usual values.
+fn stored_incident(fields: Value) -> Value {
+    let mut incident = serde_json::json!({
+        "id": "00000000000000aa", "kind": "path_failing", "subkind": null, "severity": "warning",
+        "confidence": "high", "state": "closed", "since": "2023-11-14T22:03:30.000Z",
+        "opened_at": "2023-11-14T22:03:40.000Z", "closed_at": "2023-11-14T22:05:10.000Z",
+        "culprit": { "type": "path", "source": "duck", "target": "goose", "both_ways": false },
+        "pairs": { "sources": ["duck"], "targets": ["goose"], "both_ways": false, "explained": 1, "contradicting": 0 },
+        "evidence": ["1 of 1 pairs is bad"], "summary": "duck did not reach goose.", "advice": "", "reopened": 0,
+    });
+    incident.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+    incident
+}
+
+/// The record of an event with these fields.
+fn stored(at: Wall, mut event: Value) -> Past {
+    event["at"] = crate::v2::time(at).into();
+    Past::Event(StoredEvent { at, text: event.to_string() })
+}
+
 /// An API whose records begin 40 minutes ago. The duck did not reach the goose from 22:03:30 to
 /// 22:05:10, and the row of the goose has a gap of five minutes.
 fn api() -> Api {
     let api = Api::new();
-    let incident = serde_json::json!({
-        "id": "00000000000000aa", "kind": "path_failing", "severity": "warning",
-        "since": "2023-11-14T22:03:30.000Z", "closed_at": "2023-11-14T22:05:10.000Z",
-        "pairs": { "sources": ["duck"], "targets": ["goose"], "both_ways": false },
-        "summary": "duck did not reach goose.",
-    });
+    let incident = stored_incident(serde_json::json!({}));
     let event = |at: Wall, kind: &str, text: Option<&str>| {
         let incident = text.is_none().then_some(&incident);
         let event = serde_json::json!({
-            "sequence": at.unix_millis(), "at": humantime::format_rfc3339_millis(std::time::UNIX_EPOCH + Duration::from_millis(at.unix_millis())).to_string(), "kind": kind,
+            "sequence": at.unix_millis(), "kind": kind,
             "text": text, "incident": incident,
         });
-        Past::Event(StoredEvent { at, text: event.to_string() })
+        stored(at, event)
     };
     let all = ["duck", "goose", "owl"];
     let nodes = all.map(|node| (name(node), Status::Alive)).to_vec();
@@ -182,16 +197,18 @@ async fn an_incident_that_a_run_did_not_close_ends_with_that_run() {
         _ => true,
     });
     let started = [ago(2_400), ago(800)].map(|at| at.unix_millis() * 1_000);
-    let incident = serde_json::json!({
+    let incident = stored_incident(serde_json::json!({
         "id": again, "kind": "bot_down", "severity": "critical", "since": "2023-11-14T21:44:50.000Z",
-        "opened_at": "2023-11-14T21:45:00.000Z", "closed_at": null, "summary": "goose was down.",
-    });
+        "opened_at": "2023-11-14T21:45:00.000Z", "closed_at": null, "summary": "heron was down.",
+        "state": "open", "culprit": { "type": "node", "node": "heron" },
+        "pairs": { "sources": [], "targets": [], "both_ways": false, "explained": 0, "contradicting": 0 },
+    }));
     let events = [
         serde_json::json!({ "sequence": started[0], "kind": "incident_opened", "incident": incident }),
         serde_json::json!({ "sequence": started[1], "kind": "node_joined", "node": "duck" }),
     ];
     for (at, event) in [ago(1_700), ago(800)].into_iter().zip(events) {
-        records.push(Past::Event(StoredEvent { at, text: event.to_string() }));
+        records.push(stored(at, event));
     }
     *api.mesh.past.lock().unwrap() = records;
     for (query, count) in
@@ -215,7 +232,7 @@ async fn a_node_whose_bot_was_stopped_is_the_reason_for_a_gap() {
     }
     let stopped = Minute::of(NOW).plus(-20).start();
     let event = serde_json::json!({ "sequence": 1, "kind": "node_left", "node": "owl" });
-    records.push(Past::Event(StoredEvent { at: stopped, text: event.to_string() }));
+    records.push(stored(stopped, event));
     *api.mesh.past.lock().unwrap() = records;
     let history = api.get("/api/v2/history?source=duck&target=owl&from=-30m").await;
     assert_eq!(
@@ -225,12 +242,28 @@ async fn a_node_whose_bot_was_stopped_is_the_reason_for_a_gap() {
 }
 
 #[tokio::test]
+async fn a_stored_incident_is_sent_whole_also_with_the_words_of_a_newer_release() {
+    let api = api();
+    let newer =
+        serde_json::json!({ "kind": "flood", "culprit": { "type": "river", "name": "Elbe" } });
+    for incident in [serde_json::json!({}), newer].map(stored_incident) {
+        let event =
+            serde_json::json!({ "sequence": 1, "kind": "incident_closed", "incident": incident });
+        *api.mesh.past.lock().unwrap() = vec![stored(ago(300), event)];
+        let sent = &api.get("/api/v2/events?from=-1h").await["events"][0]["incident"];
+        for (key, value) in incident.as_object().unwrap() {
+            assert_eq!(sent.get(key), Some(value), "{key}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn pages_of_recorded_events_have_each_event_once() {
     let api = api();
     // The mark of another bot arrived last, and is older than the other events.
     let event = |sequence: u64, at: Wall| {
         let event = serde_json::json!({ "sequence": sequence, "kind": "mark", "text": "deploy" });
-        Past::Event(StoredEvent { at, text: event.to_string() })
+        stored(at, event)
     };
     let events = [event(1, ago(300)), event(2, ago(200)), event(3, ago(400))];
     *api.mesh.past.lock().unwrap() = events.to_vec();
@@ -288,13 +321,11 @@ async fn a_wrong_request_about_the_past_is_refused_with_the_remedy() {
 #[test]
 fn incidents_that_were_open_when_the_last_run_ended_are_known_to_the_next_one() {
     let event = |started: u64, number: u64, id: &str, closed: Option<&str>| {
-        let incident = serde_json::json!({
-            "id": id, "since": "2023-11-14T22:03:30.000Z", "closed_at": closed,
-        });
+        let incident = stored_incident(serde_json::json!({ "id": id, "closed_at": closed }));
         let at = ago(1_000 - started - number);
         let sequence = (1_700_000_000_000 + started * 1_000) * 1_000 + number;
-        let event = serde_json::json!({ "sequence": sequence, "incident": incident });
-        Past::Event(StoredEvent { at, text: event.to_string() })
+        let event = serde_json::json!({ "sequence": sequence, "kind": "incident_changed", "incident": incident });
+        stored(at, event)
     };
     let over = Some("2023-11-14T22:05:10.000Z");
     let mut records = vec![

@@ -10,10 +10,10 @@ use axum::response::{IntoResponse, Response};
 use canary_core::{Wall, is_invisible};
 use canary_history::when;
 use http::{HeaderMap, StatusCode};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde::Deserialize;
+use serde_json::json;
 #[cfg(test)]
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 
 use super::Problem;
 use super::live::{Marked, Topic};
@@ -21,7 +21,7 @@ use super::paging::Limit;
 use super::past::{events_of, period_of};
 use super::response::answer;
 use super::stored_events::{self, MARK_CHARS_MAX, is_label};
-use super::views::Event;
+use crate::json::{Event, Events, NewMark};
 use crate::server::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -55,16 +55,6 @@ const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
 /// The largest integer that JavaScript represents exactly.
 const AFTER_MAX: u64 = (1 << 53) - 1;
 
-/// Events, oldest first.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(super) struct Events {
-    events: Vec<Event>,
-    /// The value of `after` for the next request: the sequence number of the last event in this
-    /// response or, if there is none, the `after` of this request.
-    next_after: u64,
-}
-
 /// Events of nodes, paths and incidents, and marks, oldest first.
 ///
 /// The bot keeps the latest 1024 events. Sequence numbers grow by one, and by more when the bot
@@ -84,7 +74,8 @@ pub(super) async fn events(
     if from.is_some() || to.is_some() {
         let now = api.source.snapshot().now.wall;
         let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
-        return Ok(answer(&headers, &recorded(&api, period, after, &topics, limit).await));
+        // Every release sends recorded events with sorted keys.
+        return Ok(answer(&headers, &json!(recorded(&api, period, after, &topics, limit).await)));
     }
     let stored = api.live.after(after);
     let wanted = stored.iter().filter(|event| topics.contains(&Topic::of(event)));
@@ -100,40 +91,25 @@ async fn recorded(
     after: u64,
     topics: &[Topic],
     limit: usize,
-) -> Value {
+) -> Events {
     let me = api.source.snapshot().me.name.clone();
     let events = events_of(api, &me, (from, to), 0).await;
-    let events = stored_events::events(&events).filter(|(at, _)| (from..=to).contains(at));
-    let events = events.filter_map(|(at, event)| Some((event["sequence"].as_u64()?, at, event)));
     // The history has no events of paths, because it has their changes with the measurements.
     let paths = api.live.after(after).into_iter().filter(|event| Topic::of(event) == Topic::Pair);
-    let events = events.chain(paths.filter_map(|event| {
-        let at = when::parse(&event.at, to).ok().filter(|at| (from..=to).contains(at))?;
-        Some((event.sequence, at, serde_json::to_value(&*event).ok()?))
-    }));
-    let is_wanted = |event: &Value| {
-        topics.contains(&Topic::of_kind(event["kind"].as_str().unwrap_or_default()))
+    let paths =
+        paths.filter_map(|event| Some((when::parse(&event.at, to).ok()?, Event::clone(&event))));
+    let is_wanted = |(at, event): &(Wall, Event)| {
+        (from..=to).contains(at) && event.sequence > after && topics.contains(&Topic::of(event))
     };
     let mut events: Vec<_> =
-        events.filter(|(sequence, _, event)| *sequence > after && is_wanted(event)).collect();
+        stored_events::events(&events).chain(paths).filter(is_wanted).collect();
     // The next page begins after the last number. A mark of another bot may be older than its
     // number.
-    events.sort_by_key(|(sequence, ..)| *sequence);
+    events.sort_by_key(|(_, event)| event.sequence);
     events.truncate(limit);
-    let next_after = events.last().map_or(after, |(sequence, ..)| *sequence);
-    events.sort_by_key(|(_, at, _)| *at);
-    let events: Vec<_> = events.into_iter().map(|(.., event)| event).collect();
-    serde_json::json!({ "events": events, "next_after": next_after })
-}
-
-/// A change that people made to the network.
-#[derive(Debug, Deserialize)]
-#[cfg_attr(test, derive(ToSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct NewMark {
-    /// What was done, such as "kernel 6.12 on rack 7": 1 to 200 characters on one line.
-    #[cfg_attr(test, schema(min_length = 1, max_length = 200))]
-    text: String,
+    let next_after = events.last().map_or(after, |(_, event)| event.sequence);
+    events.sort_by_key(|(at, _)| *at);
+    Events { events: events.into_iter().map(|(_, event)| event).collect(), next_after }
 }
 
 /// Sets a mark: an event with a text, such as the start of a deployment.

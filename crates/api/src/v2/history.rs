@@ -7,22 +7,26 @@ use std::time::Duration;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
-use canary_core::{Failure, LatencyCode, NodeName, Wall};
+use canary_core::{LatencyCode, NodeName, Wall};
 use canary_history::{
-    Finding, History, Incident as Known, Minute, Question, Sample, USUAL_MINUTES, Wanted,
-    first_record, when,
+    Finding, History, Incident as Known, IncidentKind, Minute, Question, Sample, USUAL_MINUTES,
+    Wanted, first_record, when,
 };
+use canary_insight::Kind;
 use http::HeaderMap;
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde::Deserialize;
 #[cfg(test)]
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 
-use super::past::{Episode, Past, episodes, minutes, period_of};
+use super::Problem;
+use super::past::{Past, episodes, minutes, period_of};
 use super::response::answer;
-use super::views::{Gap, time};
-use super::{Problem, stored_events};
+use super::stored_events::{self, Episode};
+use super::views::{time, word};
 use crate::Recalled;
+use crate::json::{
+    Gap, NoticeableFault, Others, PairChanged, PairHistory, PastMeasured, Point, Unanswered,
+};
 use crate::server::state::Api;
 
 /// The period if the request names none.
@@ -55,119 +59,6 @@ pub(super) struct Filter {
     /// for about 720 points.
     #[cfg_attr(test, param(example = "1m"))]
     step: Option<String>,
-}
-
-/// The past of one pair.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(super) struct PairHistory {
-    source: String,
-    target: String,
-    /// The begin of the period.
-    from: String,
-    /// The end of the period.
-    to: String,
-    /// Whether the network was the cause of a problem in this period: `network`, `not_network`, or
-    /// `unknown` if there is no record of a part of the period, and no fault in the rest.
-    cause: &'static str,
-    /// The same in words.
-    answer: String,
-    measured: PastMeasured,
-    /// The usual latency: the median of the day before the period. Null if there is no record.
-    usual_seconds: Option<f64>,
-    /// The smallest fault that would have been noticed. Null if nothing was measured.
-    noticeable: Option<NoticeableFault>,
-    /// Parts of the period without a record.
-    gaps: Vec<Gap>,
-    /// The measurements of the other nodes during the first break of the pair. Null if it did not fail.
-    others: Option<Others>,
-    /// Every change of the state of the pair, in both directions.
-    changes: Vec<PairChanged>,
-    /// Incidents that concern the pair.
-    #[cfg_attr(test, schema(value_type = Vec<super::views::Incident>))]
-    incidents: Vec<Value>,
-    /// Marks of the period.
-    #[cfg_attr(test, schema(value_type = Vec<super::views::Event>))]
-    marks: Vec<Value>,
-    /// The time from one point to the next.
-    step_seconds: u64,
-    /// The measurements. Parts without a record have no point.
-    points: Vec<Point>,
-    /// The measurements of the opposite direction.
-    reverse_points: Vec<Point>,
-    /// Nodes whose measurements are missing in the gaps, and why.
-    unanswered: Vec<Unanswered>,
-}
-
-/// The sums over all minutes that the period touches.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct PastMeasured {
-    /// Probes from the source to the target.
-    attempts: u64,
-    /// Probes that failed.
-    failures: u64,
-    /// TCP segments that the source sent again because packets were lost.
-    retransmissions: u64,
-    median_seconds: Option<f64>,
-    worst_seconds: Option<f64>,
-}
-
-/// A fault of this size is noticed in 95 of 100 cases. Smaller ones may be missing in the record.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct NoticeableFault {
-    /// The length of a break of the connection.
-    break_seconds: f64,
-    /// The share of lost packets during the whole period, from 0 to 1.
-    loss_ratio: f64,
-}
-
-/// The measurements of the other nodes at one time.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Others {
-    at: String,
-    /// How many other nodes reached the target, and how many did not.
-    reached_target: usize,
-    missed_target: usize,
-    /// How many other nodes the source reached, and how many it did not.
-    reached_by_source: usize,
-    missed_by_source: usize,
-}
-
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct PairChanged {
-    /// When the first probe with the new state began.
-    at: String,
-    source: String,
-    target: String,
-    /// How the pair fails since then, such as `timeout`. Null if it works.
-    failure: Option<&'static str>,
-}
-
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Point {
-    /// The begin of the step.
-    at: String,
-    /// `ok`, `failed`, or `mixed` if the pair worked for a part of the step.
-    state: &'static str,
-    /// How the pair failed last, in a `failed` or `mixed` step.
-    failure: Option<&'static str>,
-    median_seconds: Option<f64>,
-    worst_seconds: Option<f64>,
-    attempts: u16,
-    failures: u16,
-    retransmissions: u16,
-}
-
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Unanswered {
-    node: String,
-    why: String,
 }
 
 /// The past of one pair, and whether the network was the cause of a problem.
@@ -244,10 +135,10 @@ pub(super) async fn history(
     };
     let records: Vec<_> = there.records.iter().chain(&back.records).cloned().collect();
     let events = || stored_events::events(&records);
-    let stops = events()
-        .filter(|(_, event)| event["kind"] == "node_left" && event["node"] == target.as_str());
+    let stops = events().filter(|(_, event)| {
+        event.kind == "node_left" && event.node.as_deref() == Some(target.as_str())
+    });
     histories.0.stops = stops.map(|(at, _)| at).collect();
-    histories.0.running = Some(Minute::of(now));
     let mut incidents = episodes(&records, &api.source.report(), now);
     incidents.retain(|incident| {
         incident.overlaps(period) && incident.concerns(source.as_str(), target.as_str())
@@ -261,20 +152,20 @@ pub(super) async fn history(
         Some(at) => Some(Others::of(&Past::measured(&api, at.min(now)).await, &source, &target)),
         None => None,
     };
-    let marks = events()
-        .filter(|(at, event)| event["kind"] == "mark" && (period.0..=period.1).contains(at));
+    let marks =
+        events().filter(|(at, event)| event.kind == "mark" && (period.0..=period.1).contains(at));
     let mut marks: Vec<_> = marks.collect();
     marks.sort_by_key(|(at, _)| *at);
     // Other bots have the same mark with a time by their own clocks.
     marks.dedup_by(|(at, mark), (before, same)| {
-        mark["text"] == same["text"] && at.unix_millis() - before.unix_millis() < SAME_MARK
+        mark.text == same.text && at.unix_millis() - before.unix_millis() < SAME_MARK
     });
     let view = PairHistory {
         source: source.to_string(),
         target: target.to_string(),
         from: time(period.0),
         to: time(period.1),
-        cause: finding.cause.as_str(),
+        cause: finding.cause.as_str().to_owned(),
         answer: match first {
             Some(first) => {
                 let begun = when::clock(first, Minute::of(first).start() != first);
@@ -296,7 +187,7 @@ pub(super) async fn history(
         gaps: finding.gaps.iter().map(Gap::of).collect(),
         others,
         changes: changes(&histories, period),
-        incidents: incidents.into_iter().map(|incident| incident.json).collect(),
+        incidents: incidents.into_iter().map(|episode| episode.incident).collect(),
         marks: marks.into_iter().map(|(_, mark)| mark).collect(),
         step_seconds: u64::from(step) * 60,
         points: points(&histories.0, &span, step),
@@ -324,13 +215,29 @@ fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
     Ok(step)
 }
 
-fn known(episode: &Episode) -> Known {
-    Known {
-        kind: episode.text("kind").to_owned(),
-        since: episode.since,
-        until: episode.until,
-        summary: episode.text("summary").to_owned(),
-    }
+fn known(Episode { since, until, incident }: &Episode) -> Known {
+    let kind = incident.known_kind().map_or(IncidentKind::Other, |kind| match kind {
+        Kind::BotDown => IncidentKind::BotDown,
+        Kind::NodeUnreachable => IncidentKind::NodeUnreachable,
+        Kind::HostCutOff => IncidentKind::HostCutOff,
+        Kind::PathFailing | Kind::OneWay | Kind::InboundBroken | Kind::OutboundBroken => {
+            IncidentKind::TargetRuns
+        }
+        Kind::Partition
+        | Kind::NodeLossy
+        | Kind::GroupLossy
+        | Kind::PathLossy
+        | Kind::NodeSlow
+        | Kind::GroupSlow
+        | Kind::PathSlow
+        | Kind::ObserverUnreliable
+        | Kind::CertificateExpiring
+        | Kind::NameConflict
+        | Kind::TargetUnanswered
+        | Kind::VersionSkew
+        | Kind::OriginalStuck => IncidentKind::Other,
+    });
+    Known { kind, since: *since, until: *until, summary: incident.summary.clone() }
 }
 
 fn seconds(time: Option<Duration>) -> Option<f64> {
@@ -345,7 +252,7 @@ fn changes((there, back): &(History, History), (from, to): (Wall, Wall)) -> Vec<
         at: time(change.at),
         source: change.source.to_string(),
         target: change.target.to_string(),
-        failure: change.failure.map(Failure::as_str),
+        failure: change.failure.map(word),
     };
     changes.into_iter().map(changed).collect()
 }
@@ -371,8 +278,8 @@ fn points(history: &History, span: &std::ops::RangeInclusive<Minute>, step: u32)
         let sum = |part: fn(&Sample) -> u16| samples.iter().map(part).fold(0, u16::saturating_add);
         Point {
             at: time(span.start().plus(i64::from(number * step)).start()),
-            state,
-            failure: samples.iter().rev().find_map(|sample| sample.failure).map(Failure::as_str),
+            state: state.to_owned(),
+            failure: samples.iter().rev().find_map(|sample| sample.failure).map(word),
             median_seconds: seconds(
                 medians.get(medians.len() / 2).copied().map(LatencyCode::decode),
             ),

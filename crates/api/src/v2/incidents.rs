@@ -7,14 +7,15 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use http::HeaderMap;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
-use super::past::{Episode, Past, incidents_at, incidents_of, period_of, time_of};
+use super::past::{Past, incidents_at, incidents_of, period_of, time_of};
 use super::response::answer;
-use super::views::{Gap, Incident, Verdict};
+use super::stored_events::Episode;
+use crate::json::{Gap, Incident, Incidents, Verdict};
 use crate::server::state::Api;
 
 /// Which incidents.
@@ -66,18 +67,6 @@ pub(super) struct Moment {
 /// The period of incidents if only its end is given.
 const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
-/// Incidents, open ones first.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(super) struct Incidents {
-    incidents: Vec<Incident>,
-    /// Parts of the requested period in which the answering bot recorded no measurements, so that
-    /// it may have missed incidents. With `at`, another bot may have the record. Absent without a
-    /// time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    gaps: Option<Vec<Gap>>,
-}
-
 /// The state of the mesh in one sentence, with the counts behind it.
 ///
 /// The answer about an earlier time comes from the history of this bot and of others.
@@ -128,7 +117,7 @@ pub(super) async fn incidents(
     if let Some(at) = at {
         let at = time_of(&at, now)?;
         let (incidents, gaps) = incidents_at(&api, at).await;
-        return Ok(answer(&headers, &recorded(incidents, &gaps)));
+        return Ok(answer(&headers, &recorded(incidents, gaps)));
     }
     if from.is_some() || to.is_some() {
         let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
@@ -138,7 +127,7 @@ pub(super) async fn incidents(
             Wanted::Open => incident.until.is_none(),
             Wanted::Closed => incident.until.is_some(),
         });
-        return Ok(answer(&headers, &recorded(incidents, &gaps)));
+        return Ok(answer(&headers, &recorded(incidents, gaps)));
     }
     let report = api.source.report();
     let (open, closed) = match state {
@@ -150,7 +139,8 @@ pub(super) async fn incidents(
     Ok(answer(&headers, &Incidents { incidents, gaps: None }))
 }
 
-fn recorded(incidents: Vec<Episode>, gaps: &[Gap]) -> serde_json::Value {
-    let incidents: Vec<_> = incidents.into_iter().map(|incident| incident.json).collect();
-    serde_json::json!({ "incidents": incidents, "gaps": gaps })
+/// Every release sends recorded incidents with sorted keys.
+fn recorded(episodes: Vec<Episode>, gaps: Vec<Gap>) -> serde_json::Value {
+    let incidents = episodes.into_iter().map(|episode| episode.incident).collect();
+    serde_json::json!(Incidents { incidents, gaps: Some(gaps) })
 }

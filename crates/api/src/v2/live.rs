@@ -15,8 +15,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, broadcast};
 
 use super::Problem;
-use super::views::{Event, Verdict, time};
-use crate::pair_matrix::{Cell, PairMatrix};
+use super::views::{state_code, time};
+use crate::json::{Event, Pair, Verdict};
+use crate::pair_matrix::PairMatrix;
 use crate::{HistoryState, PeerMark};
 
 /// How often to check for changes.
@@ -75,13 +76,9 @@ impl Topic {
         if topics.is_empty() { Err(unknown()) } else { Ok(topics) }
     }
 
-    pub(super) fn of(event: &Event) -> Self {
-        Self::of_kind(event.kind)
-    }
-
     /// Returns the topic of an event, by the prefix of its kind.
-    pub(super) fn of_kind(kind: &str) -> Self {
-        match kind {
+    pub(super) fn of(event: &Event) -> Self {
+        match event.kind.as_str() {
             kind if kind.starts_with("incident") => Self::Incident,
             kind if kind.starts_with("path") => Self::Pair,
             "mark" => Self::Mark,
@@ -165,15 +162,6 @@ struct SentRow {
 pub(super) enum Marked {
     Set(Arc<Event>),
     TooMany,
-}
-
-/// A pair whose state changed.
-#[derive(Serialize)]
-struct PairChange<'a> {
-    source: &'a str,
-    target: &'a str,
-    #[serde(flatten)]
-    measured: super::views::Measured,
 }
 
 impl Default for Live {
@@ -343,7 +331,7 @@ impl Journal {
                 continue;
             }
             let cells = matrix.row(source);
-            let states: Box<[_]> = cells.iter().map(super::views::state_code).collect();
+            let states: Box<[_]> = cells.iter().map(state_code).collect();
             if let Some(before) = before {
                 let pairs = states.iter().zip(&before.states).zip(&cells).enumerate();
                 changes.extend(
@@ -356,19 +344,11 @@ impl Journal {
         }
         self.sent = Some(Sent { names, present, rows });
         if changes.len() <= PAIRS_MAX {
-            messages.extend(changes.iter().map(|change| pair_message(&matrix, *change)));
+            messages.extend(changes.iter().map(|(source, target, cell)| {
+                Message::new(Topic::Pair, None, &Pair::of(&matrix, *source, *target, cell))
+            }));
         } else {
             messages.push(Message::for_all("reload", "pairs_changed", changes.len()));
         }
     }
-}
-
-fn pair_message(matrix: &PairMatrix, (source, target, cell): (usize, usize, Cell)) -> Message {
-    let measured = super::views::Measured::of(&cell);
-    let change = PairChange {
-        source: matrix.name(source).as_str(),
-        target: matrix.name(target).as_str(),
-        measured,
-    };
-    Message::new(Topic::Pair, None, &change)
 }

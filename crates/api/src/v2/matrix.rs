@@ -1,5 +1,6 @@
 //! The whole matrix in one response: as JSON, or packed for large meshes.
 
+use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use canary_core::{Failure, LatencyCode, NodeName, Snapshot, Status};
 use http::{HeaderMap, header};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
@@ -18,6 +19,9 @@ use super::Problem;
 use super::past::{Past, PastCell, time_of};
 use super::response::{PACKED, prefers_packed};
 use super::views::{labels_of, state_code, time};
+#[cfg(test)]
+use crate::json::Matrix;
+use crate::json::{Column, Head, Row, Slower};
 use crate::pair_matrix::{Cell, MeasuredTime, PairMatrix};
 use crate::server::state::Api;
 
@@ -125,69 +129,6 @@ pub(super) struct Filter {
     at: Option<String>,
 }
 
-/// The matrix of all nodes that belong to the mesh, alive or dead.
-#[cfg(test)]
-#[derive(Serialize, ToSchema)]
-pub(super) struct Matrix {
-    #[serde(flatten)]
-    head: Head,
-    /// A row for every node, in the order of `nodes`.
-    rows: Vec<Row>,
-}
-
-/// The properties of the whole matrix.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Head {
-    /// The answering bot.
-    node: String,
-    /// The time of this state.
-    as_of: String,
-    /// `total`, `request`, `jitter` or `loss`.
-    metric: &'static str,
-    /// The unit of the values: `seconds` or `ratio`.
-    unit: &'static str,
-    /// The nodes of the rows and of the columns, in this order.
-    nodes: Vec<Column>,
-}
-
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Column {
-    name: String,
-    /// `alive`, `suspect` or `dead`.
-    state: &'static str,
-    /// Whether new results of the node reach the answering bot.
-    visible: bool,
-    labels: std::collections::BTreeMap<String, String>,
-}
-
-/// The results of one source for all nodes.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Row {
-    source: String,
-    /// Time since the source published this row. Null if it has not published any.
-    age_seconds: Option<f64>,
-    /// One state for every node: `ok`, `unknown`, `stale`, `self`, or how the latest probe failed,
-    /// such as `timeout`.
-    states: Vec<&'static str>,
-    /// One value for every node: the metric in its unit. Null if the state is not `ok`, but `loss`
-    /// has a value for failed pairs, too.
-    values: Vec<Option<f64>>,
-    /// The nodes that the source reaches more slowly than usual.
-    slower: Vec<Slower>,
-}
-
-/// A node that is reached more slowly than usual.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Slower {
-    target: String,
-    /// The usual duration of a probe.
-    usual_seconds: f64,
-}
-
 impl Head {
     fn of(matrix: &PairMatrix, metric: Metric) -> Self {
         let snapshot = matrix.snapshot();
@@ -196,7 +137,7 @@ impl Head {
             let record = member.map_or(&snapshot.me, |member| &member.record);
             Column {
                 name: record.name.as_str().to_owned(),
-                state: member.map_or("alive", |member| member.status.as_str()),
+                state: member.map_or("alive", |member| member.status.as_str()).to_owned(),
                 visible: matrix.nodes().get(index).is_some_and(|node| node.is_visible()),
                 labels: labels_of(record),
             }
@@ -204,8 +145,8 @@ impl Head {
         Self {
             node: snapshot.me.name.as_str().to_owned(),
             as_of: time(snapshot.now.wall),
-            metric: metric.as_str(),
-            unit: metric.unit(),
+            metric: metric.as_str().to_owned(),
+            unit: metric.unit().to_owned(),
             nodes: (0..matrix.nodes().len()).map(column).collect(),
         }
     }
@@ -218,7 +159,7 @@ impl Head {
             };
             Column {
                 name: name.as_str().to_owned(),
-                state: status.as_str(),
+                state: status.as_str().to_owned(),
                 visible: row.is_some(),
                 labels: record.map(|record| labels_of(record)).unwrap_or_default(),
             }
@@ -226,8 +167,8 @@ impl Head {
         Self {
             node: snapshot.me.name.as_str().to_owned(),
             as_of: time(past.at),
-            metric: metric.as_str(),
-            unit: metric.unit(),
+            metric: metric.as_str().to_owned(),
+            unit: metric.unit().to_owned(),
             nodes: past.nodes.iter().zip(&past.rows).map(column).collect(),
         }
     }
@@ -255,7 +196,7 @@ impl Row {
         Self {
             source: matrix.name(source).as_str().to_owned(),
             age_seconds: matrix.row_age(source).map(|age| age.as_secs_f64()),
-            states: cells.iter().enumerate().map(state).collect(),
+            states: cells.iter().enumerate().map(state).map(Cow::from).collect(),
             values: cells.iter().map(value).collect(),
             slower: slower.collect(),
         }
@@ -415,6 +356,7 @@ fn past_json(past: &Past, head: &str, metric: Metric) -> String {
                 Some(None) => "ok",
                 Some(Some(failure)) => failure.as_str(),
             })
+            .map(Cow::from)
             .collect(),
         values: cells.iter().map(value).collect(),
         slower: cells.iter().zip(&past.nodes).filter_map(slower).collect(),

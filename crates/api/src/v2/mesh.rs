@@ -6,68 +6,12 @@ use axum::extract::State;
 use axum::response::Response;
 use canary_core::{Snapshot, Status};
 use http::HeaderMap;
-use serde::Serialize;
-#[cfg(test)]
-use utoipa::ToSchema;
 
 use super::response::answer;
-use super::views::{Verdict, time};
+use super::views::time;
+use crate::json::{JoinTarget, Mesh, States, Verdict};
 use crate::pair_matrix::pair_interval;
 use crate::server::state::Api;
-
-/// The mesh and the answering bot.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(super) struct Mesh {
-    /// The answering bot.
-    node: String,
-    /// The version of the answering bot.
-    version: &'static str,
-    /// The name of the mesh; empty if it has none.
-    mesh: String,
-    /// The time of this state.
-    as_of: String,
-    /// The verdict, with its counts.
-    verdict: Verdict,
-    /// Nodes by state, including the answering bot.
-    nodes: States,
-    /// How often each pair is measured.
-    pair_interval_seconds: f64,
-    /// How often the answering bot publishes its results.
-    publish_interval_seconds: f64,
-    /// Total time since the start during which the main loop of the bot did not run, because its
-    /// host was overloaded.
-    stalled_seconds: f64,
-    /// The address of another running node that has the name of this bot. Null if there is none.
-    name_conflict: Option<String>,
-    /// Nodes that have not answered this bot in their current incarnation.
-    unproven_names: usize,
-    /// The join targets of the answering bot.
-    targets: Vec<JoinTarget>,
-}
-
-#[derive(Debug, Default, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct States {
-    /// Nodes that have shown a recent sign of life.
-    alive: usize,
-    /// Nodes that did not answer, and have not shown a newer sign of life yet.
-    suspect: usize,
-    /// Nodes that did not show a sign of life in time.
-    dead: usize,
-    /// Nodes that announced that they leave, or were removed.
-    left: usize,
-}
-
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct JoinTarget {
-    target: String,
-    /// Whether the target accepted this bot at the last attempt.
-    joined: bool,
-    /// Why the target did not accept this bot. Null if it did, or before the first attempt.
-    problem: Option<String>,
-}
 
 impl Mesh {
     fn of(api: &Api, snapshot: &Snapshot) -> Self {
@@ -90,7 +34,7 @@ impl Mesh {
         });
         Self {
             node: snapshot.me.name.as_str().to_owned(),
-            version: api.version,
+            version: api.version.to_owned(),
             mesh: snapshot.me.mesh.as_str().to_owned(),
             as_of: time(snapshot.now.wall),
             verdict: Verdict::of(&api.source.report(), snapshot).with_history(api.source.history()),

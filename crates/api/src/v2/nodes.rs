@@ -9,14 +9,15 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use canary_core::{MemberView, NodeName, Record, Row, Status, Target, Wall};
 use http::HeaderMap;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
 use super::paging::{self, Limit};
 use super::response::answer;
-use super::views::{Measured, labels_of, time};
+use super::views::{labels_of, time};
+use crate::json::{Counts, Measured, Node, NodeDetail, Nodes};
 use crate::pair_matrix::{self, PairMatrix};
 use crate::server::state::Api;
 
@@ -62,75 +63,6 @@ pub(super) struct Filter {
     page_token: Option<String>,
 }
 
-/// One page of nodes, sorted by name.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(super) struct Nodes {
-    nodes: Vec<Node>,
-    /// The `page_token` of the next page. Null on the last page.
-    next_page_token: Option<String>,
-}
-
-/// One node.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Node {
-    name: String,
-    /// Whether the node is the answering bot.
-    is_self: bool,
-    /// `alive`, `suspect`, `dead` or `left`.
-    state: &'static str,
-    /// Since when the node has been in this state. Null for the answering bot.
-    since: Option<String>,
-    /// The address at which other nodes reach this node.
-    target: String,
-    labels: std::collections::BTreeMap<String, String>,
-    /// The release that the node runs. Null for an old (Go) bot, and before the first results of
-    /// the node.
-    version: Option<String>,
-    /// The incarnation of the node: larger after every restart.
-    incarnation: u64,
-    /// When the node last showed a sign of life. Null for the answering bot.
-    last_evidence_at: Option<String>,
-    /// Time since the node last published its results. Null before the first time.
-    row_age_seconds: Option<f64>,
-    /// How far the clock of the node is ahead of the clock of the answering bot, estimated from the
-    /// results that the node published. Null for the answering bot, and before the first results.
-    clock_offset_seconds: Option<f64>,
-    /// Whether new results of the node reach the answering bot. If not, the state of its pairs is
-    /// unknown.
-    visible: bool,
-    /// Whether the node is an old (Go) bot that answers although its own loops are stuck. Until it
-    /// is restarted, it measures nothing and admits no other bot.
-    stuck: bool,
-    /// When the certificate of the node expires. If the node has none, this is the earliest expiry
-    /// of the certificates that peers recently presented to it. Null without TLS.
-    certificate_expires_at: Option<String>,
-    /// The results of the answering bot for this node. Null for the answering bot itself.
-    reached: Option<Measured>,
-}
-
-/// One node, with counts of its pairs in both directions.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(super) struct NodeDetail {
-    #[serde(flatten)]
-    node: Node,
-    /// Pairs from this node to others, by their state.
-    outbound: Counts,
-    /// Pairs from others to this node, by their state.
-    inbound: Counts,
-}
-
-#[derive(Debug, Default, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Counts {
-    ok: usize,
-    failed: usize,
-    unknown: usize,
-    stale: usize,
-}
-
 impl Counts {
     fn count(&mut self, cell: &pair_matrix::Cell) {
         match cell.word() {
@@ -147,12 +79,11 @@ impl Node {
         let snapshot = matrix.snapshot();
         Self {
             is_self: true,
-            state: Status::Alive.as_str(),
             row_age_seconds: Some(0.0),
             visible: true,
             version: release(snapshot.own_row.as_deref()),
             certificate_expires_at: expiry(snapshot.own_row.as_deref()),
-            ..Self::from(&*snapshot.me)
+            ..Self::of(&snapshot.me)
         }
     }
 
@@ -162,7 +93,7 @@ impl Node {
         let is_visible =
             index.and_then(|index| matrix.nodes().get(index)).is_some_and(|node| node.is_visible());
         Self {
-            state: member.status.as_str(),
+            state: member.status.as_str().to_owned(),
             since: Some(time(matrix.wall(member.since))),
             last_evidence_at: Some(time(matrix.wall(member.evidence_at))),
             row_age_seconds: member.row.as_ref().map(|row| row.age(now.time).as_secs_f64()),
@@ -175,17 +106,15 @@ impl Node {
             version: release(member.row.as_deref()),
             certificate_expires_at: expiry(member.row.as_deref()),
             reached: Some(Measured::of(&matrix.own_cell(member))),
-            ..Self::from(&*member.record)
+            ..Self::of(&member.record)
         }
     }
-}
 
-impl From<&Record> for Node {
-    fn from(record: &Record) -> Self {
+    fn of(record: &Record) -> Self {
         Self {
             name: record.name.as_str().to_owned(),
             is_self: false,
-            state: Status::Alive.as_str(),
+            state: Status::Alive.as_str().to_owned(),
             since: None,
             target: record.target.to_string(),
             labels: labels_of(record),

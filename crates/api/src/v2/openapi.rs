@@ -98,24 +98,13 @@ fn every_endpoint_is_in_the_document() {
 /// Two structures with the same name would become one shape in the document.
 #[test]
 fn every_shape_has_a_name_of_its_own() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/v2");
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/json");
     let mut names = std::collections::BTreeSet::new();
     for file in std::fs::read_dir(folder).unwrap() {
         let text = std::fs::read_to_string(file.unwrap().path()).unwrap();
-        let (mut is_read, mut is_shape) = (false, false);
         for line in text.lines() {
-            if line.starts_with("#[derive(") {
-                is_read = line.contains("Deserialize");
-            }
-            is_shape |= line.starts_with("#[cfg_attr(test, derive(ToSchema") && !is_read;
-            let words: Vec<_> = line
-                .split_whitespace()
-                .skip_while(|word| *word != "struct" && *word != "enum")
-                .collect();
-            if let [_, name, ..] = words.as_slice()
-                && std::mem::take(&mut is_shape)
-            {
-                assert!(names.insert((*name).to_owned()), "two shapes are called {name}");
+            if let ["pub", "struct" | "enum", name, ..] = line.split(' ').collect::<Vec<_>>()[..] {
+                assert!(names.insert(name.to_owned()), "two shapes are called {name}");
             }
         }
     }

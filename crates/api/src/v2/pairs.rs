@@ -8,14 +8,15 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use canary_core::{Failure, NodeName, Wall};
 use http::HeaderMap;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
 use super::paging::{self, Limit};
 use super::response::answer;
-use super::views::{Measured, time};
+use super::views::time;
+use crate::json::{Detail, Measured, Pair, PairDetail, Pairs, Phases};
 use crate::pair_matrix::{Cell, PairMatrix};
 use crate::server::state::Api;
 
@@ -66,92 +67,11 @@ pub(super) struct Filter {
     page_token: Option<String>,
 }
 
-/// One page of pairs, sorted by source, then by target.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(super) struct Pairs {
-    pairs: Vec<Pair>,
-    /// The `page_token` of the next page. Null on the last page.
-    next_page_token: Option<String>,
-}
-
-/// One direction between two nodes.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Pair {
-    /// The node that measures.
-    source: String,
-    /// The node that is measured.
-    target: String,
-    #[serde(flatten)]
-    measured: Measured,
-}
-
 impl Pair {
-    fn of(matrix: &PairMatrix, source: usize, target: usize, cell: &Cell) -> Self {
+    pub(super) fn of(matrix: &PairMatrix, source: usize, target: usize, cell: &Cell) -> Self {
         let name = |index| matrix.name(index).as_str().to_owned();
         Self { source: name(source), target: name(target), measured: Measured::of(cell) }
     }
-}
-
-/// One pair, its opposite direction, and details that only its source has.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(super) struct PairDetail {
-    #[serde(flatten)]
-    pair: Pair,
-    /// The opposite direction, measured by the target.
-    reverse: Measured,
-    /// Details that only the source of the pair has. The answering bot requests them from the
-    /// source for this response. Null if the source did not answer.
-    detail: Option<Detail>,
-    /// Age of `detail`, which is always short. Null if the source did not answer.
-    detail_age_seconds: Option<f64>,
-    /// Why the source did not answer; null if it did.
-    detail_problem: Option<String>,
-}
-
-/// The counters of the source for a pair since it started.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Detail {
-    /// Phases of the latest probe. Null if it failed.
-    phases: Option<Phases>,
-    /// Since when every probe has failed. Null if the latest probe succeeded.
-    failing_since: Option<String>,
-    /// When a probe last succeeded. Null before the first success.
-    last_success_at: Option<String>,
-    /// Successful probes.
-    successes: u64,
-    /// Failed probes, by kind. Kinds without failures are left out.
-    failures: std::collections::BTreeMap<&'static str, u64>,
-    /// TCP segments that the kernel sent for successful probes.
-    segments: u64,
-    /// TCP segments that the kernel retransmitted for successful probes, because packets were lost.
-    retransmissions: u64,
-    /// Packets of successful probes that were lost on the way from the source to the target, as far
-    /// as the direction is known. Bots of earlier releases do not report what this needs.
-    lost_to_target: u64,
-    /// Packets of successful probes that were lost on the way back, from the target to the source,
-    /// as far as the direction is known.
-    lost_to_source: u64,
-}
-
-/// The phases of one probe. Connect, TLS and first request add up to `rtt_seconds`.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct Phases {
-    resolve_seconds: f64,
-    connect_seconds: f64,
-    /// Null without TLS.
-    tls_seconds: Option<f64>,
-    first_request_seconds: f64,
-    /// Round-trip time of a request alone, without the processing time of the target. Null if it is
-    /// not known.
-    request_seconds: Option<f64>,
-    /// Round-trip time of the TCP handshake, as the kernel measures it. Null if the kernel does not
-    /// report it.
-    kernel_rtt_seconds: Option<f64>,
 }
 
 impl Detail {
@@ -175,12 +95,12 @@ impl Detail {
             successes: detail.successes,
             failures: Failure::ALL
                 .into_iter()
-                .filter_map(|kind| Some((kind.as_str(), count(kind)?)))
+                .filter_map(|kind| Some((kind.as_str().to_owned(), count(kind)?)))
                 .collect(),
             segments: detail.segments,
             retransmissions: detail.retransmissions,
-            lost_to_target: detail.lost.to_target,
-            lost_to_source: detail.lost.to_source,
+            lost_to_target: Some(detail.lost.to_target),
+            lost_to_source: Some(detail.lost.to_source),
         }
     }
 }

@@ -10,12 +10,13 @@ use canary_core::{Failure, LatencyCode, NodeName, Status, Wall};
 use canary_history::{
     Change, Minute, NODES_EVERY, Record, Sample, Seconds, Wanted, state_at, when,
 };
-use canary_insight::Report;
+use canary_insight::{Kind, Report};
 use futures_util::{StreamExt as _, stream};
-use serde_json::Value;
 
 use super::Problem;
-use super::views::{Earlier, Gap, Incident};
+use super::stored_events::{self, Episode};
+use super::views::{Earlier, time};
+use crate::json::{Culprit, Gap, Incident, OrNewer};
 use crate::server::state::Api;
 
 /// The longest period of one request. A store rarely has more.
@@ -34,15 +35,15 @@ const UNLISTED_MAX: usize = 1_000;
 const GONE_MAX: usize = 256;
 const GONE_AT_ONCE: usize = 8;
 /// The kinds of incidents in which pairs fail, unless a subkind says more.
-const FAILING: [&str; 8] = [
-    "bot_down",
-    "node_unreachable",
-    "host_cut_off",
-    "inbound_broken",
-    "outbound_broken",
-    "partition",
-    "one_way",
-    "path_failing",
+const FAILING: [Kind; 8] = [
+    Kind::BotDown,
+    Kind::NodeUnreachable,
+    Kind::HostCutOff,
+    Kind::InboundBroken,
+    Kind::OutboundBroken,
+    Kind::Partition,
+    Kind::OneWay,
+    Kind::PathFailing,
 ];
 
 /// A time or a period from the query, which must not be in the future.
@@ -264,27 +265,27 @@ impl Past {
     }
 
     /// Whether the incident is about pairs that fail, and all of them with a record worked.
-    fn contradicts(&self, episode: &Episode) -> bool {
-        if !FAILING.contains(&episode.text("kind")) || episode.json["subkind"].is_string() {
+    fn contradicts(&self, Episode { incident, .. }: &Episode) -> bool {
+        let is_failing = incident.known_kind().is_some_and(|kind| FAILING.contains(&kind));
+        if !is_failing || incident.subkind.is_some() {
             return false;
         }
-        let index = |name: &Value| {
-            let name = name.as_str()?;
-            self.nodes.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()
-        };
-        let pairs = &episode.json["pairs"];
-        let indices = |key: &str| pairs[key].as_array().into_iter().flatten().filter_map(index);
-        let (mut sources, mut targets): (Vec<_>, Vec<_>) =
-            (indices("sources").collect(), indices("targets").collect());
+        let index =
+            |name: &String| self.nodes.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok();
+        let pairs = &incident.pairs;
+        let indices = |names: &[String]| names.iter().filter_map(index).collect::<Vec<_>>();
+        let (mut sources, mut targets) = (indices(&pairs.sources), indices(&pairs.targets));
         // The incident of a node that is missing since a restart may have no pairs.
         if sources.is_empty() {
             sources.extend(0..self.nodes.len());
-            targets.extend(index(&episode.json["culprit"]["node"]));
+            if let OrNewer::Known(Culprit::Node { node }) = &incident.culprit {
+                targets.extend(index(node));
+            }
         }
         let state = |source: usize, target: usize| self.rows[source].as_ref()?[target].state;
-        let is_mutual = pairs["both_ways"] == true;
         let each = sources.iter().flat_map(|one| targets.iter().map(move |other| (*one, *other)));
-        let both = |(one, other)| [state(one, other), state(other, one).filter(|_| is_mutual)];
+        let both =
+            |(one, other)| [state(one, other), state(other, one).filter(|_| pairs.both_ways)];
         let mut states = each.flat_map(both).flatten().peekable();
         states.peek().is_some() && states.all(|failure| failure.is_none())
     }
@@ -312,8 +313,7 @@ impl Past {
 
     /// The numbers for a verdict.
     pub(super) fn verdict(&self) -> Earlier {
-        let is_critical = |episode: &&Episode| episode.text("severity") == "critical";
-        let critical = self.open.iter().filter(is_critical).count();
+        let critical = self.open.iter().filter(|open| open.incident.is_critical()).count();
         Earlier {
             at: self.at,
             sentence: self.sentence(),
@@ -334,7 +334,7 @@ impl Past {
                 true => format!(" It ended at {} UTC.", when::clock(until, true)),
                 false => format!(" It ended at {} UTC.", when::date_time(until)),
             });
-            let summary = format!("{}{}", first.text("summary"), ended.unwrap_or_default());
+            let summary = format!("{}{}", first.incident.summary, ended.unwrap_or_default());
             return match self.unexplained() {
                 0 => summary,
                 many => format!("{summary} {many} other failed pairs have no incident."),
@@ -362,73 +362,20 @@ impl Past {
     }
 }
 
-/// An incident, as a bot reported it last.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Episode {
-    pub(super) since: Wall,
-    pub(super) until: Option<Wall>,
-    /// The incident in the form of the API.
-    pub(super) json: Value,
-}
-
-impl Episode {
-    pub(super) fn read(json: Value, now: Wall) -> Option<Self> {
-        let time = |key: &str| when::parse(json[key].as_str()?, now).ok();
-        Some(Self { since: time("since")?, until: time("closed_at"), json })
-    }
-
-    pub(super) fn text(&self, key: &str) -> &str {
-        self.json[key].as_str().unwrap_or_default()
-    }
-
-    /// Whether it was open at a time.
-    pub(super) fn was_open(&self, at: Wall) -> bool {
-        self.since <= at && self.until.is_none_or(|until| until > at)
-    }
-
-    /// Whether it was open during a part of a period.
-    pub(super) fn overlaps(&self, (from, to): (Wall, Wall)) -> bool {
-        self.since <= to && self.until.is_none_or(|until| until >= from)
-    }
-
-    /// Whether it explains the pair of these nodes, in any direction.
-    pub(super) fn concerns(&self, one: &str, other: &str) -> bool {
-        let pairs = &self.json["pairs"];
-        let has = |key: &str, name: &str| {
-            pairs[key].as_array().is_some_and(|names| names.iter().any(|known| known == name))
-        };
-        has("sources", one) && has("targets", other) || has("sources", other) && has("targets", one)
-    }
-}
-
 /// The recorded incidents and those that this bot still knows, the most severe and the oldest
 /// first.
 pub(super) fn episodes(records: &[Record], report: &Report, now: Wall) -> Vec<Episode> {
-    let mut events: Vec<_> = records
-        .iter()
-        .filter_map(|record| match record {
-            Record::Event(stored) => Some(stored),
-            _ => None,
-        })
-        .collect();
-    events.sort_by_key(|stored| stored.at);
+    let mut events: Vec<_> = stored_events::events(records).collect();
+    events.sort_by_key(|(at, _)| *at);
     // The sequence numbers of a run begin with the time of its start.
-    let mut starts = BTreeSet::new();
-    let recorded: Vec<_> = events
-        .into_iter()
-        .filter_map(|stored| {
-            let mut event: Value = serde_json::from_str(&stored.text).ok()?;
-            starts.insert(event["sequence"].as_u64().unwrap_or_default() / 1000);
-            Some(event["incident"].take()).filter(Value::is_object)
-        })
-        .collect();
-    let known = report.closed.iter().rev().chain(&report.open);
-    let known = known.filter_map(|incident| serde_json::to_value(Incident::of(incident)).ok());
+    let starts: BTreeSet<_> = events.iter().map(|(_, event)| event.sequence / 1000).collect();
+    let recorded = events.into_iter().filter_map(|(_, event)| event.incident);
+    let known = report.closed.iter().rev().chain(&report.open).map(|known| Incident::of(known));
     let mut episodes: Vec<Episode> = Vec::new();
-    for episode in recorded.into_iter().chain(known).filter_map(|json| Episode::read(json, now)) {
+    for episode in recorded.chain(known).filter_map(|incident| Episode::of(incident, now)) {
         let is_same = |other: &&mut Episode| {
             let apart = other.since.unix_millis().abs_diff(episode.since.unix_millis());
-            other.json["id"] == episode.json["id"] && apart < SAME_INCIDENT
+            other.incident.id == episode.incident.id && apart < SAME_INCIDENT
         };
         match episodes.iter_mut().find(is_same) {
             Some(before) => *before = episode,
@@ -440,7 +387,7 @@ pub(super) fn episodes(records: &[Record], report: &Report, now: Wall) -> Vec<Ep
     let is_open = |episode: &Episode| {
         let is_same = |incident: &Arc<canary_insight::Incident>| {
             let apart = incident.since.unix_millis().abs_diff(episode.since.unix_millis());
-            incident.id.to_string() == episode.text("id") && apart < SAME_INCIDENT
+            incident.id.to_string() == episode.incident.id && apart < SAME_INCIDENT
         };
         report.open.iter().any(is_same)
     };
@@ -451,16 +398,16 @@ pub(super) fn episodes(records: &[Record], report: &Report, now: Wall) -> Vec<Ep
         last.filter(|end| *end < started).map_or(next_run, Minute::start)
     };
     for episode in episodes.iter_mut().filter(|episode| episode.until.is_none()) {
-        let Ok(opened) = when::parse(episode.text("opened_at"), now) else { continue };
+        let Ok(opened) = when::parse(&episode.incident.opened_at, now) else { continue };
         let next_run = starts.range(opened.unix_millis() + 1..).next().copied();
         if let Some(next_run) = next_run.filter(|_| !is_open(episode)) {
             let end = end_before(Wall::from_unix_millis(next_run)).max(opened);
             episode.until = Some(end);
-            episode.json["state"] = "closed".into();
-            episode.json["closed_at"] = super::views::time(end).into();
+            episode.incident.state = "closed".to_owned();
+            episode.incident.closed_at = Some(time(end));
         }
     }
-    episodes.sort_by_key(|episode| (episode.json["severity"] != "critical", episode.since));
+    episodes.sort_by_key(|episode| (!episode.incident.is_critical(), episode.since));
     episodes
 }
 

@@ -6,9 +6,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde::Serialize;
-#[cfg(test)]
-use utoipa::ToSchema;
 
+use crate::json::Problem;
 use crate::server::etag::{JSON, tagged};
 
 const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");
@@ -19,22 +18,10 @@ pub(crate) const PACKED: &str = "application/octet-stream";
 /// The maximum size of a request body. Only marks have a body.
 pub(crate) const BODY_BYTES_MAX: usize = 4 * 1024;
 
-/// Why a request was refused (RFC 9457).
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(crate) struct Problem {
-    /// What the status means.
-    title: &'static str,
-    /// The status of the answer.
-    status: u16,
-    /// The error, or the remedy.
-    detail: String,
-}
-
 impl Problem {
     pub(crate) fn new(status: StatusCode, detail: impl Into<String>) -> Self {
         Self {
-            title: status.canonical_reason().unwrap_or("refused"),
+            title: status.canonical_reason().unwrap_or("refused").to_owned(),
             status: status.as_u16(),
             detail: detail.into(),
         }

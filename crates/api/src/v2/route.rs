@@ -8,13 +8,14 @@ use axum::response::Response;
 use canary_core::{DatedTrace, NoTrace, NodeName, Route, Snapshot, TraceEnd, Wall};
 use canary_insight::route_text;
 use http::HeaderMap;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 #[cfg(test)]
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 
 use super::Problem;
 use super::response::answer;
 use super::views::time;
+use crate::json::{NodeRoute, RouteHop, RouteTrace, RouteWay};
 use crate::server::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -26,72 +27,6 @@ pub(super) struct Filter {
     source: String,
     /// The other node.
     target: String,
-}
-
-/// The route between two nodes. Each node traces its own direction for this response, unless it did
-/// so in the last seconds.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-pub(super) struct NodeRoute {
-    source: String,
-    target: String,
-    /// The result in one sentence.
-    answer: String,
-    /// From the source to the target.
-    there: RouteWay,
-    /// From the target to the source.
-    back: RouteWay,
-}
-
-/// The route in one direction.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct RouteWay {
-    /// The latest trace. Null if there is none.
-    now: Option<RouteTrace>,
-    /// An earlier trace for comparison. If the latest one did not reach the target, it is the latest
-    /// one that did, or that reached another node in its zone. Otherwise it is the latest one that
-    /// did not, if there is one.
-    before: Option<RouteTrace>,
-    /// Why there is no new trace; null if there is one.
-    problem: Option<String>,
-}
-
-/// One trace: connection attempts whose packets end at the first router, at the second one, and so
-/// on.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct RouteTrace {
-    at: String,
-    /// The traced node.
-    target: String,
-    /// Its address and port.
-    target_address: String,
-    /// The source port of all packets. Routers choose one of several parallel links by it.
-    source_port: u16,
-    /// Whether a probe failed with the same ports.
-    is_of_failure: bool,
-    /// Whether these ports fail every time while others work: one of several parallel links is
-    /// broken.
-    others_work: bool,
-    /// The routers in their order.
-    hops: Vec<RouteHop>,
-    /// How the trace ended: `reached`, `refused` by the target or a firewall, `rejected` by a router,
-    /// `unreachable` because a router has no way to the target, `loop`, or `silent` if nothing behind
-    /// the last router answered.
-    end: &'static str,
-    /// The router that rejected the packets, or has no way to the target. Null for any other end.
-    end_address: Option<String>,
-}
-
-/// One router.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(ToSchema))]
-struct RouteHop {
-    /// Null if the router did not answer.
-    address: Option<String>,
-    /// Time until it answered.
-    rtt_seconds: Option<f64>,
 }
 
 impl RouteTrace {
@@ -116,7 +51,7 @@ impl RouteTrace {
             is_of_failure: trace.is_of_failure,
             others_work: trace.others_work,
             hops: hops.collect(),
-            end,
+            end: end.to_owned(),
             end_address: by.map(|by| by.to_string()),
         }
     }

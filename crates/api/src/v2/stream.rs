@@ -17,7 +17,7 @@ use utoipa::IntoParams;
 
 use super::Problem;
 use super::live::{Message, Topic, WATCHERS_MAX, spell};
-use super::views::Verdict;
+use crate::json::Verdict;
 use crate::server::state::Api;
 
 #[derive(Debug, Default, Deserialize)]

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::AlertReceiver;
 use crate::command::list::List;
@@ -53,10 +53,11 @@ pub(crate) fn list(sources: &Sources) -> List {
         let given = sources.get(flag.name);
         let value = given.map_or_else(|| flag.default.to_owned(), |given| shown(flag, given));
         let origin = given.map_or_else(|| "default".to_owned(), |given| given.origin.to_string());
-        json!({ "setting": flag.name, "value": value, "from": origin })
+        let entry = json!({ "setting": flag.name, "value": value, "from": origin });
+        (vec![flag.name.to_owned(), value, origin], entry)
     };
-    let entries: Vec<Value> = FLAGS.iter().map(entry).collect();
-    List::of(&["SETTING", "VALUE", "FROM"], &["setting", "value", "from"], entries)
+    let (rows, entries): (Vec<_>, _) = FLAGS.iter().map(entry).unzip();
+    List::of(&["SETTING", "VALUE", "FROM"], rows.into_iter(), entries)
 }
 
 fn shown(flag: &Flag, given: &Given) -> String {

@@ -11,6 +11,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_api::json::{Mesh, Pair, Pairs};
 use canary_core::{Failure, FailureDetail, Target};
 use canary_net::Guard;
 use canary_net::tls::{ClientAuth, Mode};
@@ -25,9 +26,9 @@ use crate::cli::error::RunError;
 use crate::client::AskError;
 use crate::client::local_bot;
 use crate::command::list::duration;
-use crate::command::status::escaped;
 use crate::daemon::own_address;
 use crate::render::short_names::folded;
+use crate::render::text::escaped;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::Problem;
 use crate::settings::{Join, Settings};
@@ -460,8 +461,8 @@ impl<'a, W: Write> FindingWriter<'a, W> {
 
     /// Finds out which process uses the API port of these settings.
     async fn asked_as(&self, settings: &Settings) -> Runs {
-        match local_bot::described(settings).get("/api/v2/mesh").await {
-            Ok(mesh) if mesh["node"].as_str() == Some(settings.name.as_str()) => Runs::Here,
+        match local_bot::described(settings).get::<Mesh>("/api/v2/mesh").await {
+            Ok(mesh) if mesh.node == settings.name.as_str() => Runs::Here,
             Err(AskError::Late { .. }) => Runs::Hangs,
             Ok(_) | Err(_) => Runs::Another,
         }
@@ -475,29 +476,24 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         for (check, key) in [("ways from here", "source"), ("ways back", "target")] {
             let asked = format!("/api/v2/pairs?{key}={}&limit=10000", crate::client::encoded(name));
             let pairs = match server.get(&asked).await {
-                Ok(mut answer) => answer["pairs"].take(),
+                Ok(Pairs { pairs, .. }) => pairs,
                 Err(error) => {
                     let remedy = "give the same settings as that bot has, with its --token-file";
                     let found = format!("the running bot cannot be asked: {error}");
                     return self.warn(check, found, remedy);
                 }
             };
-            let other = if key == "source" { "target" } else { "source" };
-            let reported = pairs.as_array().into_iter().flatten().map(|pair| {
-                let word = |key: &str| pair[key].as_str().unwrap_or("?").to_owned();
-                let state = match pair["state"].as_str() {
-                    Some("ok") => Way::Ok,
-                    Some("failed")
-                        if pair["failure_note"] == FailureDetail::LargeLost(None).as_str() =>
-                    {
+            let reported = pairs.into_iter().map(|Pair { source, target, measured }| {
+                let large_lost = Some(FailureDetail::LargeLost(None).as_str());
+                let state = match measured.state.as_str() {
+                    "ok" => Way::Ok,
+                    "failed" if measured.failure_note.as_deref() == large_lost => {
                         Way::Failed(LARGE_LOST.to_owned())
                     }
-                    Some("failed") => {
-                        Way::Failed(pair["failure"].as_str().unwrap_or("other").to_owned())
-                    }
+                    "failed" => Way::Failed(measured.failure.unwrap_or_else(|| "other".to_owned())),
                     _ => Way::Unknown,
                 };
-                (word(other), state)
+                (if key == "source" { target } else { source }, state)
             });
             let reported: Vec<_> = reported.collect();
             pairs_known += reported.len();

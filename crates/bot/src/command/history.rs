@@ -4,14 +4,14 @@
 use std::ffi::OsString;
 use std::io::{self, Write};
 
+use canary_api::json::{NoticeableFault, PairHistory};
 use canary_core::Wall;
-use canary_history::when;
-use serde_json::Value;
+use canary_history::{Answer, when};
 
-use crate::client::{AskError, Server, query};
+use crate::client::{AskError, Reply, Server, query};
 use crate::command::list::{duration, meant, node_names};
-use crate::command::status::{array, escaped, summary, text, time};
 use crate::render::short_names::folded;
+use crate::render::text::{escaped, printable, summary, time};
 
 /// The most changes that are listed. `--json` has all.
 const CHANGES_MAX: usize = 20;
@@ -19,17 +19,9 @@ const CHANGES_MAX: usize = 20;
 /// The past of one pair.
 #[derive(Debug)]
 pub(crate) struct PairPast {
-    answer: Value,
+    reply: Reply<PairHistory>,
     /// The URL of the page that shows it.
     page: String,
-}
-
-/// The result of the measurements.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
-    Network,
-    NotNetwork,
-    Unknown,
 }
 
 impl PairPast {
@@ -46,24 +38,19 @@ impl PairPast {
         let (source, target) = (known(source), known(target));
         let parameters =
             [("source", Some(&*source)), ("target", Some(&*target)), ("from", from), ("to", to)];
-        let answer = server.get(&query("/api/v2/history", &parameters)).await?;
-        match answer["answer"].is_string() {
-            true => Ok(Self { page: page(&server.url(), &answer), answer }),
-            false => Err(AskError::Answer(server.url())),
-        }
+        let reply: Reply<PairHistory> =
+            server.reply(&query("/api/v2/history", &parameters)).await?;
+        Ok(Self { page: page(&server.url(), &reply.shape), reply })
     }
 
     pub(crate) fn cause(&self) -> Answer {
-        match self.answer["cause"].as_str() {
-            Some("network") => Answer::Network,
-            Some("not_network") => Answer::NotNetwork,
-            _ => Answer::Unknown,
-        }
+        let is_it = |answer: &Answer| answer.as_str() == self.reply.shape.cause;
+        [Answer::Network, Answer::NotNetwork].into_iter().find(is_it).unwrap_or(Answer::Unknown)
     }
 
     /// Writes JSON for programs.
     pub(crate) fn write_json(&self, out: &mut impl Write) -> io::Result<()> {
-        writeln!(out, "{}", escaped(&format!("{:#}", self.answer)))
+        writeln!(out, "{}", escaped(&format!("{:#}", self.reply.json)))
     }
 
     /// Writes text for people. On a terminal, lines have at most `room` columns.
@@ -73,86 +60,82 @@ impl PairPast {
     }
 
     fn lines(&self) -> Vec<String> {
-        let past = &self.answer;
-        let (source, target) = (text(&past["source"]), text(&past["target"]));
-        let seconds = |value: &Value| value.as_f64().map(duration);
-        let count = |value: &Value| value.as_u64().unwrap_or_default();
+        let past = &self.reply.shape;
+        let PairHistory { source, target, measured, changes, .. } = past;
         let mut lines = vec![
-            text(&past["answer"]),
+            past.answer.clone(),
             String::new(),
             format!("pair        {source} → {target}"),
-            format!("time        {} to {} UTC", time(&past["from"]), time(&past["to"])),
+            format!("time        {} to {} UTC", time(&past.from), time(&past.to)),
         ];
-        let (measured, others) = (&past["measured"], &past["others"]);
-        let counted = |key: &str, what: &str| match count(&measured[key]) {
+        let counted = |count: u64, what: &str| match count {
             1 => format!("1 {what}"),
             many => format!("{many} {what}s"),
         };
-        let failures = count(&measured["failures"]);
+        let failures = measured.failures;
         // The numbers are those of whole minutes.
-        let is_outside = failures > 0 && others.is_null() && self.cause() != Answer::Network;
+        let is_outside = failures > 0 && past.others.is_none() && self.cause() != Answer::Network;
         lines.push(format!(
             "measured    {}, {failures} failed{}, {} sent again",
-            counted("attempts", "probe"),
+            counted(measured.attempts, "probe"),
             if is_outside { " just before or after this time" } else { "" },
-            counted("retransmissions", "packet")
+            counted(measured.retransmissions, "packet")
         ));
-        let usual = seconds(&past["usual_seconds"]);
-        let usual = usual.unwrap_or_else(|| "not known".to_owned());
-        if let Some((median, worst)) =
-            seconds(&measured["median_seconds"]).zip(seconds(&measured["worst_seconds"]))
-        {
+        let usual = past.usual_seconds.map_or_else(|| "not known".to_owned(), duration);
+        if let Some((median, worst)) = measured.median_seconds.zip(measured.worst_seconds) {
+            let (median, worst) = (duration(median), duration(worst));
             lines.push(format!("latency     {median} median, {worst} worst; usual: {usual}"));
         }
-        let noticeable = &past["noticeable"];
-        if let Some((broken, lost)) =
-            noticeable["break_seconds"].as_f64().zip(noticeable["loss_ratio"].as_f64())
-        {
+        if let Some(NoticeableFault { break_seconds, loss_ratio }) = past.noticeable {
             lines.push(format!(
-                "noticeable  a break of {broken:.0} s, or {:.1} % lost packets. Smaller faults may be missing here",
-                lost * 100.0
+                "noticeable  a break of {break_seconds:.0} s, or {:.1} % lost packets. Smaller faults may be missing here",
+                loss_ratio * 100.0
             ));
         }
-        if others.is_object() {
-            let at = time(&others["at"]);
-            let mut add = |missed: &str, reached: &str, before: &str, after: &str| {
-                let reached = count(&others[reached]);
-                let all = reached + count(&others[missed]);
+        if let Some(others) = &past.others {
+            let at = time(&others.at);
+            let mut add = |missed: usize, reached: usize, before: &str, after: &str| {
+                let all = reached + missed;
                 if all > 0 {
                     lines.push(format!(
                         "others      {at}  {before}{reached} of {all} other nodes{after}"
                     ));
                 }
             };
-            add("missed_target", "reached_target", "", &format!(" reached {target}"));
-            add("missed_by_source", "reached_by_source", &format!("{source} reached "), "");
+            add(others.missed_target, others.reached_target, "", &format!(" reached {target}"));
+            add(
+                others.missed_by_source,
+                others.reached_by_source,
+                &format!("{source} reached "),
+                "",
+            );
         }
-        let changes = array(&past["changes"]);
         for change in changes.iter().take(CHANGES_MAX) {
-            let state = match change["failure"].as_str() {
-                Some(_) => format!("failed: {}", text(&change["failure"])),
+            let state = match &change.failure {
+                Some(failure) => format!("failed: {failure}"),
                 None => "works".to_owned(),
             };
-            let (source, target) = (text(&change["source"]), text(&change["target"]));
-            lines.push(format!("change      {}  {source} → {target} {state}", time(&change["at"])));
+            let (at, source, target) = (time(&change.at), &change.source, &change.target);
+            lines.push(format!("change      {at}  {source} → {target} {state}"));
         }
         if changes.len() > CHANGES_MAX {
             lines.push(format!("change      {} more; --json has all", changes.len() - CHANGES_MAX));
         }
-        for incident in array(&past["incidents"]) {
+        for incident in &past.incidents {
             lines.push(format!("incident    {}", summary(incident)));
         }
-        for mark in array(&past["marks"]) {
-            lines.push(format!("mark        {}  {}", time(&mark["at"]), text(&mark["text"])));
+        for mark in &past.marks {
+            let text = mark.text.as_deref().unwrap_or_default();
+            lines.push(format!("mark        {}  {text}", time(&mark.at)));
         }
-        for gap in array(&past["gaps"]) {
-            lines.push(format!("no record   {} to {}", time(&gap["from"]), time(&gap["to"])));
+        for gap in &past.gaps {
+            lines.push(format!("no record   {} to {}", time(&gap.from), time(&gap.to)));
         }
-        for missing in array(&past["unanswered"]) {
-            lines.push(format!("missing     {}", text(&missing["why"])));
+        for missing in &past.unanswered {
+            lines.push(format!("missing     {}", missing.why));
         }
         lines.push(format!("page        {}", self.page));
-        lines
+        lines.iter().map(|line| printable(line)).collect()
     }
 }
 
@@ -184,9 +167,9 @@ pub(crate) fn with_whole_times(mut arguments: Vec<OsString>) -> Vec<OsString> {
 }
 
 /// The URL at which the page shows the pair: during its first break, or in the middle of the period.
-fn page(server: &str, past: &Value) -> String {
-    let wall = |value: &Value| when::parse(value.as_str()?, Wall::from_unix_millis(0)).ok();
-    let (from, to) = (wall(&past["from"]), wall(&past["to"]));
+fn page(server: &str, past: &PairHistory) -> String {
+    let wall = |text: &str| when::parse(text, Wall::from_unix_millis(0)).ok();
+    let (from, to) = (wall(&past.from), wall(&past.to));
     let middle = from
         .zip(to)
         .map(|(from, to)| Wall::from_unix_millis(from.unix_millis().midpoint(to.unix_millis())));
@@ -195,13 +178,11 @@ fn page(server: &str, past: &Value) -> String {
         format!("{}{fraction}Z", when::date_time(at).replace(' ', "T"))
     };
     // At the full second before the failure, the pair still worked.
-    let failed = wall(&past["others"]["at"]).map(|at| text(at, at.unix_millis() % 1_000));
+    let failed = past.others.as_ref().and_then(|others| wall(&others.at));
+    let failed = failed.map(|at| text(at, at.unix_millis() % 1_000));
     let at = failed.or(middle.map(|at| text(at, 0)));
-    let parameters = [
-        ("at", at.as_deref()),
-        ("source", past["source"].as_str()),
-        ("target", past["target"].as_str()),
-    ];
+    let parameters =
+        [("at", at.as_deref()), ("source", Some(&*past.source)), ("target", Some(&*past.target))];
     query(&format!("{server}/"), &parameters)
 }
 
@@ -227,7 +208,10 @@ mod tests {
 
     #[test]
     fn the_link_shows_the_pair_while_it_fails() {
-        let past = serde_json::json!({ "others": { "at": "2026-12-22T02:44:11.060Z" } });
-        assert_eq!(page("http://bot", &past), "http://bot/?at=2026-12-22T02%3A44%3A11.060Z");
+        let past = include_str!("../../../api/tests/golden/history.json");
+        let mut past: PairHistory = serde_json::from_str(past).unwrap();
+        past.others.as_mut().unwrap().at = "2026-12-22T02:44:11.060Z".to_owned();
+        let link = "http://bot/?at=2026-12-22T02%3A44%3A11.060Z&source=duck&target=goose";
+        assert_eq!(page("http://bot", &past), link);
     }
 }

@@ -3,13 +3,18 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
+use canary_api::json::{
+    Check, CheckOnNode, Checks, Event, Events, Measured, Node, Nodes, Pair, Pairs,
+};
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use unicode_width::UnicodeWidthStr;
 
-use crate::client::{AskError, Server, encoded, query};
-use crate::command::status::{array, escaped, printable, text};
+use crate::client::older::Older;
+use crate::client::{AskError, Reply, Server, query};
 use crate::render::short_names::{self, Names, folded};
+use crate::render::text::{escaped, or_unknown, printable};
 
 /// How to write a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,11 +28,15 @@ pub(crate) enum Form {
 }
 
 /// Entries as rows of text, and as the API returned them.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct List {
     columns: &'static [&'static str],
     rows: Vec<Vec<String>>,
     entries: Vec<Value>,
+    /// The nodes that the texts name, in addition to those in columns of names.
+    mentioned: Vec<String>,
+    /// Set if the bot lacks a column.
+    pub(crate) older: Option<Older>,
 }
 
 /// Columns with names of nodes. The names are shortened if the table is wider than the terminal.
@@ -46,41 +55,35 @@ const DIRECTION: &str = "BY DIRECTION";
 const NUMBERS: [&str; 5] = ["TOTAL", "REQUEST", "JITTER", "LOSS", "AGE"];
 
 impl List {
-    /// A list of entries whose values are texts. Each column has a heading and shows one key.
-    pub(crate) fn of(columns: &'static [&'static str], keys: &[&str], entries: Vec<Value>) -> Self {
-        let rows = entries
-            .iter()
-            .map(|entry| keys.iter().map(|key| text(&entry[*key])).collect())
-            .collect();
-        Self { columns, rows, entries }
+    /// A list with a row for each entry.
+    pub(crate) fn of(
+        columns: &'static [&'static str],
+        rows: impl Iterator<Item = Vec<String>>,
+        entries: Vec<Value>,
+    ) -> Self {
+        let rows = rows.map(|row| row.iter().map(|cell| printable(cell)).collect()).collect();
+        Self { columns, rows, entries, ..Self::default() }
     }
 
     /// All nodes, or those in a state.
     pub(crate) async fn nodes(server: &Server, state: Option<&str>) -> Result<Self, AskError> {
-        let entries = all(server, "nodes", &[("state", state)]).await?;
-        let row = |node: &Value| {
-            let is_self = node["is_self"] == true;
-            let labels = node["labels"]
-                .as_object()
-                .into_iter()
-                .flatten()
-                .map(|(key, label)| format!("{key}={}", label.as_str().unwrap_or_default()));
-            let published = node["row_age_seconds"].as_f64().filter(|_| !is_self);
+        let (nodes, entries) = nodes(server, state).await?;
+        let row = |node: Node| {
+            let labels: Vec<_> =
+                node.labels.iter().map(|(key, label)| format!("{key}={label}")).collect();
+            let published = node.row_age_seconds.filter(|_| !node.is_self);
             vec![
-                text(&node["name"]),
-                text(&node["state"]),
-                text(&node["target"]),
-                if is_self { "this bot".to_owned() } else { reached(&node["reached"]) },
+                node.name,
+                node.state,
+                node.target,
+                node.reached.as_ref().map_or_else(|| "this bot".to_owned(), reached),
                 or_dash(published.map(|age| format!("{} ago", ago(age)))),
-                or_dash(node["version"].as_str().map(printable)),
-                printable(&labels.collect::<Vec<_>>().join(",")),
+                or_dash(node.version),
+                labels.join(","),
             ]
         };
-        Ok(Self {
-            columns: &["NAME", "STATE", "ADDRESS", "REACHED IN", "PUBLISHED", "RELEASE", "LABELS"],
-            rows: entries.iter().map(row).collect(),
-            entries,
-        })
+        let columns = &["NAME", "STATE", "ADDRESS", "REACHED IN", "PUBLISHED", "RELEASE", "LABELS"];
+        Ok(Self::of(columns, nodes.into_iter().map(row), entries))
     }
 
     /// All pairs, or those that match the filters.
@@ -88,7 +91,8 @@ impl List {
         server: &Server,
         filters: &[(&str, Option<&str>); 3],
     ) -> Result<Self, AskError> {
-        let mut entries = all(server, "pairs", filters).await?;
+        let split = |page: Pairs| (page.pairs, page.next_page_token);
+        let (mut pairs, mut entries) = all(server, "pairs", filters, split).await?;
         if entries.is_empty() && filters.iter().any(|(key, name)| *key != "state" && name.is_some())
         {
             // A list shows names without their domain, so such a name is accepted here, too.
@@ -99,57 +103,51 @@ impl List {
             }
             let whole = whole.each_ref().map(|(key, value)| (*key, value.as_deref()));
             if whole != *filters {
-                entries = all(server, "pairs", &whole).await?;
+                (pairs, entries) = all(server, "pairs", &whole, split).await?;
             }
         }
-        let row = |pair: &Value| {
-            let time = |key: &str| or_dash(pair[key].as_f64().map(duration));
+        let is_older = pairs.iter().any(|pair| pair.measured.lost_to_target.is_none());
+        let older = is_older.then(|| Older::without("delay and lost packets by direction"));
+        let row = |Pair { source, target, measured }| {
+            let time = |seconds: Option<f64>| or_dash(seconds.map(duration));
             vec![
-                text(&pair["source"]),
-                text(&pair["target"]),
-                state(pair),
-                time("rtt_seconds"),
-                time("request_seconds"),
-                time("jitter_seconds"),
-                or_dash(pair["loss_ratio"].as_f64().map(|loss| format!("{:.1} %", loss * 100.0))),
-                or_dash(pair["age_seconds"].as_f64().map(ago)),
-                by_direction(pair),
+                source,
+                target,
+                state(&measured),
+                time(measured.rtt_seconds),
+                time(measured.request_seconds),
+                time(measured.jitter_seconds),
+                or_dash(measured.loss_ratio.map(|loss| format!("{:.1} %", loss * 100.0))),
+                or_dash(measured.age_seconds.map(ago)),
+                by_direction(&measured),
             ]
         };
         let columns =
             &["SOURCE", "TARGET", "STATE", "TOTAL", "REQUEST", "JITTER", "LOSS", "AGE", DIRECTION];
-        Ok(Self { columns, rows: entries.iter().map(row).collect(), entries })
+        Ok(Self { older, ..Self::of(columns, pairs.into_iter().map(row), entries) })
     }
 
     /// The checks of services outside the mesh.
     pub(crate) async fn checks(server: &Server) -> Result<Self, AskError> {
-        let mut answer = server.get("/api/v2/checks").await?;
-        let entries = taken(&mut answer["checks"]).ok_or_else(|| AskError::Answer(server.url()))?;
-        let row = |check: &Value| {
-            let count = |key: &str| check[key].as_u64().unwrap_or_default();
-            let (ok, failed) = (count("ok"), count("failed"));
+        let Reply { shape: Checks { checks }, json } = server.reply("/api/v2/checks").await?;
+        let row = |check: &Check| {
+            let Check { ok, failed, .. } = check;
             let hosts = or_dash((ok + failed > 0).then(|| format!("{ok} of {}", ok + failed)));
-            let failed =
-                array(&check["results"]).iter().filter(|result| result["state"] == "failed");
-            let failed: Vec<_> = failed
-                .map(|result| {
-                    let how = match result["status"].as_u64() {
-                        Some(status) => format!("status {status}"),
-                        None if text(&check["check"]).starts_with("closed:") => "open".to_owned(),
-                        None => text(&result["failure"]),
-                    };
-                    format!("{} ({how})", text(&result["node"]))
-                })
-                .collect();
-            let total = or_dash(check["rtt_seconds"].as_f64().map(duration));
-            let state = text(&check["state"]).replace('_', " ");
-            vec![text(&check["check"]), state, hosts, total, failed.join(", ")]
+            let failure = |result: &CheckOnNode| {
+                let how = match result.status {
+                    Some(status) => format!("status {status}"),
+                    None if check.kind == "closed" => "open".to_owned(),
+                    None => or_unknown(result.failure.as_deref()),
+                };
+                format!("{} ({how})", result.node)
+            };
+            let failed = check.results.iter().filter(|result| result.state == "failed");
+            let failed = failed.map(failure).collect::<Vec<_>>().join(", ");
+            let total = or_dash(check.rtt_seconds.map(duration));
+            vec![check.check.clone(), check.state.replace('_', " "), hosts, total, failed]
         };
-        Ok(Self {
-            columns: &["CHECK", "STATE", "WORKS FOR", "TOTAL", "WHAT"],
-            rows: entries.iter().map(row).collect(),
-            entries,
-        })
+        let columns = &["CHECK", "STATE", "WORKS FOR", "TOTAL", "WHAT"];
+        Ok(Self::of(columns, checks.iter().map(row), entries(json, "checks")))
     }
 
     /// The events after this one, and the number to use in the next request. With a period, its
@@ -162,21 +160,20 @@ impl List {
         let after = after.to_string();
         let parameters =
             [("limit", Some("10000")), ("after", Some(&*after)), ("from", from), ("to", to)];
-        let mut answer = server.get(&query("/api/v2/events", &parameters)).await?;
-        let next = answer["next_after"].as_u64().ok_or_else(|| AskError::Answer(server.url()))?;
-        let mut entries =
-            taken(&mut answer["events"]).ok_or_else(|| AskError::Answer(server.url()))?;
+        let Reply { shape: Events { events, next_after }, json } =
+            server.reply(&query("/api/v2/events", &parameters)).await?;
+        let mut both: Vec<_> = events.into_iter().zip(entries(json, "events")).collect();
         // The bot numbers events when it learns of them. A mark of another bot may be older. All
         // times have the same form, so the order of their texts is that of time.
-        entries.sort_by(|a, b| a["at"].as_str().cmp(&b["at"].as_str()));
-        let row = |event: &Value| {
-            let what =
-                [&event["node"], &event["failure"], &event["incident"]["summary"], &event["text"]];
-            let what: Vec<_> = what.into_iter().filter(|part| part.is_string()).map(text).collect();
-            vec![text(&event["at"]), text(&event["kind"]), what.join(": ")]
+        both.sort_by(|(a, _), (b, _)| a.at.cmp(&b.at));
+        let (events, entries): (Vec<Event>, _) = both.into_iter().unzip();
+        let mentioned = events.iter().filter_map(|event| event.node.clone()).collect();
+        let row = |Event { at, kind, node, failure, incident, text, .. }| {
+            let what = [node, failure, incident.map(|incident| incident.summary), text];
+            vec![at, kind, what.into_iter().flatten().collect::<Vec<_>>().join(": ")]
         };
-        let rows = entries.iter().map(row).collect();
-        Ok((Self { columns: &["AT", "KIND", "WHAT"], rows, entries }, next))
+        let list = Self::of(&["AT", "KIND", "WHAT"], events.into_iter().map(row), entries);
+        Ok((Self { mentioned, ..list }, next_after))
     }
 
     /// Writes the whole list. On a terminal, a table has at most `room` columns.
@@ -289,7 +286,7 @@ impl List {
         let in_column =
             |column: &usize| self.rows.iter().map(|row| row[*column].as_str()).collect();
         let in_columns: Vec<BTreeSet<&str>> = named.iter().map(in_column).collect();
-        let in_events = self.entries.iter().filter_map(|entry| entry["node"].as_str());
+        let in_events = self.mentioned.iter().map(String::as_str);
         let all: BTreeSet<&str> = in_columns.iter().flatten().copied().chain(in_events).collect();
         let longest = all.iter().map(|name| name.width()).max().unwrap_or(0);
         // If names need the room, the text in the last column continues in the next line.
@@ -332,14 +329,12 @@ impl List {
 
 /// The names of all nodes that a bot knows.
 pub(crate) async fn node_names(server: &Server) -> Result<Vec<String>, AskError> {
-    let nodes = all(server, "nodes", &[]).await?;
-    Ok(nodes.iter().filter_map(|node| node["name"].as_str()).map(str::to_owned).collect())
+    Ok(nodes(server, None).await?.0.into_iter().map(|node| node.name).collect())
 }
 
 /// The addresses of all nodes that a bot knows, this bot included.
 pub(crate) async fn node_targets(server: &Server) -> Result<Vec<String>, AskError> {
-    let nodes = all(server, "nodes", &[]).await?;
-    Ok(nodes.iter().filter_map(|node| node["target"].as_str()).map(str::to_owned).collect())
+    Ok(nodes(server, None).await?.0.into_iter().map(|node| node.target).collect())
 }
 
 /// Finds a node by its name, or by its shortened name in a list, if only one node matches.
@@ -354,32 +349,37 @@ pub(crate) fn meant(nodes: &[String], name: String) -> Result<String, AskError> 
     }
 }
 
-/// All pages of a list.
-async fn all(
+async fn nodes(server: &Server, state: Option<&str>) -> Result<(Vec<Node>, Vec<Value>), AskError> {
+    all(server, "nodes", &[("state", state)], |page: Nodes| (page.nodes, page.next_page_token))
+        .await
+}
+
+/// The entries of all pages of a list, and the same for `--json`. `split` returns the entries of a
+/// page and the token of the next one.
+async fn all<P: DeserializeOwned, T>(
     server: &Server,
     list: &str,
     filters: &[(&str, Option<&str>)],
-) -> Result<Vec<Value>, AskError> {
-    let wanted: String = filters
-        .iter()
-        .filter_map(|(key, value)| Some(format!("&{key}={}", encoded((*value)?))))
-        .collect();
-    let (mut entries, mut token) = (Vec::new(), String::new());
+    split: fn(P) -> (Vec<T>, Option<String>),
+) -> Result<(Vec<T>, Vec<Value>), AskError> {
+    let (mut shapes, mut json, mut token) = (Vec::new(), Vec::new(), None::<String>);
     loop {
-        let mut answer = server.get(&format!("/api/v2/{list}?limit=10000{wanted}{token}")).await?;
-        entries.extend(taken(&mut answer[list]).ok_or_else(|| AskError::Answer(server.url()))?);
-        match answer["next_page_token"].as_str() {
-            Some(next) => token = format!("&page_token={}", encoded(next)),
-            None => return Ok(entries),
+        let page = [("limit", Some("10000")), ("page_token", token.as_deref())];
+        let path = query(&format!("/api/v2/{list}"), &[&page, filters].concat());
+        let reply = server.reply(&path).await?;
+        let (page, next) = split(reply.shape);
+        shapes.extend(page);
+        json.extend(entries(reply.json, list));
+        token = next;
+        if token.is_none() {
+            return Ok((shapes, json));
         }
     }
 }
 
-fn taken(list: &mut Value) -> Option<Vec<Value>> {
-    match list.take() {
-        Value::Array(entries) => Some(entries),
-        _ => None,
-    }
+/// The entries of a list in a response, for `--json`.
+fn entries(mut json: Value, list: &str) -> Vec<Value> {
+    json.get_mut(list).and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default()
 }
 
 fn or_dash(cell: Option<String>) -> String {
@@ -387,10 +387,10 @@ fn or_dash(cell: Option<String>) -> String {
 }
 
 /// The state of a pair, with the kind of failure if it fails.
-fn state(pair: &Value) -> String {
-    match pair["failure"].as_str().filter(|_| pair["state"] == "failed") {
+fn state(pair: &Measured) -> String {
+    match pair.failure.as_ref().filter(|_| pair.state == "failed") {
         Some(failure) => {
-            let more = match (pair["failure_note"].as_str(), pair["packet_bytes_max"].as_u64()) {
+            let more = match (pair.failure_note.as_deref(), pair.packet_bytes_max) {
                 (Some("accepted"), _) => ", its bot hangs".to_owned(),
                 (Some("gateway"), _) => ", its bot is down behind a proxy".to_owned(),
                 (Some("intermittent"), _) => ", other connections work".to_owned(),
@@ -400,30 +400,28 @@ fn state(pair: &Value) -> String {
                 (Some("large_packets_lost"), None) => ", large packets".to_owned(),
                 _ => String::new(),
             };
-            format!("failed: {}{more}", printable(failure))
+            format!("failed: {failure}{more}")
         }
-        None => text(&pair["state"]),
+        None => pair.state.clone(),
     }
 }
 
 /// In which direction a pair takes longer than usual, and in which it lost packets.
-fn by_direction(pair: &Value) -> String {
-    let ways = [("target", "there"), ("source", "back")];
-    let delays = ways.iter().filter_map(|(end, way)| {
-        let seconds = pair[format!("delay_to_{end}_seconds")].as_f64()?;
-        (seconds > 0.0).then(|| format!("+{} {way}", duration(seconds)))
+fn by_direction(pair: &Measured) -> String {
+    let delays = [(pair.delay_to_target_seconds, "there"), (pair.delay_to_source_seconds, "back")];
+    let delays = delays.into_iter().filter_map(|(seconds, way)| {
+        Some(format!("+{} {way}", duration(seconds.filter(|seconds| *seconds > 0.0)?)))
     });
-    let lost = ways.iter().filter_map(|(end, way)| {
-        let count = pair[format!("lost_to_{end}")].as_u64()?;
-        (count > 0).then(|| format!("{count} lost {way}"))
-    });
+    let lost = [(pair.lost_to_target, "there"), (pair.lost_to_source, "back")].into_iter();
+    let lost =
+        lost.filter_map(|(count, way)| Some(format!("{} lost {way}", count.filter(|n| *n > 0)?)));
     delays.chain(lost).collect::<Vec<_>>().join(", ")
 }
 
-fn reached(measured: &Value) -> String {
-    measured["rtt_seconds"]
-        .as_f64()
-        .filter(|_| measured["state"] == "ok")
+fn reached(measured: &Measured) -> String {
+    measured
+        .rtt_seconds
+        .filter(|_| measured.state == "ok")
         .map_or_else(|| state(measured), duration)
 }
 
@@ -463,7 +461,7 @@ mod tests {
     fn a_list_is_written_in_three_forms() {
         let entries = vec![json!({ "name": "o\u{202e}wl" })];
         let rows = vec![vec!["owl".to_owned(), "5 %".to_owned()]];
-        let list = List { columns: &["NAME", "LOSS"], rows, entries };
+        let list = List { columns: &["NAME", "LOSS"], rows, entries, ..List::default() };
         assert_eq!(written(&list, Form::Table, None), "NAME  LOSS\nowl    5 %\n");
         assert_eq!(written(&list, Form::Plain, None), "owl\t5 %\n");
         assert!(written(&list, Form::Json, None).contains("o\\u202ewl"));
@@ -472,21 +470,19 @@ mod tests {
     #[test]
     fn only_a_table_with_a_known_direction_has_a_column_for_it() {
         let written = |pair: Value, form| {
+            let pair = serde_json::from_value(pair).unwrap();
             let rows = vec![vec!["owl".to_owned(), by_direction(&pair)]];
-            written(
-                &List { columns: &["SOURCE", DIRECTION], rows, entries: Vec::new() },
-                form,
-                None,
-            )
+            written(&List { columns: &["SOURCE", DIRECTION], rows, ..List::default() }, form, None)
         };
         let pair = json!({
             "delay_to_target_seconds": 0.01, "delay_to_source_seconds": 0.0,
-            "lost_to_target": 0, "lost_to_source": 2,
+            "lost_to_target": 0, "lost_to_source": 2, "state": "ok", "retransmissions": 2,
         });
         let table = "SOURCE  BY DIRECTION\nowl     +10.0 ms there, 2 lost back\n";
         assert_eq!(written(pair.clone(), Form::Table), table);
         assert_eq!(written(pair, Form::Plain), "owl\n");
-        assert_eq!(written(json!({ "lost_to_target": 0 }), Form::Table), "SOURCE\nowl\n");
+        let lossless = json!({ "lost_to_target": 0, "state": "ok", "retransmissions": 0 });
+        assert_eq!(written(lossless, Form::Table), "SOURCE\nowl\n");
     }
 
     #[test]
@@ -498,7 +494,7 @@ mod tests {
                 vec![node(1), "mark".to_owned(), "kernel 6.12 on all hosts of rack 7".to_owned()],
                 vec![node(2), "mark".to_owned(), "short".to_owned()],
             ],
-            entries: Vec::new(),
+            ..List::default()
         };
         let narrow = "\
 NAME          KIND  WHAT

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::command::doctor::remedy;
 use crate::command::list::duration;
-use crate::command::status::escaped;
+use crate::render::text::escaped;
 
 /// The targets to measure, and how often.
 #[derive(Debug)]

@@ -6,6 +6,7 @@ use std::io::{self, Write as _};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use canary_api::json::Incidents;
 use ratatui::crossterm::event::{self, Event};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -15,6 +16,7 @@ use crate::client::{AskError, Server, query};
 use crate::command::status::Status;
 use crate::render::matrix::Grid;
 use crate::render::service_checks::Services;
+use crate::render::text::escaped;
 use screen::{KeyAction, Loaded, Screen};
 
 /// How often the bot is asked. A larger matrix costs it more.
@@ -30,14 +32,14 @@ fn refresh(nodes: usize) -> Duration {
 const REDRAW: Duration = Duration::from_millis(500);
 
 async fn load(server: &Server, metric: &str, at: Option<&str>) -> Result<Loaded, AskError> {
-    let verdict = server.get(&query("/api/v2/verdict", &[("at", at)])).await?;
+    let verdict = server.verdict(at).await?.shape;
     // A time such as `-2h` would be another one in each request.
-    let at = at.map(|at| verdict["as_of"].as_str().unwrap_or(at));
+    let at = at.and(Some(verdict.as_of.as_str()));
     let incidents = query("/api/v2/incidents", &[("state", Some("open")), ("at", at)]);
-    let mut incidents = server.get(&incidents).await?;
+    let Incidents { incidents, .. } = server.get(&incidents).await?;
     let grid = Grid::of(server, metric, at).await?;
     let services = Services::of(server, &verdict).await?;
-    Ok(Loaded::new(&verdict, incidents["incidents"].take(), grid, services).of_past(at.is_some()))
+    Ok(Loaded::new(&verdict, &incidents, grid, services).of_past(at.is_some()))
 }
 
 /// Prints the content of the screen once.
@@ -64,7 +66,7 @@ pub(crate) async fn once_json(
     let mut all = Status::of(server, at).await?.into_json();
     all["matrix"] =
         server.get(&query("/api/v2/matrix", &[("metric", Some(metric)), ("at", at)])).await?;
-    let text = crate::command::status::escaped(&format!("{all:#}"));
+    let text = escaped(&format!("{all:#}"));
     let mut out = io::stdout().lock();
     writeln!(out, "{text}").and_then(|()| out.flush()).map_err(RunError::Stdout)
 }

@@ -1,14 +1,15 @@
 //! The matrix of a bot, as text.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
+use canary_api::json::{Matrix, Row};
 use canary_core::{Attempt, Failure, NodeName, Snapshot, State};
-use serde_json::Value;
 
 use crate::client::{AskError, Server, query};
 use crate::command::list::duration;
-use crate::command::status::{text, time};
 use crate::render::short_names::{Names, at_left, at_right};
+use crate::render::text::{printable, time};
 
 /// The metrics that a matrix can show.
 pub(crate) const METRICS: [&str; 4] = ["total", "request", "jitter", "loss"];
@@ -46,36 +47,32 @@ impl Grid {
         at: Option<&str>,
     ) -> Result<Self, AskError> {
         let path = query("/api/v2/matrix", &[("metric", Some(metric)), ("at", at)]);
-        let answer = server.get(&path).await?;
-        let grid = Self::read(&answer).ok_or_else(|| AskError::Answer(server.url()))?;
-        Ok(Self { past: at.map(|_| time(&answer["as_of"])), ..grid })
+        let Matrix { head, rows } = server.get(&path).await?;
+        let names: Vec<_> = head.nodes.iter().map(|node| printable(&node.name)).collect();
+        let cell = |(state, value): (Cow<'_, str>, Option<f64>)| match &*state {
+            "self" => Cell::Itself,
+            "ok" => Cell::Ok(value),
+            "stale" => Cell::Stale,
+            "unknown" => Cell::Unknown,
+            failure => Cell::Failed(printable(failure)),
+        };
+        let row = |row: Row| row.states.into_iter().zip(row.values).map(cell).collect();
+        let rows: Vec<Vec<_>> = rows.into_iter().map(row).collect();
+        if rows.len() != names.len() || rows.iter().any(|row| row.len() != names.len()) {
+            return Err(server.unreadable("the matrix is not square"));
+        }
+        Ok(Self {
+            metric: printable(&head.metric),
+            names,
+            rows,
+            past: at.map(|_| time(&head.as_of)),
+        })
     }
 
     /// Whether no pair was recorded at the earlier time that it shows.
     pub(crate) fn has_no_record(&self) -> bool {
         let is_known = |cell: &Cell| matches!(cell, Cell::Ok(_) | Cell::Failed(_));
         self.past.is_some() && !self.rows.iter().flatten().any(is_known)
-    }
-
-    /// Parses a response of the API; `None` if it has another structure.
-    pub(crate) fn read(answer: &Value) -> Option<Self> {
-        let names: Vec<_> =
-            answer["nodes"].as_array()?.iter().map(|node| text(&node["name"])).collect();
-        let cell = |(state, value): (&Value, &Value)| match state.as_str() {
-            Some("self") => Cell::Itself,
-            Some("ok") => Cell::Ok(value.as_f64()),
-            Some("stale") => Cell::Stale,
-            Some("unknown") | None => Cell::Unknown,
-            Some(_) => Cell::Failed(text(state)),
-        };
-        let row = |row: &Value| {
-            let cells: Vec<_> =
-                row["states"].as_array()?.iter().zip(row["values"].as_array()?).map(cell).collect();
-            (cells.len() == names.len()).then_some(cells)
-        };
-        let rows: Vec<_> = answer["rows"].as_array()?.iter().map(row).collect::<Option<_>>()?;
-        let metric = text(&answer["metric"]);
-        (rows.len() == names.len()).then_some(Self { metric, names, rows, past: None })
     }
 
     /// All pairs of the present nodes, as known to a bot in this process.

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use canary_api::json::{Checks, Verdict};
 
 use crate::client::{AskError, Server};
-use crate::command::status::text;
 use crate::render::matrix::{Cell, Grid};
 use crate::render::short_names::{Names, at_left, folded};
+use crate::render::text::{or_unknown, printable};
 
 /// The width of a cell, with the space before it.
 const CELL: usize = 8;
@@ -29,28 +29,25 @@ pub(crate) struct Services {
 
 impl Services {
     /// Requests the checks if the verdict of the bot counts any. That of an earlier time does not.
-    pub(crate) async fn of(server: &Server, verdict: &Value) -> Result<Self, AskError> {
-        if !verdict["checks"].is_object() {
+    pub(crate) async fn of(server: &Server, verdict: &Verdict) -> Result<Self, AskError> {
+        if verdict.checks.is_none() {
             return Ok(Self::default());
         }
-        let answer = server.get("/api/v2/checks").await?;
-        Self::read(&answer).ok_or_else(|| AskError::Answer(server.url()))
+        Ok(Self::new(server.get("/api/v2/checks").await?))
     }
 
-    /// Parses a response of the API; `None` if it has another structure.
-    pub(crate) fn read(answer: &Value) -> Option<Self> {
-        let mut checks: Vec<_> = answer["checks"].as_array()?.iter().collect();
-        checks.sort_by_key(|check| check["state"] != "failed");
+    fn new(Checks { mut checks }: Checks) -> Self {
+        checks.sort_by_key(|check| check.state != "failed");
         let mut rows = BTreeMap::new();
         for (column, check) in checks.iter().enumerate() {
-            for result in check["results"].as_array()? {
-                let row = rows.entry(text(&result["node"]));
+            for result in &check.results {
+                let row = rows.entry(printable(&result.node));
                 row.or_insert_with(|| vec![Cell::Unknown; checks.len()])[column] =
-                    match (result["state"] == "ok", result["status"].as_u64()) {
-                        (true, _) => Cell::Ok(result["rtt_seconds"].as_f64()),
+                    match (result.state == "ok", result.status) {
+                        (true, _) => Cell::Ok(result.rtt_seconds),
                         (false, Some(status)) => Cell::Failed(format!("HTTP{status}")),
-                        _ if check["kind"] == "closed" => Cell::Failed("open".to_owned()),
-                        _ => Cell::Failed(text(&result["failure"])),
+                        _ if check.kind == "closed" => Cell::Failed("open".to_owned()),
+                        _ => Cell::Failed(or_unknown(result.failure.as_deref())),
                     };
             }
         }
@@ -58,7 +55,7 @@ impl Services {
         rows.sort_by_key(|(_, cells)| {
             std::cmp::Reverse(cells.iter().filter(|cell| matches!(cell, Cell::Failed(_))).count())
         });
-        Some(Self { checks: checks.iter().map(|check| text(&check["check"])).collect(), rows })
+        Self { checks: checks.iter().map(|check| printable(&check.check)).collect(), rows }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -112,20 +109,30 @@ impl Services {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use serde_json::json;
+    use canary_api::json::{Check, CheckOnNode};
 
     use super::*;
 
     /// Three checks, of which two fail for the swan.
     pub(crate) fn services() -> Services {
-        let works = |node| json!({ "node": node, "state": "ok", "rtt_seconds": 0.0008 });
-        let fails = |status: Option<u16>| json!({ "node": "swan", "state": "failed", "failure": "other", "status": status });
-        let checks = json!({ "checks": [
-            { "check": "dns:db", "kind": "dns", "state": "ok", "results": [works("duck")] },
-            { "check": "closed:db:23", "kind": "closed", "state": "failed", "results": [fails(None)] },
-            { "check": "http://pay/", "state": "failed", "results": [fails(Some(503)), works("duck")] },
-        ] });
-        Services::read(&checks).unwrap()
+        let result = |node: &str, state: &str| CheckOnNode {
+            node: node.to_owned(),
+            state: state.to_owned(),
+            ..CheckOnNode::default()
+        };
+        let works = || CheckOnNode { rtt_seconds: Some(0.0008), ..result("duck", "ok") };
+        let failure = || Some("other".to_owned());
+        let fails = |status| CheckOnNode { failure: failure(), status, ..result("swan", "failed") };
+        let check = |texts: [&str; 3], results| {
+            let [check, kind, state] = texts.map(str::to_owned);
+            Check { check, kind, state, results, ..Check::default() }
+        };
+        let checks = vec![
+            check(["dns:db", "dns", "ok"], vec![works()]),
+            check(["closed:db:23", "closed", "failed"], vec![fails(None)]),
+            check(["http://pay/", "http", "failed"], vec![fails(Some(503)), works()]),
+        ];
+        Services::new(Checks { checks })
     }
 
     #[test]

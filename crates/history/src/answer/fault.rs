@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::{Failure, Wall, is_slow};
 
-use super::{Answer, History, Incident, Question};
+use super::{Answer, History, Incident, IncidentKind, Question};
 use crate::minute::Minute;
 use crate::sample::Sample;
 use crate::seconds::minutes;
@@ -25,8 +25,6 @@ const BURST_MINUTES: i64 = 15;
 /// A bot ran during a whole minute if it sent at least this many probes to a node, and nearly as
 /// many as in the minutes next to it.
 const RAN_ATTEMPTS_MIN: u16 = 4;
-/// The kinds of incidents in which the bot of the target is known to run.
-const TARGET_RUNS: [&str; 4] = ["path_failing", "one_way", "inbound_broken", "outbound_broken"];
 /// Other pairs may show the begin of an incident this much earlier.
 const INCIDENT_EARLIER: Duration = Duration::from_secs(10);
 /// The probes of different pairs begin at different times. This long after one pair failed, the
@@ -208,7 +206,8 @@ impl Fault {
         {
             return Some(network(format!("(refused, although its bot ran) {time}"), at));
         }
-        // Earlier releases recorded no change if a pair recovered within a second.
+        // No change is recorded if the first probe of a pair fails, and the pair recovers before the
+        // next snapshot.
         let is_unexplained = |(minute, sample): &(&Minute, &Sample)| {
             let (from, to) = (minute.plus(-1).start(), minute.plus(2).start());
             let next = history.changes.partition_point(|change| change.at < from);
@@ -329,7 +328,7 @@ impl Break {
         // An incident that began earlier may have ended with a restart of the bot.
         let is_of_it = |incident: &Incident| {
             let begun = self.ways.first().and_then(|(begun, _)| *begun);
-            TARGET_RUNS.contains(&incident.kind.as_str())
+            incident.kind == IncidentKind::TargetRuns
                 && begun.is_some_and(|begun| incident.since >= begun.back(INCIDENT_EARLIER))
                 && self.ended.is_none_or(|ended| incident.since < ended)
                 && Minute::of(incident.since) <= self.last

@@ -3,8 +3,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use canary_api::json::Nodes;
 use canary_core::{Failure, FailureDetail, Target};
-use serde_json::Value;
 
 use super::{LINES_MAX, TARGET_TIMEOUT};
 use crate::daemon::own_address::is_here;
@@ -81,10 +81,10 @@ pub(super) fn joined(addresses: &[SocketAddr]) -> String {
 }
 
 /// By how many milliseconds the clocks of other nodes are ahead, from a response of a bot's API.
-pub(super) fn offsets(answer: Value) -> Vec<i64> {
-    let nodes = answer["nodes"].as_array().into_iter().flatten();
-    let offset = |node: &Value| Some((node["clock_offset_seconds"].as_f64()? * 1000.0) as i64);
-    nodes.filter(|node| node["is_self"] != true).filter_map(offset).collect()
+pub(super) fn offsets(Nodes { nodes, .. }: Nodes) -> Vec<i64> {
+    let offsets =
+        nodes.iter().filter(|node| !node.is_self).filter_map(|node| node.clock_offset_seconds);
+    offsets.map(|seconds| (seconds * 1000.0) as i64).collect()
 }
 
 /// Advice for a failure, based on its kind and its note.

@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::time::SystemTime;
 
+use canary_api::json::{CheckCounts, Incident, Verdict};
 use canary_core::Wall;
 use canary_history::when;
 use ratatui::Frame;
@@ -12,13 +13,13 @@ use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Paragraph, Sparkline};
-use serde_json::Value;
 
 use crate::client::AskError;
-use crate::command::status::{summary, text as clean};
+use crate::client::older::Older;
 use crate::render::matrix::{Cell, Grid, METRICS};
 use crate::render::service_checks::Services;
 use crate::render::short_names::{Names, at_left, at_right, folded};
+use crate::render::text::{printable, summary};
 
 /// The width of a cell, with the space before it.
 const CELL: u16 = 8;
@@ -60,40 +61,39 @@ pub(super) struct Loaded {
 }
 
 impl Loaded {
-    pub(super) fn new(verdict: &Value, incidents: Value, grid: Grid, services: Services) -> Self {
-        let (nodes, pairs) = (&verdict["nodes"], &verdict["pairs"]);
-        let coverage = &verdict["coverage"];
-        let is_whole = coverage["measured_pairs"] == coverage["expected_pairs"];
-        let coverage = (!is_whole).then(|| clean(&coverage["summary"]));
+    pub(super) fn new(
+        verdict: &Verdict,
+        incidents: &[Incident],
+        grid: Grid,
+        services: Services,
+    ) -> Self {
+        let Verdict { nodes, pairs, coverage, .. } = verdict;
+        let partial = coverage.as_ref().filter(|it| it.measured_pairs != it.expected_pairs);
+        let partial = partial.map(|coverage| printable(&coverage.summary));
+        let unmeasured = partial.or(Older::of_verdict(verdict).map(|older| older.to_string()));
         let names = || grid.names.iter().map(String::as_str);
-        let incident =
-            |incident: &Value| format!("{}: {}", clean(&incident["severity"]), summary(incident));
-        let checks = match &verdict["checks"] {
-            Value::Null => String::new(),
-            checks => format!(
-                "; checks: {} ok, {} failed, {} not measured",
-                checks["ok"], checks["failed"], checks["not_measured"]
-            ),
+        let incident = |it: &Incident| format!("{}: {}", printable(&it.severity), summary(it));
+        let checks = match verdict.checks {
+            None => String::new(),
+            Some(CheckCounts { ok, failed, not_measured }) => {
+                format!("; checks: {ok} ok, {failed} failed, {not_measured} not measured")
+            }
         };
         Self {
-            verdict: clean(&verdict["verdict"]),
-            severity: verdict["severity"].as_str().map(str::to_owned),
-            // A bot of the first release does not send this.
-            is_green: verdict["green"].as_bool().unwrap_or(verdict["severity"].is_null()),
+            verdict: printable(&verdict.verdict),
+            severity: verdict.severity.clone(),
+            is_green: verdict.green == Some(true),
             counts: format!(
                 "{} sees {} of {} nodes; pairs: {} ok, {} failed, {} unknown{checks}",
-                clean(&verdict["node"]),
-                nodes["visible"],
-                nodes["known"],
-                pairs["ok"],
-                pairs["failed"],
-                pairs["unknown"]
+                printable(&verdict.node),
+                nodes.visible,
+                nodes.known,
+                pairs.ok,
+                pairs.failed,
+                pairs.unknown
             ),
-            incidents: coverage
-                .into_iter()
-                .chain(incidents.as_array().into_iter().flatten().map(incident))
-                .collect(),
-            as_of: clean(&verdict["as_of"]),
+            incidents: unmeasured.into_iter().chain(incidents.iter().map(incident)).collect(),
+            as_of: printable(&verdict.as_of),
             heads: Names::fitted(names(), usize::from(CELL - 1)),
             row_names: Names::fitted(names(), usize::from(NAME_MAX)),
             grid,
@@ -526,6 +526,7 @@ pub(super) fn text(loaded: &Loaded, room: Option<usize>) -> String {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use canary_api::json::PairHistory;
     use ratatui::Terminal;
     use ratatui::backend::TestBackend;
     use serde_json::json;
@@ -533,32 +534,50 @@ mod tests {
     use super::*;
 
     fn loaded(failing: bool) -> Loaded {
-        let state = |from: usize, to: usize| match to {
-            _ if to == from => "self",
-            1 if failing => "refused",
-            _ => "ok",
+        let cell = |from: usize, to: usize| match to {
+            _ if to == from => Cell::Itself,
+            1 if failing => Cell::Failed("refused".to_owned()),
+            _ => Cell::Ok(Some(0.0003 * (from + to) as f64)),
         };
-        let value = |from, to| (state(from, to) == "ok").then_some(0.0003 * (from + to) as f64);
-        let rows = [0, 1, 2].map(|from| {
-            let states = [0, 1, 2].map(|to| state(from, to));
-            json!({ "states": states, "values": ([0, 1, 2].map(|to| value(from, to))) })
-        });
-        let nodes =
-            [json!({ "name": "duck" }), json!({ "name": "goose" }), json!({ "name": "owl" })];
-        let grid = Grid::read(&json!({ "metric": "total", "nodes": nodes, "rows": rows })).unwrap();
+        let rows = [0, 1, 2].map(|from| [0, 1, 2].map(|to| cell(from, to)).into()).into();
+        let names = ["duck", "goose", "owl"].map(str::to_owned).into();
+        let grid = Grid { metric: "total".to_owned(), names, rows, past: None };
         let sentence = if failing {
             "goose has been unreachable for all 2 others since 10:42:03 UTC (connection refused): the bot is down, the host is up."
         } else {
             "All 3 nodes reach each other."
         };
         let verdict = json!({ "verdict": sentence, "severity": failing.then_some("critical"), "node": "owl",
-            "nodes": { "known": 3, "visible": 3 - usize::from(failing) }, "pairs": { "ok": 6, "failed": 0, "unknown": 0 } });
-        let incidents = if failing {
-            json!([{ "severity": "critical", "summary": sentence }])
-        } else {
-            json!([])
+            "healthy": !failing, "green": !failing, "as_of": "", "isolated": false,
+            "nodes": { "known": 3, "visible": 3 - usize::from(failing) }, "pairs": { "ok": 6, "failed": 0, "unknown": 0 },
+            "coverage": { "expected_nodes": 3, "expected_pairs": 6, "measured_pairs": 6, "not_measured": {}, "summary": "" },
+            "incidents": { "critical": usize::from(failing), "warning": 0 } });
+        let incident = Incident {
+            severity: "critical".to_owned(),
+            summary: sentence.to_owned(),
+            ..incident()
         };
-        Loaded::new(&verdict, incidents, grid, Services::default())
+        let incidents = failing.then_some(incident);
+        let verdict = serde_json::from_value(verdict).unwrap();
+        Loaded::new(&verdict, incidents.as_slice(), grid, Services::default())
+    }
+
+    fn incident() -> Incident {
+        let past = include_str!("../../../../api/tests/golden/history.json");
+        let mut past: PairHistory = serde_json::from_str(past).unwrap();
+        Incident { closed_at: None, ..past.incidents.remove(0) }
+    }
+
+    #[test]
+    fn the_verdict_of_a_bot_that_does_not_report_unmeasured_pairs_is_not_green() {
+        let colour = |loaded| Screen::new(loaded, true).verdict_style().fg;
+        assert_eq!(colour(loaded(false)), Some(Color::Green));
+        let older = json!({ "verdict": "All 3 nodes reach each other.", "healthy": true, "as_of": "", "node": "owl",
+            "isolated": false, "nodes": { "known": 3, "visible": 3 }, "pairs": { "ok": 6, "failed": 0, "unknown": 0 },
+            "incidents": { "critical": 0, "warning": 0 } });
+        let older = serde_json::from_value(older).unwrap();
+        let older = Loaded::new(&older, &[], Grid::default(), Services::default());
+        assert_eq!(colour(older), Some(Color::Yellow));
     }
 
     fn drawn(screen: &Screen) -> String {

@@ -1,0 +1,53 @@
+//! The JSON shapes of API v2. The handlers write them, and the commands read them.
+//!
+//! Times are RFC 3339 in UTC, and missing values are `null`. Enumerations are lower-case words in a
+//! `String`, because later releases add words. The comments of shapes and fields are the text of
+//! `docs/openapi.json`.
+//!
+//! A new field must be an `Option`, or have `serde(default)` if no command shows it. Otherwise a
+//! command cannot read the response of an older bot, and a bot cannot read its stored events.
+//! `schema(value_type)` or `schema(required)` documents that this release always sends the field.
+
+#![allow(missing_docs, reason = "a comment would become a part of the OpenAPI document")]
+
+mod check;
+mod event;
+mod history;
+mod incident;
+mod matrix;
+mod node;
+mod pair;
+mod route;
+mod verdict;
+
+use serde::{Deserialize, Serialize};
+
+pub use check::*;
+pub use event::*;
+pub use history::*;
+pub use incident::*;
+pub use matrix::*;
+pub use node::*;
+pub use pair::*;
+pub use route::*;
+pub use verdict::*;
+
+/// Why a request was refused (RFC 9457).
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Problem {
+    /// What the status means.
+    pub title: String,
+    /// The status of the answer.
+    pub status: u16,
+    /// The error, or the remedy.
+    pub detail: String,
+}
+
+/// A value that has another form in a newer release. That form is passed on unchanged.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(untagged)]
+pub enum OrNewer<T> {
+    Known(T),
+    Newer(serde_json::Value),
+}

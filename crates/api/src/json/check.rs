@@ -1,0 +1,59 @@
+//! The checks of services outside the mesh.
+
+use serde::{Deserialize, Serialize};
+
+/// The checks of services outside the mesh, such as name servers.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Checks {
+    pub checks: Vec<Check>,
+}
+
+/// One check, with its results on all nodes.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[cfg_attr(test, schema(as = ServiceCheck))]
+pub struct Check {
+    /// The check as `--check` has it, without the query of a URL. The checks of `--check host` begin
+    /// with `gateway:`, `name-server:` and `api-server:`.
+    pub check: String,
+    /// `gateway`, `name_server`, `api_server`, `dns`, `tcp`, `closed` or `http`. Later releases add
+    /// kinds.
+    pub kind: String,
+    /// `ok`, `failed` if the service fails for any node, or `not_measured` if no node has a recent
+    /// result.
+    pub state: String,
+    /// Nodes for which the service works.
+    pub ok: usize,
+    /// Nodes for which it fails.
+    pub failed: usize,
+    /// Nodes without a recent result. While a service works, three nodes of each zone measure it for
+    /// all.
+    pub not_measured: usize,
+    /// The median time until the answer. Null if there was none.
+    pub rtt_seconds: Option<f64>,
+    /// When the certificate of the service expires. Null if it has none.
+    pub certificate_expires_at: Option<String>,
+    /// The results, failures first.
+    pub results: Vec<CheckOnNode>,
+}
+
+/// The latest result of a check on one node.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct CheckOnNode {
+    pub node: String,
+    /// `ok` or `failed`.
+    pub state: String,
+    /// The kind of failure, as in a pair. `other` for a port that must be closed and is open. Null if
+    /// it works.
+    pub failure: Option<String>,
+    /// The status of the HTTP response. Null if there was none.
+    pub status: Option<u16>,
+    /// The time until the answer. Null if there was none.
+    pub rtt_seconds: Option<f64>,
+    /// Since when the service has worked, or failed.
+    pub since: String,
+    /// How long ago it was measured.
+    pub age_seconds: f64,
+}

@@ -1,0 +1,123 @@
+//! The past of one pair.
+
+use serde::{Deserialize, Serialize, Serializer};
+
+use super::{Event, Gap, Incident};
+
+/// The past of one pair.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct PairHistory {
+    pub source: String,
+    pub target: String,
+    /// The begin of the period.
+    pub from: String,
+    /// The end of the period.
+    pub to: String,
+    /// Whether the network was the cause of a problem in this period: `network`, `not_network`, or
+    /// `unknown` if there is no record of a part of the period, and no fault in the rest.
+    pub cause: String,
+    /// The same in words.
+    pub answer: String,
+    pub measured: PastMeasured,
+    /// The usual latency: the median of the day before the period. Null if there is no record.
+    pub usual_seconds: Option<f64>,
+    /// The smallest fault that would have been noticed. Null if nothing was measured.
+    pub noticeable: Option<NoticeableFault>,
+    /// Parts of the period without a record.
+    pub gaps: Vec<Gap>,
+    /// The measurements of the other nodes during the first break of the pair. Null if it did not fail.
+    pub others: Option<Others>,
+    /// Every change of the state of the pair, in both directions.
+    pub changes: Vec<PairChanged>,
+    /// Incidents that concern the pair.
+    #[serde(serialize_with = "with_sorted_keys")]
+    pub incidents: Vec<Incident>,
+    /// Marks of the period.
+    #[serde(serialize_with = "with_sorted_keys")]
+    pub marks: Vec<Event>,
+    /// The time from one point to the next.
+    pub step_seconds: u64,
+    /// The measurements. Parts without a record have no point.
+    pub points: Vec<Point>,
+    /// The measurements of the opposite direction.
+    pub reverse_points: Vec<Point>,
+    /// Nodes whose measurements are missing in the gaps, and why.
+    pub unanswered: Vec<Unanswered>,
+}
+
+/// The sums over all minutes that the period touches.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct PastMeasured {
+    /// Probes from the source to the target.
+    pub attempts: u64,
+    /// Probes that failed.
+    pub failures: u64,
+    /// TCP segments that the source sent again because packets were lost.
+    pub retransmissions: u64,
+    pub median_seconds: Option<f64>,
+    pub worst_seconds: Option<f64>,
+}
+
+/// A fault of this size is noticed in 95 of 100 cases. Smaller ones may be missing in the record.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct NoticeableFault {
+    /// The length of a break of the connection.
+    pub break_seconds: f64,
+    /// The share of lost packets during the whole period, from 0 to 1.
+    pub loss_ratio: f64,
+}
+
+/// The measurements of the other nodes at one time.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Others {
+    pub at: String,
+    /// How many other nodes reached the target, and how many did not.
+    pub reached_target: usize,
+    pub missed_target: usize,
+    /// How many other nodes the source reached, and how many it did not.
+    pub reached_by_source: usize,
+    pub missed_by_source: usize,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct PairChanged {
+    /// When the first probe with the new state began.
+    pub at: String,
+    pub source: String,
+    pub target: String,
+    /// How the pair fails since then, such as `timeout`. Null if it works.
+    pub failure: Option<String>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Point {
+    /// The begin of the step.
+    pub at: String,
+    /// `ok`, `failed`, or `mixed` if the pair worked for a part of the step.
+    pub state: String,
+    /// How the pair failed last, in a `failed` or `mixed` step.
+    pub failure: Option<String>,
+    pub median_seconds: Option<f64>,
+    pub worst_seconds: Option<f64>,
+    pub attempts: u16,
+    pub failures: u16,
+    pub retransmissions: u16,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Unanswered {
+    pub node: String,
+    pub why: String,
+}
+
+/// Every release sends recorded events and incidents with sorted keys.
+fn with_sorted_keys<S: Serializer>(value: &impl Serialize, out: S) -> Result<S::Ok, S::Error> {
+    serde_json::json!(value).serialize(out)
+}

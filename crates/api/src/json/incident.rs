@@ -1,0 +1,110 @@
+//! Incidents and their culprits.
+
+use serde::{Deserialize, Serialize};
+
+use super::OrNewer;
+
+/// Incidents, open ones first.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Incidents {
+    pub incidents: Vec<Incident>,
+    /// Parts of the requested period in which the answering bot recorded no measurements, so that
+    /// it may have missed incidents. With `at`, another bot may have the record. Absent without a
+    /// time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gaps: Option<Vec<Gap>>,
+}
+
+/// A problem in the mesh, which is open or closed.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Incident {
+    /// The id of the incident. All bots give the same id to the same problem with the same culprit,
+    /// also when the problem comes back.
+    pub id: String,
+    /// The kind of problem, such as `bot_down`, `partition` or `path_slow`. Later releases add
+    /// kinds.
+    pub kind: String,
+    /// A more exact kind, such as `some_connections_fail`. Null if `kind` is exact enough. Later
+    /// releases add subkinds.
+    pub subkind: Option<String>,
+    /// `warning` or `critical`.
+    pub severity: String,
+    /// How sure the bot is: `low`, `medium` or `high`.
+    pub confidence: String,
+    /// `open` or `closed`.
+    pub state: String,
+    /// When the problem began: the time of the first failed probe.
+    pub since: String,
+    /// When the answering bot opened the incident.
+    pub opened_at: String,
+    /// When the incident ended. Null while it is open.
+    pub closed_at: Option<String>,
+    /// The cause of the problem: nodes, paths or a join target.
+    #[cfg_attr(test, schema(value_type = Culprit))]
+    pub culprit: OrNewer<Culprit>,
+    /// The pairs that the incident explains.
+    pub pairs: ExplainedPairs,
+    /// The evidence for the incident, one sentence per entry.
+    pub evidence: Vec<String>,
+    /// The incident in one sentence.
+    pub summary: String,
+    /// The last part of `summary`: more about the cause, and what to do.
+    #[serde(default)]
+    #[cfg_attr(test, schema(required))]
+    pub advice: String,
+    /// How often the incident was opened again.
+    pub reopened: u32,
+}
+
+/// The cause of the problem: nodes, paths or a join target.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum Culprit {
+    /// A node.
+    Node { node: String },
+    /// Several nodes.
+    Nodes { group: Group },
+    /// The path from one node to another, or the paths in both directions.
+    Path { source: String, target: String, both_ways: bool },
+    /// The paths from one group to another, or the paths in both directions.
+    Groups { from: Group, to: Group, both_ways: bool },
+    /// A join target.
+    Target { target: String },
+}
+
+/// A group of nodes.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Group {
+    /// `key=value` if the group is all nodes with this label, or all but a few of them. Null if no
+    /// label describes the group.
+    pub label: Option<String>,
+    /// Whether the group is all nodes outside the other group, or all but a few of them.
+    pub is_rest: bool,
+    pub nodes: Vec<String>,
+}
+
+/// All pairs from the sources to the targets.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ExplainedPairs {
+    pub sources: Vec<String>,
+    pub targets: Vec<String>,
+    /// Whether the pairs in the opposite direction are included.
+    pub both_ways: bool,
+    /// How many of these pairs have the problem.
+    pub explained: usize,
+    /// How many of these pairs do not have the problem, which is evidence against the incident.
+    pub contradicting: usize,
+}
+
+/// A period without a record.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Gap {
+    pub from: String,
+    pub to: String,
+}

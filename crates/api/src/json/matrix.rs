@@ -1,0 +1,71 @@
+//! The matrix of all pairs.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// The matrix of all nodes that belong to the mesh, alive or dead.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Matrix {
+    #[serde(flatten)]
+    pub head: Head,
+    /// A row for every node, in the order of `nodes`.
+    pub rows: Vec<Row>,
+}
+
+/// The properties of the whole matrix.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Head {
+    /// The answering bot.
+    pub node: String,
+    /// The time of this state.
+    pub as_of: String,
+    /// `total`, `request`, `jitter` or `loss`.
+    pub metric: String,
+    /// The unit of the values: `seconds` or `ratio`.
+    pub unit: String,
+    /// The nodes of the rows and of the columns, in this order.
+    pub nodes: Vec<Column>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Column {
+    pub name: String,
+    /// `alive`, `suspect` or `dead`.
+    pub state: String,
+    /// Whether new results of the node reach the answering bot.
+    pub visible: bool,
+    pub labels: BTreeMap<String, String>,
+}
+
+/// The results of one source for all nodes.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Row {
+    pub source: String,
+    /// Time since the source published this row. Null if it has not published any.
+    pub age_seconds: Option<f64>,
+    /// One state for every node: `ok`, `unknown`, `stale`, `self`, or how the latest probe failed,
+    /// such as `timeout`.
+    pub states: Vec<Cow<'static, str>>,
+    /// One value for every node: the metric in its unit. Null if the state is not `ok`, but `loss`
+    /// has a value for failed pairs, too.
+    pub values: Vec<Option<f64>>,
+    /// The nodes that the source reaches more slowly than usual.
+    #[serde(default)]
+    #[cfg_attr(test, schema(required))]
+    pub slower: Vec<Slower>,
+}
+
+/// A node that is reached more slowly than usual.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Slower {
+    pub target: String,
+    /// The usual duration of a probe.
+    pub usual_seconds: f64,
+}

@@ -1,0 +1,164 @@
+//! The verdict with its counts, and the state of the whole mesh.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// The state of the mesh.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Verdict {
+    /// The state of the mesh in one sentence.
+    pub verdict: String,
+    /// Whether no critical incident is open.
+    pub healthy: bool,
+    /// Whether there is no problem at all: every pair was measured recently and works, every join
+    /// target has accepted this bot, and no incident is open.
+    #[cfg_attr(test, schema(value_type = bool))]
+    pub green: Option<bool>,
+    /// The worst severity of an open incident: `warning` or `critical`; null if none is open.
+    pub severity: Option<String>,
+    /// The time of this verdict.
+    pub as_of: String,
+    /// The answering bot.
+    pub node: String,
+    /// Whether the answering bot knows other nodes but receives nothing from them.
+    pub isolated: bool,
+    /// Counts of nodes.
+    pub nodes: NodeCounts,
+    /// Counts of the pairs whose source is visible, by state.
+    pub pairs: PairCounts,
+    /// All pairs of all nodes, measured or not.
+    #[cfg_attr(test, schema(value_type = Coverage))]
+    pub coverage: Option<Coverage>,
+    /// Open incidents by severity.
+    pub incidents: IncidentCounts,
+    /// Nodes that left or were removed in the last 24 hours, latest first. At most 16 are listed.
+    #[cfg_attr(test, schema(value_type = Vec<Gone>))]
+    pub left: Option<Vec<Gone>>,
+    /// Why the answering bot cannot store its history on disk. Null if there is no problem.
+    pub history_problem: Option<String>,
+    /// Counts of the checks of services outside the mesh. Absent if no node has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub checks: Option<CheckCounts>,
+}
+
+/// Services outside the mesh, by state.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct CheckCounts {
+    /// Services that work for all nodes that measure them.
+    pub ok: usize,
+    /// Services that fail for some nodes or for all.
+    pub failed: usize,
+    /// Services that no node has measured recently.
+    pub not_measured: usize,
+}
+
+/// A node that left the mesh or was removed from it.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Gone {
+    /// The name of the node.
+    pub name: String,
+    /// When the node left or was removed.
+    pub at: String,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct NodeCounts {
+    /// Nodes that belong to the mesh, alive or dead, including the answering bot.
+    pub known: usize,
+    /// Nodes whose new results reach the answering bot, including that bot itself.
+    pub visible: usize,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct PairCounts {
+    /// Pairs whose latest probe succeeded.
+    pub ok: usize,
+    /// Pairs whose latest probe failed.
+    pub failed: usize,
+    /// Pairs without a known result.
+    pub unknown: usize,
+}
+
+/// How much of the mesh is measured. Only if every pair is measured, the verdict can say that all
+/// nodes reach each other.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Coverage {
+    /// Nodes that belong to the mesh, alive or dead, including the answering bot.
+    pub expected_nodes: usize,
+    /// Pairs between these nodes. Each direction counts as one pair.
+    pub expected_pairs: usize,
+    /// Pairs that were measured recently, and pairs that fail.
+    pub measured_pairs: usize,
+    /// All other pairs, by reason. The reasons are those of `not_measured` in a pair.
+    pub not_measured: BTreeMap<String, usize>,
+    /// The coverage in plain words.
+    pub summary: String,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct IncidentCounts {
+    pub critical: usize,
+    pub warning: usize,
+}
+
+/// The mesh and the answering bot.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Mesh {
+    /// The answering bot.
+    pub node: String,
+    /// The version of the answering bot.
+    pub version: String,
+    /// The name of the mesh; empty if it has none.
+    pub mesh: String,
+    /// The time of this state.
+    pub as_of: String,
+    /// The verdict, with its counts.
+    pub verdict: Verdict,
+    /// Nodes by state, including the answering bot.
+    pub nodes: States,
+    /// How often each pair is measured.
+    pub pair_interval_seconds: f64,
+    /// How often the answering bot publishes its results.
+    pub publish_interval_seconds: f64,
+    /// Total time since the start during which the main loop of the bot did not run, because its
+    /// host was overloaded.
+    pub stalled_seconds: f64,
+    /// The address of another running node that has the name of this bot. Null if there is none.
+    pub name_conflict: Option<String>,
+    /// Nodes that have not answered this bot in their current incarnation.
+    pub unproven_names: usize,
+    /// The join targets of the answering bot.
+    pub targets: Vec<JoinTarget>,
+}
+
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct States {
+    /// Nodes that have shown a recent sign of life.
+    pub alive: usize,
+    /// Nodes that did not answer, and have not shown a newer sign of life yet.
+    pub suspect: usize,
+    /// Nodes that did not show a sign of life in time.
+    pub dead: usize,
+    /// Nodes that announced that they leave, or were removed.
+    pub left: usize,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct JoinTarget {
+    pub target: String,
+    /// Whether the target accepted this bot at the last attempt.
+    pub joined: bool,
+    /// Why the target did not accept this bot. Null if it did, or before the first attempt.
+    pub problem: Option<String>,
+}

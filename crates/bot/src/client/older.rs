@@ -1,0 +1,49 @@
+//! Finds out what a bot of an older release lacks, and says it.
+
+use canary_api::json::{Problem, Verdict};
+use http::StatusCode;
+
+/// The text with which released bots refuse a path. Their status does not distinguish an unknown
+/// path from an unknown node.
+const NO_SUCH_PATH: &str = "API v2 has no such path";
+/// The text before the name of a parameter that released bots refuse.
+const NO_SUCH_PARAMETER: &str = "unknown field `";
+
+/// What a bot cannot do.
+#[derive(Debug, thiserror::Error)]
+#[error("this bot runs an older release that {0}; ask another bot by --server HOST:PORT")]
+pub(crate) struct Older(String);
+
+impl Older {
+    /// The bot does not send these fields.
+    pub(crate) fn without(fields: &str) -> Self {
+        Self(format!("does not report {fields}"))
+    }
+
+    /// The bot does not know a parameter, which has the name of its flag.
+    pub(super) fn without_parameter(name: &str) -> Self {
+        Self(format!("does not know --{name}"))
+    }
+
+    /// `None` if the verdict has all fields.
+    pub(crate) fn of_verdict(verdict: &Verdict) -> Option<Self> {
+        let fields = "unmeasured pairs, checks or nodes that left";
+        verdict.coverage.is_none().then(|| Self::without(fields))
+    }
+
+    /// `None` if the request for `path` was refused for another reason.
+    pub(super) fn of_refusal(problem: &Problem, path: &str) -> Option<Self> {
+        let path = path.split('?').next().unwrap_or_default();
+        match StatusCode::from_u16(problem.status).ok()? {
+            StatusCode::NOT_FOUND if problem.detail.starts_with(NO_SUCH_PATH) => {
+                Some(Self(format!("does not serve {path}")))
+            }
+            StatusCode::METHOD_NOT_ALLOWED => Some(Self(format!("cannot change {path}"))),
+            StatusCode::BAD_REQUEST => {
+                let (name, _) = problem.detail.split_once(NO_SUCH_PARAMETER)?.1.split_once('`')?;
+                Some(Self::without_parameter(name))
+            }
+            _ => None,
+        }
+    }
+}
