@@ -258,7 +258,7 @@ fn closed(stream: &mut TcpStream) -> bool {
 }
 
 #[test]
-fn slow_and_greedy_clients_do_not_affect_others() {
+fn slow_and_greedy_clients_are_limited_and_the_bot_recovers_from_them() {
     let _turn = beside_others();
     let bots = mesh(3);
     // The connections send nothing, never finish their headers, or never read the response.
@@ -275,11 +275,11 @@ fn slow_and_greedy_clients_do_not_affect_others() {
         };
         greedy.push(stream);
     }
-    // The bot closes the connections above the limit per address. It still serves other addresses,
-    // here a second loopback address.
+    // The bot closes the connections above the limit per address.
     let closed = greedy.iter_mut().filter_map(|stream| closed(stream).then_some(())).count();
     assert!(closed >= 300 - 128, "{closed} were closed");
     drop(greedy.split_off(100));
+    // It first renders thousands of pages for the greedy clients, which delays other clients.
     eventually!(secs(30), || bots[0].lists_count(2));
     let successes = || probes(&bots[0], "bot-01", "success");
     let before = successes().unwrap();

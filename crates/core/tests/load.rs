@@ -146,7 +146,10 @@ fn nodes_that_never_answer_do_not_block_the_probes_of_others() {
 
 #[test]
 fn suspicions_do_not_keep_a_waiting_pair_from_its_turn() {
-    let (mut core, nodes) = core_with(60);
+    // With this interval, the second turn of a pair comes after the test.
+    let probe_interval = Duration::from_secs(20);
+    let (mut core, nodes) =
+        core_configured(60, Config { probe_interval, probe_rate_max: 1000.0, ..Config::default() });
     let mut under_way = ordered(&mut core, 100);
     let mut had_turns = under_way.clone();
     // Continues until only one probe runs at a time.
@@ -174,7 +177,7 @@ fn suspicions_do_not_keep_a_waiting_pair_from_its_turn() {
     }
     // This ends before a call is overdue, because an overdue call would cause another probe.
     let done = drive(&mut core, 420, 1000, answered);
-    assert!(done.probes.iter().any(|peer| peer.name == waits.name));
+    assert_eq!(done.probes.iter().filter(|peer| peer.name == waits.name).count(), 1);
 }
 
 #[test]

@@ -76,6 +76,23 @@ async fn is_fast_probe_enough(prober: &Prober, peer: &Record) -> bool {
     canary_net::lock(&prober.http2_fallback.0).is_empty()
 }
 
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn the_time_that_a_request_waits_in_the_target_is_not_counted() {
+    let bot = bot(Guard::default()).await;
+    let (prober, peer) = (prober(Guard::default(), TIMEOUT), peer(bot.address()));
+    // The kernel begins to record arrival times a moment after the first socket asks for them.
+    let corrected = async {
+        loop {
+            let timing = answered(&prober, &peer).await.unwrap();
+            if timing.request.unwrap() < timing.first_request {
+                break;
+            }
+        }
+    };
+    tokio::time::timeout(TIMEOUT, corrected).await.expect("a probe has the kernel's arrival time");
+}
+
 /// A guard for mutual TLS, with one certificate for all bots.
 fn mutual() -> Guard {
     let key = rcgen::KeyPair::generate().unwrap();
