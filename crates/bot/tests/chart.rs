@@ -312,17 +312,22 @@ fn values_that_cannot_work_are_refused_with_what_to_do() {
         ("ingress.api.enabled=true", "name a host"),
         ("gateway.mesh.enabled=true", "set mesh.MESH_TLS=edge"),
         ("serviceMonitor.create=true,serviceMonitor.token=x", "set auth.existingSecret.name"),
-        ("mesh.MESH_PROBE_INTERVALL=1s", "mesh"),
+        ("mesh.MESH_PROBE_INTERVALL=1s", "MESH_PROBE_INTERVALL"),
         ("externalPeers={other.example}", "externalPeers"),
         ("podMonitor.create=true", "set auth.existingSecret.name, auth.token or mesh.MESH_TOKEN"),
         ("podMonitor.create=true,serviceMonitor.create=true,auth.token=x", "choose one"),
         ("kind=Deployment,tls.certManager.enabled=true", "issuerRef"),
-        ("no.such=value", "Additional property no is not allowed"),
         ("mesh.PROBE_INTERVAL=1s", "PROBE_INTERVAL"),
-        ("ingress.api.host=x", "Additional property host is not allowed"),
     ] {
         let (done, why) = render(&["--set", set]);
         assert!(!done && why.contains(words), "{set}: {why}");
+    }
+    for (set, key) in [("no.such=value", "no"), ("ingress.api.host=x", "host")] {
+        let (done, why) = render(&["--set", set]);
+        // The words depend on the version of Helm.
+        let is_named = why.contains(&format!("additional properties '{key}' not allowed"))
+            || why.contains(&format!("Additional property {key} is not allowed"));
+        assert!(!done && is_named, "{set}: {why}");
     }
 }
 

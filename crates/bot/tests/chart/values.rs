@@ -87,12 +87,14 @@ fn values_that_yaml_changed_are_refused_with_the_advice_to_quote_them() {
         ("mesh: { MESH_MESH_NAME: 2026.10 }", "mesh.MESH_MESH_NAME"),
         ("fullnameOverride: 1.10", "fullnameOverride"),
     ] {
+        // Newer versions of Helm write `auth.token` as `/auth/token`.
+        let is_named = |why: &str| why.contains(name) || why.contains(&name.replace('.', "/"));
         let (done, why) = render_values(values);
-        assert!(!done && why.contains(name) && why.contains("in quotes"), "{values}: {why}");
+        assert!(!done && is_named(&why) && why.contains("in quotes"), "{values}: {why}");
         // `helm lint` checks only the schema.
         if !name.starts_with("mesh.") {
             let (done, why) = lint_values(values, &[]);
-            assert!(!done && why.contains(name) && why.contains("in quotes"), "{values}: {why}");
+            assert!(!done && is_named(&why) && why.contains("in quotes"), "{values}: {why}");
         }
     }
     for port in ["eighty", "0", "65536", "8081.5"] {
