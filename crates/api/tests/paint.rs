@@ -45,9 +45,10 @@ fn browser() -> Option<(PathBuf, PathBuf)> {
 #[test]
 fn the_page_shows_the_verdict_and_the_matrix_soon() {
     let Some((tools, chromium)) = browser() else { return };
+    // A slow or busy machine gets proportionally more time.
+    let slowness = pace::slowness();
     for (hosts, bound) in BOUNDS {
-        // A slow or busy machine gets proportionally more time.
-        let bound = (bound as f64 * pace::slowness()) as u64;
+        let bound = (bound as f64 * slowness) as u64;
         let mut lab = Lab::new(hosts, 8);
         lab.ragged = true;
         let snapshot = lab.second();

@@ -4,7 +4,6 @@
 use std::io::Write;
 use std::net::TcpStream;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use crate::support::puppet::{
     Message, Puppet, call, entry, fingerprint, frame, heard, join_request, node, packed_roster,
@@ -316,7 +315,7 @@ fn an_instance_and_a_name_are_not_taken_by_gossip() {
             let _ = liar.gossip(bot.plan.mesh(), &ghost);
             let _ = liar.gossip(bot.plan.mesh(), &claimed);
         }
-        wait(Duration::from_millis(300), || false);
+        keep_measuring(&bots, 1.0, secs(10));
     }
     let refused = |reason: &str| bots.iter().map(|bot| bot.refusals(reason)).sum::<f64>();
     assert!(refused("instance_taken") >= 10.0 && refused("name_taken") > 0.0);

@@ -7,7 +7,8 @@ use crate::support::mixed::all_names;
 use crate::support::old_bot::{OldBot, call_now, node};
 use crate::support::puppet::Message;
 use crate::support::{
-    Bot, Plan, alone, eventually, get_json, mesh_of, own_address, plans_at, secs, wait,
+    Bot, Plan, alone, beside_others, eventually, get_json, mesh_of, own_address, plans_at, secs,
+    throughout, wait,
 };
 
 const STUCK: &str = "answers, but its own loops are stuck";
@@ -106,8 +107,7 @@ fn an_old_bot_among_many_new_ones_is_probed_five_times_a_second_and_rarely_calle
         (state.probes, state.joins)
     };
     let (before, begun) = (count(), Instant::now());
-    #[expect(clippy::disallowed_methods, reason = "the time over which it is counted")]
-    std::thread::sleep(secs(60));
+    throughout(secs(60), || old_bot.assert_well());
     let (after, seconds) = (count(), begun.elapsed().as_secs_f64());
     let (probes, joins) =
         ((after.0 - before.0) as f64 / seconds, (after.1 - before.1) as f64 / seconds);
@@ -116,12 +116,11 @@ fn an_old_bot_among_many_new_ones_is_probed_five_times_a_second_and_rarely_calle
         (2.5..=5.0).contains(&probes) && joins <= 0.1,
         "{probes:.2} probes and {joins:.3} calls of JoinMesh a second"
     );
-    old_bot.assert_well();
 }
 
 #[test]
 fn a_bot_reports_that_its_only_target_is_stuck() {
-    let _turn = alone();
+    let _turn = beside_others();
     let address = own_address();
     let old_bot = OldBot::stuck_on("old", address);
     let plan = Plan { seeds: vec![old_bot.target.to_string()], ..plans_at(address, 1).remove(0) };

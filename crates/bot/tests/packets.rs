@@ -12,7 +12,7 @@ use crate::support::pki::{Authority, Directory, GOOD, flags};
 use crate::support::tools::{Running, skip};
 use crate::support::{
     Bot, Plan, TOKEN, alone, assert_contains, beside_others, calls_dead, counted, eventually,
-    only_missing, patience, secs, settle, stderr, stdout, trust, wait,
+    only_missing, patience, secs, settle, stderr, stdout, throughout, trust, wait,
 };
 
 /// Whether the neighbour table of the kernel is large enough. All hosts share it, and each of them
@@ -50,14 +50,19 @@ fn a_host_whose_packets_are_dropped_is_known_to_all_and_comes_back() {
 }
 
 /// Simulates an old (Go) bot until the process is killed. The test program calls this in another
-/// namespace.
+/// namespace. It creates a file when the old bot has dropped a node.
 fn run_old_bot(given: &str) {
-    let (target, seed) = given.split_once(' ').unwrap();
+    let [target, seed, file] = given.splitn(3, ' ').collect::<Vec<_>>().try_into().unwrap();
     let old_bot = OldBot::start("old", target.parse().unwrap(), &[seed.to_owned()]);
-    loop {
+    let mut known_max = 0;
+    throughout(secs(3600), || {
         old_bot.assert_well();
-        wait(secs(3600), || old_bot.state().died.is_some());
-    }
+        let known = old_bot.nodes().len();
+        known_max = known_max.max(known);
+        if known < known_max {
+            std::fs::write(file, "").unwrap();
+        }
+    });
 }
 
 #[test]
@@ -72,7 +77,9 @@ fn a_mixed_mesh_heals_after_a_partition() {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", &lab.hosts[2]]).arg(std::env::current_exe().unwrap());
     command.args(["packets::a_mixed_mesh_heals_after_a_partition", "--exact"]);
-    command.env("CANARY_TEST_OLD_BOT", format!("{}:8081 {}:8081", lab.address(3), lab.address(1)));
+    let directory = Directory::new();
+    let (own, seed, file) = (lab.address(3), lab.address(1), directory.path("has-dropped"));
+    command.env("CANARY_TEST_OLD_BOT", format!("{own}:8081 {seed}:8081 {file}"));
     let _old_bot = Running::start(&mut command);
     let listed = |bot: &Bot| bot.lists("old");
     // Every bot has a result for both directions between all nodes.
@@ -82,9 +89,8 @@ fn a_mixed_mesh_heals_after_a_partition() {
     let dropped = wait(secs(8), || bots.iter().all(|bot| !listed(bot)));
     eprintln!("the old bot that was cut off is dropped by all after {dropped:.1?}");
     assert!(dropped.is_some(), "not dropped by all within 8 s");
-    // Waits until the old bot has also dropped the current ones: ten seconds until it pings, and
-    // three attempts five seconds apart.
-    wait(secs(45), || false);
+    // The old bot pings one node every ten seconds, and makes three attempts five seconds apart.
+    eventually!(secs(45), || std::fs::exists(&file).unwrap(), "the old bot dropped no node");
     lab.cut(3, false);
     let healed = wait(secs(45), whole);
     eprintln!("healed after {healed:.1?}");

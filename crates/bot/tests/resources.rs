@@ -11,8 +11,8 @@ use crate::support::puppet::{
     Message, Puppet, call, fingerprint, frame, heard, join_request, node, packed_roster, refused,
 };
 use crate::support::{
-    Bot, Plan, TOKEN, alone, counted, eventually, failures, get, own_address, plans_with, runtime,
-    secs, settle, wait,
+    Bot, Plan, TOKEN, alone, beside_others, counted, eventually, failures, get, own_address,
+    plans_with, runtime, secs, settle, wait,
 };
 use bytes::Bytes;
 
@@ -244,7 +244,7 @@ fn a_flood_of_joins_keeps_no_newcomer_of_another_address_out() {
 
 #[test]
 fn compressed_requests_are_refused_on_the_mesh_port() {
-    let _turn = alone();
+    let _turn = beside_others();
     let victim = Victim::begin();
     let runtime = runtime();
     let ask = |path: &str, header: Option<(&str, &str)>| {
@@ -298,7 +298,7 @@ fn join_answer(port: SocketAddr, target: &str) -> String {
 
 #[test]
 fn the_answer_to_a_joiner_reveals_nothing_about_other_hosts() {
-    let _turn = alone();
+    let _turn = beside_others();
     let victim = Victim::begin();
     let unused = own_address();
     let (closed, unknown) = (

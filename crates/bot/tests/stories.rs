@@ -7,7 +7,7 @@ use crate::support::tools::{Running, skip};
 use crate::support::{
     Bot, Plan, all_know_all, alone, beside_others, calls_dead, eventually, fitting, full_matrix,
     mesh, mesh_of, only_missing, patience, plans, plans_at, plans_with, secs, settle, suspects,
-    wait, wait_at_rest,
+    throughout, wait, wait_at_rest,
 };
 
 const PROBE_TIMEOUT_NANOS: u64 = 3_000_000_000;
@@ -109,12 +109,13 @@ fn fault_is_known_to_all(bots: &mut Vec<Bot>, signal: &str) {
 #[test]
 fn a_crash_and_a_stop_are_known_to_all_in_small_meshes() {
     let _turn = alone();
-    for count in [2, 3, 5] {
-        for signal in ["KILL", "STOP"] {
-            let mut bots = mesh(count);
-            fault_is_known_to_all(&mut bots, signal);
+    std::thread::scope(|scope| {
+        for count in [2, 3, 5] {
+            for signal in ["KILL", "STOP"] {
+                scope.spawn(move || fault_is_known_to_all(&mut mesh(count), signal));
+            }
         }
-    }
+    });
 }
 
 #[test]
@@ -133,11 +134,7 @@ fn a_bot_stopped_for_a_minute_comes_back_without_a_false_latency() {
             );
         }
     };
-    let stopped = Instant::now();
-    wait(secs(70), || {
-        bots[..4].iter().for_each(honest);
-        stopped.elapsed() >= secs(60)
-    });
+    throughout(secs(60), || bots[..4].iter().for_each(honest));
     victim.signal("CONT");
     let back = wait(secs(15), || {
         bots.iter().for_each(honest);
@@ -233,8 +230,7 @@ fn a_starved_machine_causes_no_false_death() {
     let cores = std::thread::available_parallelism().unwrap().get();
     let busy = |_| Running::start(Command::new("sh").args(["-c", "while :; do :; done"]));
     let load: Vec<_> = (0..2 * cores).map(busy).collect();
-    let begun = Instant::now();
-    wait(secs(70), || {
+    throughout(secs(60), || {
         for bot in &bots {
             let known = bot.nodes();
             assert!(
@@ -243,7 +239,6 @@ fn a_starved_machine_causes_no_false_death() {
                 bot.name()
             );
         }
-        begun.elapsed() >= secs(60)
     });
     drop(load);
     settle(&bots);

@@ -27,7 +27,7 @@ use std::io::{self, Read};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, Once, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
@@ -67,27 +67,32 @@ static SLOWNESS: AtomicU32 = AtomicU32::new(1000);
 /// Held by every running test.
 static TURN: RwLock<()> = RwLock::new(());
 
-/// For a test that loads the whole machine. No other test runs at the same time.
+/// For a test that loads the whole machine. No other test runs at the same time. The test calls
+/// this in its own function, where `cargo xtask test` looks for it.
 pub fn alone() -> RwLockWriteGuard<'static, ()> {
-    let turn = TURN.write().unwrap_or_else(PoisonError::into_inner);
     measure_slowness();
-    turn
+    TURN.write().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// For a test with a few bots that mostly wait. Other tests of this kind run at the same time.
 pub fn beside_others() -> RwLockReadGuard<'static, ()> {
-    let turn = TURN.read().unwrap_or_else(PoisonError::into_inner);
     measure_slowness();
-    turn
+    TURN.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Measures the current speed of the machine for [`patience`].
+/// Measures the speed of the machine for [`patience`], before the first test gets its turn. Later,
+/// bots would slow the measurement down, and a slower product would get more time.
 fn measure_slowness() {
-    let slowness = pace::slowness();
-    if slowness > 1.25 {
-        eprintln!("this machine takes {slowness:.1} times as long as the one that limits are for");
-    }
-    SLOWNESS.store((slowness * 1000.0) as u32, Ordering::Relaxed);
+    static MEASURED: Once = Once::new();
+    MEASURED.call_once(|| {
+        let slowness = pace::slowness();
+        if slowness > 1.25 {
+            eprintln!(
+                "this machine takes {slowness:.1} times as long as the one that limits are for"
+            );
+        }
+        SLOWNESS.store((slowness * 1000.0) as u32, Ordering::Relaxed);
+    });
 }
 
 /// Scales the number of bots to the speed of this machine, where `count` is for the reference
@@ -598,6 +603,14 @@ pub fn wait_at_rest(
         )]
         std::thread::sleep(LOOK.max(looked.elapsed() * rest));
     }
+}
+
+/// Repeats `check` for the whole of `duration`. This is for claims about a span of time.
+pub fn throughout(duration: Duration, mut check: impl FnMut()) {
+    wait(duration, || {
+        check();
+        false
+    });
 }
 
 pub fn names<'a>(bots: impl IntoIterator<Item = &'a Bot>) -> BTreeSet<String> {
