@@ -6,6 +6,12 @@ use std::process::Command;
 /// Runs Cargo with these arguments in a folder. Returns whether it succeeded.
 pub(crate) fn cargo(folder: &Path, arguments: &[&str]) -> bool {
     println!("==> cargo {}", arguments.join(" "));
-    let status = Command::new(env!("CARGO")).args(arguments).current_dir(folder).status();
-    status.is_ok_and(|status| status.success())
+    command(folder, arguments).status().is_ok_and(|status| status.success())
+}
+
+/// A command for Cargo with these arguments in a folder.
+pub(crate) fn command(folder: &Path, arguments: &[&str]) -> Command {
+    let mut command = Command::new(env!("CARGO"));
+    command.args(arguments).current_dir(folder);
+    command
 }

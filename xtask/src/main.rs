@@ -5,26 +5,29 @@
 
 mod cargo;
 mod chart;
+mod ci;
 mod circles;
 mod documents;
 mod files;
 mod machines;
+mod steps;
+mod test_programs;
 mod tidy;
 mod upgrade;
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use cargo::cargo;
 
 fn main() -> ExitCode {
     let task = std::env::args().nth(1);
     let done = match task.as_deref() {
-        Some("test") => test(&root()),
+        Some("test") => ci::test(&root()),
         Some("tidy") => tidy::run(&root()),
         Some("chart") => chart::write(&root()),
         Some("messages") => cargo(&root(), &["run", "-p", "xtask-messages"]),
-        Some("ci") => ci(&root()),
+        Some("ci") => ci::all(&root()),
         Some("upgrade") => upgrade::run(&root(), std::env::args().nth(2).as_deref()),
         Some("bench") if std::env::args().nth(2).as_deref() == Some("cost") => {
             // Cargo runs a benchmark in the folder of its package.
@@ -55,55 +58,4 @@ fn main() -> ExitCode {
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
-}
-
-/// Runs the tests. The fast ones come first, so that errors are reported within minutes.
-fn test(root: &Path) -> bool {
-    cargo(root, &["test"])
-        && builds_nothing_again(root)
-        && cargo(root, &["test", "-p", "canary-sim", "-p", "xtask", "-p", "xtask-messages"])
-        && cargo(root, &["test", "-p", "canary-bot", "--test", "slow"])
-}
-
-fn ci(root: &Path) -> bool {
-    const BEFORE: &[&[&str]] = &[
-        &["fmt", "--all", "--check"],
-        &["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"],
-        // The other selections do not include the tests that `cargo test` leaves out.
-        &["clippy", "--workspace", "--test", "*", "--", "-D", "warnings"],
-        &["xtask", "tidy"],
-    ];
-    BEFORE.iter().all(|step| cargo(root, step)) && test(root) && installs(root)
-}
-
-/// Whether a build after the tests has nothing to compile. Otherwise, every build compiles again,
-/// because a build script changes its own input, or because tests enable a feature of a library
-/// that the product uses.
-fn builds_nothing_again(root: &Path) -> bool {
-    println!("==> cargo build, which has nothing to do");
-    let output = Command::new(env!("CARGO")).arg("build").current_dir(root).output();
-    let Ok(output) = output else { return false };
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    let compiled: Vec<_> = stderr.lines().filter(|line| line.contains("Compiling")).collect();
-    if !compiled.is_empty() {
-        eprintln!("a build after `cargo test` compiled again:\n{}", compiled.join("\n"));
-    }
-    output.status.success() && compiled.is_empty()
-}
-
-/// Installs the program from another folder, as users do, and runs it.
-fn installs(root: &Path) -> bool {
-    let Ok(root) = root.canonicalize() else { return false };
-    let path = |path: &str| root.join(path).display().to_string();
-    let (source, installed, built) = (path("crates/bot"), path("target/installed"), path("target"));
-    let install = ["install", "--path", &source, "--root", &installed, "--target-dir", &built];
-    let elsewhere = std::env::temp_dir();
-    cargo(&elsewhere, &[&install[..], &["--debug", "--locked", "--force"]].concat()) && {
-        println!("==> canary-bot demo --for 10s");
-        let status = Command::new(format!("{installed}/bin/canary-bot"))
-            .args(["demo", "--for", "10s"])
-            .current_dir(&elsewhere)
-            .status();
-        status.is_ok_and(|status| status.success())
-    }
 }

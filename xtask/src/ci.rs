@@ -1,0 +1,117 @@
+//! `cargo xtask test` and `cargo xtask ci`: which steps run, and which of them run together.
+//!
+//! Most slow tests wait and leave the CPU idle. So the steps that only compute and have no deadline
+//! run beside them, in the background. The tests that load the whole machine run afterwards.
+
+use std::path::Path;
+use std::process::Command;
+use std::thread;
+
+use crate::cargo::command as cargo;
+use crate::steps::Steps;
+use crate::test_programs::{LIST, TestProgram};
+
+/// How many waiting tests run at the same time. Each has a few bots and polls them, so many more
+/// would fill two cores, and the bots would miss deadlines.
+const WAITING_TESTS: &str = "12";
+
+/// Runs all tests.
+pub(crate) fn test(root: &Path) -> bool {
+    let steps = Steps::new();
+    tests(&steps, root, || ());
+    steps.report()
+}
+
+/// Runs all checks. A failure does not end the run, so that one run reports all failures.
+pub(crate) fn all(root: &Path) -> bool {
+    let steps = Steps::new();
+    steps.run("cargo fmt", &mut cargo(root, &["fmt", "--all", "--check"]));
+    steps.call("cargo xtask tidy", || crate::tidy::run(root));
+    // `--all-targets` does not include the tests that `cargo test` leaves out.
+    let clippy = [["--all-targets"].as_slice(), &["--test", "*"]].map(|targets| {
+        let arguments = [&["clippy", "--workspace"], targets, &["--", "-D", "warnings"]].concat();
+        (format!("cargo clippy {}", targets.join(" ")), cargo(root, &arguments))
+    });
+    tests(&steps, root, || {
+        clippy.iter().for_each(|(name, command)| steps.run_in_background(name, command));
+    });
+    install(&steps, root);
+    steps.report()
+}
+
+/// Runs the tests, and calls `lints` beside the waiting ones. The fast tests come first, so that
+/// errors are reported within minutes.
+fn tests(steps: &Steps, root: &Path, lints: impl FnOnce() + Send) {
+    let mut build = cargo(root, &["test", "--lib", "--bins", "--test", "*"]);
+    let Some(built) = steps.read("build the tests of the product", build.args(LIST)) else {
+        return;
+    };
+    let product = TestProgram::all_in(&built);
+    let slow = product.iter().find(|program| program.name == "slow").expect("it was just built");
+    steps.run("cargo test", &mut cargo(root, &["test"]));
+    steps.call("cargo build, which has nothing to do", || builds_nothing_again(root));
+
+    let exclusive = slow.exclusive_tests();
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            let others = build_other_tests(steps, root, &product);
+            scope.spawn(lints);
+            run_other_tests(steps, root, &others);
+        });
+        let mut waiting = slow.command();
+        waiting.args(["--test-threads", WAITING_TESTS, "--exact"]);
+        waiting.args(exclusive.iter().flat_map(|name| ["--skip", name]));
+        steps.run("slow tests that mostly wait", &mut waiting);
+    });
+    let mut alone = slow.command();
+    alone.args(["--test-threads", "1", "--exact"]).args(&exclusive);
+    steps.run("slow tests that load the whole machine", &mut alone);
+}
+
+/// Builds the tests of the packages that `cargo test` leaves out: the simulator and these tasks.
+/// With `-p`, Cargo would choose other features, and compile the core and its dependencies again.
+fn build_other_tests(steps: &Steps, root: &Path, product: &[TestProgram]) -> Vec<TestProgram> {
+    let mut build = cargo(root, &["test", "--workspace"]);
+    let built = steps.read_in_background("build the other tests", build.args(LIST));
+    let mut programs = TestProgram::all_in(&built.unwrap_or_default());
+    programs.retain(|program| product.iter().all(|known| known.package != program.package));
+    programs
+}
+
+fn run_other_tests(steps: &Steps, root: &Path, programs: &[TestProgram]) {
+    for program in programs {
+        let package = program.package.file_name().unwrap_or_default().display();
+        let name = format!("tests of {package}: {}", program.name);
+        steps.run_in_background(&name, &program.command());
+    }
+    // `--doc` overrides the `doctest = false` of `canary-rpc`.
+    let arguments = ["test", "--workspace", "--exclude", "canary-rpc", "--doc", "crates/sim/"];
+    let examples = cargo(root, &arguments);
+    steps.run_in_background("tests of sim: examples in comments", &examples);
+}
+
+/// Whether a build after the tests has nothing to compile. Otherwise, every build compiles again,
+/// because a build script changes its own input, or because tests enable a feature of a library
+/// that the product uses.
+fn builds_nothing_again(root: &Path) -> bool {
+    let Ok(output) = cargo(root, &["build"]).output() else { return false };
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let compiled: Vec<_> = stderr.lines().filter(|line| line.contains("Compiling")).collect();
+    if !compiled.is_empty() {
+        eprintln!("a build after `cargo test` compiled again:\n{}", compiled.join("\n"));
+    }
+    output.status.success() && compiled.is_empty()
+}
+
+/// Installs the program from another folder, as users do, and runs it.
+fn install(steps: &Steps, root: &Path) {
+    let root = root.canonicalize().expect("Cargo has just worked in this folder");
+    let (installed, elsewhere) = (root.join("target/installed"), std::env::temp_dir());
+    let mut install = cargo(&elsewhere, &["install", "--debug", "--locked", "--force"]);
+    install.arg("--path").arg(root.join("crates/bot")).arg("--root").arg(&installed);
+    if steps.run("cargo install", install.arg("--target-dir").arg(root.join("target"))) {
+        let mut demo = Command::new(installed.join("bin/canary-bot"));
+        demo.args(["demo", "--for", "10s"]).current_dir(&elsewhere);
+        steps.run("canary-bot demo --for 10s", &mut demo);
+    }
+}
