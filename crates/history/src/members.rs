@@ -8,7 +8,7 @@ use canary_core::{
     Record as Node, Target, Wall,
 };
 
-use crate::pack::{Malformed, Reader, put};
+use crate::pack::{Malformed, Reader, Values as _, put};
 
 /// The longest packed list. It has room for the largest mesh with a few labels for each node. Nodes
 /// that do not fit are left out.
@@ -70,21 +70,21 @@ impl Members {
     }
 
     pub(crate) fn unpack(mut reader: Reader<'_>) -> Result<Self, Malformed> {
-        let at = Wall::from_unix_millis(reader.varint()?);
+        let at = Wall::from_unix_millis(reader.number()?);
         let by = reader.name()?;
         let mesh: MeshName = reader.text()?.parse().map_err(|_| Malformed)?;
         let mut list = MemberList::default();
-        for _ in 0..reader.varint()? {
+        for _ in 0..reader.number::<u64>()? {
             list.ended.push((instance(&mut reader)?, seconds(&mut reader)?));
         }
         while !reader.0.is_empty() {
             let (name, host, port) = (reader.name()?, reader.text()?, reader.number()?);
             let target = Target::new(host, port).map_err(|_| Malformed)?;
-            let incarnation = Incarnation(reader.varint()?);
+            let incarnation = Incarnation(reader.number()?);
             let (instance, silence) = (instance(&mut reader)?, seconds(&mut reader)?);
             let usual = LatencyCode::from_raw(reader.number()?);
             let mut labels = Vec::new();
-            for _ in 0..reader.varint()? {
+            for _ in 0..reader.number::<u64>()? {
                 labels.push((reader.text()?.to_owned(), reader.text()?.to_owned()));
             }
             let labels = Labels::new(labels).map_err(|_| Malformed)?;

@@ -10,7 +10,7 @@ use canary_core::{Failure, JitterCode, LatencyCode, NodeName, Status, Wall, stab
 
 use crate::members::Members;
 use crate::minute::Minute;
-use crate::pack::{Malformed, Reader, put, unzigzag, zigzag};
+use crate::pack::{Malformed, Reader, Values as _, put, unzigzag, zigzag};
 use crate::sample::{Latency, Sample};
 use crate::seconds::Seconds;
 
@@ -403,7 +403,7 @@ fn read_values<T>(
         if index >= NAMES_MAX {
             return Err(Malformed);
         }
-        values.insert(index, parse(reader.varint()?).ok_or(Malformed)?);
+        values.insert(index, parse(reader.number()?).ok_or(Malformed)?);
         next = index + 1;
     }
     Ok(values)
@@ -489,7 +489,7 @@ pub(crate) fn members_and_last_row(bytes: &[u8]) -> Result<(Option<Members>, Min
             kind::MEMBERS => latest = Members::unpack(Reader(body)).ok().or(latest),
             kind::ROW => {
                 let mut reader = Reader(body);
-                let minute = reader.varint().and_then(|_| reader.number());
+                let minute = reader.number::<u64>().and_then(|_| reader.number());
                 last_row = minute.map_or(last_row, Minute);
             }
             _ => {}
@@ -560,7 +560,7 @@ impl Decoder<'_> {
             }
             kind::ROW => self.row(reader, extras, visit)?,
             kind::CHANGES => {
-                let at = Wall::from_unix_millis(reader.varint()?);
+                let at = Wall::from_unix_millis(reader.number()?);
                 let source = self.name(reader.number()?)?.clone();
                 let target = self.name(reader.number()?)?.clone();
                 let state = reader.byte()?;
@@ -575,7 +575,7 @@ impl Decoder<'_> {
                 }
             }
             kind::NODES if self.wanted.nodes => {
-                let at = Wall::from_unix_millis(reader.varint()?);
+                let at = Wall::from_unix_millis(reader.number()?);
                 let mut nodes = Vec::new();
                 while !reader.0.is_empty() {
                     let name = self.name(reader.number()?)?.clone();
@@ -587,7 +587,7 @@ impl Decoder<'_> {
                 }
             }
             kind::EVENT if self.wanted.events => {
-                let at = Wall::from_unix_millis(reader.varint()?);
+                let at = Wall::from_unix_millis(reader.number()?);
                 let text = std::str::from_utf8(reader.0).map_err(|_| Malformed)?;
                 if self.wanted.includes(at) {
                     visit(Record::Event(StoredEvent { at, text: text.to_owned() }));

@@ -193,7 +193,7 @@ pub enum PackError {
 }
 
 /// Appends `value` as a LEB128 varint.
-pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
+pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
         value >>= 7;
@@ -208,16 +208,18 @@ pub(crate) fn varint_len(value: u64) -> usize {
 
 /// Reads from the front of packed bytes.
 #[derive(Clone, Debug)]
-pub(crate) struct Reader<'a>(pub(crate) &'a [u8]);
+pub struct Reader<'a>(pub &'a [u8]);
 
 impl<'a> Reader<'a> {
-    pub(crate) fn byte(&mut self) -> Result<u8, PackError> {
+    /// Reads one byte.
+    pub fn byte(&mut self) -> Result<u8, PackError> {
         let (first, rest) = self.0.split_first().ok_or(PackError::Short)?;
         self.0 = rest;
         Ok(*first)
     }
 
-    pub(crate) fn take(&mut self, len: usize) -> Result<&'a [u8], PackError> {
+    /// Reads `len` bytes.
+    pub fn take(&mut self, len: usize) -> Result<&'a [u8], PackError> {
         let (head, rest) = self.0.split_at_checked(len).ok_or(PackError::Short)?;
         self.0 = rest;
         Ok(head)
@@ -227,7 +229,8 @@ impl<'a> Reader<'a> {
         Ok(u16::from_le_bytes([self.byte()?, self.byte()?]))
     }
 
-    pub(crate) fn varint(&mut self) -> Result<u64, PackError> {
+    /// Reads a LEB128 varint.
+    pub fn varint(&mut self) -> Result<u64, PackError> {
         let mut value = 0u64;
         for shift in (0..64).step_by(7) {
             let byte = self.byte()?;
