@@ -99,7 +99,7 @@ async fn run_at(settings: Settings, signals: &mut Signals) -> Result<Stop, RunEr
         std::net::TcpListener::bind(address).map_err(|source| RunError::Api { address, source })?;
     let api_address = api.local_addr().map_err(|source| RunError::Api { address, source })?;
     let is_stored = settings.content.history.directory.is_some();
-    let builder = described(&settings, guards.mesh).restores(is_stored);
+    let builder = described(&settings, guards.mesh).wait_for_stored_members(is_stored);
     let mut bot = builder.checks(settings.checks.clone(), checks_trusted).start().await?;
     let targets: Vec<_> = settings.seeds.iter().map(ToString::to_string).collect();
     let me = bot.snapshot().me.clone();
@@ -194,7 +194,7 @@ pub(crate) fn described(settings: &Settings, guard: canary_net::Guard) -> crate:
         .listen(settings.listen)
         .labels(settings.labels.clone())
         .config(settings.config.clone())
-        .names_decide(settings.remove_unlisted)
+        .remove_unlisted(settings.remove_unlisted)
         .protocol(settings.protocol)
         .routes(settings.routes)
         .guard(guard);

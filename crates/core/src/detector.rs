@@ -121,7 +121,7 @@ impl Detector {
             && now.time.since(self.verified_at.get(slot))
                 < (FLAP_PAUSE * present as u32).min(FLAP_PAUSE_MAX)
         {
-            cx.refuse(Refusal::VerificationsFull);
+            cx.refuse(Refusal::ChecksFull);
             return;
         }
         let full = self.open.len()
@@ -129,7 +129,7 @@ impl Detector {
         // Keep room for the second probe of every open verification, and two for this one. The
         // probes of a verification that ended early hold their room until they time out.
         if full || cx.probes.free(Lane::Verification) < self.open.len() + 2 {
-            cx.refuse(Refusal::VerificationsFull);
+            cx.refuse(Refusal::ChecksFull);
             return;
         }
         let about = member.record.instance;

@@ -7,6 +7,7 @@ pub(crate) mod latency_code;
 pub(crate) mod publisher;
 pub(crate) mod roster;
 pub(crate) mod section;
+mod series;
 mod traces;
 
 use std::borrow::Cow;
@@ -17,7 +18,6 @@ use std::time::Duration;
 use crate::limits::{CELLS_BYTES_MAX, MISSING_MAX, PATCHES_MAX, ROSTER_NAMES_MAX};
 use crate::measure::baseline::Slower;
 use crate::measure::loss_direction::{self, Lost};
-use crate::measure::series::ProbeKind;
 use crate::membership::identity::{Instance, NodeName};
 use crate::row::cell::{Cell, PackError, Reader, put_varint};
 use crate::row::columns::{Cells, put_cells};
@@ -206,21 +206,6 @@ impl Frame {
         let packed = loss_direction::pack(lost).map(|packed| (kind::LOST, packed));
         let packed = packed.filter(|_| self.carried.has_room());
         Self { carried: self.carried.and(packed), ..self }
-    }
-
-    /// The kinds of probes for which the frame has cells, other than [`ProbeKind::MAIN`].
-    pub fn kinds(&self) -> impl Iterator<Item = ProbeKind> + '_ {
-        let numbers = self
-            .carried
-            .sections()
-            .filter_map(|(kind, _)| u8::try_from(kind.checked_sub(kind::SERIES)?).ok());
-        numbers.map(ProbeKind::new).filter(|kind| *kind != ProbeKind::MAIN)
-    }
-
-    /// The cells of another kind. `None` if there are none, or if they cannot be decoded.
-    fn series(&self, kind: ProbeKind) -> Option<Vec<Cell>> {
-        let packed = self.carried.get(kind::SERIES + u32::from(kind.number()))?;
-        Cells::of(packed).ok()?.map(|cell| Ok(cell?.1)).collect::<Result<_, PackError>>().ok()
     }
 
     /// How the connections of the source are secured. `None` if they are not, or if the format is
@@ -606,25 +591,6 @@ impl Row {
         let lost = failure_detail::of(&mut self.frame.carried.lost().peekable(), position);
         let (target, wall) = (roster.names().get(position)?, label.back(cell.age()));
         Some(CellView { target, cell, note: detail, wall, lost: lost.unwrap_or_default() })
-    }
-
-    /// The cells of the latest frame for another kind of probe, each with its target. Empty if
-    /// there are none that can be decoded.
-    pub fn series(&self, kind: ProbeKind) -> Vec<CellView<'_>> {
-        let (Some(roster), Some(cells)) = (&self.roster, self.frame.series(kind)) else {
-            return Vec::new();
-        };
-        if cells.len() != roster.names().len() {
-            return Vec::new();
-        }
-        let view = |(target, cell): (_, Cell)| CellView {
-            target,
-            cell,
-            note: None,
-            wall: self.frame.wall.back(cell.age()),
-            lost: Lost::default(),
-        };
-        roster.names().iter().zip(cells).map(view).collect()
     }
 
     /// The cells of the frame and the patches that are newer than version `since`, oldest first.

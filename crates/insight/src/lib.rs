@@ -55,6 +55,7 @@ use crate::search::cause::Cause;
 use crate::search::groups::Groups;
 use crate::verdict::Counted;
 
+#[doc(hidden)]
 pub use alerts::{AlertMessage, AlertPlanner, MessageKind};
 pub use incident::{
     Change, Confidence, Culprit, Event, Group, Id, Incident, Kind, Pairs, Severity, Subkind,

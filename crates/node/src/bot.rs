@@ -79,8 +79,8 @@ pub struct Builder {
     host: Option<String>,
     labels: Labels,
     seeds: Vec<Seed>,
-    names_decide: bool,
-    restores: bool,
+    remove_unlisted: bool,
+    waits_for_stored: bool,
     routes: bool,
     config: Config,
     guard: Guard,
@@ -130,17 +130,32 @@ impl Builder {
     /// dead node that they no longer list is not expected any more. Use this only for names that
     /// list every host, whether it is healthy or not. Default: no.
     #[must_use]
-    pub fn names_decide(mut self, decide: bool) -> Self {
-        self.names_decide = decide;
+    pub fn remove_unlisted(mut self, remove: bool) -> Self {
+        self.remove_unlisted = remove;
         self
     }
 
-    /// Whether [`Reader::restore`] follows. Until then, for a limited time, the bot does not claim to
-    /// know which nodes the mesh expects. Default: no.
+    /// A released name of [`Self::remove_unlisted`].
+    #[doc(hidden)]
     #[must_use]
-    pub fn restores(mut self, restores: bool) -> Self {
-        self.restores = restores;
+    pub fn names_decide(self, remove: bool) -> Self {
+        self.remove_unlisted(remove)
+    }
+
+    /// Whether the bot waits for the list of members that it stored before a restart. Until it has
+    /// the list, for a limited time, it does not claim to know which nodes the mesh expects. Use this
+    /// if `serve_api` stores the history in a directory. Default: no.
+    #[must_use]
+    pub fn wait_for_stored_members(mut self, wait: bool) -> Self {
+        self.waits_for_stored = wait;
         self
+    }
+
+    /// A released name of [`Self::wait_for_stored_members`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn restores(self, wait: bool) -> Self {
+        self.wait_for_stored_members(wait)
     }
 
     /// Whether the bot traces the routes to nodes that it does not reach, and those that users ask
@@ -249,7 +264,7 @@ impl Builder {
         let watching = Arc::clone(&stalls);
         tasks.spawn(named("stall watch", async move { watching.watch().await }));
         let finding =
-            find_targets(self.seeds, resolver.clone(), self.names_decide, commands_in.clone());
+            find_targets(self.seeds, resolver.clone(), self.remove_unlisted, commands_in.clone());
         tasks.spawn(named("discovery", finding));
         if let Some(bridge) = bridge {
             tasks.spawn(named("bridge to old (Go) bots", bridge.run()));
@@ -328,7 +343,7 @@ impl Builder {
         let (config, name, labels) = (self.config.clone(), self.name.clone(), self.labels.clone());
         let core = Core::new(config, name, target, labels, seed, clock::now())
             .with_outside_gossip(old_bots::outside_gossip(&self.config));
-        let core = if self.restores { core.awaiting_stored() } else { core };
+        let core = if self.waits_for_stored { core.awaiting_stored() } else { core };
         let can_trace = self.routes && cfg!(target_os = "linux");
         let core = if can_trace { core.with_routes() } else { core };
         Ok(match Release::new(env!("CARGO_PKG_VERSION")) {
@@ -351,10 +366,10 @@ impl Builder {
 async fn find_targets(
     seeds: Vec<Seed>,
     resolver: Resolver,
-    names_decide: bool,
+    remove_unlisted: bool,
     commands: mpsc::Sender<Command>,
 ) {
-    let discovery = discover(seeds, resolver, names_decide, async move |found| {
+    let discovery = discover(seeds, resolver, remove_unlisted, async move |found| {
         // If the driver has ended, nothing needs the targets.
         let _ = commands.send(Command::Discovered(found)).await;
     });
@@ -429,6 +444,7 @@ impl Reader {
     }
 
     /// Sets the history that answers the requests of other bots. Only the first call has an effect.
+    #[doc(hidden)]
     pub fn answer_from(&self, historian: Arc<dyn Historian>) {
         self.stats.service.answer_from(historian);
     }
@@ -438,6 +454,7 @@ impl Reader {
     /// # Errors
     ///
     /// If the bot has no history, or did not answer.
+    #[doc(hidden)]
     pub async fn recall(
         &self,
         member: &MemberView,
@@ -452,6 +469,7 @@ impl Reader {
     /// # Errors
     ///
     /// If the bot has no history, or did not answer.
+    #[doc(hidden)]
     pub async fn mark(&self, member: &MemberView, mark: Mark) -> Result<(), RecallError> {
         let me = self.snapshot.borrow().me.instance;
         self.recaller.mark(me, member, mark).await
@@ -490,6 +508,7 @@ impl Reader {
     /// Passes the members that this bot stored before it was restarted. A node that does not come
     /// back is then reported as missing, even if all bots were restarted at once. This call blocks
     /// its thread, which must not be one of the runtime.
+    #[doc(hidden)]
     pub fn restore(&self, members: MemberList) {
         // If the driver has ended, nothing needs them.
         let _ = self.commands.blocking_send(Command::Stored(members));
@@ -497,6 +516,7 @@ impl Reader {
 
     /// Publishes which alerts a receiver has, so that other bots do not send them as well. Returns
     /// false if the bot is too busy.
+    #[doc(hidden)]
     pub fn publish_sent_alerts(&self, alerts: SentAlerts) -> bool {
         self.commands.try_send(Command::SentAlerts(alerts)).is_ok()
     }
@@ -527,8 +547,8 @@ impl Bot {
             host: None,
             labels: Labels::default(),
             seeds: Vec::new(),
-            names_decide: false,
-            restores: false,
+            remove_unlisted: false,
+            waits_for_stored: false,
             routes: true,
             config: Config::default(),
             guard: Guard::default(),

@@ -124,7 +124,7 @@ refusals! {
     /// A joiner whose name is held by a living node.
     NameTaken = "name_taken",
     /// A check beyond the number of open checks, or a further one of a flapping node.
-    VerificationsFull = "questions_full",
+    ChecksFull = "questions_full",
     /// A request for an indirect probe beyond the number in flight, or of an unknown node.
     IndirectProbesFull = "indirect_probes_full",
     /// An exchange that was due while too many were in flight.

@@ -1,0 +1,58 @@
+//! The results of other kinds of probes than the main one, in a row.
+
+use super::{CellView, Frame, Row, pack_all};
+use crate::measure::loss_direction::Lost;
+use crate::measure::series::ProbeKind;
+use crate::row::cell::{Cell, PackError};
+use crate::row::columns::Cells;
+use crate::row::section::kind;
+
+fn section_of(probes: ProbeKind) -> u32 {
+    kind::SERIES + u32::from(probes.number())
+}
+
+impl Frame {
+    /// Adds the results of other kinds of probes. Each kind has a cell for every name of the roster.
+    /// The kinds must be in ascending order.
+    #[must_use]
+    pub fn with_series(self, series: impl IntoIterator<Item = (ProbeKind, Vec<Cell>)>) -> Self {
+        let pack = |(kind, cells): (ProbeKind, Vec<Cell>)| (section_of(kind), pack_all(&cells));
+        Self { carried: self.carried.and(series.into_iter().map(pack)), ..self }
+    }
+
+    /// The kinds of probes for which the frame has cells, other than [`ProbeKind::MAIN`].
+    pub fn kinds(&self) -> impl Iterator<Item = ProbeKind> + '_ {
+        let numbers = self
+            .carried
+            .sections()
+            .filter_map(|(kind, _)| u8::try_from(kind.checked_sub(kind::SERIES)?).ok());
+        numbers.map(ProbeKind::new).filter(|kind| *kind != ProbeKind::MAIN)
+    }
+
+    /// The cells of another kind. `None` if there are none, or if they cannot be decoded.
+    fn series(&self, kind: ProbeKind) -> Option<Vec<Cell>> {
+        let packed = self.carried.get(section_of(kind))?;
+        Cells::of(packed).ok()?.map(|cell| Ok(cell?.1)).collect::<Result<_, PackError>>().ok()
+    }
+}
+
+impl Row {
+    /// The cells of the latest frame for another kind of probe, each with its target. Empty if
+    /// there are none that can be decoded.
+    pub fn series(&self, kind: ProbeKind) -> Vec<CellView<'_>> {
+        let (Some(roster), Some(cells)) = (&self.roster, self.frame.series(kind)) else {
+            return Vec::new();
+        };
+        if cells.len() != roster.names().len() {
+            return Vec::new();
+        }
+        let view = |(target, cell): (_, Cell)| CellView {
+            target,
+            cell,
+            note: None,
+            wall: self.frame.wall.back(cell.age()),
+            lost: Lost::default(),
+        };
+        roster.names().iter().zip(cells).map(view).collect()
+    }
+}
