@@ -1,4 +1,4 @@
-# A rolling upgrade from the released version to this one, and back. It builds two programs, so it does not run for every change.
+# A rolling upgrade from each released version to this one, and back. It builds a program for each, so it does not run for every change.
 name: upgrade
 on:
   workflow_call:
@@ -10,9 +10,9 @@ permissions:
 jobs:
   upgrade:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
-        # With all commits: the released version is an older one.
+        # With all commits: the released versions are older ones.
         with: { fetch-depth: 0 }
       - run: cargo xtask upgrade

@@ -1,20 +1,27 @@
-//! `cargo xtask upgrade`: a rolling upgrade from an older version to this one, and back, with real
-//! processes. It builds the older program; `crates/bot/tests/upgrade.rs` is the test.
+//! `cargo xtask upgrade`: a rolling upgrade from older versions to this one, and back, with real
+//! processes. It builds the older programs; `crates/bot/tests/upgrade.rs` is the test.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The version that users run, so every upgrade starts from it. A release changes this.
-const RELEASED: &str = "f71052a";
+/// The versions that users run, so an upgrade can start from each. A release adds its commit.
+const RELEASED: &[&str] = &["f71052a", "ca1d42b"];
 
 /// Names the older program. If it is set, nothing is built.
 const PROGRAM: &str = "CANARY_BOT_RELEASED";
 
 pub(crate) fn run(root: &Path, commit: Option<&str>) -> bool {
-    let given = std::env::var_os(PROGRAM).map(PathBuf::from);
-    let Some(program) = given.or_else(|| build(root, commit.unwrap_or(RELEASED))) else {
-        return false;
-    };
+    if let Some(program) = std::env::var_os(PROGRAM) {
+        return upgrade_from(root, program.into());
+    }
+    let commits = if commit.is_some() { commit.as_slice() } else { RELEASED };
+    commits.iter().all(|commit| {
+        println!("==> build {commit}");
+        build(root, commit).is_some_and(|program| upgrade_from(root, program))
+    })
+}
+
+fn upgrade_from(root: &Path, program: PathBuf) -> bool {
     // Tests run in the folder of their package, where a relative path leads elsewhere.
     let program = std::path::absolute(&program).unwrap_or(program);
     println!("==> upgrade from {} and back", program.display());
@@ -39,6 +46,7 @@ pub(crate) fn run(root: &Path, commit: Option<&str>) -> bool {
 }
 
 /// Builds the program of a commit in a worktree below `target/`. Both are kept for the next time.
+/// All commits share the compiled dependencies, so each build replaces the previous program.
 fn build(root: &Path, commit: &str) -> Option<PathBuf> {
     let root = root.canonicalize().ok()?;
     let (source, target) = (root.join("target/upgrade/source"), root.join("target/upgrade/target"));

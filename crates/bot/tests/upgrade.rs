@@ -1,5 +1,5 @@
 //! A rolling upgrade and its rollback, with real processes: bots of a released program and of this
-//! one in one mesh. `cargo xtask upgrade` builds the released program and runs this.
+//! one in one mesh. `cargo xtask upgrade` builds each released program and runs this with it.
 
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
