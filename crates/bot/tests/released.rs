@@ -236,7 +236,7 @@ fn routes_and_json_of_the_api_stay() {
     let (mut routes, mut mark) = (Lines::new(), "");
     for line in read("crates/api/tests/golden/words.txt").lines() {
         match line.trim().split_once(' ') {
-            Some((method @ ("GET" | "POST"), rest)) => {
+            Some((method @ ("GET" | "POST" | "DELETE"), rest)) => {
                 let path = rest.split_whitespace().next().unwrap();
                 routes.insert(format!("{method} {path}{mark}"));
             }

@@ -2,7 +2,8 @@
 //! their recorded answers.
 //!
 //! The files in `messages` come from a mesh of three released bots: owl, duck and swan. Here the
-//! owl is a bot of this version, and doubles replay the messages of the duck and the swan.
+//! owl is a bot of this version, and doubles replay the messages of the duck and the swan. The
+//! files of the first release have no prefix. Those of a later release begin with its commit.
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
@@ -11,6 +12,7 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
+use canary_history::{Minute, Record, Wanted};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::runtime::Runtime;
@@ -22,6 +24,8 @@ use crate::support::{Bot, Plan, counted, free_ports, get_json, wait};
 
 /// The instance of the recorded owl, as its bytes in messages.
 const OWL: &[u8] = b"65\x93UZ\x1cO\x9b";
+/// The same in the messages of `ca1d42b`.
+const OWL_CA1D42B: &[u8] = b"\x1d\x0e\x84\xae\x16\xe2\xffD";
 /// The recorded targets of owl, duck and swan.
 const TARGETS: [&str; 3] =
     ["127.111.111.111:22001", "127.111.111.111:22002", "127.111.111.111:22003"];
@@ -71,6 +75,13 @@ impl Messages {
         }
         message
     }
+
+    /// Sends a recorded request to a bot, and returns its answer.
+    fn send(&self, bot: &Bot, method: &str, name: &str) -> Vec<u8> {
+        let (status, answer) = call(bot.plan.mesh(), method, &self.read(name)).unwrap();
+        assert_eq!(status, 200, "{name}: {}", String::from_utf8_lossy(&answer));
+        answer
+    }
 }
 
 /// A loopback address whose text is as long as that of the recorded one.
@@ -99,6 +110,22 @@ fn started(plan: &Plan) -> Bot {
     wait(LIMIT, || bot.nodes().is_some() || !bot.running());
     assert!(bot.running(), "{}", bot.logged());
     bot
+}
+
+/// The instance of a bot, as its bytes in messages.
+fn instance(bot: &Bot) -> Vec<u8> {
+    let (_, identity) = call(bot.plan.mesh(), "Identify", &[]).unwrap();
+    let start = identity.windows(9).rposition(|window| window[0] == 0x29).unwrap() + 1;
+    identity[start..start + 8].to_vec()
+}
+
+fn shows(bot: &Bot, path: &str, is_shown: fn(&Value) -> bool) {
+    let mut shown = Value::Null;
+    let found = wait(LIMIT, || {
+        shown = get_json(bot.api(), path).unwrap_or_default();
+        is_shown(&shown)
+    });
+    assert!(found.is_some(), "{path}: {shown:#}\n{}", bot.logged());
 }
 
 /// The bot could read all messages and all their parts.
@@ -204,34 +231,19 @@ fn duck(messages: &Messages) -> Answers {
 #[test]
 fn a_present_bot_lives_with_released_ones() {
     let owl = started(&plan("owl", &[], &[]));
-    let at = owl.plan.mesh();
-    let (_, identity) = call(at, "Identify", &[]).unwrap();
-    let instance = identity.windows(9).rposition(|window| window[0] == 0x29).unwrap() + 1;
     let ((duck_port, duck_at), (swan_port, swan_at)) = (listener(), listener());
-    let mut messages = Messages::at([at, duck_at, swan_at]);
-    messages.0.push((OWL.to_vec(), identity[instance..instance + 8].to_vec()));
+    let mut messages = Messages::at([owl.plan.mesh(), duck_at, swan_at]);
+    messages.0.push((OWL.to_vec(), instance(&owl)));
     let mut of_swan = duck(&messages);
     of_swan.insert("flight", messages.all("swan-flight-answer"));
     of_swan.insert("Identify", messages.all("swan-identify-answer"));
     let (duck, swan) =
         (Double::start(duck_port, duck(&messages)), Double::start(swan_port, of_swan));
 
-    let ask = |method: &str, name: &str| {
-        let (status, answer) = call(at, method, &messages.read(name)).unwrap();
-        assert_eq!(status, 200, "{name}: {}", String::from_utf8_lossy(&answer));
-        answer
-    };
+    let ask = |method: &str, name: &str| messages.send(&owl, method, name);
     // The first byte is the field that is set: gossip.
     let exchange = |name: &str| {
         assert_eq!(ask("Exchange", name)[0], 0x0a, "{name} is not answered by gossip");
-    };
-    let shows = |path: &str, is_shown: fn(&Value) -> bool| {
-        let mut shown = Value::Null;
-        let found = wait(LIMIT, || {
-            shown = get_json(owl.api(), path).unwrap_or_default();
-            is_shown(&shown)
-        });
-        assert!(found.is_some(), "{path}: {shown:#}\n{}", owl.logged());
     };
 
     assert_eq!(ask("Join", "join-request")[..2], [8, 1], "the duck is not admitted");
@@ -239,13 +251,13 @@ fn a_present_bot_lives_with_released_ones() {
     let goodbye = requests.pop().unwrap();
     requests.iter().for_each(|name| exchange(name));
     assert_understood(&owl);
-    shows("/api/v2/pairs/duck/owl", |pair| {
+    shows(&owl, "/api/v2/pairs/duck/owl", |pair| {
         pair["rtt_seconds"].is_f64() && pair["detail"]["successes"] == 4
     });
-    shows("/api/v2/nodes/duck", |node| {
+    shows(&owl, "/api/v2/nodes/duck", |node| {
         node["version"] == "0.1.0" && node["certificate_expires_at"].is_string()
     });
-    shows("/api/v2/nodes/swan", |node| node["reached"]["state"] == "ok");
+    shows(&owl, "/api/v2/nodes/swan", |node| node["reached"]["state"] == "ok");
     ask("Describe", "describe-request");
     ask("IndirectProbe", "indirect-probe-request");
     assert_understood(&owl);
@@ -259,7 +271,64 @@ fn a_present_bot_lives_with_released_ones() {
     assert!(asked.is_some(), "{:?}\n{}", duck.calls.lock().unwrap(), owl.logged());
     assert_understood(&owl);
     exchange(&goodbye);
-    shows("/api/v2/nodes/duck", |node| node["state"] == "left");
+    shows(&owl, "/api/v2/nodes/duck", |node| node["state"] == "left");
+}
+
+/// The rows have the sections 7 to 14, and 272.
+#[test]
+fn the_calls_and_sections_that_ca1d42b_added_are_understood() {
+    let owl = started(&plan("owl", &[], &[]));
+    let ((duck_port, duck_at), (swan_port, swan_at)) = (listener(), listener());
+    let mut messages = Messages::at([owl.plan.mesh(), duck_at, swan_at]);
+    messages.0.push((OWL_CA1D42B.to_vec(), instance(&owl)));
+    let of_duck = [
+        ("Identify", "ca1d42b-identify-answer"),
+        ("Probe", "ca1d42b-probe-answer"),
+        ("Exchange", "ca1d42b-exchange-answer"),
+        ("Trace", "ca1d42b-trace-answer"),
+    ];
+    let of_swan =
+        [("Identify", "ca1d42b-swan-identify-answer"), ("Probe", "ca1d42b-swan-probe-answer")];
+    let recorded = |(method, name)| (method, messages.all(name));
+    let duck = Double::start(duck_port, of_duck.map(recorded).into());
+    let _swan = Double::start(swan_port, of_swan.map(recorded).into());
+    let ask = |method: &str, name: &str| messages.send(&owl, method, name);
+
+    assert_eq!(ask("Join", "ca1d42b-join-request")[..2], [8, 1], "the duck is not admitted");
+    assert!(wait(LIMIT, || duck.calls("Exchange") > 1).is_some(), "{}", owl.logged());
+    for name in Messages::names("ca1d42b-exchange-request") {
+        assert_eq!(ask("Exchange", &name)[0], 0x0a, "{name} is not answered by gossip");
+    }
+    shows(&owl, "/api/v2/checks", |checks| {
+        let check = &checks["checks"][0];
+        check["check"] == "tcp:127.0.0.1:24000" && check["results"][0]["node"] == "duck"
+    });
+    ask("Mark", "ca1d42b-mark-request");
+    shows(&owl, "/api/v2/events", |events| events.to_string().contains("deploy 118"));
+    shows(&owl, "/api/v2/route?source=duck&target=swan", |route| {
+        route["there"]["now"]["source_port"] == 47226
+    });
+    ask("Trace", "ca1d42b-trace-request");
+    ask("Recall", "ca1d42b-recall-request");
+    assert_understood(&owl);
+}
+
+/// A bot asks only for minutes by its own clock, so this answer cannot be replayed to it.
+#[test]
+fn the_history_that_ca1d42b_answers_with_is_read() {
+    let answer = Messages(Vec::new()).read("ca1d42b-recall-answer");
+    // The number and the length of the only field take three bytes.
+    let segment = &answer[3..];
+    let minute = |unix_millis| Minute::of(canary_core::Wall::from_unix_millis(unix_millis));
+    let mut pairs = Vec::new();
+    canary_history::read(segment, &Wanted::all(minute(0)..=minute(1 << 41)), &mut |record| {
+        if let Record::Row(row) = record {
+            pairs.extend(row.samples.iter().map(|(target, _)| format!("{} {target}", row.source)));
+        }
+    })
+    .unwrap();
+    pairs.dedup();
+    assert_eq!(pairs, ["duck swan"]);
 }
 
 #[test]
