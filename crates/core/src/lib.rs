@@ -102,5 +102,5 @@ pub use service_check::result::{
 };
 pub use service_check::schedule::{CheckReport, PlannedCheck};
 pub use util::hash::{rendezvous, stable_hash};
-pub use util::time::{ActiveTime, Moment, Now, Time, Wall};
+pub use util::time::{ActiveTime, Moment, Now, Time, Wall, rounded_time};
 pub use util::token_bucket::Bucket;

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{NodeName, Snapshot, Status, Target, Unmeasured, Wall};
+use canary_core::{NodeName, Snapshot, Status, Target, Unmeasured, Wall, rounded_time};
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::empty;
@@ -259,7 +259,7 @@ pub(crate) fn green_text(counted: &Counted) -> String {
 pub(crate) fn outdated_text(age: Duration) -> String {
     format!(
         "No fault is known, but the results are {} old: this bot was paused or had no CPU time.",
-        text::rounded_time(age)
+        rounded_time(age)
     )
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{NodeName, Wall};
+use canary_core::{NodeName, Wall, rounded_time};
 use canary_insight::{
     AlertMessage, Confidence, Culprit, Id, Incident, Kind, MessageKind, Pairs, Severity,
 };
@@ -78,8 +78,8 @@ pub(super) fn for_webhook(message: &AlertMessage, from: Reporter<'_>) -> Value {
     json!({
         "text": match incident.closed.filter(|closed| *closed > incident.since) {
             Some(closed) => {
-                let seconds = closed.unix_millis().saturating_sub(incident.since.unix_millis()) / 1000;
-                format!("{state}{location} after {}. It was: {summary}", lasted(seconds))
+                let lasted = rounded_time(closed.since(incident.since));
+                format!("{state}{location} after {lasted}. It was: {summary}")
             }
             None => format!("{state}{location}: {summary}"),
         },
@@ -88,15 +88,6 @@ pub(super) fn for_webhook(message: &AlertMessage, from: Reporter<'_>) -> Value {
         "node": from.node.as_str(),
         "incident": crate::json::Incident::of(incident),
     })
-}
-
-/// A length of time for people, such as `40 s` or `5 min`.
-fn lasted(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds} s"),
-        120..7200 => format!("{} min", seconds / 60),
-        _ => format!("{} h", seconds / 3600),
-    }
 }
 
 /// A message about an incident that does not exist.

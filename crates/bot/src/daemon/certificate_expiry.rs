@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use canary_core::rounded_time;
 use canary_net::tls::{Facts, Set};
 use tracing::{error, warn};
 
@@ -25,7 +26,12 @@ fn ending(set: &Set, now: SystemTime) -> Vec<String> {
     let soon =
         set.own.iter().chain(&set.authorities).filter_map(|facts| Some((facts, left(facts, now)?)));
     soon.map(|(facts, left)| {
-        format!("the certificate of {} ends on {}, in {}", facts.subject, facts.dates.1, days(left))
+        format!(
+            "the certificate of {} ends on {}, in {}",
+            facts.subject,
+            facts.dates.1,
+            rounded_time(left)
+        )
     })
     .collect()
 }
@@ -33,11 +39,6 @@ fn ending(set: &Set, now: SystemTime) -> Vec<String> {
 /// How long a certificate is still valid; `None` if it does not expire soon.
 fn left(facts: &Facts, now: SystemTime) -> Option<Duration> {
     facts.not_after.duration_since(now).ok().filter(|left| *left < EXPIRES_SOON)
-}
-
-fn days(left: Duration) -> String {
-    let hours = left.as_secs() / 3600;
-    if hours >= 48 { format!("{} days", hours / 24) } else { format!("{hours} hours") }
 }
 
 /// When the expiry of a certificate was last reported.

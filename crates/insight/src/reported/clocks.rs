@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use canary_core::{NodeName, Now, Snapshot, Wall};
+use canary_core::{NodeName, Now, Snapshot, Wall, rounded_time};
 
 use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Kind, Subkind};
 use crate::limits::{CLOCK_WRONG, CLOCKS_MIN, HOLD_QUALITY};
-use crate::text::{Sentence, rounded_time};
+use crate::text::Sentence;
 
 /// A correction changes only if the measured offset differs from it by more than this. Rows have
 /// timestamps in eighths of a second, and they take time to arrive.
