@@ -402,7 +402,7 @@ fn ask(host: &str) -> LookupResult {
     }
 }
 
-/// Tells a name without an address from all other errors, which may be temporary.
+/// Separates a name without an address from all other errors, which may be temporary.
 fn failed(host: &str, error: &dns_lookup::LookupError) -> LookupError {
     let name = host.to_owned();
     if matches!(error.kind(), LookupErrorKind::NoName | LookupErrorKind::NoData) {
@@ -467,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_is_gone_is_told_from_a_server_that_fails() {
+    fn only_a_missing_name_counts_as_gone() {
         for (code, is_gone) in [
             (libc::EAI_NONAME, true),
             (libc::EAI_NODATA, true),
