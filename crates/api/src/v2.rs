@@ -8,6 +8,7 @@
 
 mod checks;
 mod events;
+mod headline;
 mod history;
 mod incidents;
 pub(crate) mod live;

@@ -116,7 +116,7 @@ fn edit(value: &mut Value, change: &dyn Fn(&mut Map<String, Value>)) {
 fn of_first_release(method: &str, path: &str) -> (u16, String) {
     const LATER_FIELDS: &str = "green coverage left history_problem checks gaps subkind advice slower \
         not_measured failure_note packet_bytes_max usual_rtt_seconds delay_to_target_seconds \
-        delay_to_source_seconds lost_to_target lost_to_source";
+        delay_to_source_seconds lost_to_target lost_to_source headline";
     let refusal = |status, detail: &str| {
         (status, json!({ "title": "Refused", "status": status, "detail": detail }).to_string())
     };

@@ -48,6 +48,11 @@ pub struct Incident {
     pub pairs: ExplainedPairs,
     /// The evidence for the incident, one sentence per entry.
     pub evidence: Vec<String>,
+    /// The incident in about ten words. It has the past tense if the incident is over, and in a
+    /// response to a request with `at`.
+    #[serde(default)]
+    #[cfg_attr(test, schema(required))]
+    pub headline: String,
     /// The incident in one sentence.
     pub summary: String,
     /// The last part of `summary`: more about the cause, and what to do.

@@ -258,6 +258,44 @@ async fn a_stored_incident_is_sent_whole_also_with_the_words_of_a_newer_release(
 }
 
 #[tokio::test]
+async fn a_stored_incident_gets_a_headline_in_the_right_tense() {
+    use serde_json::json;
+    let api = api();
+    let node = json!({ "type": "node", "node": "{is}" });
+    let group = |label: Option<&str>, is_rest| json!({ "label": label, "is_rest": is_rest, "nodes": ["a", "b", "c", "d"] });
+    let groups = |from| json!({ "type": "groups", "from": from, "to": group(Some("zone=fra"), false), "both_ways": true });
+    let nodes = json!({ "type": "nodes", "group": group(None, false) });
+    for (fields, headline) in [
+        (json!({}), "duck could not connect to goose"),
+        (json!({ "closed_at": null }), "duck cannot connect to goose"),
+        (
+            json!({ "subkind": "some_connections_fail" }),
+            "Some connections from duck to goose failed",
+        ),
+        (json!({ "subkind": "newer" }), "duck could not connect to goose"),
+        (json!({ "kind": "newer" }), "duck did not reach goose."),
+        (json!({ "kind": "bot_down", "culprit": node }), "{is}: the bot was down"),
+        (
+            json!({ "kind": "clock_wrong", "culprit": nodes }),
+            "The clock of a, b, c and 1 more was wrong",
+        ),
+        (
+            json!({ "culprit": groups(group(None, true)) }),
+            "The other 4 nodes and fra could not reach each other",
+        ),
+        (
+            json!({ "kind": "group_slow", "culprit": groups(group(Some("zone=1"), false)) }),
+            "Zone 1 ↔ fra was slow",
+        ),
+    ] {
+        let event = json!({ "sequence": 1, "kind": "incident_changed", "incident": stored_incident(fields) });
+        *api.mesh.past.lock().unwrap() = vec![stored(ago(300), event)];
+        let events = api.get("/api/v2/events?from=-1h").await;
+        assert_eq!(events["events"][0]["incident"]["headline"], headline);
+    }
+}
+
+#[tokio::test]
 async fn pages_of_recorded_events_have_each_event_once() {
     let api = api();
     // The mark of another bot arrived last, and is older than the other events.

@@ -116,7 +116,8 @@ pub(super) async fn incidents(
     let now = api.source.snapshot().now.wall;
     if let Some(at) = at {
         let at = time_of(&at, now)?;
-        let (incidents, gaps) = incidents_at(&api, at).await;
+        let (mut incidents, gaps) = incidents_at(&api, at).await;
+        incidents.iter_mut().for_each(|episode| episode.incident.write_headline(true));
         return Ok(answer(&headers, &recorded(incidents, gaps)));
     }
     if from.is_some() || to.is_some() {

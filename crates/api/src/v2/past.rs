@@ -405,6 +405,7 @@ pub(super) fn episodes(records: &[Record], report: &Report, now: Wall) -> Vec<Ep
             episode.until = Some(end);
             episode.incident.state = "closed".to_owned();
             episode.incident.closed_at = Some(time(end));
+            episode.incident.write_headline(true);
         }
     }
     episodes.sort_by_key(|episode| (!episode.incident.is_critical(), episode.since));

@@ -28,9 +28,12 @@ pub(super) fn is_label(text: &str) -> bool {
 
 /// The recorded events with their times.
 pub(super) fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Event)> {
-    records.iter().filter_map(|record| match record {
-        Record::Event(stored) => Some((stored.at, serde_json::from_str(&stored.text).ok()?)),
-        _ => None,
+    records.iter().filter_map(|record| {
+        let Record::Event(stored) = record else { return None };
+        let mut event: Event = serde_json::from_str(&stored.text).ok()?;
+        // Older releases store no headline.
+        event.incident.iter_mut().for_each(|incident| incident.write_headline(false));
+        Some((stored.at, event))
     })
 }
 

@@ -267,7 +267,7 @@ impl Event {
 impl Incident {
     pub(crate) fn of(incident: &canary_insight::Incident) -> Self {
         let pairs = &incident.pairs;
-        Self {
+        let mut shape = Self {
             id: incident.id.to_string(),
             kind: incident.kind_name().to_owned(),
             subkind: incident
@@ -289,10 +289,13 @@ impl Incident {
                 contradicting: pairs.contradicting,
             },
             evidence: incident.evidence.clone(),
+            headline: String::new(),
             summary: incident.summary.clone(),
             advice: incident.advice.clone(),
             reopened: incident.reopened,
-        }
+        };
+        shape.write_headline(false);
+        shape
     }
 
     /// `None` for the kinds that are subkinds in the library, and for those of newer releases.

@@ -85,6 +85,7 @@ await step("the line of the last hour has gaps, incidents and marks", async () =
   const incident = {
     id: "1",
     kind: "path_failing",
+    headline: "a could not connect to b",
     severity: "warning",
     state: "closed",
     since: at(40),

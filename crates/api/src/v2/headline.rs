@@ -1,0 +1,148 @@
+//! An incident in about ten words. It is made from the JSON shape, so that stored incidents get
+//! one, too.
+
+use canary_insight::{Kind, Subkind};
+
+use crate::json::{Culprit, Group, Incident, OrNewer};
+
+/// A longer list of names would not fit a headline.
+const NAMES_MAX: usize = 3;
+
+/// Words in braces stand for names, and for verbs in the right tense.
+fn template(kind: Kind, is_mutual: bool) -> &'static str {
+    match kind {
+        Kind::PathFailing if is_mutual => "{from} and {to} {cannot} reach each other",
+        Kind::BotDown => "{who}: the bot {is} down",
+        Kind::NodeUnreachable => "{who} {is} unreachable",
+        Kind::HostCutOff => "{who} {is} cut off from all other nodes",
+        Kind::InboundBroken => "Other nodes {cannot} connect to {who}",
+        Kind::OutboundBroken => "{who} {cannot} connect to other nodes",
+        Kind::Partition => "{from} and {to} {are} cut off from each other",
+        Kind::OneWay | Kind::PathFailing => "{from} {cannot} connect to {to}",
+        Kind::NodeLossy => "{who} {loses} packets",
+        Kind::GroupLossy | Kind::PathLossy => "Packets {way} {are} lost",
+        Kind::NodeSlow => "{who} {is} slow",
+        Kind::GroupSlow | Kind::PathSlow => "{pair} {is} slow",
+        Kind::ObserverUnreliable => "{who} {is} too busy to measure",
+        Kind::CertificateExpiring => "The certificate of {who} must be renewed",
+        Kind::NameConflict => "Two nodes {are} called {who}",
+        Kind::TargetUnanswered => "{who} {does} not answer or does not admit this bot",
+        Kind::VersionSkew => "{who}: another version than most",
+        Kind::OriginalStuck => "{who} answers, but {is} stuck",
+    }
+}
+
+/// The template of a subkind replaces that of the kind.
+const SUBKINDS: [(Subkind, &str); 9] = [
+    (Subkind::NodeRefused, "{who} {is} refused"),
+    (Subkind::LargePacketsLost, "Large packets {way} {are} lost"),
+    (Subkind::ClockWrong, "The clock of {who} {is} wrong"),
+    (Subkind::NamesNotResolved, "{who} {cannot} resolve host names"),
+    (Subkind::NoNewConnections, "{who} {has} no new connections"),
+    (Subkind::SomeConnectionsFail, "Some connections {way} {fail}"),
+    (Subkind::AddressConflict, "Two machines {have} the address of {who}"),
+    (Subkind::CertificateExpired, "The certificate of {who} {has} expired"),
+    (Subkind::CheckFailed, "A check {fails}: {who}"),
+];
+
+/// The present and the past of each verb.
+const VERBS: [(&str, &str); 9] = [
+    ("is", "was"),
+    ("are", "were"),
+    ("has", "had"),
+    ("have", "had"),
+    ("cannot", "could not"),
+    ("loses", "lost"),
+    ("fail", "failed"),
+    ("fails", "failed"),
+    ("does", "did"),
+];
+
+impl Incident {
+    /// Writes the headline: in the past tense if the incident is over, or if `is_past` is set. With
+    /// a kind or a culprit of a newer release, it stays as it is, or is the summary.
+    pub(super) fn write_headline(&mut self, is_past: bool) {
+        match headline(self, is_past || self.closed_at.is_some()) {
+            Some(headline) => self.headline = headline,
+            None if self.headline.is_empty() => self.headline.clone_from(&self.summary),
+            None => {}
+        }
+    }
+}
+
+fn headline(incident: &Incident, is_past: bool) -> Option<String> {
+    let OrNewer::Known(culprit) = &incident.culprit else { return None };
+    let is_mutual = matches!(
+        culprit,
+        Culprit::Path { both_ways: true, .. } | Culprit::Groups { both_ways: true, .. }
+    );
+    let exact = incident.subkind.as_ref().unwrap_or(&incident.kind);
+    let exact = SUBKINDS.into_iter().find(|(subkind, _)| subkind.as_str() == exact);
+    let template = match exact {
+        Some((_, template)) => template,
+        None => template(incident.known_kind()?, is_mutual),
+    };
+    let mut text = String::new();
+    // Every second part is a word in braces.
+    for (index, part) in template.split(['{', '}']).enumerate() {
+        match VERBS.into_iter().find(|(present, _)| *present == part) {
+            _ if index % 2 == 0 => text += part,
+            Some((present, past)) => text += if is_past { past } else { present },
+            None => text += &name(culprit, part, is_mutual),
+        }
+    }
+    // A sentence begins with a capital letter, unless it begins with a name.
+    if let Culprit::Groups { from, .. } = culprit
+        && from.label.as_deref().map_or(from.is_rest, is_numbered)
+        && let Some(first) = text.get_mut(..1)
+    {
+        first.make_ascii_uppercase();
+    }
+    Some(text)
+}
+
+/// The text for `who`, `way`, `pair`, `from` or `to` in a template.
+fn name(culprit: &Culprit, word: &str, is_mutual: bool) -> String {
+    let (from, to) = match (culprit, word) {
+        (Culprit::Node { node }, "way") => return format!("to and from {node}"),
+        (Culprit::Target { target }, "way") => return format!("to {target}"),
+        (Culprit::Nodes { group }, "way") => return format!("of {}", group_name(group)),
+        (Culprit::Node { node: name } | Culprit::Target { target: name }, _) => {
+            return name.clone();
+        }
+        (Culprit::Nodes { group }, _) => return list(&group.nodes),
+        (Culprit::Path { source, target, .. }, _) => (source.clone(), target.clone()),
+        (Culprit::Groups { from, to, .. }, _) => (group_name(from), group_name(to)),
+    };
+    match word {
+        "from" => from,
+        "to" => to,
+        "pair" => format!("{from} {} {to}", if is_mutual { "↔" } else { "→" }),
+        _ if is_mutual => format!("between {from} and {to}"),
+        _ => format!("from {from} to {to}"),
+    }
+}
+
+/// A group by its label, such as `fra-1` or `zone 1`, or by its nodes.
+fn group_name(Group { label, is_rest, nodes }: &Group) -> String {
+    match (label, nodes.len()) {
+        (Some(label), _) if is_numbered(label) => label.replacen('=', " ", 1),
+        (Some(label), _) => label.split_once('=').map_or(&**label, |(_, value)| value).to_owned(),
+        (None, 1) if *is_rest => "the other 1 node".to_owned(),
+        (None, count) if *is_rest => format!("the other {count} nodes"),
+        (None, ..=2) => nodes.join(" and "),
+        (None, count) => format!("{count} nodes"),
+    }
+}
+
+/// Whether the value of a label is a number, which is no name without its key.
+fn is_numbered(label: &str) -> bool {
+    label.split_once('=').is_some_and(|(_, value)| value.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
+fn list(names: &[String]) -> String {
+    match names.split_at_checked(NAMES_MAX) {
+        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => names.join(", "),
+    }
+}
