@@ -10,13 +10,15 @@ use canary_core::{Failure, LatencyCode, NodeName, Status, Wall};
 use canary_history::{
     Change, Minute, NODES_EVERY, Record, Sample, Seconds, Wanted, state_at, when,
 };
-use canary_insight::{Kind, Report};
+use canary_insight::{Kind, Report, Severity};
 use futures_util::{StreamExt as _, stream};
 
 use super::Problem;
 use super::stored_events::{self, Episode};
-use super::views::{Earlier, time};
-use crate::json::{Culprit, Gap, Incident, OrNewer};
+use super::views::time;
+use crate::json::{
+    Coverage, Culprit, Gap, Incident, IncidentCounts, NodeCounts, OrNewer, PairCounts, Verdict,
+};
 use crate::server::state::Api;
 
 /// The longest period of one request. A store rarely has more.
@@ -311,17 +313,33 @@ impl Past {
         unexplained.count()
     }
 
-    /// The numbers for a verdict.
-    pub(super) fn verdict(&self) -> Earlier {
+    /// The verdict of the node that answers.
+    pub(super) fn verdict(&self, node: &NodeName) -> Verdict {
+        let (ok, failed, unknown) = self.counts();
+        let (all, measured, known) = (ok + failed + unknown, ok + failed, self.nodes.len());
         let critical = self.open.iter().filter(|open| open.incident.is_critical()).count();
-        Earlier {
-            at: self.at,
-            sentence: self.sentence(),
-            nodes: (self.nodes.len(), self.rows.iter().flatten().count()),
-            pairs: self.counts(),
-            unexplained: self.unexplained(),
-            incidents: (critical, self.open.len() - critical),
-            has_incidents: self.has_incidents,
+        let worst = if critical > 0 { Severity::Critical } else { Severity::Warning };
+        Verdict {
+            verdict: self.sentence(),
+            healthy: critical == 0 && measured > 0 && self.unexplained() == 0,
+            green: Some(ok == all && ok > 0 && self.open.is_empty() && self.has_incidents),
+            severity: self.open.first().map(|_| worst.as_str().to_owned()),
+            as_of: time(self.at),
+            node: node.as_str().to_owned(),
+            isolated: false,
+            nodes: NodeCounts { known, visible: self.rows.iter().flatten().count() },
+            pairs: PairCounts { ok, failed, unknown },
+            coverage: Some(Coverage {
+                expected_nodes: known,
+                expected_pairs: all,
+                measured_pairs: measured,
+                not_measured: BTreeMap::from([("no_record".to_owned(), unknown)]),
+                summary: format!("{measured} of {all} pairs have a record"),
+            }),
+            incidents: IncidentCounts { critical, warning: self.open.len() - critical },
+            left: Some(Vec::new()),
+            history_problem: None,
+            checks: None,
         }
     }
 

@@ -111,61 +111,6 @@ impl Verdict {
     }
 }
 
-/// The numbers of a verdict about an earlier time.
-#[derive(Debug)]
-pub(super) struct Earlier {
-    pub(super) at: Wall,
-    pub(super) sentence: String,
-    /// The nodes of the mesh, and those with a record.
-    pub(super) nodes: (usize, usize),
-    /// Pairs that worked, that failed, and without a record.
-    pub(super) pairs: (usize, usize, usize),
-    /// Failed pairs that no open incident explains.
-    pub(super) unexplained: usize,
-    /// Open incidents: critical ones and warnings.
-    pub(super) incidents: (usize, usize),
-    /// Whether there is a record of incidents.
-    pub(super) has_incidents: bool,
-}
-
-impl Verdict {
-    /// The verdict about an earlier time, by the node that answers.
-    pub(super) fn of_earlier(earlier: Earlier, node: &NodeName) -> Self {
-        let Earlier { at, sentence, nodes, pairs, unexplained, incidents, has_incidents } = earlier;
-        let (ok, failed, unknown) = pairs;
-        let (critical, warning) = incidents;
-        let (all, measured) = (ok + failed + unknown, ok + failed);
-        let severity = match incidents {
-            (0, 0) => None,
-            (0, _) => Some(Severity::Warning.as_str()),
-            _ => Some(Severity::Critical.as_str()),
-        };
-        let is_green = failed + unknown == 0 && measured > 0 && severity.is_none() && has_incidents;
-        Self {
-            verdict: sentence,
-            healthy: critical == 0 && measured > 0 && unexplained == 0,
-            green: Some(is_green),
-            severity: severity.map(str::to_owned),
-            as_of: time(at),
-            node: node.as_str().to_owned(),
-            isolated: false,
-            nodes: NodeCounts { known: nodes.0, visible: nodes.1 },
-            pairs: PairCounts { ok, failed, unknown },
-            coverage: Some(Coverage {
-                expected_nodes: nodes.0,
-                expected_pairs: all,
-                measured_pairs: measured,
-                not_measured: BTreeMap::from([("no_record".to_owned(), unknown)]),
-                summary: format!("{measured} of {all} pairs have a record"),
-            }),
-            incidents: IncidentCounts { critical, warning },
-            left: Some(Vec::new()),
-            history_problem: None,
-            checks: None,
-        }
-    }
-}
-
 impl Gap {
     pub(super) fn of(period: &std::ops::Range<Wall>) -> Self {
         Self { from: time(period.start), to: time(period.end) }
