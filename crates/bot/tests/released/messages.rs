@@ -19,13 +19,14 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
 use crate::support::old_bot::call_now;
-use crate::support::puppet::{Message, call};
+use crate::support::puppet::{Message, call, packed_roster};
 use crate::support::{Bot, Plan, counted, free_ports, get_json, wait};
 
 /// The instance of the recorded owl, as its bytes in messages.
 const OWL: &[u8] = b"65\x93UZ\x1cO\x9b";
 /// The same in the messages of `ca1d42b`.
 const OWL_CA1D42B: &[u8] = b"\x1d\x0e\x84\xae\x16\xe2\xffD";
+const DUCK_CA1D42B: &[u8; 8] = b"IN\xc1\xa8\xe9\x92\xc8\x81";
 /// The recorded targets of owl, duck and swan.
 const TARGETS: [&str; 3] =
     ["127.111.111.111:22001", "127.111.111.111:22002", "127.111.111.111:22003"];
@@ -299,6 +300,12 @@ fn the_calls_and_sections_that_ca1d42b_added_are_understood() {
     for name in Messages::names("ca1d42b-exchange-request") {
         assert_eq!(ask("Exchange", &name)[0], 0x0a, "{name} is not answered by gossip");
     }
+    // The recorded owl had the roster of these rows already. This one may still lack it.
+    let roster = packed_roster(&["duck", "owl", "swan"].map(str::to_owned));
+    let gossip = Message::default().fixed(1, u64::from_le_bytes(*DUCK_CA1D42B));
+    let gossip = gossip.fixed(2, u64::from_le_bytes(instance(&owl).try_into().unwrap()));
+    let request = Message::default().message(1, &gossip.bytes(7, &roster));
+    assert_eq!(call(owl.plan.mesh(), "Exchange", &request.0).unwrap().0, 200);
     shows(&owl, "/api/v2/checks", |checks| {
         let check = &checks["checks"][0];
         check["check"] == "tcp:127.0.0.1:24000" && check["results"][0]["node"] == "duck"
