@@ -513,7 +513,7 @@ fn record_path_change(name: NodeName, before: Option<Attempt>, after: Attempt, c
             cx.record_event(EventKind::PathFailed(name, kind));
         }
         (Some(Attempt::Failed(_)), Attempt::Ok(_)) => {
-            cx.record_event(EventKind::PathRecovered(name))
+            cx.record_event(EventKind::PathRecovered(name));
         }
         _ => {}
     }
