@@ -32,6 +32,7 @@ mod detail;
 mod evidence;
 mod incident;
 pub mod limits;
+mod pace;
 mod reported;
 mod search;
 mod service_checks;
@@ -60,6 +61,7 @@ pub use alerts::{AlertMessage, AlertPlanner, MessageKind};
 pub use incident::{
     Change, Confidence, Culprit, Event, Group, Id, Incident, Kind, Pairs, Severity, Subkind,
 };
+pub use pace::pause_after;
 pub use text::route::route_text;
 pub use verdict::{Coverage, Sight};
 

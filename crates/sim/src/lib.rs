@@ -9,13 +9,15 @@
 //! A [`scenario`] changes a mesh on a [`stage`], which records the faults and the findings. The
 //! checks in [`invariant`] read only snapshots and this record, never the inner state of a core.
 //! The program `canary-sim` runs scenarios and prints their findings. [`hunt`] draws random
-//! scenarios, and [`fingerprint`] compares two builds.
+//! scenarios, and [`fingerprint`] compares two builds. [`score`] tests the diagnosis with a table of faults,
+//! and [`generate`] with random ones.
 
 mod setup;
 mod world;
 
 pub mod direction;
 pub mod fingerprint;
+pub mod generate;
 pub mod hunt;
 pub mod invariant;
 pub mod scenario;
@@ -24,6 +26,6 @@ pub mod stage;
 pub mod table;
 
 pub use world::{
-    Clock, HostId, Link, OldBot, OneWay, PARALLEL_LINKS, REORDERED_BY, Release, Router, Routers,
-    Starvation, Wire, World, target_of,
+    Clock, Effect, HostId, Impairment, Link, OldBot, OneWay, PARALLEL_LINKS, REORDERED_BY, Release,
+    Router, Routers, SPIKES_SHARE, Starvation, Wire, World, target_of,
 };

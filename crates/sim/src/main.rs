@@ -4,6 +4,7 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use canary_sim::generate::{self, Case};
 use canary_sim::hunt::hunt;
 use canary_sim::scenario::{ALL, Scenario};
 use canary_sim::stage::{Observers, Setup, Stage};
@@ -52,10 +53,20 @@ struct Args {
     /// Prints rows of the detector's table for --nodes and --seeds
     #[arg(long, conflicts_with_all = ["scenario", "hunt"])]
     detector: bool,
-    /// Breaks something in a settled mesh and judges what the bots say of it; --scenario chooses
+    /// Breaks something in a settled mesh and scores what the bots say of it; --scenario chooses
     /// faults
     #[arg(long, conflicts_with_all = ["hunt", "detector"])]
     insight: bool,
+    /// Draws this many cases, one for each seed from --seed on, and scores the diagnosis of their
+    /// faults
+    #[arg(long, value_name = "COUNT", conflicts_with_all = ["scenario", "hunt", "detector", "insight"])]
+    generate: Option<u64>,
+    /// With --generate: leaves out the faults
+    #[arg(long, requires = "generate")]
+    healthy: bool,
+    /// With --generate: skips cases with more hosts than this
+    #[arg(long, requires = "generate")]
+    nodes_max: Option<usize>,
     /// With --insight: nodes have no labels
     #[arg(long)]
     unlabelled: bool,
@@ -95,6 +106,12 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
     if args.fingerprint {
         fingerprint::print(&mut out)?;
         return Ok(true);
+    }
+    if let Some(count) = args.generate {
+        let cases = (0..count).map(|number| Case::draw(args.seed.wrapping_add(number)));
+        let cases = cases.filter(|case| args.nodes_max.is_none_or(|max| case.hosts() <= max));
+        let cases = cases.map(|case| if args.healthy { case.healthy() } else { case });
+        return Ok(generate::run(cases, args.script, &mut out)?.are_good());
     }
     let loss = args.loss.unwrap_or_default() / 100.0;
     if args.cpu.is_some_and(|cpu| !(0.1..=100.0).contains(&cpu)) {

@@ -5,6 +5,7 @@ mod direction;
 mod faults;
 mod fingerprint;
 mod host;
+mod impairment;
 mod input;
 mod network;
 mod old_bots;
@@ -28,6 +29,7 @@ pub use direction::{Clock, OneWay};
 pub(crate) use fingerprint::Fingerprint;
 use host::Host;
 pub use host::Starvation;
+pub use impairment::{Effect, Impairment, SPIKES_SHARE};
 use input::Input;
 pub use old_bots::OldBot;
 pub use release::Release;
@@ -111,6 +113,7 @@ pub struct World {
     ways: BTreeMap<(HostId, HostId), Link>,
     /// The largest packets that arrive from the first host at the second one.
     limits: BTreeMap<(HostId, HostId), u16>,
+    impairments: Vec<Impairment>,
     /// `None` if the hosts are connected directly, and trace no routes.
     routers: Option<Routers>,
     /// Faults of one direction, and the clocks with which bots find it.
@@ -144,6 +147,7 @@ impl World {
             denials: BTreeMap::new(),
             ways: BTreeMap::new(),
             limits: BTreeMap::new(),
+            impairments: Vec::new(),
             routers: None,
             directions: direction::Directions::default(),
             hosts_old_bots: false,

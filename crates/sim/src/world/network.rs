@@ -17,6 +17,8 @@ use super::{HostId, Link, REORDERED_BY, Release, World};
 const SYN_RETRY: Duration = Duration::from_secs(1);
 /// How long the kernel waits before it sends lost data again on a fast link.
 const DATA_RETRY: Duration = Duration::from_millis(200);
+/// How often the kernel sends a packet again. Every timeout has passed long before.
+const RETRANSMISSIONS_MAX: u32 = 15;
 /// Segments of a prober's connection without any loss.
 const SEGMENTS: u32 = 3;
 /// How long a prober waits for a large packet to arrive.
@@ -36,7 +38,12 @@ impl World {
         let cut =
             !self.cuts.is_empty() && (self.cuts.contains(&(a, b)) || self.cuts.contains(&(b, a)));
         let interrupted = self.breaks.get(&(a.min(b), a.max(b))).is_some_and(|end| at < *end);
-        !here.silent && !there.silent && here.island == there.island && !cut && !interrupted
+        !here.silent
+            && !there.silent
+            && here.island == there.island
+            && !cut
+            && !interrupted
+            && !self.drops_all(a, b)
     }
 
     /// How a connection fails; `None` if it works. Either no process listens, or a firewall blocks
@@ -48,13 +55,14 @@ impl World {
             .or_else(dead)
             .or(there.inbound)
             .or_else(|| self.denials.get(&(from, to)).copied())
+            .or_else(|| self.blocked(from, to))
     }
 
     /// The link from one host to another.
     pub(super) fn way(&self, a: HostId, b: HostId) -> Link {
         let of_pair = || self.ways.get(&(a.min(b), a.max(b))).copied();
         let link = self.hosts[a.0].way.or(self.hosts[b.0].way).or_else(of_pair);
-        self.directions.apply(link.unwrap_or(self.link), a, b)
+        self.impaired(self.directions.apply(link.unwrap_or(self.link), a, b), a, b)
     }
 
     /// How long a message takes from one host to another.
@@ -74,7 +82,7 @@ impl World {
         let mut taken = link.delay + jitter;
         let mut pause = retry;
         let mut retransmissions = 0;
-        while self.rng.f64() < link.loss {
+        while self.rng.f64() < link.loss && retransmissions < RETRANSMISSIONS_MAX {
             retransmissions += 1;
             taken += pause;
             pause *= 2;
@@ -92,7 +100,7 @@ impl World {
         to: HostId,
         packets: Packets,
     ) -> (Option<FailureDetail>, Duration) {
-        let lost = self.limits.contains_key(&(from, to)).then_some(FailureDetail::LargeLost(None));
+        let lost = self.size_limit(from, to).map(|_| FailureDetail::LargeLost(None));
         match packets {
             Packets::Full if lost.is_some() => (lost, LARGE_PATIENCE * 2),
             Packets::Again if lost.is_some() => (lost, LARGE_PATIENCE),
@@ -102,9 +110,8 @@ impl World {
 
     /// Whether a message is too large for a link. Then its packets never arrive.
     fn hangs(&self, from: HostId, to: HostId, exchange: &Exchange) -> bool {
-        self.limits
-            .get(&(from, to))
-            .is_some_and(|bytes_max| exchange.packed_len() > usize::from(*bytes_max))
+        self.size_limit(from, to)
+            .is_some_and(|bytes_max| exchange.packed_len() > usize::from(bytes_max))
     }
 
     pub(super) fn probe(
@@ -119,7 +126,7 @@ impl World {
         let timeout = self.config.probe_timeout;
         let to = self.listening.get(target).copied();
         if packets == Packets::Largest {
-            let found = to.and_then(|to| self.limits.get(&(from, to)).copied());
+            let found = to.and_then(|to| self.size_limit(from, to));
             let detail = found.map(|bytes_max| FailureDetail::LargeLost(Some(bytes_max)));
             let report = ProbeReport::Discarded.with_detail(detail);
             self.hosts[from.0].open_probes.insert(probe, None);

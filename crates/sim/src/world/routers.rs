@@ -6,6 +6,8 @@
 //! ```text
 //! host ── inner ══ border ── border ══ inner ── host
 //! ```
+//!
+//! If there are core routers, one of them stands between the border routers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -34,6 +36,8 @@ pub enum Router {
     Inner(usize),
     /// The router to other zones.
     Border(usize),
+    /// One of the parallel routers between all zones.
+    Core(u8),
 }
 
 /// One direction of one of the parallel links of a zone.
@@ -53,6 +57,7 @@ impl Router {
         match self {
             Self::Inner(zone) => [10, zone as u8, 0, 1].into(),
             Self::Border(zone) => [10, zone as u8, 2, 1].into(),
+            Self::Core(number) => [10, 199, 0, number + 1].into(),
         }
     }
 }
@@ -69,6 +74,10 @@ impl Wire {
 pub struct Routers {
     /// Wires that lose all packets.
     pub broken: BTreeSet<Wire>,
+    /// How many core routers there are.
+    pub cores: u8,
+    /// Routers that lose all packets.
+    pub dead: BTreeSet<Router>,
     /// Routers that forward nothing, and report this.
     pub rejecting: BTreeSet<Router>,
     /// Routers that never answer a trace.
@@ -112,22 +121,26 @@ impl Routers {
             Rng::with_seed((from.0 as u64) << 40 | (to.0 as u64) << 16 | u64::from(port));
         let mut wire =
             |zone, is_outbound| Wire { zone, link: hash.u8(..PARALLEL_LINKS), is_outbound };
-        vec![
+        let mut way = vec![
             (Router::Inner(here), None),
             (Router::Border(here), Some(wire(here, true))),
             (Router::Border(there), None),
             (Router::Inner(there), Some(wire(there, false))),
-        ]
+        ];
+        if self.cores > 0 {
+            way.insert(2, (Router::Core(hash.u8(..self.cores)), None));
+        }
+        way
     }
 
-    fn is_broken(&self, wire: Option<Wire>) -> bool {
-        wire.is_some_and(|wire| self.broken.contains(&wire))
+    fn is_broken(&self, router: Router, wire: Option<Wire>) -> bool {
+        self.dead.contains(&router) || wire.is_some_and(|wire| self.broken.contains(&wire))
     }
 
     /// How a packet fails on its way; `None` if it arrives.
     fn stops(&self, packet: Packet) -> Option<Failure> {
         self.way(packet).into_iter().find_map(|(router, wire)| match () {
-            () if self.is_broken(wire) => Some(Failure::Timeout),
+            () if self.is_broken(router, wire) => Some(Failure::Timeout),
             () if self.rejecting.contains(&router) => Some(Failure::Unreachable),
             () => None,
         })
@@ -135,7 +148,7 @@ impl Routers {
 
     /// How a connection fails at the routers; `None` if it passes them in both directions.
     fn failure(&self, packet: Packet) -> Option<Failure> {
-        if self.broken.is_empty() && self.rejecting.is_empty() {
+        if self.broken.is_empty() && self.dead.is_empty() && self.rejecting.is_empty() {
             return None;
         }
         self.stops(packet).or_else(|| self.stops(packet.answer()).map(|_| Failure::Timeout))
@@ -147,7 +160,8 @@ impl Routers {
         let sender = self.zones.iter().position(|zone| *zone == self.zone(packet.to));
         let from = HostId(sender.unwrap_or_default());
         let back = self.way(Packet { from, to: packet.from, port: index as u16 });
-        let is_lost = back[back.len() - index..].iter().any(|(_, wire)| self.is_broken(*wire));
+        let is_lost =
+            back[back.len() - index..].iter().any(|(router, wire)| self.is_broken(*router, *wire));
         let has_budget = self.answers_max.is_none_or(|per_second| {
             let new = || Bucket::new(Rate { per_second, burst: per_second }, now);
             self.answers.entry(router).or_insert_with(new).take(1.0, now)
@@ -159,7 +173,7 @@ impl Routers {
     fn trace(&mut self, packet: Packet, now: Time) -> (Vec<Option<Hop>>, Option<TraceEnd>) {
         let mut hops = Vec::new();
         for (index, (router, wire)) in self.way(packet).into_iter().enumerate() {
-            if self.is_broken(wire) {
+            if self.is_broken(router, wire) {
                 return (hops, Some(TraceEnd::Silent));
             }
             let address = wire.map_or(router.address(), Wire::address);
@@ -187,6 +201,8 @@ impl World {
     pub fn add_routers(&mut self, zones: &[usize], seed: u64) {
         self.routers = Some(Routers {
             broken: BTreeSet::new(),
+            cores: 0,
+            dead: BTreeSet::new(),
             rejecting: BTreeSet::new(),
             silent: BTreeSet::new(),
             answers_max: None,

@@ -96,7 +96,7 @@ impl World {
             _ if has_name && !self.resolves(id) => Some(Failure::Dns),
             _ if self.checks_of(id, CheckKind::Dns).any(is_unknown) => Some(Failure::Dns),
             _ if !has_way => Some(Failure::Timeout),
-            _ => fault(check),
+            _ => fault(check).or_else(|| self.impaired_service(id)),
         }
     }
 

@@ -1,0 +1,42 @@
+//! How often a bot observes. The program and the simulator use the same rule.
+
+use std::time::Duration;
+
+/// The analysis takes at most one of this many seconds.
+const SHARE: u32 = 100;
+/// The longest pause between two observations.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// On an overloaded host, the time in which the analysis waited for the CPU counts as well. But the
+/// verdict is needed most at such a time. So waiting does not lower the share below this one.
+const OVERLOADED_SHARE: u32 = 2_000;
+/// The longest pause that waiting causes: for a cheap analysis, and for any.
+const OVERLOADED_PAUSE_MAX: (Duration, Duration) =
+    (Duration::from_secs(4), Duration::from_secs(10));
+
+/// The pause after an observation that used so much CPU time, and took so long in all.
+#[doc(hidden)]
+pub fn pause_after(used: Duration, took: Duration) -> Duration {
+    let (of_cheap, of_any) = OVERLOADED_PAUSE_MAX;
+    let overloaded = (took * SHARE).min((used * OVERLOADED_SHARE).clamp(of_cheap, of_any));
+    (used * SHARE).max(overloaded).min(PAUSE_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waiting_for_the_cpu_does_not_leave_an_old_verdict_for_long() {
+        let ms = Duration::from_millis;
+        for (used, took, pause) in [
+            (1, 2, 200),
+            (1, 300, 4_000),
+            (3, 900, 6_000),
+            (20, 900, 10_000),
+            (150, 900, 15_000),
+            (900, 900, 30_000),
+        ] {
+            assert_eq!(pause_after(ms(used), ms(took)), ms(pause), "{used} ms in {took} ms");
+        }
+    }
+}

@@ -1,0 +1,239 @@
+//! Tests the diagnosis with faults that it was not tuned for: draws cases, plays them, and compares
+//! the incidents with the planted faults.
+
+mod case;
+mod play;
+mod truth;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::io::{self, Write};
+use std::time::Duration;
+
+use canary_insight::{Confidence, Incident};
+
+pub use self::case::Case;
+use self::case::Pattern;
+use self::play::Life;
+use self::truth::{Expected, Truth};
+
+/// An incident that opens later than this after the repair is not merely late: all results of the
+/// fault have arrived by then.
+const AFTER_REPAIR: Duration = Duration::from_secs(30);
+
+/// How many of some cases have a property.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Share {
+    /// The cases with the property.
+    pub part: usize,
+    /// All cases.
+    pub of: usize,
+}
+
+impl Share {
+    fn add(&mut self, has: bool) {
+        self.part += usize::from(has);
+        self.of += 1;
+    }
+
+    /// From 0 to 100.
+    pub fn percent(self) -> f64 {
+        100.0 * self.part as f64 / self.of.max(1) as f64
+    }
+}
+
+impl fmt::Display for Share {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:5.1} %  {} of {}", self.percent(), self.part, self.of)
+    }
+}
+
+/// The scores of many cases.
+#[derive(Clone, Debug, Default)]
+pub struct Scores {
+    /// Faults that are too faint for the number of probes.
+    pub faint: Share,
+    /// Of the other faults, those whose culprit an incident names in the end.
+    pub right: Share,
+    /// Those that have exactly one incident. One that a better one replaced does not count, and
+    /// one that comes back is the same.
+    pub single: Share,
+    /// Those whose incident has the same id on both observers.
+    pub same_id: Share,
+    /// Right incidents that get high confidence.
+    pub sure: Share,
+    /// Incidents with high confidence that were wrong at such a time.
+    pub misleading: Share,
+    /// Incidents that a better one replaced.
+    pub replaced: Share,
+    /// Incidents that were closed, and came back.
+    pub reopened: Share,
+    /// Incidents that opened after the repair.
+    pub after_repair: usize,
+    /// Incidents that were still open ten minutes after the repair.
+    pub left_open: usize,
+    /// Incidents in cases without a fault, and how long these cases lasted.
+    pub in_health: (usize, Duration),
+    /// How long it took to name each fault that broke all connections for good.
+    pub hard_named: Vec<Duration>,
+}
+
+impl Scores {
+    /// Plays a case and adds its scores. Returns what was missed, and all incidents as text.
+    pub fn add(&mut self, case: &Case) -> (BTreeSet<&'static str>, Vec<String>) {
+        let truth = Truth::of(case);
+        let (observers, watched) = play::play(case, &truth.heard);
+        let lives = &observers[0].lives;
+        let mut missed = BTreeSet::new();
+        let mut count = |is_miss: bool, what| {
+            missed.extend(is_miss.then_some(what));
+            usize::from(is_miss)
+        };
+        let subject = |life: &Life| truth.subject_of(last(life));
+        for life in lives {
+            let sure =
+                || life.states.iter().filter(|(_, state)| state.confidence == Confidence::High);
+            if sure().next().is_some() {
+                let is_wrong = sure().any(|(_, state)| truth.named_by(state).is_empty());
+                self.misleading.add(count(is_wrong, "wrong with high confidence") > 0);
+            }
+            if !truth.named_by(last(life)).is_empty() {
+                self.sure.add(sure().next().is_some());
+            }
+            self.replaced.add(is_replaced(life));
+            self.reopened.add(last(life).reopened > 0);
+            let repaired = subject(life).map(|number| case.faults[number].ends + AFTER_REPAIR);
+            self.after_repair +=
+                count(repaired.is_some_and(|at| life.opened > at), "opened after the repair");
+            self.left_open += count(life.closed.is_none(), "left open");
+            self.in_health.0 += count(case.faults.is_empty(), "incident without a fault");
+        }
+        self.in_health.1 += if case.faults.is_empty() { watched } else { Duration::ZERO };
+        for (number, fault) in case.faults.iter().enumerate() {
+            if truth.expected[number] != Expected::Hidden {
+                self.faint.add(truth.expected[number] == Expected::Faint);
+            }
+            if truth.expected[number] != Expected::Named {
+                continue;
+            }
+            let names = |incident: &Incident| truth.named_by(incident).contains(&number);
+            let is_right = |life: &&Life| names(last(life));
+            let right = lives.iter().find(is_right);
+            self.right.add(count(right.is_none(), "culprit not named") == 0);
+            let own =
+                lives.iter().filter(|life| subject(life) == Some(number) && !is_replaced(life));
+            let incidents = own
+                .map(|life| last(life).id)
+                .collect::<BTreeSet<_>>()
+                .len()
+                .max(usize::from(right.is_some()));
+            self.single.add(incidents == 1);
+            count(incidents > 1, "several incidents");
+            let Some(right) = right else { continue };
+            if let Some(other) =
+                observers.get(1).and_then(|other| other.lives.iter().find(is_right))
+            {
+                self.same_id.add(count(last(other).id != last(right).id, "two ids") == 0);
+            }
+            if case.is_total(fault) && !matches!(fault.pattern, Pattern::Periodic(..)) {
+                let named = right.states.iter().find(|(_, state)| names(state));
+                self.hard_named.extend(named.map(|(at, _)| at.saturating_sub(fault.begins)));
+            }
+        }
+        (missed, lives.iter().flat_map(|life| script(life, &truth)).collect())
+    }
+
+    /// Whether all scores reach their goals.
+    pub fn are_good(&self) -> bool {
+        self.faint.percent() <= 15.0
+            && (self.right.of == 0 || self.right.percent().min(self.single.percent()) >= 95.0)
+            && (self.sure.of == 0 || self.sure.percent() >= 70.0)
+            && self.misleading.percent() <= 1.0
+            && self.after_repair + self.left_open + self.in_health.0 == 0
+    }
+}
+
+fn last(life: &Life) -> &Incident {
+    &life.states[life.states.len() - 1].1
+}
+
+fn is_replaced(life: &Life) -> bool {
+    life.closed.as_ref().is_some_and(|(_, incident)| incident.is_replaced)
+}
+
+/// One line for each state of an incident.
+fn script(life: &Life, truth: &Truth<'_>) -> Vec<String> {
+    let line = |(at, state): &(Duration, std::sync::Arc<Incident>)| {
+        let is = if truth.named_by(state).is_empty() { "WRONG" } else { "right" };
+        let (kind, confidence) = (state.kind_name(), state.confidence.as_str());
+        format!(
+            "{:4} s {is} {confidence} {kind} {}: {}",
+            at.as_secs(),
+            state.culprit,
+            state.summary
+        )
+    };
+    let how = if is_replaced(life) { "replaced" } else { "closed" };
+    let closed = life.closed.iter().map(|(at, _)| format!("{:4} s {how}", at.as_secs()));
+    life.states.iter().map(line).chain(closed).collect()
+}
+
+impl fmt::Display for Scores {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut named = self.hard_named.clone();
+        named.sort_unstable();
+        let after =
+            |tenths: usize| named.get(named.len() * tenths / 10).map_or(0, Duration::as_secs);
+        let (in_health, hours) = (self.in_health.0, self.in_health.1.as_secs_f64() / 3600.0);
+        writeln!(f, "faults too faint (at most 15 %)              {}", self.faint)?;
+        writeln!(f, "right culprit (95 %)                         {}", self.right)?;
+        writeln!(f, "exactly one incident (95 %)                  {}", self.single)?;
+        writeln!(f, "one id on two bots                           {}", self.same_id)?;
+        writeln!(f, "right incidents with high confidence (70 %)  {}", self.sure)?;
+        writeln!(f, "high confidence and wrong (at most 1 %)      {}", self.misleading)?;
+        writeln!(f, "incidents replaced by a better one           {}", self.replaced)?;
+        writeln!(f, "incidents that had been closed before        {}", self.reopened)?;
+        writeln!(f, "opened after the repair (none)               {}", self.after_repair)?;
+        writeln!(f, "left open (none)                             {}", self.left_open)?;
+        writeln!(
+            f,
+            "incidents without a fault (none)             {in_health} in {hours:.1} hours"
+        )?;
+        writeln!(
+            f,
+            "hard faults named after                      {} s, nine of ten after {} s",
+            after(5),
+            after(9)
+        )
+    }
+}
+
+/// Plays these cases. Prints each miss with the command that replays it, and then the scores. With
+/// `script`, it prints all incidents, too.
+///
+/// # Errors
+///
+/// If `out` cannot be written.
+pub fn run(
+    cases: impl Iterator<Item = Case>,
+    script: bool,
+    out: &mut impl Write,
+) -> io::Result<Scores> {
+    let mut scores = Scores::default();
+    for case in cases {
+        let (missed, lines) = scores.add(&case);
+        if !missed.is_empty() || script {
+            let missed = if missed.is_empty() { vec!["nothing"] } else { Vec::from_iter(missed) };
+            writeln!(out, "missed: {}\n  {case}", missed.join(", "))?;
+            let healthy = if case.faults.is_empty() { " --healthy" } else { "" };
+            writeln!(
+                out,
+                "  replay: canary-sim --generate 1 --seed {}{healthy} --script",
+                case.seed
+            )?;
+        }
+        lines.iter().filter(|_| script).try_for_each(|line| writeln!(out, "  {line}"))?;
+    }
+    write!(out, "{scores}")?;
+    Ok(scores)
+}
