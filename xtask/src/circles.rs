@@ -30,10 +30,10 @@ fn read(source: &Path) -> Files {
             path.strip_prefix(source).ok()?.with_extension("").to_str()?.replace('/', "::");
         let module = if module == root { String::new() } else { module };
         let text = fs::read_to_string(&path).ok()?;
-        // A text that ends like the beginning of a path is no import.
-        let text = text.replace("::\"", "\"").replace("super::super\"", "\"");
         let lines = text.split("#[cfg(test)]\nmod tests {").next()?.lines();
         let code = lines.filter(|line| !line.trim_start().starts_with("//"));
+        // Text between quotes is no import.
+        let code = code.map(|line| line.split('"').step_by(2).collect::<String>());
         let is_product = module != "main" && !module.contains("tests");
         is_product.then(|| (module, code.collect::<Vec<_>>().join("\n")))
     };
