@@ -167,7 +167,10 @@ impl Core {
                 // A leaving bot only waits for the end of its goodbyes.
                 what if self.leaving && !matches!(what, Due::Timer(Timer::Leave)) => {}
                 Due::Timer(timer) => self.timer_ended(timer),
-                Due::Turn(slot) => self.schedule.turn_due(slot, due, &mut self.cx),
+                Due::Turn(slot) => {
+                    self.publisher.woke_up(now.time.since(due));
+                    self.schedule.turn_due(slot, due, &mut self.cx);
+                }
                 Due::Peer(deadline) => self.peer_deadline_passed(deadline),
             }
             self.follow();
@@ -319,6 +322,15 @@ impl Core {
     /// publishes it.
     pub fn handle_secured(&mut self, secured: Secured) {
         self.publisher.set_secured(secured);
+    }
+
+    /// Sets when the certificate expires that the target of a probe presented, in Unix seconds. Only
+    /// for a bot without a certificate of its own. Call it before [`Core::handle_probe`].
+    pub fn handle_peer_certificate(&mut self, id: ProbeId, expires: u64) {
+        let slot = self.cx.probes.get_mut(id).map(|probing| probing.slot);
+        if let Some(slot) = slot.filter(|slot| self.cx.members.get(*slot).is_some()) {
+            self.publisher.set_peer_certificate(slot, expires);
+        }
     }
 
     /// Sets since when this host has failed to resolve host names, so that the driver uses the last

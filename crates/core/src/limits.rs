@@ -167,6 +167,13 @@ pub const FRAME_BYTES_MAX: usize = EXCHANGE_CONTENT_BYTES_MAX / 16 * 15;
 /// Sections of later releases in one frame or patch, which this release only passes on. A row with
 /// more is refused and counted.
 pub const SECTIONS_CARRIED_MAX: usize = 8;
+/// Attempts that went wrong in one frame, at 4 to 8 bytes each. With more, the frame counts only its
+/// latest attempts: so many show any fault, and rows must not double in size during one.
+pub const FLAWS_MAX: usize = 96;
+/// Certificates of peers in one frame. Those that expire later follow when these are renewed.
+pub const PEER_CERTIFICATES_MAX: usize = 8;
+/// An attempt is only slow if it takes this much longer than usual. Less is noise of the hosts.
+pub const SLOW_MIN: Duration = Duration::from_millis(5);
 /// Patches on one frame. The next change is published as a new frame.
 pub const PATCHES_MAX: usize = 64;
 /// Memory in bytes for rows and rosters of other nodes, in addition to twice the need of an honest

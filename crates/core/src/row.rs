@@ -1,6 +1,7 @@
 //! Rows: immutable frames, patches that extend them, and the view that a reader gets.
 
 mod alerts;
+mod attempt_log;
 pub(crate) mod cell;
 pub(crate) mod columns;
 pub(crate) mod latency_code;
@@ -99,6 +100,10 @@ impl Frame {
         [kind::SLOWER, kind::SERVICE_CHECKS].iter().any(|kind| self.carried.get(*kind).is_some())
     }
 
+    fn and(self, section: Option<(u32, Box<[u8]>)>) -> Self {
+        Self { carried: self.carried.and(section), ..self }
+    }
+
     /// Adds the release that the source runs.
     #[must_use]
     pub fn with_release(self, release: Option<Release>) -> Self {
@@ -115,14 +120,14 @@ impl Frame {
     #[must_use]
     pub fn with_secured(self, secured: Option<Secured>) -> Self {
         let packed = secured.map(|secured| (kind::SECURED, secured.pack().into()));
-        Self { carried: self.carried.and(packed), ..self }
+        self.and(packed)
     }
 
     /// Adds the dead nodes that the source removed from the mesh.
     #[must_use]
     pub fn with_ends(self, ends: &[End]) -> Self {
         let packed = (!ends.is_empty()).then(|| (kind::ENDS, End::pack(ends).into()));
-        Self { carried: self.carried.and(packed), ..self }
+        self.and(packed)
     }
 
     /// Dead nodes that the source removed from the mesh recently, and why.
@@ -139,7 +144,7 @@ impl Frame {
             some.flat_map(|instance| instance.0.to_le_bytes()).collect()
         };
         let packed = unlisted.map(|unlisted| (kind::UNLISTED, pack(unlisted)));
-        Self { carried: self.carried.and(packed), ..self }
+        self.and(packed)
     }
 
     /// Dead nodes that are no longer listed by the DNS names that define the members of the mesh.
@@ -156,14 +161,13 @@ impl Frame {
     pub fn with_refused(self, refused: &[RefusedHost], now: Time) -> Self {
         let packed =
             (!refused.is_empty()).then(|| (kind::REFUSED, RefusedHost::pack(refused, now).into()));
-        Self { carried: self.carried.and(packed), ..self }
+        self.and(packed)
     }
 
-    /// Adds packed service checks, unless released bots would not accept another section.
+    /// Adds packed service checks.
     pub(crate) fn with_packed_checks(self, packed: Vec<u8>) -> Self {
-        let is_sent = !packed.is_empty() && self.carried.has_room();
-        let packed = is_sent.then(|| (kind::SERVICE_CHECKS, packed.into()));
-        Self { carried: self.carried.and(packed), ..self }
+        let packed = (!packed.is_empty()).then(|| (kind::SERVICE_CHECKS, packed.into()));
+        self.and(packed)
     }
 
     /// Adds for how long the source has used old addresses because host names could not be
@@ -175,7 +179,7 @@ impl Frame {
             put_varint(&mut packed, lasting.as_secs());
             (kind::UNRESOLVED, packed.into())
         };
-        Self { carried: self.carried.and(unresolved.map(pack)), ..self }
+        self.and(unresolved.map(pack))
     }
 
     /// Adds all pairs that may be slower than usual, in the order of their indices. `None` while
@@ -183,7 +187,7 @@ impl Frame {
     #[must_use]
     pub fn with_slower(self, slower: Option<&[Slower]>) -> Self {
         let packed = slower.map(|pairs| (kind::SLOWER, Slower::pack(pairs)));
-        Self { carried: self.carried.and(packed), ..self }
+        self.and(packed)
     }
 
     /// Pairs that may be slower than usual. `None` if the source does not know the usual latencies,
@@ -196,16 +200,15 @@ impl Frame {
     #[must_use]
     pub fn with_notes(self, details: impl IntoIterator<Item = (u32, FailureDetail)>) -> Self {
         let packed = failure_detail::pack(details).map(|packed| (kind::FAILURE_DETAILS, packed));
-        Self { carried: self.carried.and(packed), ..self }
+        self.and(packed)
     }
 
     /// Adds lost packets whose direction is known, in ascending order of the indices of their
-    /// cells. They are left out if released bots would not accept another section.
+    /// cells.
     #[must_use]
     pub fn with_lost(self, lost: impl IntoIterator<Item = (u32, Lost)>) -> Self {
         let packed = loss_direction::pack(lost).map(|packed| (kind::LOST, packed));
-        let packed = packed.filter(|_| self.carried.has_room());
-        Self { carried: self.carried.and(packed), ..self }
+        self.and(packed)
     }
 
     /// How the connections of the source are secured. `None` if they are not, or if the format is

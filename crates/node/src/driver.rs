@@ -347,7 +347,7 @@ impl Driver {
 
     /// Records the certificate of a peer, and passes on the expiry to publish: that of our own
     /// certificate, or else the earliest that peers presented recently.
-    fn record_certificate(&mut self, presented: Secured) {
+    fn record_certificate(&mut self, id: ProbeId, presented: Secured) {
         let soonest = match self.soonest {
             Some((expires, at))
                 if expires < presented.expires && at.elapsed() < PEER_EXPIRY_KEPT =>
@@ -360,6 +360,9 @@ impl Driver {
             }
         };
         let own = self.parts.prober.guard.tls.get().own.as_ref().map(Facts::expires_unix);
+        if own.is_none() {
+            self.parts.core.handle_peer_certificate(id, presented.expires);
+        }
         self.parts.core.handle_secured(Secured { expires: own.unwrap_or(soonest), ..presented });
     }
 
@@ -367,7 +370,7 @@ impl Driver {
         match done {
             Ok(Done::Probe(id, Probed { report, secured, failed })) => {
                 if let Some(presented) = secured {
-                    self.record_certificate(presented);
+                    self.record_certificate(id, presented);
                 }
                 if let Some(flow) = failed {
                     self.parts.core.handle_failed_connection(id, flow);

@@ -110,6 +110,9 @@ impl Core {
                         gossip.calm.disturb(now.time);
                     }
                     publisher.pair_changed(slot, recorded.urgency, cx);
+                    if probing.purpose == Purpose::Schedule {
+                        publisher.attempted(slot, recorded.flaw, now.time);
+                    }
                     tracer.recorded(slot, recorded.failure, cx);
                     ecmp.recorded(&probing, recorded.failure, cx);
                     if let Some(failure) = recorded.failure {

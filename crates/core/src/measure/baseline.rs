@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use crate::limits::SLOW_MIN;
 use crate::measure::loss_direction::Delay;
 use crate::row::cell::{PackError, Reader, put_varint};
 use crate::row::latency_code::LatencyCode;
@@ -24,8 +25,12 @@ const FAST_MEDIAN: u16 = 8;
 /// A pair is slow if it takes more than this many times its usual latency, and at least
 /// [`SLOW_MIN`] more.
 const SLOW_TIMES: f64 = 1.5;
-/// Smaller differences are noise of the hosts.
-const SLOW_MIN: Duration = Duration::from_millis(5);
+/// An attempt is unusual if it takes longer than usual by this many times the spread of its pair,
+/// and by this share. Jitter rarely exceeds the first, and the changes of a day follow within the
+/// second.
+const UNUSUAL: (f64, f64) = (4.0, 0.2);
+/// The number of attempts over which the spread is smoothed.
+const SPREAD_ATTEMPTS: u32 = 32;
 /// How much a slow attempt raises, and a fast one lowers, the cumulative sum (CUSUM) of slowness,
 /// in tenths of a nat (the natural unit of information). On a slow pair nine of ten attempts are
 /// slow. On any other pair one of twenty is slow by chance. Successive attempts are correlated, so
@@ -56,6 +61,8 @@ pub(crate) struct Usual {
     /// The number of slow medians, reduced by those that were not slow.
     slow: u16,
     cusum: u8,
+    /// The mean distance of the latencies from the usual one, without the unusual ones.
+    spread: Duration,
 }
 
 impl Default for Usual {
@@ -69,6 +76,7 @@ impl Default for Usual {
             usual: None,
             slow: 0,
             cusum: 0,
+            spread: Duration::ZERO,
         }
     }
 }
@@ -81,7 +89,12 @@ fn median(codes: &mut [u16]) -> u16 {
 impl Usual {
     /// Adds an answered attempt in which no packet was lost.
     pub(crate) fn measured(&mut self, total: Duration) {
+        let is_unusual = self.exceeded(total).is_some();
+        let distance = self.usual.map(|usual| total.abs_diff(usual.decode()));
         let total = LatencyCode::encode(total);
+        if let Some(distance) = distance.filter(|_| !is_unusual) {
+            self.spread = (self.spread * (SPREAD_ATTEMPTS - 1) + distance) / SPREAD_ATTEMPTS;
+        }
         if let Some(usual) = self.usual {
             // A running sum of evidence that never falls below zero (CUSUM, Page 1954). Noise
             // cancels out, a change adds up. A high sum decays faster, because the slow period may
@@ -97,13 +110,35 @@ impl Usual {
         if usize::from(self.filled) == WINDOW {
             self.filled = 0;
             let mut window = self.window;
-            self.take(median(&mut window));
+            let median = median(&mut window);
+            if self.usual.is_none() {
+                self.learn_spread(window[1], window[WINDOW - 2]);
+            }
+            self.take(median);
         }
+    }
+
+    /// Estimates the first spread from the middle of a window, because no attempt can be told to be
+    /// unusual yet.
+    fn learn_spread(&mut self, low: u16, high: u16) {
+        let decode = |code| LatencyCode::from_raw(code).map_or(Duration::ZERO, LatencyCode::decode);
+        let windows = u32::from(self.kept);
+        self.spread =
+            (self.spread * windows + decode(high).saturating_sub(decode(low))) / (windows + 1);
+    }
+
+    /// The usual latency, if this one is above it by more than the pair usually varies.
+    pub(crate) fn exceeded(&self, total: Duration) -> Option<LatencyCode> {
+        self.usual.filter(|usual| {
+            let usual = usual.decode();
+            total
+                > usual + SLOW_MIN.max(self.spread.mul_f64(UNUSUAL.0)).max(usual.mul_f64(UNUSUAL.1))
+        })
     }
 
     fn take(&mut self, median_now: u16) {
         let now = LatencyCode::from_raw(median_now);
-        if now.zip(self.usual).is_some_and(|(now, usual)| is_slow(now, usual)) {
+        if now.is_some_and(|now| self.exceeded(now.decode()).is_some()) {
             self.slow += 1;
             if self.slow >= SLOW_MAX {
                 *self = Self::default();

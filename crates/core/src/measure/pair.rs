@@ -10,6 +10,7 @@ use crate::measure::loss_direction::{Delay, Lost, UsualTransit};
 use crate::measure::series::{Attempt, KernelTiming, ProbeKind, Series, Timing};
 use crate::row::cell::{Cell, Failure, State};
 use crate::row::latency_code::LatencyCode;
+use crate::row::section::attempts::Flaw;
 use crate::row::section::failure_detail::FailureDetail;
 use crate::util::time::{Moment, Now, Time, Wall};
 
@@ -295,6 +296,20 @@ impl Pair {
                 }
             }
             _ => Urgency::State,
+        }
+    }
+
+    /// What went wrong in an attempt that is not recorded yet. Large packets take longer, and a path
+    /// may lose a few until the kernel knows its MTU, so only their failures count.
+    pub(crate) fn flaw(&self, attempt: Attempt, packets: Packets) -> Option<Flaw> {
+        match attempt {
+            Attempt::Failed(kind) => Some(Flaw::Failed(kind)),
+            Attempt::Ok(_) if packets.are_large() => None,
+            Attempt::Ok(timing) if timing.has_retransmissions() => Some(Flaw::Retransmitted),
+            Attempt::Ok(timing) => {
+                let usual = self.usual.exceeded(timing.total())?;
+                Some(Flaw::Slow { total: LatencyCode::encode(timing.total()), usual })
+            }
         }
     }
 

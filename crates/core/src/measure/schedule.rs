@@ -18,6 +18,7 @@ use crate::measure::pair::{Probe, Urgency};
 use crate::measure::series::Attempt;
 use crate::membership::identity::NodeName;
 use crate::row::cell::Failure;
+use crate::row::section::attempts::Flaw;
 use crate::row::section::failure_detail::FailureDetail;
 use crate::util::priority_queue::Queue;
 use crate::util::time::Time;
@@ -122,6 +123,8 @@ pub(crate) struct Recorded {
     /// How the attempt to reach the node failed. `None` if it was answered, or failed because of
     /// this host.
     pub(crate) failure: Option<Failure>,
+    /// What went wrong in it.
+    pub(crate) flaw: Option<Flaw>,
 }
 
 impl Schedule {
@@ -425,6 +428,7 @@ impl Schedule {
         turns.discarded =
             if attempt == Attempt::Failed(Failure::Local) { turns.discarded } else { 0 };
         let before = member.pair.latest().map(|(attempt, _)| attempt);
+        let flaw = member.pair.flaw(attempt, probing.packets);
         let lost_before = member.pair.loses_large();
         let urgency = Arc::make_mut(&mut member.pair).record(
             Probe { attempt, detail, packets: probing.packets },
@@ -475,7 +479,7 @@ impl Schedule {
                 self.give_turn(slot, TurnReason::FailedWhileBack, cx);
             }
         }
-        Some(Recorded { urgency, failure })
+        Some(Recorded { urgency, failure, flaw })
     }
 
     /// Handles another probe that shows the loss of large packets to this node. Starts a search for

@@ -6,13 +6,11 @@ use crate::row::section::sent_alerts::SentAlerts;
 use crate::util::time::Time;
 
 impl Frame {
-    /// Adds the alerts that a receiver already has. The frame is published at `now`. They are left
-    /// out if released bots would not accept another section. Other bots may then send them again.
+    /// Adds the alerts that a receiver already has. The frame is published at `now`.
     #[must_use]
     pub fn with_sent_alerts(self, alerts: Option<&SentAlerts>, now: Time) -> Self {
-        let alerts = alerts.filter(|_| self.carried.has_room());
         let packed = alerts.map(|alerts| (kind::SENT_ALERTS, alerts.pack(now).into()));
-        Self { carried: self.carried.and(packed), ..self }
+        self.and(packed)
     }
 }
 

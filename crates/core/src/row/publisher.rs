@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
+use crate::context::per_member::PerMember;
 use crate::context::{Context, Timer};
 use crate::detector::liveness::Status;
 use crate::limits::{
@@ -20,8 +21,10 @@ use crate::measure::series::Attempt;
 use crate::membership::identity::{Instance, NodeName};
 use crate::route::ecmp_ports::PortShare;
 use crate::route::trace::Trace;
-use crate::row::cell::{Cell, TICK};
+use crate::row::attempt_log::AttemptLog;
+use crate::row::cell::{Cell, Failure, TICK};
 use crate::row::roster::{Roster, RosterId};
+use crate::row::section::attempts::Flaw;
 use crate::row::section::failure_detail::FailureDetail;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::refused_hosts::RefusedHost;
@@ -97,6 +100,9 @@ pub(crate) struct Publisher {
     /// which is due soon.
     push_frame: bool,
     secured: Option<Secured>,
+    /// When the certificate of each peer expires, if this bot has none of its own.
+    peer_certificates: PerMember<Option<u64>>,
+    attempts: AttemptLog,
     /// Since when host names have not been resolved.
     unresolved: Option<Time>,
     release: Option<Release>,
@@ -138,6 +144,8 @@ impl Publisher {
             changed_in: 0,
             push_frame: false,
             secured: None,
+            peer_certificates: PerMember::default(),
+            attempts: AttemptLog::new(now),
             unresolved: None,
             release: None,
             pending: Vec::new(),
@@ -155,6 +163,22 @@ impl Publisher {
 
     pub(crate) fn set_secured(&mut self, secured: Secured) {
         self.secured = Some(secured);
+    }
+
+    pub(crate) fn set_peer_certificate(&mut self, slot: Slot, expires: u64) {
+        *self.peer_certificates.get_mut(slot) = Some(expires);
+    }
+
+    /// Counts a scheduled probe, unless this host could not carry it out.
+    pub(crate) fn attempted(&mut self, slot: Slot, flaw: Option<Flaw>, now: Time) {
+        if flaw != Some(Flaw::Failed(Failure::Local)) {
+            self.attempts.add(slot, flaw, now);
+        }
+    }
+
+    /// Counts a wake-up for a probe, which came `delay` after its time.
+    pub(crate) fn woke_up(&mut self, delay: Duration) {
+        self.attempts.woke_up(delay);
     }
 
     pub(crate) fn set_unresolved(&mut self, since: Option<Time>) {
@@ -446,6 +470,9 @@ impl Publisher {
         let traces = self.routes.iter().map(|(slot, at, trace)| (*slot, *at, &**trace));
         let traces = self.indexed(traces, now.time);
         let ports = self.indexed(self.ports.iter().copied(), now.time);
+        let presented = |(slot, _)| Some((self.index_of(slot)?, self.peer_certificates.get(slot)?));
+        let presented =
+            cx.members.others().filter(|(_, member)| member.is_present()).filter_map(presented);
         let frame = Frame::new(self.version, self.roster.id(), wall, &cells)
             .with_secured(self.secured)
             .with_unresolved(self.unresolved.map(|since| label.since(since)))
@@ -459,7 +486,10 @@ impl Publisher {
             .with_sent_alerts(self.sent_alerts.as_ref(), now.time)
             .with_checks(&self.checks, now.time)
             .with_lost(self.lost(cx))
-            .with_routes(&traces, &ports);
+            .with_routes(&traces, &ports)
+            .with_peer_certificates(presented.collect());
+        let log = std::mem::replace(&mut self.attempts, AttemptLog::new(now.time));
+        let frame = frame.with_attempts(&log.end(|slot| self.index_of(slot), now.time));
         let row =
             Row::new(Arc::new(frame), Some(Arc::clone(&self.roster)), Duration::ZERO, now.time);
         self.row = Some(Arc::new(row));

@@ -1,5 +1,6 @@
 //! The sections of frames and patches. Each section has a kind.
 
+pub(crate) mod attempts;
 pub(crate) mod failure_detail;
 pub(crate) mod kind;
 pub(crate) mod pending_joins;
@@ -13,7 +14,7 @@ use std::borrow::Cow;
 
 use crate::limits::{FRAME_BYTES_MAX, SECTIONS_CARRIED_MAX};
 use crate::measure::loss_direction::{self, Lost};
-use crate::row::cell::PackError;
+use crate::row::cell::{PackError, Reader, put_varint};
 use crate::row::section::failure_detail::FailureDetail;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::release::Release;
@@ -33,17 +34,40 @@ impl Carried {
         self.0.iter().map(|(kind, packed)| (*kind, Cow::Borrowed(&**packed)))
     }
 
-    /// Whether released bots accept another section.
-    pub(crate) fn has_room(&self) -> bool {
-        self.0.len() < SECTIONS_CARRIED_MAX
-    }
-
-    pub(crate) fn get(&self, kind: u32) -> Option<&[u8]> {
+    fn section(&self, kind: u32) -> Option<&[u8]> {
         self.0.iter().find(|(held, _)| *held == kind).map(|(_, packed)| &**packed)
     }
 
-    pub(crate) fn and(self, more: impl IntoIterator<Item = (u32, Box<[u8]>)>) -> Self {
-        Self(self.0.into_iter().chain(more).collect())
+    /// The section of this kind, or else such an entry of the extension.
+    pub(crate) fn get(&self, kind: u32) -> Option<&[u8]> {
+        self.section(kind).or_else(|| {
+            let mut reader = Reader(self.section(kind::EXTENSION)?);
+            loop {
+                let (held, length) = (reader.varint().ok()?, reader.varint().ok()?);
+                let packed = reader.take(usize::try_from(length).ok()?).ok()?;
+                if held == u64::from(kind) {
+                    return Some(packed);
+                }
+            }
+        })
+    }
+
+    /// Adds data as a section of its own if released bots read it and accept one more beside the
+    /// extension, and otherwise as an entry of the extension. So nothing is ever left out.
+    pub(crate) fn and(self, more: Option<(u32, Box<[u8]>)>) -> Self {
+        let Some((kind, packed)) = more else { return self };
+        let mut extension = self.section(kind::EXTENSION).unwrap_or_default().to_vec();
+        let mut sections = self.0.into_vec();
+        sections.retain(|(held, _)| *held != kind::EXTENSION);
+        if kind < kind::EXTENSION && sections.len() + 1 < SECTIONS_CARRIED_MAX {
+            sections.push((kind, packed));
+        } else {
+            put_varint(&mut extension, kind.into());
+            put_varint(&mut extension, packed.len() as u64);
+            extension.extend(packed);
+        }
+        sections.extend((!extension.is_empty()).then(|| (kind::EXTENSION, extension.into())));
+        Self(sections.into())
     }
 
     /// Details of failures, in ascending order of the places of their cells.

@@ -17,7 +17,7 @@ impl Frame {
     #[must_use]
     pub fn with_series(self, series: impl IntoIterator<Item = (ProbeKind, Vec<Cell>)>) -> Self {
         let pack = |(kind, cells): (ProbeKind, Vec<Cell>)| (section_of(kind), pack_all(&cells));
-        Self { carried: self.carried.and(series.into_iter().map(pack)), ..self }
+        series.into_iter().map(pack).map(Some).fold(self, Self::and)
     }
 
     /// The kinds of probes for which the frame has cells, other than [`ProbeKind::MAIN`].

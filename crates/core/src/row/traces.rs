@@ -17,8 +17,7 @@ const PORTS: u8 = 2;
 
 impl Frame {
     /// Adds traces of routes, and pairs in which the same source ports fail every time. Each has
-    /// the index of its cell and its age. They are left out if released bots would not accept
-    /// another section.
+    /// the index of its cell and its age.
     #[must_use]
     pub fn with_routes(
         self,
@@ -38,9 +37,7 @@ impl Frame {
             put_varint(&mut packed, entry.len() as u64);
             packed.extend(entry);
         }
-        let fits = !packed.is_empty() && self.carried.has_room();
-        let packed = fits.then(|| (kind::ROUTES, packed.into()));
-        Self { carried: self.carried.and(packed), ..self }
+        self.and((!packed.is_empty()).then(|| (kind::ROUTES, packed.into())))
     }
 }
 

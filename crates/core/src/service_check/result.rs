@@ -210,8 +210,7 @@ pub struct HostChecks {
 }
 
 impl Frame {
-    /// Adds the results of service checks. The frame is published at `now`. They are left out if
-    /// released bots would not accept another section.
+    /// Adds the results of service checks. The frame is published at `now`.
     #[must_use]
     pub fn with_checks(self, checks: &HostChecks, now: Time) -> Self {
         self.with_packed_checks(checks.pack(now))

@@ -73,6 +73,7 @@ fn next_sections<'a>(
     };
     let mut next: Vec<_> = sections.map(|(kind, packed)| (kind, next(kind, &packed))).collect();
     next.push((FUTURE, b"what the next release adds".to_vec()));
+    next.sort_unstable();
     next
 }
 

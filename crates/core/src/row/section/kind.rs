@@ -38,3 +38,11 @@ pub(crate) const SERIES: u32 = 16;
 /// Results of checks of services outside the mesh. Only a source with such checks publishes this
 /// section.
 pub(crate) const SERVICE_CHECKS: u32 = 272;
+/// All data that released bots do not read, as entries with kinds of their own. Released bots pass
+/// on only a few sections, so it also takes the sections above if there are too many.
+pub(crate) const EXTENSION: u32 = 273;
+/// The attempts since the previous frame. This kind and all later ones are only entries.
+pub(crate) const ATTEMPTS: u32 = 274;
+/// The certificates of peers that expire first. Only a source without a certificate of its own
+/// publishes this entry.
+pub(crate) const PEER_CERTIFICATES: u32 = 275;

@@ -2,7 +2,11 @@
 
 use std::borrow::Cow;
 
+use crate::limits::PEER_CERTIFICATES_MAX;
+use crate::membership::identity::NodeName;
 use crate::row::cell::{PackError, Reader, put_varint};
+use crate::row::section::kind;
+use crate::row::{Frame, Row};
 
 /// The parameters of the latest TLS handshake of a node as a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,5 +63,36 @@ impl Secured {
             0x11ec => "X25519MLKEM768".into(),
             other => format!("0x{other:04x}").into(),
         }
+    }
+}
+
+impl Frame {
+    /// Adds the certificates that peers presented, each as the index of the peer and the Unix second
+    /// at which it expires. Only for a source that has no certificate of its own.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_peer_certificates(self, mut presented: Vec<(u32, u64)>) -> Self {
+        presented.sort_unstable_by_key(|(index, expires)| (*expires, *index));
+        let mut packed = Vec::new();
+        for (index, expires) in presented.into_iter().take(PEER_CERTIFICATES_MAX) {
+            put_varint(&mut packed, index.into());
+            put_varint(&mut packed, expires);
+        }
+        self.and((!packed.is_empty()).then(|| (kind::PEER_CERTIFICATES, packed.into())))
+    }
+}
+
+impl Row {
+    /// The peers whose certificates expire first, each with that Unix second. `None` if the source
+    /// has a certificate of its own, or does not tell.
+    #[doc(hidden)]
+    pub fn peer_certificates(&self) -> Option<Vec<(NodeName, u64)>> {
+        let mut reader = Reader(self.frame.carried.get(kind::PEER_CERTIFICATES)?);
+        let names = self.roster.as_ref().map_or(&[][..], |roster| roster.names());
+        let presented = std::iter::from_fn(|| {
+            let name = names.get(usize::try_from(reader.varint().ok()?).ok()?)?;
+            Some((name.clone(), reader.varint().ok()?))
+        });
+        Some(presented.take(PEER_CERTIFICATES_MAX).collect())
     }
 }

@@ -1,0 +1,68 @@
+//! Tests the counts of attempts in a row, and the section that carries them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::support::{at, fails, run, well, with_members};
+use canary_core::limits::FLAWS_MAX;
+use canary_core::{Attempts, Cell, Failure, Flaw, Frame, Output, ProbeKind, Roster, Row, Wall};
+
+#[test]
+fn a_frame_counts_its_attempts_and_lists_those_that_failed() {
+    let (mut core, [_, wren]) = with_members(["owl", "wren"]);
+    let (mut has_failed, mut frames) = (false, BTreeMap::new());
+    for from in (0..60_000).step_by(1_000) {
+        run(&mut core, from, from + 1_000, |output, now| match output {
+            Output::Probe { peer, .. } if *peer == wren && now > 30_000 && !has_failed => {
+                has_failed = true;
+                fails(output, Failure::Timeout)
+            }
+            _ => well(output),
+        });
+        let row = core.snapshot(at(from + 1_000)).own_row;
+        frames.extend(row.map(|row| (row.frame().version(), row.attempts().unwrap())));
+    }
+    let span: Duration = frames.values().map(|attempts| attempts.span).sum();
+    let count: u32 = frames.values().map(|attempts| attempts.count).sum();
+    // Each of the two nodes is measured every three seconds.
+    let expected = 2.0 * span.as_secs_f64() / 3.0;
+    assert!(count > 30 && (f64::from(count) - expected).abs() <= 3.0, "{count} in {span:?}");
+    let flaws = frames.values().flat_map(|attempts| &attempts.flaws);
+    let flaws: Vec<_> = flaws.map(|(index, _, flaw)| (*index, *flaw)).collect();
+    assert_eq!(flaws, [(2, Flaw::Failed(Failure::Timeout))]);
+}
+
+/// The row that another bot makes of a frame with these attempts and this many other kinds of probes.
+fn received(attempts: &Attempts, kinds: u8) -> Row {
+    let roster = Roster::new(["me", "owl"].map(|name| name.parse().unwrap()));
+    let cells = vec![Cell::default(); 2];
+    let series = (1..=kinds).map(|kind| (ProbeKind::new(kind), cells.clone()));
+    let sent = Frame::new(1, roster.id(), Wall::from_unix_millis(1 << 40), &cells)
+        .with_series(series)
+        .with_unresolved(Some(Duration::from_secs(7)))
+        .with_attempts(attempts);
+    let sections: Vec<_> = sent.sections().collect();
+    let sections = sections.iter().map(|(kind, packed)| (*kind, &**packed));
+    let frame = Frame::from_sections(1, roster.id(), sent.wall(), sections).unwrap();
+    Row::new(Arc::new(frame), Some(roster), Duration::ZERO, at(0).time)
+}
+
+#[test]
+fn no_data_is_dropped_if_a_frame_has_more_sections_than_released_bots_pass_on() {
+    let flaws = vec![(1, Duration::from_secs(2), Flaw::Retransmitted)];
+    let attempts = Attempts { span: Duration::from_secs(10), count: 3, wake_ups: (4, 1), flaws };
+    for kinds in [0, 7, 8, 12] {
+        let row = received(&attempts, kinds);
+        assert_eq!(row.attempts().as_ref(), Some(&attempts), "{kinds}");
+        assert_eq!(row.frame().unresolved(), Some(Duration::from_secs(7)), "{kinds}");
+    }
+}
+
+#[test]
+fn attempts_with_too_many_flaws_are_ignored() {
+    for (count, flaws) in [(2, 3), (1_000, FLAWS_MAX + 1)] {
+        let flaws = vec![(1, Duration::ZERO, Flaw::Retransmitted); flaws];
+        assert_eq!(received(&Attempts { count, flaws, ..Attempts::default() }, 0).attempts(), None);
+    }
+}
