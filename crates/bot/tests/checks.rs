@@ -231,7 +231,7 @@ fn a_certificate_that_expires_soon_and_one_that_has_expired_are_reported() {
     only(
         &bots,
         &[
-            format!("the certificate of {expiring} has been about to expire"),
+            format!("the certificate of {expiring} expires at"),
             format!("{expired} has failed for all 2 hosts"),
         ],
     );

@@ -228,6 +228,17 @@ pub enum Culprit {
     Target(String),
 }
 
+impl Culprit {
+    /// Whether it is something that all paths share, or all paths between the groups of a label.
+    /// Then both sides are all nodes, and their label is such as `zone=*`, or there is none.
+    pub fn is_shared(&self) -> bool {
+        let is_all = |group: &Group| {
+            group.label.as_ref().map_or(group.is_rest, |label| label.ends_with("=*"))
+        };
+        matches!(self, Self::Groups { from, to, .. } if from == to && is_all(from))
+    }
+}
+
 /// A set of nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Group {
@@ -256,6 +267,9 @@ impl fmt::Display for Culprit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let arrow = |both: bool| if both { "<->" } else { "->" };
         match self {
+            Self::Groups { from, .. } if self.is_shared() && from.label.is_none() => {
+                f.write_str("all <-> all")
+            }
             Self::Node(name) => write!(f, "{name}"),
             Self::Nodes(group) => write!(f, "{group}"),
             Self::Path { source, target, both_ways } => {
@@ -323,7 +337,7 @@ pub struct Incident {
     pub subkind: Option<Subkind>,
     /// The node, path or address to blame.
     pub culprit: Culprit,
-    /// When the network broke: the start of the first failed attempt, not when this bot noticed it.
+    /// When the network broke: the time of the first bad attempt, not when this bot noticed it.
     pub since: Wall,
     /// When this bot opened the incident.
     pub opened: Wall,

@@ -7,31 +7,35 @@
 //!
 //! # The model
 //!
-//! Every row that advances is a witness. A pair is *bad* if it fails, loses large packets, fails
-//! now and then, loses many packets, loses a few for minutes, or is slower than usual. The same
-//! model explains these six layers, one after the other:
+//! A **cause** breaks a rectangle of the matrix, from some nodes to some nodes. It is a column (no
+//! other node reaches a node), a row (a node reaches no other node), both, a block (groups that
+//! share a label, or that fail alike), a single cell, or what all of them share. Each cause has a
+//! price, the length of its description: naming one path of n² costs more than naming one node of n.
+//! The explanation is the set of causes with the most evidence beyond their prices.
 //!
-//! * A **cause** breaks a rectangle of the matrix, from some nodes to some nodes. It is a column
-//!   (no other node reaches a node), a row (a node reaches no other node), both, a block (groups
-//!   that share a label, or that fail alike), or a single cell.
-//! * Under a cause, a pair is bad with a probability near one. Any other pair is bad only by
-//!   chance. So each bad pair supports a cause, and weighs more with each failure in a row. Each
-//!   good pair contradicts the cause (a noisy-OR model).
-//! * Each cause has a price, the length of its description: naming one path of n² costs more than
-//!   naming one node of n.
-//! * The explanation is the set of causes with the best score. A greedy search finds it and drops
-//!   causes that are not needed.
+//! There are two kinds of evidence:
 //!
-//! A finding becomes an incident when it lasts. The incident is closed when there has been no
-//! evidence for it for a while. Its kind also depends on the rows of the nodes concerned. A node
-//! that no other node reaches is down if its row is silent. If its row advances, only its incoming
-//! connections are broken.
+//! * **Pairs that fail each time**, or lose all large packets. Sources publish this at once. Each
+//!   failure in a row supports a cause, and each working pair contradicts it.
+//! * **Attempts that go wrong now and then**: they lose packets, fail, or are slow. Sources count
+//!   them. A cause has a rate, a beginning and an end, and its evidence is the likelihood of these
+//!   counts against that of a healthy mesh with the other causes.
+//!
+//! An incident opens when its cause has enough evidence against chance, and leads all its rivals.
+//! That lead is its confidence. It closes when the same test shows health. `model.rs` has the
+//! parameters.
+//!
+//! The kind of an incident also depends on the rows of the nodes concerned. A node that no other node
+//! reaches is down if its row is silent. If its row advances, only its incoming connections are
+//! broken.
 
 mod alerts;
 mod detail;
+mod diagnosis;
 mod evidence;
 mod incident;
 pub mod limits;
+mod model;
 mod pace;
 mod reported;
 mod search;
@@ -43,17 +47,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Now, Snapshot, Time, Wall};
+use canary_core::{Now, Snapshot, Wall};
 
-use crate::evidence::ended::EndedCauses;
+use crate::diagnosis::Diagnosis;
 use crate::evidence::matrix::Matrix;
-use crate::evidence::{Evidence, Layer};
-use crate::incident::finding::Finding;
 use crate::incident::tracker::Tracker;
 use crate::reported::clocks::Clocks;
-use crate::search::Search;
-use crate::search::cause::Cause;
-use crate::search::groups::Groups;
 use crate::verdict::Counted;
 
 #[doc(hidden)]
@@ -71,11 +70,9 @@ pub use verdict::{Coverage, Sight};
 pub struct Insight {
     matrix: Matrix,
     clocks: Clocks,
-    ended: EndedCauses,
+    diagnosis: Diagnosis,
     services: service_checks::Services,
     tracker: Tracker,
-    /// Layers of degraded pairs in which a search found no cause, and when they are searched again.
-    resting: BTreeMap<Layer, Time>,
 }
 
 /// The problems that one observation found.
@@ -133,15 +130,6 @@ impl Insight {
         }
     }
 
-    /// Postpones the next search in layers in which no cause was found.
-    fn rest(&mut self, layers: Vec<Layer>, snapshot: &Snapshot) {
-        let pause = snapshot.planned_interval / limits::SEARCHES_PER_INTERVAL;
-        let until = snapshot.now.time + pause.min(limits::SEARCH_PAUSE_MAX);
-        for layer in layers.into_iter().filter(|layer| !self.tracker.follows(*layer)) {
-            self.resting.insert(layer, until);
-        }
-    }
-
     fn explain(&mut self, snapshot: &Snapshot) -> Report {
         self.matrix.read(snapshot);
         let mut findings = incident::assess::unreliable(&self.matrix);
@@ -159,107 +147,20 @@ impl Insight {
         known.extend(refused);
         reported::refused_hosts::claim(&mut known, &mut cut_off);
         findings.extend(cut_off);
-        let mut worse = Vec::new();
-        let stated = self.tracker.incumbents(Layer::Failing);
-        self.ended.forget(&self.matrix.freed);
-        let (mut found_failing, mut unstated, mut fruitless) = (Vec::new(), Vec::new(), Vec::new());
-        self.resting.retain(|_, until| snapshot.now.time < *until);
-        for layer in Layer::ALL {
-            if self.resting.contains_key(&layer) {
-                if layer == Layer::Unsteady {
-                    worse.append(&mut unstated);
-                }
-                continue;
+        let mut found = self.diagnosis.findings(&self.matrix, &self.tracker, snapshot);
+        reported::refused_hosts::claim(&mut known, &mut found.failing);
+        // Of two findings with one key, keep the first.
+        for finding in found.failing.drain(..).chain(found.others.drain(..)) {
+            if findings.iter().all(|first| first.key != finding.key) {
+                findings.push(finding);
             }
-            let is_outdated = |source, failing: &_| self.ended.is_outdated(source, failing);
-            let Some(evidence) = Evidence::of(&self.matrix, layer, is_outdated) else {
-                // Only this layer reads many pairs to find that none is bad.
-                if layer == Layer::LowLoss {
-                    fruitless.push(layer);
-                }
-                continue;
-            };
-            let groups = Groups::of(&evidence);
-            let mut incumbents = self.tracker.incumbents(layer);
-            // The indexes refer to other nodes now, and a group may have grown. So the search
-            // begins again.
-            if self.matrix.is_renumbered {
-                incumbents.clear();
-            }
-            incumbents.retain(|cause| layer != Layer::Failing || !self.ended.has_ended(cause));
-            let search = Search {
-                evidence: &evidence,
-                groups: &groups,
-                incumbents: &incumbents,
-                worse: &worse,
-            };
-            let mut found = Vec::new();
-            let causes = search.explain();
-            if causes.is_empty() && !layer.is_hard() {
-                fruitless.push(layer);
-            }
-            for cause in causes {
-                if let Some(finding) =
-                    incident::assess::finding(&cause, &evidence, &groups, snapshot)
-                {
-                    let (block, is_stated) =
-                        (cause.cause.block(&evidence), incumbents.contains(&cause.cause));
-                    let is_fading = match layer {
-                        Layer::LowLoss => {
-                            !evidence::low_loss::goes_on(&block, &evidence, is_stated)
-                        }
-                        _ => is_stated && block.is_fading(&evidence),
-                    };
-                    // An intermittent path sometimes fails completely for a moment. Only a failure
-                    // that lasts explains intermittent ones. A path may wait long until it is
-                    // stated, and must not end their incident before that.
-                    let is_waiting =
-                        matches!(cause.cause, Cause::Path { .. }) && !finding.is_due && !is_stated;
-                    let lasts =
-                        layer != Layer::Failing || finding.lasts(snapshot.now.wall) && !is_waiting;
-                    found.extend(Some(finding).filter(|_| !is_fading));
-                    if lasts {
-                        worse.push(cause.cause);
-                    } else {
-                        unstated.push(cause.cause);
-                    }
-                }
-            }
-            if layer == Layer::Unsteady {
-                worse.append(&mut unstated);
-            }
-            if layer == Layer::Failing {
-                let causes = found.iter().filter_map(|finding| finding.cause.clone());
-                found_failing =
-                    causes.map(|(_, cause)| (cause.clone(), cause.block(&evidence))).collect();
-                reported::refused_hosts::claim(&mut known, &mut found);
-            }
-            // Of two findings with one key, keep the one of the worse layer, which comes first.
-            found.retain(|found| findings.iter().all(|finding| finding.key != found.key));
-            findings.extend(found);
         }
-        self.rest(fruitless, snapshot);
         findings.extend(known);
         self.services.add(snapshot, &mut findings);
-        self.ended.update(&self.matrix, &stated, found_failing, snapshot.now.time);
-        let is_outdated = |source, failing: &_| self.ended.is_outdated(source, failing);
-        let failing = Evidence::of(&self.matrix, Layer::Failing, is_outdated);
-        let large = Evidence::of(&self.matrix, Layer::Large, |_, _| false);
-        let is_explained = |finding: &Finding| {
-            let Some((layer, cause)) = &finding.cause else { return false };
-            let evidence = match layer {
-                // An intermittent path sometimes fails completely for a moment.
-                Layer::Unsteady => return false,
-                Layer::Large => &large,
-                Layer::Failing | Layer::Lossy | Layer::LowLoss | Layer::Slow => &failing,
-            };
-            let Some(evidence) = evidence else { return false };
-            let score = cause.block(evidence).weigh(evidence, |_, _| false);
-            score.bad > score.good
-        };
-        self.tracker.update(findings, snapshot.now, snapshot.publish_interval, is_explained);
+        self.tracker.update(findings, snapshot.now, self.diagnosis.fate(&self.matrix, &found));
+        self.diagnosis.forget_explained(&mut self.matrix);
         let open = self.tracker.open();
-        let counted = Counted::of(&self.matrix, &self.ended, &open);
+        let counted = Counted::of(&self.matrix, self.diagnosis.ended(), &open);
         let verdict = verdict::problem_text(&open, &counted, snapshot);
         Report {
             now: snapshot.now,

@@ -1,15 +1,10 @@
-//! All limits and constants of the model, with their reasons.
+//! Limits and times, with their reasons.
 
 use std::time::Duration;
 
 /// How often to observe. A shorter interval shows nothing new, because rows change every few
 /// seconds.
 pub const OBSERVE_INTERVAL: Duration = Duration::from_secs(1);
-/// After an outage, some pairs look slow or lossy for minutes, without a common cause. The search for
-/// one is repeated this often in a pair interval, because the evidence changes no faster.
-pub(crate) const SEARCHES_PER_INTERVAL: u32 = 5;
-/// The longest pause between two such searches.
-pub(crate) const SEARCH_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// Findings tracked at once, open incidents included. Further ones are ignored, unless they can
 /// replace a less severe one.
@@ -22,12 +17,21 @@ pub const CLOSED_KEPT: Duration = Duration::from_secs(24 * 3600);
 /// sequence numbers.
 pub const EVENTS_MAX: usize = 256;
 
-/// Pairs whose loss is remembered, at 2 bytes each: enough for 1,200 nodes. In a larger mesh,
-/// failures are explained, but slowness and loss are not.
+/// Limits nothing. It is kept for programs that name it.
+#[doc(hidden)]
 pub const QUALITY_PAIRS_MAX: usize = 1_200 * 1_200;
 
 /// The most causes that one observation finds.
 pub(crate) const CAUSES_MAX: usize = 48;
+/// The same for loss, and for slowness. Each takes another search. As many may have ended.
+pub(crate) const RATED_CAUSES_MAX: usize = 6;
+/// In a mesh with more nodes, groups without a label are searched from one start only. Each start
+/// takes time for every pair.
+pub(crate) const REGROUPED_MAX: usize = 256;
+/// The most groups without a label between which one cause may be.
+pub(crate) const SHARED_PARTS_MAX: usize = 8;
+/// An open incident with more failing pairs than this is not compared with its rivals again.
+pub(crate) const COMPARED_PAIRS_MAX: usize = 2_000;
 /// The most candidates of one shape that are scored in one round: those with the most unexplained
 /// failures.
 pub(crate) const CANDIDATES_MAX: usize = 16;
@@ -54,10 +58,6 @@ pub(crate) const ALIVE_AFTER: Duration = Duration::from_secs(2);
 /// Nodes that were lost at most this long after one another may share one cause.
 pub(crate) const TOGETHER: Duration = Duration::from_secs(6);
 
-/// Packet loss seems over once fewer than one in this many lossy pairs lost packets in their latest
-/// frame. At a loss of 5 %, two of three pairs lose packets in each frame.
-pub(crate) const LOSING_STILL: usize = 4;
-
 /// How long a published change takes to arrive. A source publishes at once that a pair works again.
 /// So if a failure stands for longer than this, the next attempt failed, too.
 pub(crate) const PROPAGATION: Duration = Duration::from_secs(2);
@@ -71,12 +71,8 @@ pub(crate) const REPEATED_WITHIN: Duration = Duration::from_millis(2500);
 /// A cause is stated once it has explained the matrix for this long: by then all rows that the
 /// fault changes have arrived.
 pub(crate) const HOLD: Duration = Duration::from_secs(4);
-/// A cause that may be intermittent, or that blames other nodes from second to second, must last
-/// this many times as long before it is stated.
+/// A cause that blames other nodes from second to second must last this many times as long.
 pub(crate) const UNSETTLED_FACTOR: u32 = 3;
-/// A pair that has failed this many times in a row is broken, even if other pairs lose connections.
-/// If half of all attempts fail, one pair in a billion does this by chance.
-pub(crate) const BROKEN_STREAK: u8 = 30;
 /// If this share of the attempts to connect fails, users notice it more than lost packets, so it is
 /// critical. On a link that loses 15 % of its packets, one attempt in twenty fails.
 pub(crate) const FAILS_OFTEN: f64 = 0.15;
@@ -84,10 +80,9 @@ pub(crate) const FAILS_OFTEN: f64 = 0.15;
 pub(crate) const CONTRADICTED: usize = 10;
 /// Without evidence for this long, an unstated finding is dropped and an incident seems over.
 pub(crate) const GAP: Duration = Duration::from_secs(3);
-/// Like [`HOLD`], for slowness and loss, which come and go.
-pub(crate) const HOLD_QUALITY: Duration = Duration::from_secs(8);
-/// An incident is closed after this time without evidence. For slowness and loss, every row must
-/// also have arrived once more.
+/// Like [`HOLD`], for what nodes report about themselves with their next frame.
+pub(crate) const HOLD_REPORTED: Duration = Duration::from_secs(8);
+/// An incident is closed after this time without evidence.
 pub(crate) const CLOSE_AFTER: Duration = Duration::from_secs(10);
 /// An incident that comes back within this time after it was closed is the same one.
 pub(crate) const REOPENED_WITHIN: Duration = Duration::from_secs(600);

@@ -13,7 +13,7 @@ use canary_core::{NodeName, Release, Row, Snapshot, Target};
 
 use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Group, Kind, Subkind};
-use crate::limits::{HOLD_QUALITY, SKEW_HOLD, SOON_HOLD, STUCK_HOLD};
+use crate::limits::{HOLD_REPORTED, SKEW_HOLD, SOON_HOLD, STUCK_HOLD};
 use crate::text::{Sentence, count, list};
 
 /// All findings of this module. If this bot reaches no other node (`is_cut_off`), that is one
@@ -147,7 +147,7 @@ fn names(snapshot: &Snapshot) -> Option<Finding> {
     };
     let kind = Kind::ObserverUnreliable;
     let mut found =
-        Finding::reported(kind, culprit, Some(since), sentence, Vec::new(), HOLD_QUALITY);
+        Finding::reported(kind, culprit, Some(since), sentence, Vec::new(), HOLD_REPORTED);
     // The affected nodes become known one after the other, so the key does not contain them.
     found.key = "names".to_owned();
     found.subkind = Some(Subkind::NamesNotResolved);

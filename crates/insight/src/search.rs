@@ -1,5 +1,6 @@
-//! Finds the fewest causes that explain the evidence best. The search takes the best cause, then
-//! the best one for the remaining pairs, and so on. Finally it drops causes that are not needed.
+//! Finds the fewest causes that explain the pairs that fail now. The search takes the best cause,
+//! then the best one for the remaining pairs, and so on. Finally it drops causes that are not
+//! needed. [`rates`] does the same for attempts that go wrong only now and then.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +8,7 @@ use fixedbitset::FixedBitSet;
 
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, Layer};
-use crate::limits::INCUMBENT_PRICE;
+use crate::limits::{CAUSES_MAX, COMPARED_PAIRS_MAX, INCUMBENT_PRICE};
 use crate::search::block::Score;
 use crate::search::cause::Cause;
 use crate::search::groups::Groups;
@@ -15,11 +16,16 @@ use crate::search::groups::Groups;
 pub(crate) mod block;
 mod candidates;
 pub(crate) mod cause;
+pub(crate) mod fit;
 pub(crate) mod groups;
+mod partition;
+pub(crate) mod rates;
 mod shape;
 
 use candidates::candidates;
 
+/// How many nats better than chance a cause must explain the matrix.
+const ACCEPTED: f64 = 2.0;
 /// Two causes are rivals if the weaker one explains at least this share of what the other one does.
 const RIVAL_SHARE: f64 = 0.7;
 
@@ -30,6 +36,12 @@ pub(crate) struct ScoredCause {
     pub(crate) score: Score,
     /// By how many nats it is better than the best other cause of about the same pairs.
     pub(crate) margin: f64,
+}
+
+impl ScoredCause {
+    fn is_accepted(&self) -> bool {
+        self.score.value >= ACCEPTED
+    }
 }
 
 /// The bad pairs that are explained: for each source, their positions in its list.
@@ -55,23 +67,23 @@ impl Search<'_> {
             let stated = self.extended(self.score(incumbent.clone(), &explained), &explained);
             let is_known = found.iter().any(|found| found.cause == stated.cause);
             // A single bad pair that remains is a path, if others still reach the node.
-            let is_path_by_now = self.evidence.layer.is_hard()
-                && !matches!(stated.cause, Cause::Path { .. })
+            let is_path_by_now = !matches!(stated.cause, Cause::Path { .. })
                 && stated.score.bad == 1
                 && stated.score.good > 0;
-            if self.is_accepted(&stated) && !is_known && !is_path_by_now {
+            if stated.is_accepted() && !is_known && !is_path_by_now {
+                let stated = self.compared(stated, &explained);
                 mark(self.evidence, &stated.cause, &mut explained);
                 found.push(stated);
             }
         }
-        while found.len() < self.evidence.layer.causes_max() {
+        while found.len() < CAUSES_MAX {
             let Some(best) = self.best(&explained) else { break };
             let parts = self.split(&best, &explained);
             let whole = self.with_best_nodes(best, &explained);
             let value =
                 |parts: &[ScoredCause]| parts.iter().map(|part| part.score.value).sum::<f64>();
             let is_better_in_parts = parts.len() > 1
-                && parts.iter().all(|part| self.is_accepted(part))
+                && parts.iter().all(ScoredCause::is_accepted)
                 && value(&parts) >= whole.score.value;
             let chosen = if is_better_in_parts { parts } else { vec![whole] };
             chosen.iter().for_each(|found| mark(self.evidence, &found.cause, &mut explained));
@@ -89,18 +101,49 @@ impl Search<'_> {
         scored.sort_by(|a, b| {
             b.score.value.total_cmp(&a.score.value).then_with(|| a.cause.cmp(&b.cause))
         });
-        let mut scored = scored.into_iter();
-        let best = scored.next().filter(|best| self.is_accepted(best))?;
+        let best = scored.first().filter(|best| best.is_accepted())?.clone();
+        Some(self.with_margin(best, scored))
+    }
+
+    /// Compares the cause of an open incident with its rivals again, so that its confidence follows
+    /// the evidence. Very many pairs leave no doubt, and comparing would take long.
+    fn compared(&self, stated: ScoredCause, explained: &Explained) -> ScoredCause {
+        if stated.score.bad > COMPARED_PAIRS_MAX {
+            return stated;
+        }
+        let rivals = candidates(self.evidence, self.groups, explained).into_iter();
+        let rivals = rivals.map(|cause| self.score(cause, explained)).collect();
+        // Its lower price only keeps it open. It is no evidence.
+        let discount = (1.0 - INCUMBENT_PRICE) * stated.cause.price(self.evidence, self.groups);
+        let stated = self.with_margin(stated, rivals);
+        ScoredCause { margin: stated.margin - discount, ..stated }
+    }
+
+    fn with_margin(&self, best: ScoredCause, rivals: Vec<ScoredCause>) -> ScoredCause {
         // The same block in another direction does not compete with it.
         let both_ways = best.cause.both_ways();
         let is_rival = |rival: &ScoredCause| {
-            rival.score.gained >= best.score.gained * RIVAL_SHARE
+            rival.score.value > 0.0
+                && rival.score.gained >= best.score.gained * RIVAL_SHARE
+                && rival.cause != best.cause
+                && rival.cause.node().is_none_or(|node| Some(node) != best.cause.node())
+                && self.overlap(&best, rival)
                 && (both_ways.is_none() || rival.cause.both_ways() != both_ways)
                 && !self.is_same_silent_node(&best.cause, &rival.cause)
         };
-        let rivals = scored.filter(is_rival);
+        let rivals = rivals.into_iter().filter(is_rival);
         let rival = rivals.map(|rival| rival.score.value).fold(0.0, f64::max);
-        Some(ScoredCause { margin: best.score.value - rival, ..best })
+        ScoredCause { margin: best.score.value - rival, ..best }
+    }
+
+    /// Whether two causes explain mostly the same pairs. Otherwise both may be true.
+    fn overlap(&self, best: &ScoredCause, rival: &ScoredCause) -> bool {
+        let by_best = self.explained_by([&best.cause]);
+        let others = rival
+            .cause
+            .block(self.evidence)
+            .weigh(self.evidence, |source, at| by_best[source].contains(at));
+        others.gained <= rival.score.gained / 2.0
     }
 
     /// Whether one cause is a silent node, and the other one only the paths from some nodes to it.
@@ -112,10 +155,6 @@ impl Search<'_> {
         self.evidence.matrix.node(node).is_some_and(|node| !node.is_heard)
             && side.contains(node)
             && side.count_ones(..) == 1
-    }
-
-    fn is_accepted(&self, found: &ScoredCause) -> bool {
-        found.score.value >= self.evidence.layer.accepted(matches!(found.cause, Cause::Path { .. }))
     }
 
     fn score(&self, cause: Cause, explained: &Explained) -> ScoredCause {
@@ -130,6 +169,10 @@ impl Search<'_> {
                 .into_iter()
                 .any(|side| self.evidence.failed_apart(side) && !self.groups.has_name(side))
         {
+            score.value = f64::NEG_INFINITY;
+        }
+        // Failures without a pattern are not the fault of all paths if most paths work.
+        if matches!(cause, Cause::Shared { .. }) && score.good > score.bad {
             score.value = f64::NEG_INFINITY;
         }
         let source = match cause {

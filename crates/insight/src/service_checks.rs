@@ -12,12 +12,12 @@ use canary_core::{
 
 use crate::evidence::Layer;
 use crate::incident::finding::{Finding, wall};
-use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
+use crate::incident::{Culprit, Group, Kind, Pairs, Severity, Subkind};
 use crate::limits::{
-    CHECK_ATTEMPT, CHECKS_EXACT, CHECKS_MISSING_MAX, CHECKS_READ, ENDED_KEPT, EXPIRY_CRITICAL,
-    EXPIRY_WARNING, HOLD, SOON_HOLD,
+    CHECK_ATTEMPT, CHECKS_EXACT, CHECKS_MISSING_MAX, CHECKS_READ, CLOSE_AFTER_MAX, ENDED_KEPT,
+    EXPIRY_CRITICAL, EXPIRY_WARNING, HOLD, SOON_HOLD,
 };
-use crate::text::{Sentence, clock, count, list};
+use crate::text::{Sentence, count, expires, list};
 
 /// All checks, with their results.
 type Checks = BTreeMap<ServiceCheck, CheckedBy>;
@@ -108,12 +108,23 @@ fn add_failing(
     let mut failing: Vec<_> =
         checks.iter().filter_map(|(check, by)| Failing::of(check, by)).collect();
     failing.retain(|failing| !is_cut_off(failing));
+    failing.retain(|failing| {
+        let Some(fault) = findings.iter_mut().find(|fault| failing.crosses(fault)) else {
+            return true;
+        };
+        fault.evidence.push(format!(
+            "{} fails for {}, too",
+            failing.check,
+            count(failing.hosts.len(), "host")
+        ));
+        false
+    });
     let lacking = Lacking::of(&failing, checks);
     findings.retain(|finding| !follows(finding, &lacking.names, snapshot));
     let roots = failing.iter().filter(|one| !one.is_explained(&lacking, &failing));
     let mut causes: BTreeMap<String, Vec<&Failing<'_>>> = BTreeMap::new();
     for root in roots {
-        causes.entry(root.key()).or_default().push(root);
+        causes.entry(root.key(checks)).or_default().push(root);
     }
     for (key, all) in causes {
         let mut finding = finding(key, &all, checks, snapshot);
@@ -179,6 +190,8 @@ enum Scope {
     Label(String),
     /// On the way from some hosts that have no label in common.
     Way,
+    /// At the service: it fails for one host after the other, and works in between.
+    AtTimes,
 }
 
 /// A service that fails for some hosts.
@@ -223,9 +236,17 @@ impl<'a> Failing<'a> {
             }
         }
         let (failure, _) = kinds.into_iter().max_by_key(|(_, times)| *times)?;
+        let has_just_recovered = |(_, result): &(_, CheckResult)| {
+            !result.state.is_failed()
+                && result.has_recovered
+                && result.since < since
+                && since.since(result.since) < CLOSE_AFTER_MAX
+        };
+        let is_at_times = by.results.iter().any(has_just_recovered);
         let labels: Vec<_> = failed.iter().map(|(by, _)| &by.labels).collect();
         let scope = match (&failed[..], &works[..]) {
             ([_, _, ..], []) => Scope::Service,
+            _ if is_at_times => Scope::AtTimes,
             ([_], _) => Scope::Host,
             _ => common(&labels, &works.iter().map(|by| &by.labels).collect::<Vec<_>>())
                 .map_or(Scope::Way, Scope::Label),
@@ -245,6 +266,33 @@ impl<'a> Failing<'a> {
 
     fn kind(&self) -> CheckKind {
         self.check.kind()
+    }
+
+    /// Whether a fault of the network explains it: it gets no answer, and only from one side of the
+    /// fault. A fault that all paths share makes it fail here and there.
+    fn crosses(&self, fault: &Finding) -> bool {
+        let Pairs { sources, targets, .. } = &fault.pairs;
+        let is_within =
+            |side: &[NodeName]| self.hosts.iter().all(|host| side.binary_search(host).is_ok());
+        let is_silent =
+            matches!(self.failure, Failure::Timeout | Failure::Unreachable | Failure::Dns);
+        let can_explain = match fault.cause {
+            Some((Layer::Failing, _)) => true,
+            // A mild loss never becomes an incident, so it must not hide one.
+            Some((Layer::Lossy, _)) => is_silent && fault.is_due,
+            _ => false,
+        };
+        can_explain
+            && match &fault.culprit {
+                Culprit::Node(node) => {
+                    is_silent
+                        && fault.kind == Kind::NodeLossy
+                        && is_within(std::slice::from_ref(node))
+                }
+                culprit if culprit.is_shared() => self.scope != Scope::Service,
+                Culprit::Groups { .. } => is_within(sources) || is_within(targets),
+                _ => false,
+            }
     }
 
     /// Whether it fails because a name is not resolved.
@@ -303,15 +351,20 @@ impl<'a> Failing<'a> {
         needed.any(|(_, by)| by.results.iter().any(is_old))
     }
 
-    /// Checks with the same key have one cause.
-    fn key(&self) -> String {
+    /// Checks with the same key have one cause. Those of one address have the key of the first.
+    fn key(&self, checks: &Checks) -> String {
+        let is_beside =
+            |other: &&ServiceCheck| other.host() == self.check.host() && is_connection(other);
+        let first = checks.keys().find(is_beside).filter(|_| is_connection(self.check));
         match (&self.scope, self.kind()) {
             (Scope::Host, _) => format!("checks {}", self.hosts[0]),
             (Scope::Label(label), _) => format!("checks {label}"),
             // If one fails after the other, it is one incident.
-            (Scope::Service, CheckKind::NameServer) => "checks name-server".to_owned(),
+            (Scope::Service | Scope::AtTimes, CheckKind::NameServer) => {
+                "checks name-server".to_owned()
+            }
             (Scope::Way, CheckKind::NameServer) => "checks way to name-server".to_owned(),
-            (Scope::Service | Scope::Way, _) => format!("checks {}", self.check),
+            _ => format!("checks {}", first.unwrap_or(self.check)),
         }
     }
 
@@ -360,6 +413,14 @@ impl<'a> Failing<'a> {
             _ => "it is down",
         }
     }
+}
+
+/// Whether a check connects to its host, so that it fails if that host is down.
+fn is_connection(check: &ServiceCheck) -> bool {
+    !matches!(
+        check.kind(),
+        CheckKind::Dns | CheckKind::Closed | CheckKind::Gateway | CheckKind::NameServer
+    )
 }
 
 /// The hosts that lack what other services need.
@@ -436,6 +497,11 @@ fn finding(key: String, all: &[&Failing<'_>], checks: &Checks, snapshot: &Snapsh
         Scope::Service => {
             (format!("all {}", count(hosts.len(), "host")), first.advice().to_owned())
         }
+        Scope::AtTimes => (
+            "one host after the other".to_owned(),
+            "it works in between; look at the service, and at a load balancer in front of it"
+                .to_owned(),
+        ),
         Scope::Host if first.measured == 1 => {
             (format!("{}, the only host that measures it,", hosts[0]), first.advice().to_owned())
         }
@@ -486,7 +552,7 @@ fn finding(key: String, all: &[&Failing<'_>], checks: &Checks, snapshot: &Snapsh
     );
     finding.subkind = Some(Subkind::CheckFailed);
     finding.key = key;
-    if hosts.len() > 1 {
+    if hosts.len() > 1 || first.scope == Scope::AtTimes {
         finding.severity = Severity::Critical;
     }
     // Until then, a fault of the service looks like one of the first hosts that measured it, or the
@@ -504,10 +570,7 @@ fn expiring(check: &ServiceCheck, by: &CheckedBy, snapshot: &Snapshot) -> Option
     if left > EXPIRY_WARNING {
         return None;
     }
-    let sentence = Sentence::new(
-        format!("the certificate of {check} has been about to expire"),
-        format!("renew it before {}", clock(at, now)),
-    );
+    let sentence = expires(check, at);
     let mut finding = Finding::reported(
         Kind::CertificateExpiring,
         Culprit::Target(check.to_string()),

@@ -19,12 +19,28 @@ pub(crate) struct Sentence {
     appended_at: usize,
     /// The separator before the tail.
     joint: &'static str,
+    /// Whether it says since when the problem has lasted.
+    has_since: bool,
+}
+
+/// Says that the certificate of a node or a service expires soon.
+pub(crate) fn expires(owner: impl std::fmt::Display, at: Wall) -> Sentence {
+    let head =
+        format!("the certificate of {owner} expires at {}", clock(at, Wall::from_unix_millis(0)));
+    Sentence { has_since: false, ..Sentence::new(head, "renew it") }
 }
 
 impl Sentence {
     pub(crate) fn new(head: impl Into<String>, tail: impl Into<String>) -> Self {
         let tail: String = tail.into();
-        Self { head: head.into(), detail: String::new(), appended_at: tail.len(), tail, joint: ":" }
+        Self {
+            head: head.into(),
+            detail: String::new(),
+            appended_at: tail.len(),
+            tail,
+            joint: ":",
+            has_since: true,
+        }
     }
 
     /// Puts another separator than a colon before the tail.
@@ -65,7 +81,9 @@ impl Sentence {
     pub(crate) fn since(&self, since: Wall, now: Wall) -> String {
         let Self { head, detail, tail, joint, .. } = self;
         let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
-        format!("{head} since {}{detail}{joint} {tail}.", clock(since, now))
+        let since =
+            if self.has_since { format!(" since {}", clock(since, now)) } else { String::new() };
+        format!("{head}{since}{detail}{joint} {tail}.")
     }
 }
 

@@ -300,3 +300,26 @@ fn a_certificate_that_expires_soon_is_reported() {
     }
     assert_eq!(name(1).as_str(), "host-0001");
 }
+
+#[test]
+fn checks_that_fail_together_at_one_address_are_one_incident() {
+    let checks = ["tcp:db.example:5432", "https://db.example/health", "https://pay.example/"];
+    let mut outside = Outside::new(5, 0);
+    outside.watch(10, &checks, |_, _| WORKS);
+    let report =
+        outside.watch(20, &checks, |_, text| if text.contains("db.") { TIMEOUT } else { WORKS });
+    assert!(only(&report).summary.contains("for all 5 hosts"), "{}", report.verdict);
+}
+
+#[test]
+fn a_check_that_crosses_a_lossy_link_is_evidence_of_it() {
+    let check = ["tcp:db.example:5432"];
+    let mut outside = Outside::new(5, 0);
+    outside.watch(10, &check, |_, _| WORKS);
+    outside.lab.lossy.extend([0, 1, 2, 4].into_iter().flat_map(|other| [(3, other), (other, 3)]));
+    outside.watch(20, &check, |_, _| WORKS);
+    let report = outside.watch(20, &check, |host, _| if host == 3 { TIMEOUT } else { WORKS });
+    let evidence = &only(&report).evidence;
+    let crossing = "tcp:db.example:5432 fails for 1 host, too".to_owned();
+    assert!(evidence.contains(&crossing), "{evidence:?}");
+}

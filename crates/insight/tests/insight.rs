@@ -10,5 +10,6 @@ mod quorum;
 mod refused;
 mod routes;
 mod shapes;
+mod shared;
 mod support;
 mod verdict;

@@ -210,3 +210,18 @@ fn a_bot_without_targets_or_with_itself_as_the_only_one_waits() {
         assert!(verdict.starts_with("host-0000 waits for the first peer"), "{verdict}");
     }
 }
+
+#[test]
+fn behind_proxies_an_expiring_certificate_is_blamed_on_the_host_that_presented_it() {
+    let (mut lab, mut insight) = (Lab::new(5, 0), Insight::new());
+    let now = lab.now().wall.unix_millis() / 1000;
+    let days = |host: usize| if host == 3 { 5 } else { 300 };
+    lab.presented = (0..5).map(|host| now + days(host) * 24 * 3600).collect();
+    // Each bot also publishes the earliest certificate of its peers, as released bots do.
+    let earliest = |host: usize| lab.presented[if host == 3 { 0 } else { 3 }];
+    let secured = |host| Some(Secured { version: 0x0304, group: 0, expires: earliest(host) });
+    lab.secured_of = (0..5).map(secured).collect();
+    let report = watch(&mut lab, &mut insight, 70);
+    assert_eq!(only(&report).kind, Kind::CertificateExpiring);
+    assert_eq!(only(&report).culprit.to_string(), "host-0003");
+}

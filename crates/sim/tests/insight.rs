@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use canary_sim::generate::{self, Case};
 use canary_sim::score::{ALL, Fault, Scorer, all};
 
 /// How long an incident may stay open after the repair. Each row is published every 10 s.
@@ -87,4 +88,18 @@ fn late_rows_after_a_repair_open_no_false_incident() {
 #[test]
 fn a_node_that_was_cut_off_is_no_unreliable_observer() {
     is_right("rack cut", 20, 1);
+}
+
+/// The goals are for a thousand cases. These few show that the generator works, and that the
+/// diagnosis has not become much worse.
+#[test]
+fn most_generated_faults_are_named_and_healthy_meshes_have_no_incident() {
+    let cases = || (1..).map(Case::draw).filter(|case| case.hosts() <= 8);
+    let cases = cases().take(40).chain(cases().take(3).map(Case::healthy));
+    let mut misses = Vec::new();
+    let scores = generate::run(cases, false, &mut misses).unwrap();
+    let misses = String::from_utf8(misses).unwrap();
+    assert!(scores.right.of >= 20 && scores.right.percent() >= 90.0, "{misses}");
+    assert!(scores.single.percent() >= 85.0, "{misses}");
+    assert_eq!((scores.left_open, scores.in_health.0), (0, 0), "{misses}");
 }

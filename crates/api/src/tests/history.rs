@@ -265,6 +265,10 @@ async fn a_stored_incident_gets_a_headline_in_the_right_tense() {
     let group = |label: Option<&str>, is_rest| json!({ "label": label, "is_rest": is_rest, "nodes": ["a", "b", "c", "d"] });
     let groups = |from| json!({ "type": "groups", "from": from, "to": group(Some("zone=fra"), false), "both_ways": true });
     let nodes = json!({ "type": "nodes", "group": group(None, false) });
+    let shared = |label: Option<&str>| {
+        let all = group(label, label.is_none());
+        json!({ "type": "groups", "from": all, "to": all, "both_ways": true })
+    };
     for (fields, headline) in [
         (json!({}), "duck could not connect to goose"),
         (json!({ "closed_at": null }), "duck cannot connect to goose"),
@@ -286,6 +290,18 @@ async fn a_stored_incident_gets_a_headline_in_the_right_tense() {
         (
             json!({ "kind": "group_slow", "culprit": groups(group(Some("zone=1"), false)) }),
             "Zone 1 ↔ fra was slow",
+        ),
+        (
+            json!({ "kind": "group_lossy", "culprit": shared(None) }),
+            "Some packets on all paths were lost",
+        ),
+        (
+            json!({ "kind": "partition", "culprit": shared(Some("zone=*")) }),
+            "Connections between all zones failed",
+        ),
+        (
+            json!({ "kind": "group_slow", "culprit": shared(Some("zone=*")) }),
+            "The network between all zones was slow",
         ),
     ] {
         let event = json!({ "sequence": 1, "kind": "incident_changed", "incident": stored_incident(fields) });

@@ -80,7 +80,11 @@ fn headline(incident: &Incident, is_past: bool) -> Option<String> {
     let exact = SUBKINDS.into_iter().find(|(subkind, _)| subkind.as_str() == exact);
     let template = match exact {
         Some((_, template)) => template,
-        None => template(incident.known_kind()?, is_mutual),
+        None => match incident.known_kind()? {
+            Kind::Partition if shared(culprit).is_some() => "Connections {way} {fail}",
+            Kind::GroupLossy if shared(culprit).is_some() => "Some packets {way} {are} lost",
+            kind => template(kind, is_mutual),
+        },
     };
     let mut text = String::new();
     // Every second part is a word in braces.
@@ -93,7 +97,7 @@ fn headline(incident: &Incident, is_past: bool) -> Option<String> {
     }
     // A sentence begins with a capital letter, unless it begins with a name.
     if let Culprit::Groups { from, .. } = culprit
-        && from.label.as_deref().map_or(from.is_rest, is_numbered)
+        && (from.label.as_deref().map_or(from.is_rest, is_numbered) || shared(culprit).is_some())
         && let Some(first) = text.get_mut(..1)
     {
         first.make_ascii_uppercase();
@@ -103,6 +107,9 @@ fn headline(incident: &Incident, is_past: bool) -> Option<String> {
 
 /// The text for `who`, `way`, `pair`, `from` or `to` in a template.
 fn name(culprit: &Culprit, word: &str, is_mutual: bool) -> String {
+    if let Some(way) = shared(culprit) {
+        return if word == "way" { way } else { format!("the network {way}") };
+    }
     let (from, to) = match (culprit, word) {
         (Culprit::Node { node }, "way") => return format!("to and from {node}"),
         (Culprit::Target { target }, "way") => return format!("to {target}"),
@@ -120,6 +127,16 @@ fn name(culprit: &Culprit, word: &str, is_mutual: bool) -> String {
         "pair" => format!("{from} {} {to}", if is_mutual { "↔" } else { "→" }),
         _ if is_mutual => format!("between {from} and {to}"),
         _ => format!("from {from} to {to}"),
+    }
+}
+
+/// Where a cause is that all paths share, or all paths between the groups of a label.
+fn shared(culprit: &Culprit) -> Option<String> {
+    let Culprit::Groups { from, to, .. } = culprit else { return None };
+    match &from.label {
+        _ if (&from.label, &from.nodes) != (&to.label, &to.nodes) => None,
+        Some(label) => Some(format!("between all {}s", label.strip_suffix("=*")?)),
+        None => from.is_rest.then(|| "on all paths".to_owned()),
     }
 }
 

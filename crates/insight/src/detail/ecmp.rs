@@ -1,14 +1,16 @@
 //! Tells a broken parallel link from a link that goes up and down: with the first, the same source
 //! ports fail every time.
 
+use std::time::Duration;
+
 use canary_core::PortShare;
 
 use crate::evidence::Evidence;
-use crate::evidence::unsteady::SamePorts;
 use crate::search::block::Block;
 
-/// With this much evidence, an incident says that a parallel link is broken. One pair needs 20 s.
-const CLEAR: f64 = 8.0;
+/// An incident says that a parallel link is broken once the same ports have failed for this long,
+/// in all its pairs together.
+const CLEAR_AFTER: Duration = Duration::from_secs(20);
 
 /// How many connections of a block fail every time, on average. `None` if this is not clear.
 pub(crate) fn failing_share(block: &Block, evidence: &Evidence<'_>) -> Option<PortShare> {
@@ -16,17 +18,20 @@ pub(crate) fn failing_share(block: &Block, evidence: &Evidence<'_>) -> Option<Po
     for (from, to) in block.directions() {
         let sources = from.intersection(&evidence.witnesses);
         for node in sources.filter_map(|source| evidence.matrix.node(source)) {
-            let of_block = node.row_data.unsteady.iter();
-            let of_block = of_block.filter(|pair| to.contains(pair.target as usize));
-            pairs.extend(of_block.filter_map(|pair| pair.same_ports));
+            pairs.extend(
+                node.row_data
+                    .same_ports
+                    .iter()
+                    .filter(|(target, ..)| to.contains(*target as usize)),
+            );
         }
     }
-    if pairs.iter().map(SamePorts::weight).sum::<f64>() < CLEAR {
-        return None;
-    }
-    let sum =
-        |of: fn(PortShare) -> u8| pairs.iter().map(|pair| f64::from(of(pair.share))).sum::<f64>();
+    let lasted: Duration = pairs.iter().map(|(_, lasting, _)| CLEAR_AFTER.min(*lasting)).sum();
+    let sum = |of: fn(PortShare) -> u8| {
+        pairs.iter().map(|(.., share)| f64::from(of(*share))).sum::<f64>()
+    };
     let share = sum(|share| share.failed) / sum(|share| share.tried);
-    let tried = pairs.iter().map(|pair| pair.share.tried).max()?;
+    let tried =
+        pairs.iter().map(|(.., share)| share.tried).max().filter(|_| lasted >= CLEAR_AFTER)?;
     Some(PortShare { tried, failed: (share * f64::from(tried)).round().max(1.0) as u8 })
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use canary_core::{Lost, Time};
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::{Evidence, Layer};
@@ -17,18 +18,22 @@ const OTHER_WAY: u64 = 10;
 /// both directions, or if the direction is not clear.
 pub(crate) fn losing_side<'a>(
     block: &'a Block,
+    since: Option<Time>,
     evidence: &Evidence<'_>,
 ) -> Option<&'a FixedBitSet> {
-    if !evidence.layer.is_loss() {
+    if evidence.layer != Layer::Lossy || !block.from.is_disjoint(&block.to) {
         return None;
     }
     let [mut by_from, mut by_to] = [0, 0];
     for (number, (sources, targets)) in block.directions().enumerate() {
         for source in sources.intersection(&evidence.witnesses) {
             let Some(node) = evidence.matrix.node(source) else { continue };
-            for bad in evidence.bad[source].iter().filter(|bad| targets.contains(bad.target)) {
-                let lost = node.row_data.lost.of(bad.target as u32);
-                let (by_sources, by_targets) = (lost.to_target, lost.to_source);
+            let is_of = |(at, target, _): &&(Time, u32, Lost)| {
+                Some(*at) >= since && targets.contains(*target as usize)
+            };
+            for (.., lost) in node.row_data.attempts.lost.iter().filter(is_of) {
+                let (by_sources, by_targets) =
+                    (lost.to_target.min(LOST_MIN), lost.to_source.min(LOST_MIN));
                 let is_back = number > 0;
                 by_from += if is_back { by_targets } else { by_sources };
                 by_to += if is_back { by_sources } else { by_targets };
@@ -58,11 +63,10 @@ pub(crate) fn delay<'a>(block: &'a Block, evidence: &Evidence<'_>) -> Option<One
     for (number, (sources, targets)) in block.directions().enumerate() {
         let nodes = sources.intersection(&evidence.witnesses);
         let nodes = nodes.filter_map(|source| evidence.matrix.node(source));
-        let pairs = nodes.flat_map(|node| node.row_data.slow.iter().flatten());
-        for pair in pairs.filter(|pair| targets.contains(pair.target as usize) && pair.nats() > 0.0)
-        {
+        let pairs = nodes.flat_map(|node| &node.row_data.delays);
+        for (_, delay) in pairs.filter(|(target, _)| targets.contains(*target as usize)) {
             slow += 1;
-            let Some(delay) = pair.delay else { continue };
+            let Some(delay) = delay else { continue };
             known += 1;
             let (by_sources, by_targets) =
                 if number == 0 { (&mut by_from, &mut by_to) } else { (&mut by_to, &mut by_from) };

@@ -63,7 +63,7 @@ pub(crate) fn majorities(
     // it only knows the name.
     let has_labels = |(_, node): (Index, &Node)| !node.record.target.is_unknown();
     let knows_all = snapshot.settled && snapshot.unconfirmed == 0 && matrix.nodes().all(has_labels);
-    if evidence.layer != Layer::Failing || !knows_all {
+    if evidence.layer != Layer::Failing || culprit.is_shared() || !knows_all {
         return None;
     }
     let mut quorums: BTreeMap<&str, Vec<Index>> = BTreeMap::new();

@@ -59,10 +59,18 @@ struct FaultLocation {
     evidence: String,
 }
 
-/// Adds the place of the fault to a finding, if several traces agree. `failure` is how most of its
+/// Adds the location of the fault to a finding, if several traces agree. `failure` is how most of its
 /// pairs fail.
 pub(crate) fn add(finding: &mut Finding, failure: Option<Failure>, snapshot: &Snapshot) {
     let Finding { pairs, culprit, evidence, sentence, .. } = finding;
+    if culprit.is_shared() {
+        let [traces, _] = traces_of(pairs, snapshot);
+        if let Some(location) = traces.shared_router() {
+            sentence.prepend(&location.fate);
+            evidence.push(location.evidence);
+        }
+        return;
+    }
     let directions = traces_of(pairs, snapshot).into_iter().zip([&pairs.sources, &pairs.targets]);
     let locations = directions.filter_map(|(mut traces, sources)| {
         // Something answers the probes. If a trace gets no answer, that router only limits its
@@ -190,6 +198,31 @@ impl Traces {
         };
         let evidence = format!("{} {fate}{}", self.paths(traces), self.next(*router, ending));
         is_agreed.then_some(FaultLocation { fate, evidence })
+    }
+
+    /// The router that failing paths of many zones went on to before, and that all working ones
+    /// avoid. It may have another address towards each zone.
+    fn shared_router(&self) -> Option<FaultLocation> {
+        let present = || self.working.iter().chain(self.failing.iter().map(|failed| &failed.trace));
+        let lost_at = |failed: &Failed| match next_router(
+            failed.before.as_ref()?,
+            last_router(&failed.trace)?,
+        ) {
+            Next::Router(next) => {
+                Some(next).filter(|next| !present().any(|trace| passes(trace, *next)))
+            }
+            Next::None | Next::Unknown => None,
+        };
+        let lost: Vec<_> = self.failing.iter().filter_map(lost_at).collect();
+        let routers = addresses(&lost.iter().copied().collect());
+        (lost.len() >= TRACES_MIN && self.working.len() >= AVOIDING_MIN).then(|| FaultLocation {
+            fate: format!("the paths that work all avoid {routers}"),
+            evidence: format!(
+                "{} went on to {routers} before; the {} that work do not",
+                self.paths(lost.len()),
+                self.working.len()
+            ),
+        })
     }
 
     /// The traces that arrived before the fault, with ports that fail now.

@@ -5,12 +5,13 @@
 //! cause is ignored until that pair is measured again.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::matrix::{Failing, Index, Matrix};
-use crate::limits::{ENDED_KEPT, ENDED_MAX, HOLD};
+use crate::limits::{ATTEMPT, ENDED_KEPT, ENDED_MAX, HOLD};
 use crate::search::block::Block;
 use crate::search::cause::Cause;
 
@@ -141,6 +142,37 @@ impl EndedCauses {
             }
             *most = fail.max(*most);
             work > fail && fail * 2 <= *most
+        })
+    }
+}
+
+/// The pairs and the times of incidents in which all attempts failed. These failures are no evidence
+/// of anything else.
+#[derive(Debug, Default)]
+pub(crate) struct KnownOutages(Vec<(Block, RangeInclusive<Time>)>);
+
+impl KnownOutages {
+    /// Adds the pairs of the open incidents, each with its beginning.
+    pub(crate) fn update(&mut self, open: &[(Block, Time)], matrix: &Matrix) {
+        // Attempts fail a little before the first known one, and end a turn after the last.
+        let (now, turn) = (matrix.now(), matrix.pair_interval() + ATTEMPT);
+        self.0.retain(|(_, time)| now.since(*time.end()) < ENDED_KEPT);
+        for (block, since) in open {
+            let is_same = |(known, time): &(Block, RangeInclusive<Time>)| {
+                known == block && time.contains(&now)
+            };
+            let before =
+                self.0.extract_if(.., |known| is_same(known)).map(|(_, time)| *time.start()).min();
+            self.0.push((block.clone(), before.unwrap_or(since.back(turn))..=now + turn));
+        }
+        let excess = self.0.len().saturating_sub(ENDED_MAX);
+        self.0.drain(..excess);
+    }
+
+    /// Whether one of them explains a failure of this pair, or of the opposite one, at this time.
+    pub(crate) fn explain(&self, source: Index, target: Index, at: Time) -> bool {
+        self.0.iter().any(|(block, time)| {
+            time.contains(&at) && (block.covers(source, target) || block.covers(target, source))
         })
     }
 }

@@ -10,11 +10,14 @@ use std::time::Duration;
 use canary_core::{MemberView, NodeName, Record, RosterId, Row, RowState, Snapshot, Status, Time};
 use fixedbitset::FixedBitSet;
 
-use crate::limits::{ATTEMPT, QUALITY_PAIRS_MAX};
+use crate::evidence::attempts::Flawed;
+use crate::limits::ATTEMPT;
+use crate::model::MODEL;
 
+mod estimate;
 mod row_data;
 
-use row_data::Pace;
+use estimate::Pace;
 pub(crate) use row_data::{Failing, Recovered, RowData};
 
 /// The index of a node.
@@ -22,9 +25,6 @@ pub(crate) type Index = usize;
 
 /// Marks an entry of a roster whose node is not known here.
 const UNKNOWN_NODE: u32 = u32::MAX;
-
-/// The most attempts between two frames that count.
-const ATTEMPTS_MAX: u8 = 16;
 
 /// The state of all pairs.
 #[derive(Debug, Default)]
@@ -42,8 +42,7 @@ pub(crate) struct Matrix {
     /// Indexes of nodes that the latest snapshot removed.
     pub(crate) freed: Vec<Index>,
     pair_interval: Duration,
-    /// How often a pair is measured between two frames.
-    pub(crate) attempts_per_frame: u8,
+    publish_interval: Duration,
 }
 
 /// One node, and the contents of its row.
@@ -62,9 +61,8 @@ pub(crate) struct Node {
     /// Whether its row is evidence of failures: the node is alive, its row advances and is current,
     /// and the results in it are recent.
     pub(crate) is_witness: bool,
-    /// The same for latency and loss. A row that lacks the latest failures is still a fair sample
-    /// of those.
-    pub(crate) has_samples: bool,
+    /// When this bot noticed its latest restart.
+    pub(crate) restarted_at: Time,
     /// Whether its row advances.
     pub(crate) is_heard: bool,
     /// Whether the node is expected: it is present, or missing.
@@ -118,13 +116,12 @@ impl Matrix {
     /// Reads the new data of a snapshot.
     pub(crate) fn read(&mut self, snapshot: &Snapshot) {
         self.pair_interval = snapshot.pair_interval;
-        self.attempts_per_frame = attempts(snapshot.publish_interval, snapshot.pair_interval);
+        self.publish_interval = snapshot.publish_interval;
         if self.has_same_nodes(snapshot) {
             self.is_renumbered = false;
             self.freed.clear();
         } else {
             self.number(snapshot);
-            self.forget_restarted(snapshot);
         }
         self.forget_rosters(snapshot);
         let now = snapshot.now.time;
@@ -143,24 +140,31 @@ impl Matrix {
         };
         let others = snapshot.nodes().map(|view| Observed::of(view, snapshot));
         let old_bot = snapshot.members.iter().find(|view| !view.takes_part);
-        let pace_of = |source| Pace {
+        let pace_of = |source: Option<&MemberView>| Pace {
             pair_interval: snapshot.pair_interval,
             behind_after: snapshot.success_valid_for(None, None),
-            attempts_per_frame: self.attempts_per_frame,
+            publish_interval: snapshot.publish_interval,
+            flaws_max: MODEL.flaws_max / self.index.len().max(1),
+            old_bot_weight: old_bot.map_or(1.0, |view| {
+                snapshot.pair_interval.div_duration_f64(view.interval).min(1.0)
+            }),
+            is_old_bot: source.is_some(),
             valid_for: snapshot.success_valid_for(source, None),
             to_old_bot_valid_for: snapshot.success_valid_for(source, old_bot),
         };
         let (pace, pace_of_old_bots) = (pace_of(None), pace_of(old_bot));
-        let has_quality = self.index.len().pow(2) <= QUALITY_PAIRS_MAX;
         for (observed, index) in std::iter::once(own).chain(others).zip(self.order.clone()) {
             let Observed { record, can_gossip, row, row_state, .. } = observed;
             let positions = row.and_then(|row| self.indices_of(row));
             let nodes = self.nodes.len();
             let Some(Some(node)) = self.nodes.get_mut(index) else { continue };
-            node.row_data.fit(nodes, has_quality);
+            node.row_data.fit(nodes);
             if let (Some(row), Some(positions)) = (row, positions) {
                 let pace = if can_gossip { pace } else { pace_of_old_bots };
                 node.row_data.read(row, record.succession(), &positions, &present, now, pace);
+            }
+            if node.record.instance != record.instance {
+                node.restarted_at = now;
             }
             node.record = Arc::clone(record);
             node.status = observed.status;
@@ -176,9 +180,8 @@ impl Matrix {
                 if can_gossip { observed.row_holds_at } else { node.row_data.framed_at };
             // If a newer row has not arrived yet, it may contradict this one.
             node.row_holds = observed.row_holds || !can_gossip;
-            let is_behind = node.is_heard && node.row_data.behind > 1;
+            let is_behind = node.is_heard && node.row_data.has_no_time();
             node.is_witness = row_state == RowState::Current && !is_behind;
-            node.has_samples = node.is_heard && !is_behind;
             // An old bot measures each pair rarely. That is no fault, but its results are
             // still old.
             node.is_behind = is_behind && can_gossip;
@@ -201,23 +204,6 @@ impl Matrix {
     fn has_same_nodes(&self, snapshot: &Snapshot) -> bool {
         let known = self.order.iter().filter_map(|index| self.node(*index));
         known.map(|node| Arc::as_ptr(&node.record)).eq(records(snapshot).map(Arc::as_ptr))
-    }
-
-    /// Forgets that restarted nodes failed now and then. A restart shows nothing about the path to
-    /// a node.
-    fn forget_restarted(&mut self, snapshot: &Snapshot) {
-        let is_other = |view: &&MemberView| {
-            let known = self.index.get(&view.record.name).and_then(|index| self.node(*index));
-            known.is_some_and(|node| node.record.instance != view.record.instance)
-        };
-        let restarted: Vec<_> = snapshot
-            .nodes()
-            .filter(is_other)
-            .filter_map(|view| self.index(&view.record.name))
-            .collect();
-        for node in self.nodes.iter_mut().flatten() {
-            restarted.iter().for_each(|index| node.row_data.unsteady.forget(*index as u32));
-        }
     }
 
     /// Assigns an index to every known node, and frees the indexes of forgotten nodes.
@@ -308,6 +294,32 @@ impl Matrix {
         self.node(target).map_or(self.pair_interval, |node| node.interval)
     }
 
+    /// How often a node is measured, as a share of how often most are.
+    pub(crate) fn weight_of(&self, node: &Node) -> f64 {
+        self.pair_interval.div_duration_f64(node.interval).min(1.0)
+    }
+
+    /// Forgets the attempts that went wrong for a reason that is known.
+    pub(crate) fn forget_flaws(&mut self, is_explained: impl Fn(Index, &Flawed) -> bool) {
+        let restarted: Vec<_> = self
+            .nodes
+            .iter()
+            .map(|node| node.as_ref().map_or(Time::ZERO, |node| node.restarted_at))
+            .collect();
+        // A restart shows nothing about the path to a node.
+        let is_of_restart = |flawed: &Flawed| {
+            flawed.failure().is_some()
+                && restarted.get(flawed.target as usize).is_some_and(|at| flawed.at < *at + ATTEMPT)
+        };
+        for (source, node) in self.nodes.iter_mut().enumerate() {
+            let Some(node) = node else { continue };
+            node.row_data
+                .attempts
+                .flawed
+                .retain(|flawed| !is_of_restart(flawed) && !is_explained(source, flawed));
+        }
+    }
+
     /// When the latest snapshot was made. This bot was alive then.
     pub(crate) fn now(&self) -> Time {
         self.node(self.me).map_or(Time::ZERO, |me| me.evidence_at)
@@ -315,7 +327,7 @@ impl Matrix {
 
     /// Whether a node has reported no attempt for two whole rows: it no longer measures.
     pub(crate) fn has_stopped(&self, node: &Node) -> bool {
-        let rows = self.pair_interval * (2 * u32::from(self.attempts_per_frame) + 1);
+        let rows = self.publish_interval * 2 + self.pair_interval;
         self.now().since(node.row_data.attempted_at) > rows + ATTEMPT
     }
 
@@ -335,7 +347,7 @@ impl Node {
             row_state: RowState::Silent,
             can_gossip: true,
             is_witness: false,
-            has_samples: false,
+            restarted_at: Time::ZERO,
             is_heard: false,
             expected: false,
             evidence_at: Time::ZERO,
@@ -349,10 +361,4 @@ impl Node {
     pub(crate) fn name(&self) -> &NodeName {
         &self.record.name
     }
-}
-
-/// How often a pair is measured in this time, at least once.
-pub(crate) fn attempts(time: Duration, pair_interval: Duration) -> u8 {
-    let turns = time.as_secs_f64() / pair_interval.as_secs_f64().max(0.001);
-    turns.round().clamp(1.0, f64::from(ATTEMPTS_MAX)) as u8
 }

@@ -1,5 +1,7 @@
-//! Turns causes into findings: the kind of problem, how sure it is, how long it must last, and the
-//! sentence about it.
+//! Turns causes into findings: the kind of problem, how sure it is, whether it is due to become an
+//! incident, and the sentence about it.
+
+use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Status};
 use fixedbitset::FixedBitSet;
@@ -7,163 +9,94 @@ use fixedbitset::FixedBitSet;
 use crate::detail::quorum::majorities;
 use crate::detail::router;
 use crate::evidence::matrix::{Index, Matrix, Node};
-use crate::evidence::{Evidence, Layer, Results};
-use crate::incident::finding::{Finding, wall};
-use crate::incident::kind::{classify, is_last_witness_of, subkind_of};
-use crate::incident::summary::{FailureSummary, summarize};
-use crate::incident::{Culprit, Kind, Pairs, Severity, Subkind};
-use crate::limits::{CONTRADICTED, HOLD_QUALITY};
-use crate::search::ScoredCause;
-use crate::search::block::{Block, Score};
+use crate::evidence::{Evidence, Layer};
+use crate::incident::finding::{Finding, key, wall};
+use crate::incident::kind::{classify, subkind_of};
+use crate::incident::summary::FailureSummary;
+use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
+use crate::limits::HOLD_REPORTED;
+use crate::search::block::Block;
 use crate::search::cause::Cause;
 use crate::search::groups::Groups;
 use crate::text::Sentence;
 use crate::text::sentence::Case;
 
-mod confidence;
-mod wait;
+pub(crate) mod failing;
+pub(crate) mod rated;
 
-/// The input of the rules about the confidence and the waiting time of a finding.
-struct Facts<'a> {
-    found: &'a ScoredCause,
-    evidence: &'a Evidence<'a>,
-    /// The pairs of the cause, with both directions of a cut.
-    block: &'a Block,
-    score: Score,
-    summary: &'a FailureSummary,
-    kind: Kind,
-    /// Whether a label names the smaller side.
-    is_labelled: bool,
-    /// Which nodes have measured their pairs since it began.
-    results: Results,
+/// What the findings of one layer are made from.
+#[derive(Clone, Copy)]
+pub(crate) struct Scene<'a> {
+    pub(crate) evidence: &'a Evidence<'a>,
+    pub(crate) groups: &'a Groups,
+    pub(crate) snapshot: &'a Snapshot,
 }
 
-/// Builds the finding of one cause.
-pub(crate) fn finding(
-    found: &ScoredCause,
-    evidence: &Evidence<'_>,
-    groups: &Groups,
-    snapshot: &Snapshot,
-) -> Option<Finding> {
-    let mut block = found.cause.block(evidence);
-    let summary = summarize(&block, evidence);
-    let (kind, culprit) = classify(&found.cause, &mut block, &summary, evidence, groups, snapshot)?;
-    let subkind = subkind_of(&found.cause, kind, &summary, evidence);
-    let score = block.weigh(evidence, |_, _| false);
-    let pairs = Pairs {
-        sources: names(&block.from, evidence.matrix),
-        targets: names(&block.to, evidence.matrix),
-        both_ways: block.both,
-        explained: score.bad,
-        contradicting: score.good,
-    };
-    let case = Case { kind, subkind, block: &block, summary: &summary, pairs: &pairs, evidence };
-    let (mut sentence, words) = case.say(&culprit);
-    if let Some(text) = majorities(kind, &culprit, &block, summary.since, evidence, snapshot) {
-        sentence.insert(&text);
+impl Scene<'_> {
+    /// The kind, the culprit and the pairs of a cause. The pairs have both directions of a cut.
+    fn classify(&self, cause: &Cause, summary: &FailureSummary) -> Option<(Kind, Culprit, Block)> {
+        let mut block = cause.block(self.evidence);
+        let (kind, culprit) =
+            classify(cause, &mut block, summary, self.evidence, self.groups, self.snapshot)?;
+        Some((kind, culprit, block))
     }
-    let facts = Facts {
-        found,
-        evidence,
-        block: &block,
-        score,
-        summary: &summary,
-        kind,
-        is_labelled: groups.has_name(block.sides().0),
-        results: evidence.results_since(summary.since),
-    };
-    let (confidence, unsure_because) = confidence::of(&facts);
-    let lasting = summary.since.map(|began| snapshot.now.time.since(began)).unwrap_or_default();
-    // The node may have been declared dead before the next attempt to measure a pair.
-    let died = match &culprit {
-        Culprit::Node(name) => snapshot.member(name).filter(|node| node.status == Status::Dead),
-        _ => None,
-    };
-    let since = summary.since.map(|first| died.map_or(first, |node| first.min(node.since)));
-    let since = since.map(|at| wall(at, snapshot.now));
-    let severity = match subkind {
-        Some(Subkind::SomeConnectionsFail | Subkind::AddressConflict)
-            if !matches!(found.cause, Cause::Path { .. }) =>
-        {
-            Severity::Critical
+
+    /// The finding of a cause with so many bad and good pairs. It is sure, and due at once.
+    fn finding(
+        &self,
+        cause: &Cause,
+        (kind, culprit, block): (Kind, Culprit, &Block),
+        summary: &FailureSummary,
+        (explained, contradicting): (usize, usize),
+    ) -> Finding {
+        let Self { evidence, snapshot, .. } = *self;
+        let subkind = subkind_of(cause, kind, summary, evidence);
+        let pairs = Pairs {
+            sources: names(&block.from, evidence.matrix),
+            targets: names(&block.to, evidence.matrix),
+            both_ways: block.both || culprit.is_shared(),
+            explained,
+            contradicting,
+        };
+        let case = Case { kind, subkind, block, summary, pairs: &pairs, evidence };
+        let (mut sentence, words) = case.say(&culprit);
+        if let Some(text) = majorities(kind, &culprit, block, summary.since, evidence, snapshot) {
+            sentence.insert(&text);
         }
-        _ => kind.severity(),
-    };
-    let layer = match evidence.layer {
-        Layer::Failing => "failing",
-        Layer::Large => "large",
-        // The more packets are lost, the more connections fail: it is the same problem.
-        Layer::Unsteady | Layer::Lossy | Layer::LowLoss => "lossy",
-        Layer::Slow => "slow",
-    };
-    // Store a two-way cut as one, even if only one direction is visible.
-    let cause = match &found.cause {
-        Cause::Block(_) if block.both => Cause::Block(block.clone()),
-        cause => cause.clone(),
-    };
-    let mut finding = Finding {
-        key: format!("{layer} {culprit}"),
-        cause: Some((evidence.layer, cause)),
-        kind,
-        subkind,
-        severity,
-        confidence,
-        unsure_because,
-        culprit,
-        since,
-        pairs,
-        evidence: words,
-        sentence,
-        unchanged_for: wait::unchanged(&facts),
-        is_due: lasting >= wait::lasting(&facts),
-    };
-    if evidence.layer == Layer::Failing || subkind == Some(Subkind::SomeConnectionsFail) {
-        router::add(&mut finding, summary.main(), snapshot);
-    }
-    Some(finding)
-}
-
-impl Facts<'_> {
-    fn is_path(&self) -> bool {
-        matches!(self.found.cause, Cause::Path { .. })
-    }
-
-    fn is_one_way_block(&self) -> bool {
-        matches!(self.found.cause, Cause::Block(_)) && !self.block.both
-    }
-
-    /// Whether it is a failing path, and other connections of one of its ends fail for moments.
-    fn is_path_of_unsteady_node(&self) -> bool {
-        let Cause::Path { from, to, .. } = self.found.cause else { return false };
-        self.evidence.layer == Layer::Failing
-            && (self.evidence.is_unsteady(from, to) || self.evidence.is_unsteady(to, from))
-    }
-
-    /// Whether it is a failing block, and connections of a node on its smaller side fail for moments.
-    fn is_block_of_unsteady_node(&self) -> bool {
-        let is_unsteady = |node| self.evidence.is_unsteady(node, node);
-        self.evidence.layer == Layer::Failing
-            && matches!(self.found.cause, Cause::Block(_))
-            && self.block.sides().0.ones().any(is_unsteady)
-    }
-
-    /// Whether the failures alone show the cause, so that no other result can contradict it.
-    fn is_clear(&self) -> bool {
-        match (self.evidence.layer, &self.found.cause) {
-            (Layer::Unsteady | Layer::Lossy | Layer::LowLoss | Layer::Slow, _) => true,
-            (Layer::Failing, Cause::Path { to, .. }) => is_last_witness_of(*to, self.evidence),
-            (_, Cause::Path { .. } | Cause::Block(_)) => false,
-            _ => self.score.good * CONTRADICTED <= self.score.bad,
+        // The node may have been declared dead before the next attempt to measure a pair.
+        let died = match &culprit {
+            Culprit::Node(name) => snapshot.member(name).filter(|node| node.status == Status::Dead),
+            _ => None,
+        };
+        let since = summary.since.map(|first| died.map_or(first, |node| first.min(node.since)));
+        let some_fail =
+            matches!(subkind, Some(Subkind::SomeConnectionsFail | Subkind::AddressConflict));
+        let is_critical = some_fail && !matches!(cause, Cause::Path { .. });
+        // Store a two-way cut as one, even if only one direction is visible.
+        let cause = match cause {
+            Cause::Block(_) if block.both => Cause::Block(block.clone()),
+            cause => cause.clone(),
+        };
+        let mut finding = Finding {
+            key: key(evidence.layer, &culprit),
+            cause: Some((evidence.layer, cause)),
+            kind,
+            subkind,
+            severity: if is_critical { Severity::Critical } else { kind.severity() },
+            confidence: Confidence::High,
+            unsure_because: Vec::new(),
+            culprit,
+            since: since.map(|at| wall(at, snapshot.now)),
+            pairs,
+            evidence: words,
+            sentence,
+            unchanged_for: Duration::ZERO,
+            is_due: true,
+        };
+        if evidence.layer == Layer::Failing || subkind == Some(Subkind::SomeConnectionsFail) {
+            router::add(&mut finding, summary.main(), snapshot);
         }
-    }
-
-    /// Whether nearly all results that could contradict the cause are known. If most rows are
-    /// missing, failures seem to have a pattern that they do not have. That this pattern is exactly
-    /// a group with a label is unlikely.
-    fn is_known(&self) -> bool {
-        self.is_clear()
-            || (self.results.are_nearly_complete()
-                && (self.results.are_of_half() || self.is_labelled))
+        finding
     }
 }
 
@@ -192,10 +125,14 @@ pub(crate) fn unreliable(matrix: &Matrix) -> Vec<Finding> {
             None,
             sentence,
             vec![evidence],
-            HOLD_QUALITY,
+            HOLD_REPORTED,
         );
-        finding.key = format!("observer {name}");
+        finding.key = observer_key(name);
         finding
     };
     behind.map(finding).collect()
+}
+
+fn observer_key(name: &NodeName) -> String {
+    format!("observer {name}")
 }

@@ -6,7 +6,6 @@ use canary_core::{Now, Time, Wall};
 
 use crate::evidence::Layer;
 use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
-use crate::limits::{HOLD, UNSETTLED_FACTOR};
 use crate::search::cause::Cause;
 use crate::text::Sentence;
 
@@ -66,11 +65,26 @@ impl Finding {
         }
     }
 
-    /// Whether it has failed without a break for longer than an intermittent failure does.
-    pub(crate) fn lasts(&self, now: Wall) -> bool {
-        let lasting = self.since.map(|since| now.unix_millis().saturating_sub(since.unix_millis()));
-        lasting.is_none_or(|lasting| Duration::from_millis(lasting) >= HOLD * UNSETTLED_FACTOR)
+    /// Lowers the confidence to this level, for a reason that the evidence names.
+    pub(crate) fn doubt(&mut self, confidence_max: Confidence, why: &str) {
+        if confidence_max < self.confidence {
+            (self.confidence, self.unsure_because) = (confidence_max, Vec::new());
+        }
+        if confidence_max == self.confidence {
+            self.unsure_because.push(format!("{} confidence: {why}", confidence_max.as_str()));
+        }
     }
+}
+
+/// The key of a finding in the matrix. Released bots compute the same ids from it.
+pub(crate) fn key(layer: Layer, culprit: &Culprit) -> String {
+    let layer = match layer {
+        Layer::Failing => "failing",
+        Layer::Large => "large",
+        Layer::Lossy => "lossy",
+        Layer::Slow => "slow",
+    };
+    format!("{layer} {culprit}")
 }
 
 /// The wall-clock time of a point in time.

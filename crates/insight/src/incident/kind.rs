@@ -8,7 +8,6 @@ use crate::evidence::matrix::Index;
 use crate::evidence::{Bad, Evidence, Layer};
 use crate::incident::summary::FailureSummary;
 use crate::incident::{Culprit, Group, Kind, Subkind};
-use crate::limits::FAILS_OFTEN;
 use crate::search::block::Block;
 use crate::search::cause::Cause;
 use crate::search::groups::{Groups, Named};
@@ -27,7 +26,7 @@ pub(crate) fn classify(
     let main = summary.main();
     let by_layer = |lossy: Kind, slow: Kind, failing: Kind| match evidence.layer {
         Layer::Failing | Layer::Large => failing,
-        Layer::Unsteady | Layer::Lossy | Layer::LowLoss => lossy,
+        Layer::Lossy => lossy,
         Layer::Slow => slow,
     };
     let node_kind = |failing: Kind| by_layer(Kind::NodeLossy, Kind::NodeSlow, failing);
@@ -47,12 +46,7 @@ pub(crate) fn classify(
                 && is_alone
                 && main.is_some_and(|main| is_silence(main) || main == Failure::Refused);
             let failing = if is_cut_off { Kind::HostCutOff } else { Kind::OutboundBroken };
-            let kind = if evidence.layer == Layer::Slow && matrix.node(*index)?.is_behind {
-                Kind::ObserverUnreliable
-            } else {
-                node_kind(failing)
-            };
-            Some((kind, Culprit::Node(name(*index)?)))
+            Some((node_kind(failing), Culprit::Node(name(*index)?)))
         }
         Cause::Node(index) => {
             let is_alive = evidence.layer == Layer::Large || is_alive(*index, summary, evidence);
@@ -75,6 +69,15 @@ pub(crate) fn classify(
             let (source, target) =
                 if *both && target < source { (target, source) } else { (source, target) };
             Some((kind, Culprit::Path { source, target, both_ways: *both }))
+        }
+        Cause::Shared { label, parts } => {
+            let mut nodes: Vec<_> = evidence.all.ones().filter_map(name).collect();
+            nodes.sort_unstable();
+            let label =
+                (!parts.is_empty()).then(|| format!("{}=*", label.as_deref().unwrap_or("group")));
+            let all = Group { is_rest: label.is_none(), label, nodes };
+            let kind = by_layer(Kind::GroupLossy, Kind::GroupSlow, Kind::Partition);
+            Some((kind, Culprit::Groups { from: all.clone(), to: all, both_ways: true }))
         }
         Cause::Block(given) => {
             let cut = cut(given, evidence);
@@ -122,20 +125,20 @@ pub(crate) fn subkind_of(
     summary: &FailureSummary,
     evidence: &Evidence<'_>,
 ) -> Option<Subkind> {
+    let fails = summary.rates.fails_often || summary.rates.same_ports.is_some();
     match (evidence.layer, cause) {
         (Layer::Failing, Cause::Node(_)) if kind == Kind::InboundBroken => {
             Some(Subkind::NoNewConnections)
         }
         // A host that refuses has no such bot, but the same process answers again later. So another
         // host at the same address refuses.
-        (Layer::Unsteady, Cause::To(_) | Cause::Node(_)) if summary.is_refused_at_times => {
+        (Layer::Lossy, Cause::Node(_))
+            if fails && summary.main().is_some_and(Failure::is_refusal) =>
+        {
             Some(Subkind::AddressConflict)
         }
         (Layer::Large, _) => Some(Subkind::LargePacketsLost),
-        (Layer::Unsteady, _) => Some(Subkind::SomeConnectionsFail),
-        (Layer::Lossy, _) if summary.fails >= FAILS_OFTEN || summary.same_ports.is_some() => {
-            Some(Subkind::SomeConnectionsFail)
-        }
+        (Layer::Lossy, _) if fails => Some(Subkind::SomeConnectionsFail),
         _ => None,
     }
 }
@@ -144,8 +147,8 @@ pub(crate) fn subkind_of(
 /// direction works only if at least half of its sources are known to reach a node on the other
 /// side. If only a few do, they are bridges.
 fn cut(given: &Block, evidence: &Evidence<'_>) -> Option<Block> {
-    if given.both {
-        return Some(given.clone());
+    if given.both || !evidence.layer.is_hard() {
+        return given.both.then(|| given.clone());
     }
     let began = given.began(evidence);
     let reaches = |source: &Index| {
@@ -153,9 +156,8 @@ fn cut(given: &Block, evidence: &Evidence<'_>) -> Option<Block> {
     };
     let mut bridges = FixedBitSet::with_capacity(evidence.len());
     bridges.extend(given.to.intersection(&evidence.witnesses).filter(reaches));
-    let is_one_way = bridges.count_ones(..) * 2 >= given.to.count_ones(..)
-        || !evidence.layer.is_hard()
-        || !given.from.is_disjoint(&given.to);
+    let is_one_way =
+        bridges.count_ones(..) * 2 >= given.to.count_ones(..) || !given.from.is_disjoint(&given.to);
     (!is_one_way)
         .then(|| Block::between(given.from.clone(), given.to.difference(&bridges).collect()))
 }
@@ -170,9 +172,7 @@ fn with_ended_bots(block: &Block, evidence: &Evidence<'_>) -> Block {
     let visible = if *silent == block.from { &mut sides.to } else { &mut sides.from };
     let pairs = visible.ones().flat_map(|source| &evidence.bad[source]);
     let has_ended = |bad: &&Bad| {
-        bad.kind == Some(Failure::Refused)
-            && bad.first.is_some_and(|first| first >= began)
-            && !silent.contains(bad.target)
+        bad.kind == Some(Failure::Refused) && bad.first >= began && !silent.contains(bad.target)
     };
     let ended: Vec<_> = pairs.filter(has_ended).map(|bad| bad.target).collect();
     visible.extend(ended);

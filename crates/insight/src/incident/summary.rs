@@ -1,40 +1,52 @@
 //! Sums up the bad pairs of a cause: how they fail, since when, and how badly.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::{Failure, FailureDetail, LatencyCode, PortShare, Time};
+use canary_core::{Failure, FailureDetail, Flaw, LatencyCode, PortShare, Time};
 
 use crate::detail::ecmp;
-use crate::evidence::low_loss;
-use crate::evidence::matrix::{Index, attempts};
-use crate::evidence::unsteady::{STEADY_AFTER, Unsteady};
-use crate::evidence::{Evidence, Layer};
+use crate::evidence::counts::Counts;
+use crate::evidence::{Bad, Evidence};
+use crate::limits::FAILS_OFTEN;
 use crate::search::block::Block;
+use crate::search::rates::RatedCause;
 
 /// A summary of the bad pairs of a cause.
+#[derive(Debug, Default)]
 pub(crate) struct FailureSummary {
     /// The kinds of failure, the most frequent first.
     pub(crate) kinds: Vec<(Failure, usize)>,
-    /// The note that most of them have in common.
+    /// The detail that most of them have in common.
     pub(crate) failure_detail: Option<FailureDetail>,
     /// The size of the largest packets that arrive, if larger ones are lost.
     pub(crate) packet_bytes_max: Option<u16>,
     /// When they began to be bad.
     pub(crate) since: Option<Time>,
     pub(crate) streak: u8,
-    /// Medians over the slow pairs: the latency now, and the usual one.
+    /// The number of bad pairs.
+    pub(crate) pairs: usize,
+    /// Only for attempts that go wrong now and then.
+    pub(crate) rates: Rates,
+}
+
+/// How often attempts go wrong. Shares are from 0 to 1, and of all attempts.
+#[derive(Debug, Default)]
+pub(crate) struct Rates {
+    pub(crate) bad: f64,
+    pub(crate) failed: f64,
+    /// Failed attempts of pairs that have not worked since.
+    pub(crate) failing: f64,
+    /// Whether failures are what users see of it: they are frequent, or most of what goes wrong.
+    pub(crate) fails_often: bool,
+    /// The time from the first tenth of the bad attempts to the last.
+    pub(crate) lasted: Duration,
+    /// Medians over the slow attempts: their latency, and the usual one.
     pub(crate) slow: Duration,
     pub(crate) usual: Duration,
-    /// The share of packets that are lost, from 0 to 1.
-    pub(crate) lost: f64,
-    /// The share of attempts to connect that fail, if only some do.
-    pub(crate) fails: f64,
-    /// How many of them fail, if they are always the same ones.
+    /// How many connections fail, if they are always the same ones.
     pub(crate) same_ports: Option<PortShare>,
-    /// Whether many targets sometimes answered that they have no such bot.
-    pub(crate) is_refused_at_times: bool,
 }
 
 impl FailureSummary {
@@ -44,102 +56,102 @@ impl FailureSummary {
     }
 }
 
-/// Sums up the bad pairs of a block.
+/// Sums up the failing pairs of a block.
 pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummary {
-    let mut kinds: BTreeMap<Failure, usize> = BTreeMap::new();
-    let (mut firsts, mut slow, mut usual, mut streak) = (Vec::new(), Vec::new(), Vec::new(), 0);
-    let (mut lost, mut pairs, mut failure_details) = (0.0, 0_u32, Vec::new());
+    let mut all: Vec<&Bad> = Vec::new();
     for (from, to) in block.directions() {
         for source in from.intersection(&evidence.witnesses) {
-            let Some(row_data) = evidence.matrix.node(source).map(|node| &node.row_data) else {
-                continue;
-            };
-            for bad in evidence.bad[source].iter().filter(|bad| to.contains(bad.target)) {
-                if let Some(kind) = bad.kind {
-                    *kinds.entry(kind).or_default() += 1;
-                }
-                firsts.extend(bad.first);
-                pairs += 1;
-                failure_details.extend(bad.detail);
-                streak = streak.max(bad.streak);
-                if let (Layer::Lossy, Some(quality)) =
-                    (evidence.layer, row_data.quality.get(bad.target))
-                {
-                    lost += quality.lost();
-                }
-            }
-            let is_of = |target: u32| to.contains(target as Index);
-            let slower = row_data.slow.iter().flatten().filter(|_| evidence.layer == Layer::Slow);
-            for pair in slower.filter(|pair| is_of(pair.target) && pair.nats() > 0.0) {
-                slow.extend(pair.now);
-                usual.push(pair.usual);
-            }
+            all.extend(evidence.bad[source].iter().filter(|bad| to.contains(bad.target)));
         }
     }
+    let mut firsts: Vec<_> = all.iter().map(|bad| bad.first).collect();
     firsts.sort_unstable();
     // One of the pairs may have been broken long before by another cause.
     let earliest = firsts
         .get(firsts.len() / 2)
         .map(|median| median.back(evidence.matrix.pair_interval() * 2 + Duration::from_secs(10)));
-    let since = firsts.iter().find(|first| earliest.is_some_and(|at| **first >= at)).copied();
-    let mut kinds: Vec<_> = kinds.into_iter().collect();
-    kinds.sort_by_key(|(kind, count)| (Reverse(*count), *kind));
-    // A note on only a few pairs may be older than the fault.
-    let is_of_most = |failure_detail: &FailureDetail| {
-        failure_details.iter().filter(|other| *other == failure_detail).count() * 2 > pairs as usize
-    };
-    let failure_detail =
-        [FailureDetail::Accepted, FailureDetail::Gateway].into_iter().find(is_of_most);
-    let packet_bytes_max =
-        failure_details.into_iter().filter_map(FailureDetail::packet_bytes_max).max();
-    let (fails, is_refused_at_times) = match evidence.layer {
-        Layer::Unsteady | Layer::Lossy => failing_share(block, evidence),
-        Layer::Failing | Layer::Large | Layer::LowLoss | Layer::Slow => (0.0, false),
-    };
-    let same_ports = (fails > 0.0).then(|| ecmp::failing_share(block, evidence)).flatten();
+    let details = || all.iter().filter_map(|bad| bad.detail);
+    // A detail of only a few pairs may be older than the fault.
+    let is_of_most =
+        |detail: &FailureDetail| details().filter(|other| other == detail).count() * 2 > all.len();
     FailureSummary {
-        kinds,
-        failure_detail,
-        packet_bytes_max,
-        since,
-        streak,
-        slow: median(slow),
-        usual: median(usual),
-        lost: match evidence.layer {
-            Layer::LowLoss => low_loss::lost(block, evidence),
-            _ => lost / f64::from(pairs.max(1)),
-        },
-        fails,
-        same_ports,
-        is_refused_at_times,
+        kinds: by_frequency(all.iter().filter_map(|bad| bad.kind)),
+        failure_detail: [FailureDetail::Accepted, FailureDetail::Gateway]
+            .into_iter()
+            .find(is_of_most),
+        packet_bytes_max: details().filter_map(FailureDetail::packet_bytes_max).max(),
+        since: firsts.into_iter().find(|first| earliest.is_some_and(|at| *first >= at)),
+        streak: all.iter().map(|bad| bad.streak).max().unwrap_or_default(),
+        pairs: all.len(),
+        rates: Rates::default(),
     }
 }
 
-/// The share of recent attempts that failed, and whether many targets refused some of them.
-fn failing_share(block: &Block, evidence: &Evidence<'_>) -> (f64, bool) {
-    let (mut failed, mut all, mut steady, mut unsteady, mut refused) = (0, 0, 0, 0, 0);
-    let mut first = None;
+/// Sums up the attempts that a cause made go wrong.
+pub(crate) fn summarize_rates(
+    RatedCause { block, fit, .. }: &RatedCause,
+    counts: &Counts<'_>,
+) -> FailureSummary {
+    let (mut all, mut pairs, mut failing) = (Vec::new(), 0, 0);
     for (from, to) in block.directions() {
-        for source in from.intersection(&evidence.witnesses) {
-            let Some(node) = evidence.matrix.node(source) else { continue };
-            let is_of = |pair: &&Unsteady| to.contains(pair.target as usize);
-            let before = unsteady;
-            for pair in node.row_data.unsteady.iter().filter(is_of) {
-                let counts = pair.counts();
-                (failed, all) = (failed + counts.0, all + counts.1);
-                unsteady += 1;
-                refused += usize::from(pair.was_refused);
-                first = Some(first.map_or(pair.first, |first: Time| first.min(pair.first)));
+        for source in from.intersection(&counts.evidence.witnesses) {
+            let Some(node) = counts.evidence.matrix.node(source) else { continue };
+            let flawed = counts.flawed(source).filter(|(_, step)| fit.steps.contains(step));
+            let flawed = flawed
+                .map(|(flawed, _)| flawed)
+                .filter(|flawed| to.contains(flawed.target as usize));
+            let mut targets = BTreeSet::new();
+            for flawed in flawed {
+                let pair =
+                    node.row_data.failing.binary_search_by_key(&flawed.target, |pair| pair.target);
+                let pair = pair.ok().map(|position| &node.row_data.failing[position]);
+                failing += usize::from(
+                    pair.is_some_and(|pair| flawed.at >= pair.first && !pair.is_intermittent()),
+                );
+                targets.insert(flawed.target);
+                all.push(flawed);
             }
-            let known = node.row_data.known.intersection_count(to);
-            steady += known.saturating_sub(unsteady - before);
+            pairs += targets.len();
         }
     }
-    // Pairs that did not fail were measured as often as the others.
-    let lasting = first.map(|first| evidence.matrix.now().since(first)).unwrap_or_default();
-    let turns = attempts(lasting, evidence.matrix.pair_interval()).min(STEADY_AFTER as u8);
-    let all = f64::from(all) + steady as f64 * f64::from(turns);
-    (f64::from(failed) / all.max(1.0), refused * 8 > unsteady)
+    all.sort_unstable_by_key(|flawed| flawed.at);
+    let at =
+        |tenths: usize| all.get(all.len().saturating_sub(1) * tenths / 10).map(|flawed| flawed.at);
+    let slow = all.iter().filter_map(|flawed| match flawed.flaw {
+        Flaw::Slow { total, usual } => Some((total, usual)),
+        Flaw::Failed(_) | Flaw::Retransmitted => None,
+    });
+    let (slow, usual) = slow.unzip();
+    let failures = || all.iter().filter_map(|flawed| flawed.failure());
+    let share = |attempts: usize| (attempts as f64 / fit.all.max(1.0)).min(1.0);
+    let failed = failures().count();
+    // Less one standard deviation, so that the first few attempts do not overstate it.
+    let fails_often = share(failed - failed.isqrt()) >= FAILS_OFTEN || 2 * failed > all.len();
+    let rates = Rates {
+        bad: share(all.len()),
+        failed: share(failed),
+        fails_often,
+        failing: share(failing),
+        lasted: at(9).zip(at(1)).map_or(Duration::ZERO, |(late, early)| late.since(early)),
+        slow: median(slow),
+        usual: median(usual),
+        same_ports: ecmp::failing_share(block, counts.evidence),
+    };
+    FailureSummary {
+        kinds: by_frequency(failures()),
+        since: at(0),
+        pairs,
+        rates,
+        ..FailureSummary::default()
+    }
+}
+
+fn by_frequency(failures: impl Iterator<Item = Failure>) -> Vec<(Failure, usize)> {
+    let mut kinds: BTreeMap<Failure, usize> = BTreeMap::new();
+    failures.for_each(|kind| *kinds.entry(kind).or_default() += 1);
+    let mut kinds: Vec<_> = kinds.into_iter().collect();
+    kinds.sort_by_key(|(kind, count)| (Reverse(*count), *kind));
+    kinds
 }
 
 fn median(mut latencies: Vec<LatencyCode>) -> Duration {

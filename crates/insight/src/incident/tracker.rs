@@ -8,12 +8,13 @@ use std::time::Duration;
 use canary_core::{Events, Now, Time, Wall};
 
 use crate::evidence::Layer;
-use crate::incident::finding::{Finding, wall};
-use crate::incident::{Change, Event, Id, Incident, Kind, Severity, Subkind};
+use crate::incident::finding::{Finding, key, wall};
+use crate::incident::{Change, Confidence, Event, Id, Incident, Kind, Severity, Subkind};
 use crate::limits::{
-    CLOSE_AFTER, CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, HOLD, HOLD_QUALITY,
+    ALERT_REPLACED, CLOSE_AFTER, CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, HOLD,
     OPEN_MAX, REOPENED_WITHIN, RESUMED_WITHIN, UNSETTLED_FACTOR,
 };
+use crate::model::MODEL;
 use crate::search::cause::Cause;
 use crate::text::count;
 
@@ -24,6 +25,17 @@ const ADVICE_SEEMS_OVER: &str = "it seems to be over; ";
 
 /// Added to the summary of an incident that is closed although its pairs still fail.
 const REPLACED: &str = " Another incident explains it now.";
+
+/// What happens to an incident whose finding is gone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fate {
+    /// It is closed, unless it comes back soon.
+    Over,
+    /// Another cause explains its pairs.
+    Replaced,
+    /// Another cause explains its pairs better, but is no incident yet.
+    Undecided,
+}
 
 /// Findings and their incidents, by the key of the finding.
 #[derive(Debug, Default)]
@@ -45,6 +57,8 @@ struct Tracked {
     finding: Finding,
     /// `None` until the incident is opened.
     incident: Option<Arc<Incident>>,
+    /// The latest state in which it explained the most pairs. It is remembered in this state.
+    worst: Option<Arc<Incident>>,
     reopened: u32,
     since: Wall,
     /// Another kind than the stated one, and since when it has been found.
@@ -57,12 +71,6 @@ impl Tracker {
         let stated = self.tracked.values().filter(|tracked| tracked.incident.is_some());
         let causes = stated.filter_map(|tracked| tracked.finding.cause.as_ref());
         causes.filter(|(of, _)| *of == layer).map(|(_, cause)| cause.clone()).collect()
-    }
-
-    /// Whether a finding of this layer is stated, or waits for that.
-    pub(crate) fn follows(&self, layer: Layer) -> bool {
-        let mut causes = self.tracked.values().filter_map(|tracked| tracked.finding.cause.as_ref());
-        causes.any(|(of, _)| *of == layer)
     }
 
     /// Continues with the incidents that were open when this bot stopped. Those that it finds again
@@ -85,15 +93,14 @@ impl Tracker {
         open.get(&Id::of(key)).copied()
     }
 
-    /// Processes the current findings. `is_explained` returns whether the pairs of a finding are
-    /// still broken, by another cause.
+    /// Processes the current findings. `fate` decides about those that are gone.
     pub(crate) fn update(
         &mut self,
         mut findings: Vec<Finding>,
         now: Now,
-        publish_interval: Duration,
-        is_explained: impl Fn(&Finding) -> bool,
+        fate: impl Fn(&Finding) -> Fate,
     ) {
+        self.join_outages(&mut findings, now.time);
         // If there is no room for all findings, keep the most severe.
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
         findings.retain(|finding| !self.is_fading(finding));
@@ -105,41 +112,102 @@ impl Tracker {
             self.tracked.keys().filter(|key| !keys.contains(*key)).cloned().collect();
         for key in unseen {
             let Some(tracked) = self.tracked.get(&key) else { continue };
-            let is_over = now.time.since(tracked.seen_at) >= close_after(tracked, publish_interval);
-            if is_over {
-                self.close(&key, "", now);
-            } else if is_explained(&tracked.finding) {
-                self.close(&key, REPLACED, now);
-            } else if now.time.since(tracked.seen_at) >= GAP {
-                self.seems_over(&key);
+            let gone = now.time.since(tracked.seen_at);
+            match if tracked.incident.is_some() { fate(&tracked.finding) } else { Fate::Over } {
+                Fate::Replaced if self.has_successor(tracked, &keys) || gone >= ALERT_REPLACED => {
+                    self.close(&key, REPLACED, now);
+                }
+                Fate::Replaced => {}
+                Fate::Undecided if gone < MODEL.undecided_max => {
+                    let (mut finding, seen_at) = (tracked.finding.clone(), tracked.seen_at);
+                    if finding.confidence > Confidence::Low {
+                        finding.doubt(Confidence::Low, "another cause explains it better now");
+                    }
+                    self.see(finding, now);
+                    self.tracked.entry(key).and_modify(|tracked| tracked.seen_at = seen_at);
+                }
+                Fate::Undecided => self.close(&key, "", now),
+                Fate::Over if gone >= close_after(tracked) => self.close(&key, "", now),
+                Fate::Over if gone >= GAP => self.seems_over(&key),
+                Fate::Over => {}
             }
         }
         self.closed.retain(|(at, ..)| now.time.since(*at) < CLOSED_KEPT);
     }
 
-    /// Whether a finding is the remainder of a larger incident that is still open. Rows report one
-    /// after the other that packets are no longer lost, or that a path is as fast as before.
-    fn is_fading(&self, finding: &Finding) -> bool {
-        // Some of the pairs that lose packets also fail now and then, so both layers count as one.
-        let layer = |finding: &Finding| match finding.cause.as_ref().map(|(layer, _)| *layer) {
-            Some(Layer::Unsteady | Layer::LowLoss) => Some(Layer::Lossy),
-            layer => layer,
-        };
-        let is_quality = matches!(layer(finding), Some(Layer::Large | Layer::Lossy | Layer::Slow));
-        let is_part = |(key, tracked): (&String, &Tracked)| {
-            *key != finding.key
-                && tracked.incident.is_some()
-                && layer(&tracked.finding) == layer(finding)
-                && tracked.finding.pairs.cover(&finding.pairs)
-        };
-        let is_stated = |tracked: &Tracked| tracked.incident.is_some();
-        is_quality
-            && !self.tracked.get(&finding.key).is_some_and(is_stated)
-            && self.tracked.iter().any(is_part)
+    /// Whether one of the findings with these keys is an incident about the same pairs, and about
+    /// results that are at least as bad.
+    fn has_successor(&self, of: &Tracked, keys: &BTreeSet<String>) -> bool {
+        let layer = |tracked: &Tracked| tracked.finding.cause.as_ref().map(|(layer, _)| *layer);
+        keys.iter().filter_map(|key| self.tracked.get(key)).any(|other| {
+            other.incident.is_some()
+                && layer(other) <= layer(of)
+                && other.finding.pairs.overlap(&of.finding.pairs)
+        })
     }
 
-    fn see(&mut self, finding: Finding, now: Now) {
+    /// Lets a loss continue the incident in which the same culprit has just failed completely. It
+    /// is one link that goes up and down.
+    fn join_outages(&self, findings: &mut Vec<Finding>, now: Time) {
+        let is_open =
+            |key: &String| self.tracked.get(key).is_some_and(|tracked| tracked.incident.is_some());
+        for finding in findings.iter_mut().filter(|finding| finding.is_due) {
+            let Some((Layer::Lossy, _)) = finding.cause else { continue };
+            let outage = key(Layer::Failing, &finding.culprit);
+            let is_recent = |(closed, key, _): &(Time, String, _)| {
+                *key == outage && now.since(*closed) < CLOSE_AFTER_MAX
+            };
+            if is_open(&finding.key) || !is_open(&outage) && !self.closed.iter().any(is_recent) {
+                continue;
+            }
+            finding.key = outage;
+        }
+        // If both are found, the outage counts unless only the loss is due.
+        findings.sort_by_key(|finding| !finding.is_due);
+        let mut keys = BTreeSet::new();
+        findings.retain(|finding| keys.insert(finding.key.clone()));
+    }
+
+    /// Whether a finding is the remainder of a larger incident that is still open. Rows report one
+    /// after the other that large packets arrive again.
+    fn is_fading(&self, finding: &Finding) -> bool {
+        let is_large = |finding: &Finding| matches!(finding.cause, Some((Layer::Large, _)));
+        let is_stated = |tracked: &Tracked| tracked.incident.is_some();
+        let is_part = |tracked: &Tracked| {
+            is_stated(tracked)
+                && is_large(&tracked.finding)
+                && tracked.finding.pairs.cover(&finding.pairs)
+        };
+        is_large(finding)
+            && !self.tracked.get(&finding.key).is_some_and(is_stated)
+            && self.tracked.values().any(is_part)
+    }
+
+    /// When the latest earlier fault of these pairs ended.
+    fn repaired(&self, finding: &Finding) -> Option<Wall> {
+        let earlier = self.closed.iter().map(|(.., incident)| incident);
+        let is_of = |incident: &&Arc<Incident>| {
+            !incident.is_replaced && incident.pairs.cover(&finding.pairs)
+        };
+        earlier
+            .filter(|_| finding.cause.is_some())
+            .filter(is_of)
+            .filter_map(|incident| incident.closed)
+            .max()
+    }
+
+    fn see(&mut self, mut finding: Finding, now: Now) {
         let key = finding.key.clone();
+        // Results from before the end of an earlier fault belong to that one.
+        if self
+            .tracked
+            .get(&key)
+            .is_none_or(|tracked| finding.since.is_some_and(|since| since < tracked.since))
+        {
+            finding.since = finding
+                .since
+                .map(|since| self.repaired(&finding).map_or(since, |at| at.max(since)));
+        }
         if !self.tracked.contains_key(&key) {
             if self.tracked.len() >= OPEN_MAX && !self.make_room(finding.severity, now) {
                 return;
@@ -159,6 +227,7 @@ impl Tracker {
                     same_since: now.time,
                     finding: finding.clone(),
                     incident: None,
+                    worst: None,
                     reopened,
                     since,
                     other_kind: None,
@@ -188,12 +257,7 @@ impl Tracker {
             }
         }
         tracked.other_kind = None;
-        let before = std::mem::replace(&mut tracked.finding, finding);
-        if tracked.incident.is_some() {
-            // Once a cause is stated, it is no longer compared with others.
-            (tracked.finding.confidence, tracked.finding.unsure_because) =
-                (before.confidence, before.unsure_because);
-        }
+        tracked.finding = finding;
         if !is_stated {
             return;
         }
@@ -208,6 +272,10 @@ impl Tracker {
             Some(_) => None,
         };
         tracked.incident = Some(Arc::clone(&incident));
+        let extent = |incident: &Incident| (incident.severity, incident.pairs.explained);
+        if tracked.worst.as_ref().is_none_or(|worst| extent(worst) <= extent(&incident)) {
+            tracked.worst = Some(Arc::clone(&incident));
+        }
         if change == Some(Change::Opened) {
             self.closed.retain(|(_, closed, _)| *closed != key);
         }
@@ -233,12 +301,11 @@ impl Tracker {
     /// Appends `why` to the summary.
     fn close(&mut self, key: &str, why: &str, now: Now) {
         let Some(tracked) = self.tracked.remove(key) else { return };
-        let Some(incident) = tracked.incident else { return };
+        let Some(incident) = tracked.worst else { return };
         let incident = Arc::new(Incident {
             closed: Some(wall(tracked.seen_at, now)),
             is_replaced: why == REPLACED,
-            summary: format!("{}{why}", incident.summary.trim_end_matches(SEEMS_OVER)),
-            advice: incident.advice.trim_start_matches(ADVICE_SEEMS_OVER).to_owned(),
+            summary: format!("{}{why}", incident.summary),
             ..Incident::clone(&incident)
         });
         self.closed.push_front((now.time, key.to_owned(), Arc::clone(&incident)));
@@ -285,14 +352,11 @@ impl Tracker {
 }
 
 /// How long an incident stays open without evidence. This grows each time it comes back.
-fn close_after(tracked: &Tracked, publish_interval: Duration) -> Duration {
-    if tracked.incident.is_none() {
-        // An intermittent path may look healthy, or down, for some seconds.
-        let is_unsteady = matches!(tracked.finding.cause, Some((Layer::Unsteady, _)));
-        return if is_unsteady { HOLD_QUALITY } else { GAP };
-    }
+fn close_after(tracked: &Tracked) -> Duration {
     let first = match tracked.finding.cause {
-        Some((Layer::Lossy | Layer::LowLoss | Layer::Slow, _)) => CLOSE_AFTER.max(publish_interval),
+        _ if tracked.incident.is_none() => return GAP,
+        // The counts have shown the end already.
+        Some((Layer::Lossy | Layer::Slow, _)) if tracked.reopened == 0 => HOLD,
         _ => CLOSE_AFTER,
     };
     (first * 2u32.saturating_pow(tracked.reopened.min(8))).min(CLOSE_AFTER_MAX)

@@ -1,5 +1,6 @@
 //! Certificates that expire soon, or have expired.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::{Failure, Snapshot, Wall};
@@ -8,30 +9,36 @@ use crate::evidence::matrix::{Failing, Index, Matrix, Node};
 use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Kind, Severity, Subkind};
 use crate::limits::{EXPIRY_CRITICAL, EXPIRY_WARNING, HOLD, SOON_HOLD};
-use crate::text::{Sentence, clock};
+use crate::text::{Sentence, clock, expires};
 
 /// Certificates that expire within two weeks, or have expired without a failure so far.
 pub(crate) fn expiring(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
-    let expiring = matrix.nodes().filter(|(index, node)| {
-        node.is_heard && !(has_expired(node, snapshot) && is_refused(*index, matrix))
+    let expiring = ends(matrix).into_iter().filter(|(index, node, at)| {
+        node.is_heard && !(*at <= snapshot.now.wall && is_refused(*index, matrix))
     });
-    let finding = |(_, node): (Index, &Node)| {
-        let at = end(node)?;
+    let finding = |(_, node, at): (Index, &Node, Wall)| {
         let left =
             Duration::from_millis(at.unix_millis().saturating_sub(snapshot.now.wall.unix_millis()));
         if left > EXPIRY_WARNING {
             return None;
         }
         let name = node.name();
-        let (is, since, hold) = match left.is_zero() {
-            true => ("out of date", at, HOLD),
-            false => ("about to expire", at.back(EXPIRY_WARNING), SOON_HOLD),
+        let (sentence, since, hold) = match left.is_zero() {
+            true => (
+                Sentence::new(
+                    format!("the certificate of {name} has been out of date"),
+                    "renew it",
+                ),
+                at,
+                HOLD,
+            ),
+            false => (expires(name, at), at.back(EXPIRY_WARNING), SOON_HOLD),
         };
         let mut finding = Finding::reported(
             Kind::CertificateExpiring,
             Culprit::Node(name.clone()),
             Some(since),
-            Sentence::new(format!("the certificate of {name} has been {is}"), "renew it"),
+            sentence,
             vec![format!("its validity ends at {}", dated(at))],
             hold,
         );
@@ -48,11 +55,11 @@ pub(crate) fn expiring(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
 
 /// Nodes that others do not reach because their certificate has expired.
 pub(crate) fn expired(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
-    let expired = matrix.nodes().filter(|(index, node)| {
-        node.expected && has_expired(node, snapshot) && is_refused(*index, matrix)
+    let expired = ends(matrix).into_iter().filter(|(index, node, at)| {
+        node.expected && *at <= snapshot.now.wall && is_refused(*index, matrix)
     });
-    let finding = |(_, node): (Index, &Node)| {
-        let (name, at) = (node.name(), end(node)?);
+    let finding = |(_, node, at): (Index, &Node, Wall)| {
+        let name = node.name();
         let sentence = Sentence::new(
             format!("the certificate of {name} has expired, and others have refused it"),
             "renew it; with the Debian package, restart the bot then",
@@ -69,9 +76,9 @@ pub(crate) fn expired(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
         );
         finding.subkind = Some(Subkind::CertificateExpired);
         finding.key = expired_key(node);
-        Some(finding)
+        finding
     };
-    expired.filter_map(finding).collect()
+    expired.map(finding).collect()
 }
 
 /// An expired certificate is another incident than the warning before: it began later.
@@ -79,13 +86,29 @@ fn expired_key(node: &Node) -> String {
     format!("certificate_expired {}", node.name())
 }
 
-/// When the certificate of a node expires.
-fn end(node: &Node) -> Option<Wall> {
-    Some(Wall::from_unix_millis(node.row_data.expires?.saturating_mul(1000)))
-}
-
-fn has_expired(node: &Node, snapshot: &Snapshot) -> bool {
-    end(node).is_some_and(|end| end <= snapshot.now.wall)
+/// The nodes whose certificate is known, and when each expires. A node behind a proxy has none of
+/// its own, so the peers to which the proxy presented one report it.
+fn ends(matrix: &Matrix) -> Vec<(Index, &Node, Wall)> {
+    let mut presented = BTreeMap::new();
+    let reports = matrix.nodes().filter(|(_, node)| node.is_heard);
+    for (name, expires) in reports.flat_map(|(_, node)| node.row_data.presented.iter().flatten()) {
+        // After a renewal, the peers see the new certificate one after the other.
+        let latest = presented.entry(name).or_insert(*expires);
+        *latest = (*expires).max(*latest);
+    }
+    let of_proxies: BTreeSet<_> = presented.values().collect();
+    let end = |(index, node): (Index, &'_ Node)| {
+        // A released bot without a certificate publishes the earliest one of its peers as its own.
+        let own = node.row_data.expires.filter(|_| node.row_data.presented.is_none());
+        let expires = match own {
+            Some(own) if node.row_data.counts_attempts => own,
+            _ => {
+                presented.get(node.name()).copied().or(own.filter(|at| !of_proxies.contains(at)))?
+            }
+        };
+        Some((index, matrix.node(index)?, Wall::from_unix_millis(expires.saturating_mul(1000))))
+    };
+    matrix.nodes().filter_map(end).collect()
 }
 
 /// Whether a node does not work because its certificate is refused. Others report that the TLS

@@ -6,7 +6,7 @@ use canary_core::{NodeName, Now, Snapshot, Wall, rounded_time};
 
 use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Kind, Subkind};
-use crate::limits::{CLOCK_WRONG, CLOCKS_MIN, HOLD_QUALITY};
+use crate::limits::{CLOCK_WRONG, CLOCKS_MIN, HOLD_REPORTED};
 use crate::text::Sentence;
 
 /// A correction changes only if the measured offset differs from it by more than this. Rows have
@@ -67,7 +67,7 @@ impl Clocks {
                     "set it by NTP; times in its log and its samples are wrong",
                 ),
                 vec![format!("it is {by} {way} of the clock that most nodes agree on")],
-                HOLD_QUALITY,
+                HOLD_REPORTED,
             );
             finding.key = format!("clock {name}");
             finding.subkind = Some(Subkind::ClockWrong);

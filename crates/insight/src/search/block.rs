@@ -4,8 +4,7 @@ use canary_core::{NodeName, Time};
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::matrix::Index;
-use crate::evidence::{Evidence, Layer};
-use crate::limits::LOSING_STILL;
+use crate::evidence::{Evidence, contradiction};
 
 /// Bad pairs that are sampled per source to estimate when a fault began.
 const SAMPLED: usize = 8;
@@ -18,6 +17,8 @@ pub(crate) struct Block {
     pub(crate) from: FixedBitSet,
     pub(crate) to: FixedBitSet,
     pub(crate) both: bool,
+    /// If there are any, it has only the pairs from each of these groups to the nodes outside it.
+    parts: Vec<(FixedBitSet, FixedBitSet)>,
 }
 
 /// How well a cause explains the evidence, in nats.
@@ -25,6 +26,8 @@ pub(crate) struct Block {
 pub(crate) struct Score {
     /// Weight of the bad pairs that it explains and nothing else does.
     pub(crate) gained: f64,
+    /// The failed attempts of these pairs.
+    pub(crate) failures: f64,
     /// How many bad pairs it covers, explained before or not.
     pub(crate) bad: usize,
     /// How many good pairs it covers, and their total weight. Good pairs contradict the cause.
@@ -35,28 +38,25 @@ pub(crate) struct Score {
 }
 
 impl Block {
+    pub(crate) fn new(from: FixedBitSet, to: FixedBitSet, both: bool) -> Self {
+        Self { from, to, both, parts: Vec::new() }
+    }
+
+    pub(crate) fn one_way(from: FixedBitSet, to: FixedBitSet) -> Self {
+        Self::new(from, to, false)
+    }
+
+    /// All pairs between different parts of all nodes. Without parts, all pairs.
+    pub(crate) fn across(parts: &[FixedBitSet], all: &FixedBitSet) -> Self {
+        let parts = parts.iter().map(|part| (part & all, all.difference(part).collect())).collect();
+        Self { parts, ..Self::one_way(all.clone(), all.clone()) }
+    }
+
     /// A block in both directions. The sides are sorted, so two blocks between the same sides are
     /// equal.
     pub(crate) fn between(one: FixedBitSet, other: FixedBitSet) -> Self {
         let (from, to) = if one <= other { (one, other) } else { (other, one) };
-        Self { from, to, both: true }
-    }
-
-    /// Whether only few of its lossy pairs lost packets in their latest frame. The others are
-    /// remembered from earlier frames.
-    pub(crate) fn is_fading(&self, evidence: &Evidence<'_>) -> bool {
-        let (mut all, mut latest) = (0, 0);
-        for (from, to) in self.directions() {
-            for source in from.intersection(&evidence.witnesses) {
-                let node = evidence.matrix.node(source);
-                let quality = node.map_or(&[][..], |node| &node.row_data.quality);
-                for bad in evidence.bad[source].iter().filter(|bad| to.contains(bad.target)) {
-                    all += 1;
-                    latest += usize::from(quality.get(bad.target).is_some_and(|pair| pair.loses));
-                }
-            }
-        }
-        evidence.layer == Layer::Lossy && latest * LOSING_STILL < all
+        Self::new(from, to, true)
     }
 
     /// The smaller side and the larger one.
@@ -74,8 +74,8 @@ impl Block {
         other.difference_with(side);
         match (self.both, self.to.count_ones(..) <= self.from.count_ones(..)) {
             (true, _) => Self::between(side.clone(), other),
-            (false, true) => Self { from: other, to: side.clone(), both: false },
-            (false, false) => Self { from: side.clone(), to: other, both: false },
+            (false, true) => Self::one_way(other, side.clone()),
+            (false, false) => Self::one_way(side.clone(), other),
         }
     }
 
@@ -98,10 +98,22 @@ impl Block {
         (!is_one).then_some(rest)
     }
 
-    /// Sources and targets of each direction: one direction, or two.
+    /// Sources and targets of each direction. No source occurs twice.
     pub(crate) fn directions(&self) -> impl Iterator<Item = (&FixedBitSet, &FixedBitSet)> {
         let back = self.both.then_some((&self.to, &self.from));
-        std::iter::once((&self.from, &self.to)).chain(back)
+        let there = self.parts.is_empty().then_some((&self.from, &self.to));
+        there.into_iter().chain(back).chain(self.parts.iter().map(|(part, others)| (part, others)))
+    }
+
+    /// Whether at least half of the pairs of the smaller block are in the other one, too.
+    pub(crate) fn mostly_overlaps(&self, other: &Self) -> bool {
+        let common = |one: &Self, other: &Self| {
+            let ways =
+                one.directions().flat_map(|one| other.directions().map(move |other| (one, other)));
+            ways.map(|((a, b), (c, d))| a.intersection_count(c) * b.intersection_count(d))
+                .sum::<usize>()
+        };
+        2 * common(self, other) >= common(self, self).min(common(other, other))
     }
 
     /// Whether it covers a pair.
@@ -125,7 +137,7 @@ impl Block {
                 let bad = &evidence.bad[source];
                 let some = bad.iter().step_by(bad.len() / SAMPLED + 1);
                 let some = some.filter(|bad| to.contains(bad.target));
-                firsts.extend(some.filter_map(|bad| evidence.began(source, bad)));
+                firsts.extend(some.map(|bad| bad.first));
             }
         }
         firsts.sort_unstable();
@@ -161,15 +173,22 @@ impl Block {
                         score.bad += 1;
                         if !is_explained(source, position) {
                             score.gained += bad[position].weight;
+                            score.failures += f64::from(bad[position].streak);
                         }
                     }
                 }
                 let good = evidence.contradicting(source, to, began);
                 score.good += good;
-                score.against += evidence.contradiction(source, began) * good as f64;
+                score.against += contradiction() * good as f64;
             }
         }
         score
+    }
+
+    /// How many of its pairs worked when they were measured last, however long ago that was.
+    pub(crate) fn working(&self, evidence: &Evidence<'_>) -> usize {
+        let sources = self.directions().flat_map(|(from, to)| from.ones().map(move |at| (at, to)));
+        sources.map(|(source, to)| evidence.contradicting(source, to, None)).sum()
     }
 
     /// The side from which no row arrives. Its nodes may also be down.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use canary_core::{Failure, Time};
 use fixedbitset::FixedBitSet;
 
-use super::{Explained, RIVAL_SHARE};
+use super::{ACCEPTED, Explained, RIVAL_SHARE, partition};
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, empty};
 use crate::limits::{CANDIDATES_MAX, TOGETHER};
@@ -20,7 +20,7 @@ pub(super) fn candidates(
     explained: &Explained,
 ) -> BTreeSet<Cause> {
     // A cause with less weight is neither accepted nor the rival of an accepted one.
-    let least = evidence.layer.accepted(false) * RIVAL_SHARE;
+    let least = ACCEPTED * RIVAL_SHARE;
     let unexplained = Unexplained::of(evidence, explained, least);
     let mut causes = BTreeSet::new();
     if unexplained.to.iter().sum::<f64>() < least {
@@ -36,6 +36,12 @@ pub(super) fn candidates(
     causes.extend(both.map(|index| Cause::Node(*index)));
     causes.extend(unexplained.paths());
     causes.extend(labelled(evidence, groups, &unexplained));
+    // A few nodes that reach no other cannot tell whether the others reach each other.
+    if 2 * evidence.witnesses.count_ones(..) > evidence.all.count_ones(..) {
+        causes.extend(Cause::shared(evidence, groups));
+        let islands = partition::cause(&partition::islands(evidence), evidence);
+        causes.extend(islands.filter(|cause| matches!(cause, Cause::Shared { .. })));
+    }
     causes.extend(together(evidence, &unexplained));
     causes.extend(alike(evidence, &unexplained));
     causes.extend(heavy(evidence, &unexplained));
@@ -134,10 +140,10 @@ fn labelled(evidence: &Evidence<'_>, groups: &Groups, unexplained: &Unexplained)
     let mut add = |from: &FixedBitSet, to: &FixedBitSet| {
         let (there, back) = (has_bad(from, to), has_bad(to, from));
         if there {
-            causes.push(Cause::Block(Block { from: from.clone(), to: to.clone(), both: false }));
+            causes.push(Cause::Block(Block::one_way(from.clone(), to.clone())));
         }
         if back {
-            causes.push(Cause::Block(Block { from: to.clone(), to: from.clone(), both: false }));
+            causes.push(Cause::Block(Block::one_way(to.clone(), from.clone())));
         }
         if there && back {
             causes.push(Cause::Block(Block::between(from.clone(), to.clone())));
@@ -173,7 +179,7 @@ fn together(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
                 continue;
             };
             let bad = &evidence.bad[source][at];
-            firsts.extend(bad.first);
+            firsts.push(bad.first);
             refused += usize::from(bad.kind.is_some_and(Failure::is_refusal));
         }
         firsts.sort_unstable();
@@ -197,7 +203,7 @@ fn together(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
         let mut from = evidence.present.clone();
         from.difference_with(&to);
         if from.count_ones(..) > 0 {
-            causes.push(Cause::Block(Block { from: from.clone(), to: to.clone(), both: false }));
+            causes.push(Cause::Block(Block::one_way(from.clone(), to.clone())));
             causes.push(Cause::Block(Block::between(from, to)));
         }
     }
@@ -257,7 +263,7 @@ fn alike(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
         if sources * to.count_ones(..) < 2 {
             continue;
         }
-        causes.push(Cause::Block(Block { from: from.clone(), to: to.clone(), both: false }));
+        causes.push(Cause::Block(Block::one_way(from.clone(), to.clone())));
         if from.is_disjoint(&to) {
             causes.push(Cause::Block(Block::between(from, to)));
         }

@@ -3,7 +3,8 @@
 //! Every cause breaks a rectangle of the matrix: all pairs from some nodes to some nodes, in one
 //! direction or both. A node that is down is a column. A node whose outgoing connections fail is a
 //! row. A partition is a block, and a broken path is a single cell. So the same score applies to
-//! every cause.
+//! every cause. A cause that all paths share is the whole matrix, or all of it but the pairs within
+//! each zone.
 
 use fixedbitset::FixedBitSet;
 
@@ -32,9 +33,52 @@ pub(crate) enum Cause {
         /// Whether both directions are broken.
         both: bool,
     },
+    /// Something that all paths between some groups share, such as the core of the network.
+    Shared {
+        /// The key of the label that makes the groups.
+        label: Option<String>,
+        /// The groups. Without any, the cause is on all paths.
+        parts: Vec<FixedBitSet>,
+    },
 }
 
 impl Cause {
+    pub(crate) const EVERYWHERE: Self = Self::Shared { label: None, parts: Vec::new() };
+
+    /// The causes that all paths share, or all paths between the groups of one label.
+    pub(crate) fn shared(evidence: &Evidence<'_>, groups: &Groups) -> Vec<Self> {
+        let by_label =
+            groups.partitions().map(|(key, parts)| Self::Shared { label: Some(key), parts });
+        (evidence.all.count_ones(..) > 2)
+            .then_some(Self::EVERYWHERE)
+            .into_iter()
+            .chain(by_label)
+            .collect()
+    }
+
+    /// The simplest cause that breaks the pairs between two sides, in both directions.
+    pub(crate) fn between(
+        one: &FixedBitSet,
+        other: &FixedBitSet,
+        evidence: &Evidence<'_>,
+    ) -> Option<Self> {
+        let (a, b) = (one.minimum()?, other.minimum()?);
+        let rest = evidence.all.count_ones(..) - 1;
+        Some(match (one.count_ones(..), other.count_ones(..)) {
+            (1, 1) => Self::Path { from: a.min(b), to: a.max(b), both: true },
+            (1, others) if others == rest => Self::Node(a),
+            (others, 1) if others == rest => Self::Node(b),
+            _ => {
+                let sized = |side: &FixedBitSet| {
+                    let mut side = side.clone();
+                    side.grow(evidence.len());
+                    side
+                };
+                Self::Block(Block::between(sized(one), sized(other)))
+            }
+        })
+    }
+
     /// The pairs that the cause breaks.
     pub(crate) fn block(&self, evidence: &Evidence<'_>) -> Block {
         let only = |index: Index| {
@@ -48,13 +92,21 @@ impl Cause {
             set
         };
         match self {
-            Self::To(index) => Block { from: all_but(*index), to: only(*index), both: false },
-            Self::From(index) => Block { from: only(*index), to: all_but(*index), both: false },
-            Self::Node(index) => Block { from: only(*index), to: all_but(*index), both: true },
+            Self::To(index) => Block::one_way(all_but(*index), only(*index)),
+            Self::From(index) => Block::one_way(only(*index), all_but(*index)),
+            Self::Node(index) => Block::new(only(*index), all_but(*index), true),
             Self::Block(block) => block.clone(),
-            Self::Path { from, to, both } => {
-                Block { from: only(*from), to: only(*to), both: *both }
-            }
+            Self::Path { from, to, both } => Block::new(only(*from), only(*to), *both),
+            Self::Shared { parts, .. } => Block::across(parts, &evidence.all),
+        }
+    }
+
+    /// The node that it blames, if it is a single one.
+    pub(crate) fn node(&self) -> Option<Index> {
+        if let Self::To(node) | Self::From(node) | Self::Node(node) = self {
+            Some(*node)
+        } else {
+            None
         }
     }
 
@@ -73,6 +125,13 @@ impl Cause {
             Self::Node(_) => name + 2.0,
             Self::Path { both, .. } => 2.0 * name + if *both { 1.0 } else { 0.0 },
             Self::Block(block) => name + groups.describe(block, name).price,
+            // More than a single group, so that it is only chosen if several groups show it.
+            Self::Shared { label: Some(_), .. } => name + groups.label_price() + 1.0,
+            Self::Shared { parts, .. } => {
+                let all = evidence.all.count_ones(..) as f64;
+                let sizes = parts.iter().map(|part| part.count_ones(..) as f64);
+                name + 3.0 + sizes.map(|size| size * (all / size).ln()).sum::<f64>()
+            }
         }
     }
 }

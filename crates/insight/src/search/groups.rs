@@ -80,6 +80,23 @@ impl Groups {
         self.by_label.iter()
     }
 
+    /// The key and the groups of each label that divides all nodes into more than two groups.
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = (String, Vec<FixedBitSet>)> {
+        let is_whole = |groups: &&[Group]| {
+            let nodes: usize = groups.iter().map(|group| group.nodes.count_ones(..)).sum();
+            groups.len() > 2 && nodes == self.all.count_ones(..)
+        };
+        self.by_label.chunk_by(|a, b| a.key == b.key).filter(is_whole).map(|groups| {
+            let key = groups[0].label.split('=').next().unwrap_or_default().to_owned();
+            (key, groups.iter().map(|group| group.nodes.clone()).collect())
+        })
+    }
+
+    /// The price of naming one group, in nats.
+    pub(crate) fn label_price(&self) -> f64 {
+        (self.by_label.len().max(2) as f64).ln() + 1.0
+    }
+
     /// Finds the cheapest way to name both sides of a block. `name` is the price of one node.
     pub(crate) fn describe(&self, block: &Block, name: f64) -> Described {
         let (from, to) = (self.name(&block.from), self.name(&block.to));
@@ -145,7 +162,7 @@ impl Groups {
     }
 
     fn price(&self, named: &Named, side: &FixedBitSet, name: f64) -> f64 {
-        let label = (self.by_label.len().max(2) as f64).ln() + 1.0;
+        let label = self.label_price();
         match named {
             Named::Label(_) => label,
             Named::LabelBut(_, missing) => label + *missing as f64 * name,

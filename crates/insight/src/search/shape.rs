@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use fixedbitset::FixedBitSet;
 
 use super::{Explained, ScoredCause, Search, mark};
+use crate::evidence::contradiction;
 use crate::evidence::matrix::Index;
 use crate::limits::{BRIDGES_MAX, CANDIDATES_MAX, INCUMBENT_PRICE, PARTS_MAX, REFINEMENTS_MAX};
 use crate::search::block::Block;
@@ -30,9 +31,7 @@ impl Search<'_> {
     /// Removes nodes that reach the other side from a block, as long as that improves the score.
     fn without_bridges(&self, found: ScoredCause, explained: &Explained) -> ScoredCause {
         let mut best = found;
-        // Packets are lost only now and then, so a pair without loss shows little about a node.
-        let bridges_max = if self.evidence.layer.is_hard() { BRIDGES_MAX } else { 0 };
-        for _ in 0..bridges_max {
+        for _ in 0..BRIDGES_MAX {
             let Cause::Block(block) = &best.cause else { break };
             let rest = self.bridge(block).and_then(|bridge| block.without(bridge));
             let Some(rest) = rest.filter(|_| best.score.good > 0) else { break };
@@ -71,11 +70,11 @@ impl Search<'_> {
     /// the other side becomes all other nodes without the bridges, if that scores better: some rows
     /// may not show all failures yet.
     pub(super) fn with_best_nodes(&self, found: ScoredCause, explained: &Explained) -> ScoredCause {
-        let found = self.with_best_side(self.as_group(found, explained), explained);
+        let found = self.with_best_side(found, explained);
         let found = self.without_bridges(found, explained);
         let Cause::Block(block) = &found.cause else { return found };
         let (side, _) = block.sides();
-        if !self.evidence.layer.is_hard() || !self.groups.has_name(side) {
+        if !self.groups.has_name(side) {
             return found;
         }
         let whole = self.score(Cause::Block(block.with_side(side, &self.evidence.all)), explained);
@@ -169,22 +168,6 @@ impl Search<'_> {
         parts
     }
 
-    /// Replaces a slow or lossy node by its group, if the group explains the evidence better.
-    fn as_group(&self, found: ScoredCause, explained: &Explained) -> ScoredCause {
-        let (Cause::To(node) | Cause::From(node) | Cause::Node(node)) = found.cause else {
-            return found;
-        };
-        if self.evidence.layer.is_hard() {
-            return found;
-        }
-        let alone = Cause::Block(Cause::Node(node).block(self.evidence));
-        let alone = ScoredCause { margin: found.margin, ..self.score(alone, explained) };
-        let group = self.with_best_side(alone, explained);
-        let is_group =
-            matches!(&group.cause, Cause::Block(block) if block.sides().0.count_ones(..) > 1);
-        if is_group && group.score.value > found.score.value { group } else { found }
-    }
-
     /// Chooses the nodes on the smaller side of a block so that it explains the evidence best. A
     /// side with a label stays as it is.
     fn with_best_side(&self, found: ScoredCause, explained: &Explained) -> ScoredCause {
@@ -231,7 +214,7 @@ impl Search<'_> {
         let mut good = [0.0; 2];
         for source in evidence.witnesses.ones() {
             let here = usize::from(side.contains(source));
-            let against = evidence.contradiction(source, began);
+            let against = contradiction();
             let says = if evidence.works(source, began).is_some() { against } else { 0.0 };
             good[here] += says * arriving[here];
             for (there, nodes) in [&rest, side].into_iter().enumerate() {

@@ -1,19 +1,24 @@
 //! Describes a cause in one sentence, and the evidence for it.
 
+mod node;
+
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use canary_core::{Failure, FailureDetail, NodeName, PortShare};
 
 use crate::detail::one_way::{self, losing_side};
-use crate::evidence::matrix::{Index, Node};
-use crate::evidence::quality::ONE_WAY_FACTOR;
+use crate::evidence::matrix::Node;
 use crate::evidence::{Evidence, Layer};
-use crate::incident::summary::FailureSummary;
+use crate::incident::summary::{FailureSummary, Rates};
 use crate::incident::{Culprit, Group, Kind, Pairs, Subkind};
-use crate::limits::{ALIVE_AFTER, NAMES_LISTED};
+use crate::limits::NAMES_LISTED;
+use crate::model::MODEL;
 use crate::search::block::Block;
 use crate::text::{Sentence, count, grouped, list, rounded_latency};
+
+/// If a smaller share of the probes is slow, the sentence names it.
+const MOSTLY: f64 = 0.6;
 
 /// The input of a sentence.
 pub(crate) struct Case<'a> {
@@ -27,7 +32,15 @@ pub(crate) struct Case<'a> {
 
 /// How slow it is, such as `about 80 ms instead of 1.5 ms`.
 fn slowness(summary: &FailureSummary) -> String {
-    format!("about {} instead of {}", rounded_latency(summary.slow), rounded_latency(summary.usual))
+    let Rates { slow, usual, bad, .. } = summary.rates;
+    let at_times =
+        if bad < MOSTLY { format!(" in {} of the probes", tenths(bad)) } else { String::new() };
+    format!("about {} instead of {}{at_times}", rounded_latency(slow), rounded_latency(usual))
+}
+
+/// A share in steps of a tenth, such as `about 50 %`.
+fn tenths(share: f64) -> String {
+    format!("about {} %", (share * 10.0).round().clamp(1.0, 9.0) * 10.0)
 }
 
 /// The text for a kind of failure.
@@ -47,34 +60,12 @@ fn failure(kind: Failure) -> &'static str {
     }
 }
 
-/// Whether a name has only the characters of host names, and is no option of a command.
-fn is_plain(name: &NodeName) -> bool {
-    let name = name.as_str();
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
-    !name.starts_with('-') && name.bytes().all(is_plain)
-}
-
-/// Advice if incoming connections fail in this way.
-fn inbound_advice(kind: Option<Failure>) -> &'static str {
-    match kind {
-        Some(Failure::Tls) => "look at its certificate",
-        Some(Failure::Auth) => "look at its mesh token and its certificate authorities",
-        Some(Failure::Dns) => "look at the name under which others dial it",
-        Some(Failure::Protocol | Failure::Identity) => "something else answers at its address",
-        Some(Failure::Refused) => {
-            "look at the firewall in front of it, and for another machine with its address"
-        }
-        _ => "look at the firewall in front of it, and at its join address",
-    }
-}
-
-fn outbound_advice(kind: Option<Failure>) -> &'static str {
-    match kind {
-        Some(Failure::Tls) => "look at its certificate authorities and its clock",
-        Some(Failure::Auth) => "look at its mesh token and its certificate",
-        Some(Failure::Dns) => "look at its resolver",
-        Some(Failure::Local) => "it lacks descriptors, ports or memory",
-        _ => "look at its firewall for outgoing connections and its routes",
+/// The groups of a label such as `zone=*` in words.
+fn plural(label: &str) -> String {
+    match label.trim_end_matches("=*") {
+        "group" => "groups of hosts".to_owned(),
+        key @ ("zone" | "rack" | "region" | "site") => format!("{key}s"),
+        key => format!("groups of the label {key}"),
     }
 }
 
@@ -89,9 +80,10 @@ impl Case<'_> {
         };
         let how = how.to_owned();
         let same_ports =
-            summary.same_ports.filter(|_| self.subkind == Some(Subkind::SomeConnectionsFail));
+            summary.rates.same_ports.filter(|_| self.subkind == Some(Subkind::SomeConnectionsFail));
         let sentence = match culprit {
             _ if evidence.layer == Layer::Large => self.large_lost(culprit),
+            _ if culprit.is_shared() => self.shared(culprit),
             Culprit::Node(name) => self.node(name),
             Culprit::Nodes(nodes) => {
                 Sentence::new(format!("{} have failed", list(&nodes.nodes)), "look at them")
@@ -139,180 +131,32 @@ impl Case<'_> {
         (sentence.with_detail(how), words)
     }
 
-    /// How to log in to a host that only some nodes reach: through one of them. People copy this
-    /// command, and hosts choose their names, so a name must be plain.
-    fn way_in(&self, culprit: &Culprit) -> Option<String> {
-        let alone = |group: &Group| match &group.nodes[..] {
-            [name] => Some(name.clone()),
-            _ => None,
+    /// Describes a cause that all paths share, or all paths between groups.
+    fn shared(&self, culprit: &Culprit) -> Sentence {
+        let way = self.way(culprit);
+        let head = match (self.kind, self.subkind) {
+            (Kind::Partition, _) => format!("new connections {way} have failed"),
+            (Kind::GroupSlow, _) => {
+                format!("the network {way} has been slow, {},", slowness(self.summary))
+            }
+            (_, Some(_)) => format!("{} {way} have failed", self.some_connections()),
+            (_, None) => format!("{} {way} have been lost", self.some_packets()),
         };
-        let host = match (self.kind, culprit) {
-            (Kind::NodeUnreachable | Kind::InboundBroken, Culprit::Node(name)) => name.clone(),
-            (Kind::OneWay, Culprit::Groups { to, .. }) => alone(to)?,
-            (Kind::Partition, Culprit::Groups { from, to, .. }) => alone(from).or(alone(to))?,
-            _ => return None,
+        let shared = if self.block.directions().count() > 1 {
+            "the core of the network"
+        } else {
+            "what all hosts share"
         };
-        let Self { evidence, summary, .. } = self;
-        // Other failures leave the network of the host as it was.
-        let is_cut = matches!(
-            summary.main(),
-            Some(Failure::Timeout | Failure::Unreachable | Failure::Refused)
-        );
-        let index = evidence.matrix.index(&host).filter(|_| is_cut && is_plain(&host))?;
-        let reaches = |source: &Index| {
-            *source != index
-                && evidence.works(*source, summary.since).is_some_and(|works| works.contains(index))
-        };
-        // A person outside must be able to log in to the first host.
-        let is_reached = |jump: &Index| {
-            evidence.witnesses.ones().any(|other| {
-                other != index
-                    && other != *jump
-                    && evidence
-                        .works(other, summary.since)
-                        .is_some_and(|works| works.contains(*jump))
-            })
-        };
-        let name = |source: Index| Some(evidence.matrix.node(source)?.name());
-        let jump = evidence.witnesses.ones().filter(reaches).filter(is_reached).filter_map(name);
-        let jump = jump.filter(|name| is_plain(name)).min()?;
-        Some(format!("log in by `ssh -J {jump} {host}`"))
+        Sentence::new(head, format!("look at {}", self.outside().unwrap_or(shared)))
     }
 
-    fn node(&self, name: &NodeName) -> Sentence {
-        let (main, summary) = (self.summary.main(), self.summary);
-        let index = self.evidence.matrix.index(name).unwrap_or_default();
-        let own = self.own_trouble(index);
-        match (self.kind, self.subkind) {
-            (Kind::InboundBroken, Some(Subkind::NoNewConnections)) => {
-                let advice = own.unwrap_or_else(|| match main {
-                    Some(Failure::Timeout | Failure::Unreachable | Failure::Refused) => {
-                        "look at its firewall and its table of connections"
-                    }
-                    _ => inbound_advice(main),
-                });
-                Sentence::new(
-                    format!("{name} is alive, but no new connection to or from it has worked"),
-                    advice,
-                )
-            }
-            (Kind::BotDown | Kind::NodeUnreachable, _) => {
-                let why = match (self.kind, main) {
-                    (Kind::BotDown, Some(Failure::Identity)) => {
-                        "another node answers at its address: its bot is gone"
-                    }
-                    (Kind::BotDown, _)
-                        if summary.failure_detail == Some(FailureDetail::Gateway) =>
-                    {
-                        "the proxy in front of it answers, the bot behind it is down"
-                    }
-                    (Kind::BotDown, _) => "the bot is down, the host is up",
-                    _ => own.unwrap_or(match summary.failure_detail {
-                        Some(FailureDetail::Accepted) => {
-                            "the host accepts connections, its bot hangs"
-                        }
-                        _ => "the host is down or cut off, or its bot hangs",
-                    }),
-                };
-                Sentence::new(
-                    format!("{name} has been unreachable {}", self.for_which_nodes(index)),
-                    why,
-                )
-            }
-            (Kind::HostCutOff, _) if main == Some(Failure::Refused) => Sentence::new(
-                format!("{name} has reached no other node"),
-                "all others are down, or a firewall refuses its connections",
-            ),
-            (Kind::HostCutOff, _) => Sentence::new(
-                format!("{name} has been cut off"),
-                "it reaches no other node; look at its network first, nothing is known of the others",
-            ),
-            (Kind::InboundBroken, _) => {
-                let is_heard = self.evidence.is_alive_since(index, summary.since);
-                let has_tried = self.evidence.matrix.node(index).is_some_and(|node| {
-                    summary
-                        .since
-                        .is_some_and(|since| node.row_data.attempted_at > since + ALIVE_AFTER)
-                });
-                let known = match (is_heard, own) {
-                    (true, None) if has_tried => "it is alive and reaches others",
-                    (true, _) => "it is alive",
-                    (false, _) => "it answers",
-                };
-                let (failing, working) = self.reached_by(index);
-                let head = match working {
-                    0 => format!("no other node has been able to connect to {name}"),
-                    _ => format!(
-                        "{failing} of {} others have not been able to connect to {name}",
-                        failing + working
-                    ),
-                };
-                Sentence::new(
-                    head,
-                    format!("{known}; {}", own.unwrap_or_else(|| inbound_advice(main))),
-                )
-            }
-            (Kind::OutboundBroken, _) => {
-                let is_reached = self.evidence.witnesses.ones().any(|other| other != index);
-                let known = if is_reached { "others reach it; " } else { "" };
-                let failing = self.evidence.bad[index].len();
-                let unreached = match self.evidence.works(index, summary.since) {
-                    Some(works) if works.is_clear() => "any other node".to_owned(),
-                    Some(works) => {
-                        format!("{failing} of {} others", failing + works.count_ones(..))
-                    }
-                    None => count(failing, "other"),
-                };
-                Sentence::new(
-                    format!("{name} has not been able to connect to {unreached}"),
-                    format!("{known}{}", outbound_advice(main)),
-                )
-            }
-            (_, Some(Subkind::AddressConflict)) => {
-                let target = self.evidence.matrix.node(index).map(|node| node.record.target.host());
-                Sentence::new(
-                    format!(
-                        "two machines have answered at {}, the address of {name},",
-                        target.unwrap_or_default()
-                    ),
-                    "give one of them another address",
-                )
-            }
-            (_, Some(Subkind::SomeConnectionsFail)) => Sentence::new(
-                format!("{} to and from {name} have failed", self.some_connections()),
-                "its link goes up and down, or one of several ways to it is broken",
-            ),
-            (Kind::NodeLossy, _) => {
-                let way = match self.loses_what_it_sends(name) {
-                    Some(true) => "from",
-                    Some(false) => "to",
-                    None => "to and from",
-                };
-                Sentence::new(
-                    format!("{} {way} {name} have been lost", self.some_packets()),
-                    "look at its network interface and uplink",
-                )
-            }
-            (Kind::ObserverUnreliable, _) => Sentence::new(
-                format!("{name} has been slow to measure"),
-                "look for a starved or throttled host; its results are not used",
-            ),
-            _ => {
-                let tail = match self.delay_of(name) {
-                    Some((is_sender, longer)) => {
-                        let (way, back) = if is_sender { ("from", "to") } else { ("to", "from") };
-                        format!(
-                            "packets {way} {name} take {longer} longer, packets {back} it do not; \
-                             look at its network interface and its uplink"
-                        )
-                    }
-                    None => "look at its load, its network interface and its uplink".to_owned(),
-                };
-                Sentence::new(
-                    format!("{name} has been slow for all others, {},", slowness(summary)),
-                    tail,
-                )
-            }
+    /// What to look at if the failures are not those of a network.
+    fn outside(&self) -> Option<&'static str> {
+        match self.summary.main()? {
+            Failure::Dns => Some("the name servers and the records of these hosts"),
+            Failure::Local => Some("the free ports, descriptors and memory of these hosts"),
+            Failure::Auth => Some("the mesh tokens and the certificate authorities"),
+            _ => None,
         }
     }
 
@@ -324,6 +168,7 @@ impl Case<'_> {
         };
         let location = match culprit {
             Culprit::Node(_) => "its network interface and its uplink",
+            _ if culprit.is_shared() => "what these paths share, such as a tunnel or an overlay",
             _ => "the links between them",
         };
         let tail =
@@ -352,6 +197,12 @@ impl Case<'_> {
             Culprit::Path { source, target, both_ways } => {
                 way(*both_ways, source.as_str(), target.as_str())
             }
+            Culprit::Groups { from, .. } if culprit.is_shared() => match &from.label {
+                None => "on all paths".to_owned(),
+                Some(label) => {
+                    format!("between all {} {}", self.block.directions().count(), plural(label))
+                }
+            },
             Culprit::Groups { from, to, both_ways } => {
                 way(*both_ways, &self.group(from), &self.group(to))
             }
@@ -365,59 +216,16 @@ impl Case<'_> {
         }
     }
 
-    /// How many other nodes fail to reach a node, and how many reach it.
-    fn reached_by(&self, index: Index) -> (usize, usize) {
-        let Self { evidence, summary, .. } = self;
-        let others = || evidence.witnesses.ones().filter(|other| *other != index);
-        let fails = |source: &Index| {
-            evidence.bad[*source].binary_search_by_key(&index, |bad| bad.target).is_ok()
-        };
-        let works = |source: &Index| {
-            evidence.works(*source, summary.since).is_some_and(|works| works.contains(index))
-        };
-        (others().filter(fails).count(), others().filter(works).count())
-    }
-
-    /// For which nodes a node is unreachable. Only nodes that are known to have tried count.
-    fn for_which_nodes(&self, index: Index) -> String {
-        let others = self.evidence.all.count_ones(..).saturating_sub(1);
-        match self.reached_by(index) {
-            (0 | 1, 0) => "from here".to_owned(),
-            (failing, 0) if failing == others => format!("for all {others} others"),
-            (failing, 0) => format!("for all {failing} others that tried"),
-            (failing, working) => format!("for {failing} of {} others", failing + working),
-        }
-    }
-
-    /// The problem that a node last reported about itself, if it explains why its connections fail.
-    fn own_trouble(&self, index: Index) -> Option<&'static str> {
-        let node = self.evidence.matrix.node(index)?;
-        let own = node.row_data.failing.iter().filter(|pair| pair.kind == Failure::Local).count();
-        if own > 0 && own * 2 >= node.row_data.failing.len() {
-            return Some("it lacks descriptors, ports or memory");
-        }
-        if self.kind == Kind::InboundBroken
-            && node.is_heard
-            && self.evidence.matrix.has_stopped(node)
-        {
-            return Some(
-                "it has stopped measuring: look at its limit of open files, memory and CPU",
-            );
-        }
-        None
-    }
-
     /// A share of connections, such as `about 50 % of the connections`.
     fn some_connections(&self) -> String {
-        let tenths = (self.summary.fails * 10.0).round().clamp(1.0, 9.0);
-        format!("about {} % of the connections", tenths * 10.0)
+        format!("{} of the connections", tenths(self.summary.rates.failed))
     }
 
     /// A share of packets, such as `about 5 % of the packets`.
     fn some_packets(&self) -> String {
-        let is_one_way = losing_side(self.block, self.evidence).is_some();
-        let factor = if is_one_way { ONE_WAY_FACTOR } else { 1.0 };
-        let percent = self.summary.lost * factor * 100.0;
+        let is_one_way = losing_side(self.block, self.summary.since, self.evidence).is_some();
+        let packets = if is_one_way { MODEL.packets.1 } else { MODEL.packets.0 };
+        let percent = 100.0 * (1.0 - (1.0 - self.summary.rates.bad.min(0.99)).powf(1.0 / packets));
         let steps = [1.0, 2.0, 3.0, 5.0, 10.0, 15.0, 20.0, 30.0, 40.0, 50.0, 75.0];
         let distance = |step: &f64| (step.ln() - percent.max(0.1).ln()).abs();
         let nearest =
@@ -429,7 +237,7 @@ impl Case<'_> {
     /// receives. `None` if both are lost, or if this is not clear.
     fn loses_what_it_sends(&self, name: &NodeName) -> Option<bool> {
         let index = self.evidence.matrix.index(name)?;
-        Some(losing_side(self.block, self.evidence)?.contains(index))
+        Some(losing_side(self.block, self.summary.since, self.evidence)?.contains(index))
     }
 
     /// Whether the packets that this node sends to the other side take longer, and not those that it
@@ -541,7 +349,10 @@ impl Case<'_> {
             Kind::Partition => self.partition(from, to),
             Kind::OneWay => Sentence::new(
                 format!("no connection from {one} to {other} has worked"),
-                "the other direction works; look at the firewall between them",
+                format!(
+                    "the other direction works; look at {}",
+                    self.outside().unwrap_or("the firewall between them")
+                ),
             ),
             Kind::GroupLossy if self.subkind == Some(Subkind::SomeConnectionsFail) => {
                 Sentence::new(
@@ -594,6 +405,7 @@ impl Case<'_> {
             (1, _) => format!("1 node still reaches both: {}", list(&bridges)),
             (many, _) => format!("{many} nodes still reach both: {}", list(&bridges)),
         };
+        tail.extend(self.outside().map(|outside| format!("; look at {outside}")));
         // A node that is cut from whole groups, but reaches its neighbours, probably has a wrong
         // route or netmask.
         if let [alone] = [from, to]

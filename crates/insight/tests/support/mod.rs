@@ -45,6 +45,8 @@ pub struct Lab {
     pub secured: Option<Secured>,
     /// Replaces `secured` for each host. If this is empty, all hosts use `secured`.
     pub secured_of: Vec<Option<Secured>>,
+    /// When the certificate expires that each host presents to the others, if a proxy does that.
+    pub presented: Vec<u64>,
     /// Hosts on which name resolution fails, and for how long.
     pub unresolved: BTreeMap<usize, Duration>,
     /// The release of each host. `None` if the host does not report one.
@@ -119,6 +121,7 @@ impl Lab {
             changed: vec![None; nodes],
             secured: None,
             secured_of: Vec::new(),
+            presented: Vec::new(),
             unresolved: BTreeMap::new(),
             releases: vec![None; nodes],
             refused: vec![Vec::new(); nodes],
@@ -233,7 +236,13 @@ impl Lab {
             .with_refused(&self.refused[source], self.now().time)
             .with_checks(&self.checks[source], self.now().time)
             .with_slower(Some(&slower))
-            .with_routes(&traces, &ports);
+            .with_routes(&traces, &ports)
+            .with_peer_certificates(
+                (0..)
+                    .zip(self.presented.clone())
+                    .filter(|(host, _)| *host as usize != source)
+                    .collect(),
+            );
         let row = Row::new(
             Arc::new(frame),
             Some(Arc::clone(&self.roster)),

@@ -190,9 +190,9 @@ fn change_members(case: &Case, observers: &[usize], world: &mut World, rng: &mut
         (0 | 1, _) | (_, None) => add(case, case.hosts() - 1, world, rng),
         (how, Some(id)) => {
             if how == 2 {
-                world.leave(id)
+                world.leave(id);
             } else {
-                world.crash(id)
+                world.crash(id);
             }
             world.run(Duration::from_secs(if how == 2 { 5 } else { 2 }));
             world.start(id, &world.seeds_of(id));

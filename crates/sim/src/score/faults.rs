@@ -485,7 +485,10 @@ pub const ALL: &[Fault] = &[
             mesh.run(Duration::from_secs(2));
             mesh.world.add_at("newcomer", target, &[HostId(0), HostId(1), HostId(2)]);
         },
-        nothing,
+        |mesh, expect| {
+            mesh.world.move_to(expect.chosen[1], target_of(HostId(9_999)));
+            start_again(mesh, expect);
+        },
     ))),
     double(fault(
         "two hosts gone",

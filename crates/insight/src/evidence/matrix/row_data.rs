@@ -3,15 +3,23 @@
 use std::time::Duration;
 
 use canary_core::{
-    CellNews, FailingPorts, Failure, FailureDetail, Incarnation, Instance, LatencyCode, Lost, Row,
-    Slower, State, Time, Unmeasured, Version, unmeasured,
+    CellNews, Delay, FailingPorts, Failure, FailureDetail, Flaw, Incarnation, Instance, Lost,
+    NodeName, PortShare, Row, State, Time, Unmeasured, Version, unmeasured,
 };
 use fixedbitset::FixedBitSet;
 
-use super::{Index, UNKNOWN_NODE, attempts};
-use crate::evidence::quality::{Cusum, Quality, RecentlyLost, Slow};
-use crate::evidence::unsteady::{SamePorts, Unsteadiness};
+use super::estimate::{Estimate, Pace};
+use super::{Index, UNKNOWN_NODE};
+use crate::evidence::attempts::{Flawed, RecentAttempts, Span};
 use crate::limits::{ENDED_KEPT, PROPAGATION, REPEATED_WITHIN};
+use crate::model::MODEL;
+
+/// If every third attempt fails, only one pair of 25 works for this many turns in a row.
+const FLICKER_TURNS: u32 = 8;
+
+/// A source counts as if it measured at most this many times as often as this bot, so that one row
+/// cannot outweigh all others.
+const PACE_MAX: f64 = 16.0;
 
 /// The contents of the row of one node.
 #[derive(Debug, Default)]
@@ -36,32 +44,19 @@ pub(crate) struct RowData {
     first_recovered: Time,
     /// When its certificate expires.
     pub(crate) expires: Option<u64>,
-    /// Nodes that it fails to reach now and then.
-    pub(crate) unsteady: Unsteadiness,
-    /// Packet loss by node; empty in a mesh that is too large.
-    pub(crate) quality: Vec<Quality>,
-    /// Pairs that lost packets in the latest frames.
-    pub(crate) lost: RecentlyLost,
-    /// Pairs that may be slower than usual, in ascending order; `None` if the source does not know
-    /// the usual latency, or does not publish it.
-    pub(crate) slow: Option<Vec<Slow>>,
-    /// Whether any pair is slow, or loses packets.
-    pub(crate) is_worse: bool,
+    /// The same for the certificates of its peers, if it has none of its own.
+    pub(crate) presented: Option<Vec<(NodeName, u64)>>,
+    /// Whether its release counts its attempts, and tells its own certificate from those of peers.
+    pub(crate) counts_attempts: bool,
+    pub(crate) attempts: RecentAttempts,
+    /// Attempts that went wrong since the latest frame.
+    unframed: Vec<Flawed>,
+    /// Nodes to which the same source ports fail every time, and for how long they have.
+    pub(crate) same_ports: Vec<(u32, Duration, PortShare)>,
+    /// Nodes to which it is much slower than usual, and how much longer each way takes.
+    pub(crate) delays: Vec<(u32, Option<Delay>)>,
     /// Frames in a row in which most cells were old.
-    pub(super) behind: u8,
-}
-
-/// How often the source of a row measures and publishes.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Pace {
-    pub(super) pair_interval: Duration,
-    /// Results that are older than this show that the source has no time to measure.
-    pub(super) behind_after: Duration,
-    pub(super) attempts_per_frame: u8,
-    /// The largest age of a valid success.
-    pub(super) valid_for: Duration,
-    /// The same for a pair to an old bot, which is measured less often.
-    pub(super) to_old_bot_valid_for: Duration,
+    behind: u8,
 }
 
 /// A pair that fails.
@@ -100,36 +95,10 @@ impl Failing {
     }
 }
 
-fn slow_pairs(row: &Row, positions: &[u32]) -> Option<Vec<Slow>> {
-    let slow = |pair: Slower| {
-        let target =
-            positions.get(pair.place as usize).copied().filter(|target| *target != UNKNOWN_NODE)?;
-        let cusum = Cusum::published(pair.suspicion);
-        Some(Slow { target, cusum, usual: pair.usual, now: None, delay: pair.delay })
-    };
-    let mut pairs: Vec<_> = row.frame().slower()?.into_iter().filter_map(slow).collect();
-    pairs.sort_unstable_by_key(|pair| pair.target);
-    Some(pairs)
-}
-
-fn same_ports(row: &Row, positions: &[u32]) -> impl Iterator<Item = (u32, SamePorts)> {
-    row.failing_ports().filter_map(|FailingPorts { place: position, lasting, share }| {
-        let target = positions.get(position).copied().filter(|target| *target != UNKNOWN_NODE)?;
-        Some((target, SamePorts { lasting, share }))
-    })
-}
-
 impl RowData {
-    pub(super) fn fit(&mut self, nodes: usize, has_quality: bool) {
+    pub(super) fn fit(&mut self, nodes: usize) {
         self.known.grow(nodes);
         self.overdue.grow(nodes);
-        if has_quality {
-            self.quality.resize(nodes, Quality::default());
-        } else {
-            (self.quality, self.slow) = (Vec::new(), None);
-            self.lost.clear();
-            self.is_worse = false;
-        }
     }
 
     /// Removes a node, because its index will be assigned to another one.
@@ -141,14 +110,9 @@ impl RowData {
         self.failing.retain(|failing| failing.target as usize != index);
         self.large_lost.retain(|failing| failing.target as usize != index);
         self.recovered.retain(|recovered| recovered.target as usize != index);
-        self.unsteady.forget(index as u32);
-        self.lost.forget(index as u32);
-        if let Some(quality) = self.quality.get_mut(index) {
-            *quality = Quality::default();
-        }
-        if let Some(slow) = &mut self.slow {
-            slow.retain(|slow| slow.target as usize != index);
-        }
+        self.attempts.forget(index as u32);
+        self.same_ports.retain(|(target, ..)| *target as usize != index);
+        self.delays.retain(|(target, _)| *target as usize != index);
     }
 
     /// Reads the cells of a row that are new.
@@ -161,7 +125,6 @@ impl RowData {
         now: Time,
         pace: Pace,
     ) {
-        let Pace { pair_interval, behind_after, attempts_per_frame, .. } = pace;
         if self.succession != Some(succession) {
             // This is a new process. Failures of the previous process may be over.
             (self.succession, self.version, self.framed_at) = (Some(succession), 0, Time::ZERO);
@@ -169,12 +132,8 @@ impl RowData {
             self.failing.clear();
             self.large_lost.clear();
             self.recovered.clear();
-            self.unsteady.clear();
             self.known.clear();
             self.overdue.clear();
-            self.quality.fill(Quality::default());
-            self.lost.clear();
-            self.slow = None;
         }
         if self.version >= row.version() {
             return;
@@ -182,11 +141,6 @@ impl RowData {
         let framed_at = now.back(row.frame_age(now));
         let is_new_frame = row.frame().version() > self.version;
         let read_until = std::mem::replace(&mut self.framed_at, framed_at);
-        // The first frame does not show how long a time it covers.
-        let since = if read_until == Time::ZERO { framed_at } else { read_until };
-        // If a frame was missed, its losses are unknown. So count at most the attempts of one
-        // frame.
-        let attempts = attempts(framed_at.since(since), pair_interval).min(attempts_per_frame);
         if now.since(self.first_recovered) >= ENDED_KEPT {
             self.recovered.retain(|recovered| now.since(recovered.at) < ENDED_KEPT);
             let first = self.recovered.iter().map(|recovered| recovered.at).min();
@@ -196,11 +150,14 @@ impl RowData {
             // A frame has a cell for every node that its source knows.
             self.known.clear();
             self.overdue.clear();
-            self.slow = slow_pairs(row, positions).filter(|_| !self.quality.is_empty());
             self.expires = row.frame().secured().map(|secured| secured.expires);
-            self.unsteady.begin_frame();
-            self.unsteady.set_same_ports(same_ports(row, positions), framed_at);
+            self.presented = row.peer_certificates();
         }
+        let counted = row.attempts();
+        self.counts_attempts = counted.is_some();
+        // If a frame was missed, its attempts are unknown. So at most those of one frame count.
+        let from = read_until.max(framed_at.back(pace.publish_interval));
+        let mut estimate = counted.is_none().then(|| Estimate::new(row, from..framed_at, pace));
         let (mut old, mut all) = (0, 0);
         for news in row.news(self.version) {
             let Some(target) =
@@ -215,26 +172,16 @@ impl RowData {
                 && present.contains(target as usize)
             {
                 all += 1;
-                old += u32::from(news.cell.age() > behind_after);
+                old += u32::from(news.cell.age() > pace.behind_after);
             }
-            // A frame repeats attempts of earlier frames. Patches are no fair sample, because they
-            // contain only changes.
-            let is_sample = !news.is_patch && news.attempted > read_until;
-            // Old bots are measured less often.
-            let attempts = if present.contains(target as usize) { attempts } else { 1 };
             self.attempted_at = self.attempted_at.max(news.attempted);
-            match news.cell.state {
-                // The source could not try, so this shows nothing about the path.
-                State::Unknown | State::Failed(Failure::Local) => {}
-                State::Failed(kind) if !news.note.is_some_and(FailureDetail::is_large_lost) => {
-                    self.unsteady.see(target, Some(kind), news.attempted, pair_interval);
-                    if news.note == Some(FailureDetail::Intermittent) {
-                        self.unsteady.interrupt(target);
-                    }
-                }
-                State::Ok { .. } | State::Failed(_) => {
-                    self.unsteady.see(target, None, news.attempted, pair_interval);
-                }
+            if news.lost != Lost::default() {
+                self.attempts.lost.push_back((framed_at, target, news.lost));
+            }
+            if let Some(estimate) = &mut estimate {
+                let before = self.failing.binary_search_by_key(&target, |failing| failing.target);
+                let failed_at = before.ok().map(|position| self.failing[position].latest);
+                estimate.add(target, &news, failed_at, present.contains(target as usize));
             }
             let within = if present.contains(target as usize) {
                 pace.valid_for
@@ -246,7 +193,7 @@ impl RowData {
             if (target as usize) < self.overdue.len() {
                 self.overdue.set(target as usize, is_overdue);
             }
-            self.take(target, news, is_sample.then_some(attempts));
+            self.take(target, news);
         }
         if is_new_frame {
             let known = &self.known;
@@ -254,27 +201,95 @@ impl RowData {
             self.behind = if all > 1 && old * 2 > all { self.behind.saturating_add(1) } else { 0 };
         }
         self.version = row.version();
-        self.is_worse = self.quality.iter().any(Quality::is_worse)
-            || self.slow.as_ref().is_some_and(|slow| !slow.is_empty());
+        self.unframed.extend(estimate.iter_mut().flat_map(|estimate| estimate.flawed.drain(..)));
+        if !is_new_frame {
+            return;
+        }
+        let target = |position: usize| {
+            positions.get(position).copied().filter(|target| *target != UNKNOWN_NODE)
+        };
+        let slower = row.frame().slower().into_iter().flatten();
+        self.delays =
+            slower.filter_map(|pair| Some((target(pair.place as usize)?, pair.delay))).collect();
+        let same = |FailingPorts { place, lasting, share }| Some((target(place)?, lasting, share));
+        self.same_ports = row.failing_ports().filter_map(same).collect();
+        let (span, count, wake_ups) = match (counted, estimate) {
+            (Some(counted), _) => {
+                let flawed = |(position, age, flaw): (u32, Duration, Flaw)| {
+                    Some(Flawed {
+                        at: framed_at.back(age),
+                        target: target(position as usize)?,
+                        flaw,
+                    })
+                };
+                self.unframed = counted.flaws.into_iter().filter_map(flawed).collect();
+                (counted.span.min(MODEL.window), f64::from(counted.count), counted.wake_ups)
+            }
+            (None, estimate) => {
+                (framed_at.since(from), estimate.map_or(0.0, |estimate| estimate.count), (0, 0))
+            }
+        };
+        // Dead nodes are not among the counted attempts. Old bots are, but less often.
+        let answering = self.known.count_ones(..).saturating_sub(
+            self.failing
+                .iter()
+                .filter(|failing| !present.contains(failing.target as usize))
+                .count(),
+        );
+        let regular = self.known.intersection_count(present).min(answering);
+        let pairs = regular as f64 + (answering - regular) as f64 * pace.old_bot_weight;
+        let span = Span {
+            from: framed_at.back(span),
+            to: framed_at,
+            per_pair: (count / pairs.max(pace.old_bot_weight))
+                .min(PACE_MAX * (1.0 + span.div_duration_f64(pace.pair_interval))),
+            wake_ups,
+        };
+        self.unframed.sort_by_key(|flawed| flawed.at);
+        self.attempts.add(span, std::mem::take(&mut self.unframed), pace.flaws_max);
+        // Ports that fail every time show what share of the attempts fails, even if no probe has
+        // happened to take them.
+        for (target, _, PortShare { tried, failed }) in self.same_ports.clone() {
+            let every = pace.pair_interval * tried.into() / failed.max(1).into();
+            if !self.attempts.has_failed(target, every, framed_at) {
+                self.attempts.flawed.push_back(Flawed {
+                    at: framed_at,
+                    target,
+                    flaw: Flaw::Failed(Failure::Timeout),
+                });
+            }
+        }
     }
 
-    /// Stores the latest total latency of a pair; `None` if it failed.
-    fn timed(&mut self, target: u32, total: Option<LatencyCode>) {
-        if let Some(slow) = &mut self.slow
-            && let Ok(position) = slow.binary_search_by_key(&target, |slow| slow.target)
-        {
-            slow[position].now = total;
-        }
+    /// Whether it has no time to measure: its results are old, or it could not try a pair and often
+    /// wakes up late.
+    pub(super) fn has_no_time(&self) -> bool {
+        let untried = self.failing.iter().filter(|failing| failing.kind == Failure::Local);
+        let since = untried.map(|failing| failing.first.min(self.framed_at)).min();
+        let wake_ups =
+            since.map(|at| self.attempts.wake_ups(&(at.back(MODEL.lasts)..self.framed_at)));
+        self.behind > 1 || wake_ups.is_some_and(|(all, late)| late * 4.0 > all)
+    }
+
+    /// The nodes that it failed to reach in its latest turns although they answer, with the time.
+    pub(crate) fn flickering(
+        &self,
+        now: Time,
+        interval: Duration,
+    ) -> impl Iterator<Item = (Index, Time)> {
+        let recovered = self.recovered.iter().map(|pair| (pair.target as usize, pair.at));
+        let intermittent = self.failing.iter().filter(|pair| pair.is_intermittent());
+        let all = recovered.chain(intermittent.map(|pair| (pair.target as usize, pair.latest)));
+        all.filter(move |(_, at)| now.since(*at) < interval * FLICKER_TURNS)
     }
 
     fn recovered_at(&self, target: u32) -> Result<usize, usize> {
         self.recovered.binary_search_by_key(&target, |recovered| recovered.target)
     }
 
-    /// Reads one cell. `attempts` is the number of attempts that it sums up; `None` if it is no
-    /// fair sample.
-    fn take(&mut self, target: u32, news: CellNews, attempts: Option<u8>) {
-        let CellNews { cell, note: detail, attempted, lost, .. } = news;
+    /// Reads one cell.
+    fn take(&mut self, target: u32, news: CellNews) {
+        let CellNews { cell, note: detail, attempted, .. } = news;
         let index = target as usize;
         if index >= self.known.len() {
             return;
@@ -309,22 +324,6 @@ impl RowData {
             match self.recovered_at(target) {
                 Ok(position) => self.recovered[position] = recovered,
                 Err(position) => self.recovered.insert(position, recovered),
-            }
-        }
-        match cell.state {
-            State::Unknown => {}
-            State::Failed(_) => {
-                if attempts.is_some() {
-                    self.lost.sample(target, 0, Lost::default());
-                }
-                self.timed(target, None);
-            }
-            State::Ok { total, .. } => {
-                if let (Some(quality), Some(attempts)) = (self.quality.get_mut(index), attempts) {
-                    quality.sample(cell.retransmissions, attempts);
-                    self.lost.sample(target, cell.retransmissions, lost);
-                }
-                self.timed(target, Some(total));
             }
         }
     }

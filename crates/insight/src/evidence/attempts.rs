@@ -1,0 +1,90 @@
+//! The recent attempts of one source: how many there were, and each one that went wrong.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::time::Duration;
+
+use canary_core::{Failure, Flaw, Lost, Time};
+
+use crate::model::MODEL;
+
+/// The time of one frame.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Span {
+    pub(crate) from: Time,
+    pub(crate) to: Time,
+    /// The attempts of each pair, on average.
+    pub(crate) per_pair: f64,
+    /// How often the source woke up for a probe, and how often late.
+    pub(crate) wake_ups: (u32, u32),
+}
+
+/// An attempt that went wrong.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Flawed {
+    /// When it ended.
+    pub(crate) at: Time,
+    pub(crate) target: u32,
+    pub(crate) flaw: Flaw,
+}
+
+impl Flawed {
+    pub(crate) fn failure(&self) -> Option<Failure> {
+        if let Flaw::Failed(kind) = self.flaw { Some(kind) } else { None }
+    }
+
+    pub(crate) fn is_slow(&self) -> bool {
+        matches!(self.flaw, Flaw::Slow { .. })
+    }
+}
+
+/// The attempts of one source within the window, the oldest frame first.
+#[derive(Debug, Default)]
+pub(crate) struct RecentAttempts {
+    pub(crate) spans: VecDeque<Span>,
+    pub(crate) flawed: VecDeque<Flawed>,
+    /// Lost packets whose direction is known, with the time of their frame and their target.
+    pub(crate) lost: VecDeque<(Time, u32, Lost)>,
+}
+
+impl RecentAttempts {
+    /// Adds the attempts of a frame, and drops the oldest frames beyond the limits.
+    pub(crate) fn add(&mut self, span: Span, flawed: Vec<Flawed>, flaws_max: usize) {
+        self.spans.push_back(span);
+        self.flawed.extend(flawed);
+        while let Some(oldest) =
+            self.spans.front().filter(|_| self.spans.len() > 1).map(|span| span.to)
+            && (span.to.since(oldest) > MODEL.window || self.flawed.len() > flaws_max)
+        {
+            self.spans.pop_front();
+            while self.flawed.front().is_some_and(|flawed| flawed.at <= oldest) {
+                self.flawed.pop_front();
+            }
+        }
+        let excess = self.lost.len().saturating_sub(flaws_max);
+        self.lost.drain(
+            ..excess.max(self.lost.partition_point(|(at, ..)| span.to.since(*at) > MODEL.window)),
+        );
+    }
+
+    /// How often the source woke up for a probe in this time, and how often late.
+    pub(crate) fn wake_ups(&self, time: &Range<Time>) -> (f64, f64) {
+        let spans = self.spans.iter().filter(|span| span.to > time.start && span.from < time.end);
+        spans.fold((0.0, 0.0), |(all, late), span| {
+            (all + f64::from(span.wake_ups.0), late + f64::from(span.wake_ups.1))
+        })
+    }
+
+    /// Whether an attempt to reach this target failed in the time before `now`.
+    pub(crate) fn has_failed(&self, target: u32, within: Duration, now: Time) -> bool {
+        let mut recent =
+            self.flawed.iter().rev().take_while(|flawed| now.since(flawed.at) < within);
+        recent.any(|flawed| flawed.target == target && flawed.failure().is_some())
+    }
+
+    /// Forgets a target, because another node gets its index.
+    pub(crate) fn forget(&mut self, target: u32) {
+        self.flawed.retain(|flawed| flawed.target != target);
+        self.lost.retain(|(_, of, _)| *of != target);
+    }
+}

@@ -1,0 +1,152 @@
+//! The findings about attempts that go wrong now and then: they lose packets, fail, or are slow.
+
+use canary_core::limits::SLOW_MIN;
+
+use super::{Scene, observer_key};
+use crate::evidence::Layer;
+use crate::evidence::counts::Counts;
+use crate::incident::finding::{Finding, key};
+use crate::incident::summary::{FailureSummary, Rates};
+use crate::incident::{Confidence, Culprit, Kind};
+use crate::model::{MODEL, evidence};
+use crate::search::block::Block;
+use crate::search::cause::Cause;
+use crate::search::rates::RatedCause;
+
+impl Scene<'_> {
+    /// The finding of a cause that is not over.
+    pub(crate) fn rated(
+        &self,
+        found: &RatedCause,
+        mut summary: FailureSummary,
+        counts: &Counts<'_>,
+    ) -> Option<Finding> {
+        let Rates { bad, failed, failing, lasted, slow, usual, .. } = summary.rates;
+        let RatedCause { cause, fit, .. } = found;
+        let (_, both_ways, _) = self.classify(cause, &summary)?;
+        let seen = one_way(found, counts).unwrap_or_else(|| cause.clone());
+        let (mut kind, culprit, block) = self.classify(&seen, &summary)?;
+        let is_slow = self.evidence.layer == Layer::Slow;
+        // A host that wakes up late also answers late, whatever the network does.
+
+        let is_starved = is_slow && late_share(found, counts) * 4.0 >= bad;
+        let mut own_key = key(self.evidence.layer, &both_ways);
+        if let (true, Culprit::Node(name)) = (is_starved, &culprit) {
+            (kind, own_key) = (Kind::ObserverUnreliable, observer_key(name));
+        }
+        if !summary.rates.fails_often {
+            summary.kinds.clear();
+        }
+        let sources =
+            block.directions().flat_map(|(from, to)| from.ones().map(move |source| (source, to)));
+        let all: usize =
+            sources.map(|(source, to)| to.intersection_count(&counts.measured[source])).sum();
+        let pairs = (summary.pairs, all.saturating_sub(summary.pairs));
+        let mut finding = self.finding(cause, (kind, culprit, &block), &summary, pairs);
+        finding.key = own_key;
+        let what = if is_slow { "were slow" } else { "lost a packet or failed" };
+        finding.evidence.push(format!("{} of {:.0} probes {what}", fit.bad, fit.all.max(fit.bad)));
+        let exceeds = |share: f64, healthy: f64| {
+            share > healthy
+                && evidence(share * fit.all, fit.all, share.min(0.99), healthy) >= MODEL.lead
+        };
+        let matters = match is_slow {
+            true => {
+                slow.saturating_sub(usual).mul_f64(bad) >= SLOW_MIN
+                    && (!is_starved || kind == Kind::ObserverUnreliable)
+            }
+            false => exceeds(bad, MODEL.healthy.1) || exceeds(failed, MODEL.healthy.0),
+        };
+        // Pairs that have not worked since they began to fail are the subject of another layer.
+        let goes_on =
+            lasted >= MODEL.lasts && fit.health < MODEL.explains / 2.0 && 2.0 * failing < bad;
+        // Only their own rows show whether hosts are starved, and to which group without a label
+        // they belong.
+        let has_no_label = match cause {
+            Cause::Shared { label, parts } => label.is_none() && !parts.is_empty(),
+            Cause::Block(block) => !self.groups.has_name(block.sides().0),
+            _ => false,
+        };
+        let is_known = !is_slow && !has_no_label || is_reported(found, counts);
+        let is_decided = found.lead >= MODEL.lead && is_known || lasted >= MODEL.undecided_max;
+        finding.is_due = found.value >= MODEL.opens && matters && goes_on && is_decided;
+        let rival = found.rival.as_ref().and_then(|rival| self.classify(rival, &summary));
+        let rival = rival.map_or_else(|| "chance".to_owned(), |(_, culprit, _)| fault_of(&culprit));
+        if found.lead < MODEL.lead {
+            finding.doubt(Confidence::Low, &format!("{rival} explains it almost as well"));
+            finding.sentence.insert(&format!("it may be {rival} instead"));
+        } else if found.lead < MODEL.lead_sure + MODEL.misfit * found.value {
+            finding.doubt(Confidence::Medium, &format!("{rival} is possible, but less likely"));
+        }
+        if has_no_label && finding.culprit.is_shared() {
+            finding.doubt(
+                Confidence::Medium,
+                "several faults can look the same, and no label names these groups",
+            );
+        }
+        Some(finding)
+    }
+}
+
+/// A rival in words.
+fn fault_of(culprit: &Culprit) -> String {
+    let Culprit::Groups { from, .. } = culprit else { return format!("a fault of {culprit}") };
+    match from.label.as_deref().and_then(|label| label.strip_suffix("=*")) {
+        _ if !culprit.is_shared() => format!("a fault of {culprit}"),
+        Some("group") => "a fault between some groups of nodes".to_owned(),
+        Some(key) => format!("a fault between all {key}s"),
+        None => "a fault of all paths".to_owned(),
+    }
+}
+
+/// The cause in one direction, if the attempts that go wrong are all made by one of its sides. A
+/// firewall or a resolver can do this, a link cannot.
+fn one_way(
+    RatedCause { cause, block, fit, .. }: &RatedCause,
+    counts: &Counts<'_>,
+) -> Option<Cause> {
+    let sums = block.directions().map(|(from, to)| {
+        let (mut bad, mut all) = (0.0, 0.0);
+        for source in from.ones() {
+            let is_of = |(target, step): &&(u32, u8)| {
+                to.contains(*target as usize) && fit.steps.contains(&usize::from(*step))
+            };
+            bad += counts.bad[source].iter().filter(is_of).count() as f64;
+            let attempts: f32 = counts.per_pair[source][fit.steps.clone()].iter().sum();
+            all += f64::from(attempts * counts.pairs(to, &counts.measured[source]));
+        }
+        (bad, all, from, to)
+    });
+    let [there, back] = <[_; 2]>::try_from(sums.collect::<Vec<_>>()).ok()?;
+    let ((bad, all, from, to), other) =
+        if there.0 > back.0 { (there, back) } else { (back, there) };
+    let rate = (bad / all.max(1.0)).clamp(MODEL.healthy.1, 0.9);
+    let is_spared = other.0 <= other.1 * MODEL.healthy.1
+        && evidence(other.0, other.1, rate, MODEL.healthy.0) < -MODEL.opens;
+    match cause {
+        Cause::Path { .. } if is_spared => {
+            Some(Cause::Path { from: from.minimum()?, to: to.minimum()?, both: false })
+        }
+        Cause::Block(_) if is_spared => {
+            Some(Cause::Block(Block::one_way(from.clone(), to.clone())))
+        }
+        _ => None,
+    }
+}
+
+/// How often the hosts on the smaller side of a cause woke up late while it lasted.
+fn late_share(found: &RatedCause, counts: &Counts<'_>) -> f64 {
+    let time = counts.time(&found.fit.steps);
+    let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
+    let wake_ups = nodes.map(|node| node.row_data.attempts.wake_ups(&time));
+    let shares: Vec<_> = wake_ups.map(|(all, late)| (late / all.max(1.0)).min(1.0)).collect();
+    shares.iter().sum::<f64>() / shares.len().max(1) as f64
+}
+
+/// Whether the hosts on the smaller side of a cause have published what they saw of it.
+fn is_reported(found: &RatedCause, counts: &Counts<'_>) -> bool {
+    let began = counts.time(&found.fit.steps).start;
+    let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
+    let mut heard = nodes.filter(|node| node.is_heard && node.can_gossip);
+    heard.all(|node| node.row_data.framed_at >= began + MODEL.lasts)
+}

@@ -1,0 +1,74 @@
+//! The parameters of the test that opens, revises and closes an incident.
+//!
+//! Evidence is the logarithm of a ratio of probabilities, in nats: with 7 nats, the results are a
+//! thousand times as probable with the cause as without it.
+
+use std::time::Duration;
+
+/// The parameters of the test.
+#[derive(Debug)]
+pub(crate) struct Model {
+    /// How far back attempts count. Even pairs that are measured every 20 s have 18 by then.
+    pub(crate) window: Duration,
+    /// The times at which a cause may begin and end are this far apart.
+    pub(crate) step: Duration,
+    /// Attempts that went wrong that one bot remembers, of all sources together. With more, the
+    /// window is shorter: so many show any fault.
+    pub(crate) flaws_max: usize,
+    /// Nats above its price with which a cause explains its pairs, so that they need no other one.
+    pub(crate) explains: f64,
+    /// Nats with which a cause becomes an incident. Chance gets about a million tries in a month.
+    pub(crate) opens: f64,
+    /// The same for pairs that fail every time. Their bots have repeated these attempts, and other
+    /// waits apply, so chance gets fewer tries.
+    pub(crate) opens_failing: f64,
+    /// Nats for health, after the last sign of a cause, with which it is over.
+    pub(crate) closes: f64,
+    /// The lead in nats over all rivals with which a cause is opened or replaces another one, and
+    /// with which the confidence is high.
+    pub(crate) lead: f64,
+    pub(crate) lead_sure: f64,
+    /// No fault follows the model exactly, so this share of its evidence may be an error.
+    pub(crate) misfit: f64,
+    /// After this time a cause is opened without that lead, and its rival is named.
+    pub(crate) undecided_max: Duration,
+    /// A cause lasts at least this long. All pairs fail together in a short break, so their number
+    /// is no evidence that it will happen again.
+    pub(crate) lasts: Duration,
+    /// The share of attempts that go wrong in a healthy mesh: at least, and at most. The second is
+    /// that of a network that loses one packet in a hundred.
+    pub(crate) healthy: (f64, f64),
+    /// The share of attempts that fail by chance: in a quiet mesh, and at most.
+    pub(crate) fails_by_chance: (f64, f64),
+    /// Pairs under one cause differ by up to this factor, so less is no sign of a second cause.
+    pub(crate) unevenness: f64,
+    /// Packets of an attempt whose loss causes a retransmission, and those of one direction.
+    pub(crate) packets: (f64, f64),
+}
+
+pub(crate) const MODEL: Model = Model {
+    window: Duration::from_secs(360),
+    step: Duration::from_secs(5),
+    flaws_max: 150_000,
+    explains: 4.0,
+    opens: 14.0,
+    opens_failing: 9.0,
+    closes: 7.0,
+    lead: 4.6,
+    lead_sure: 9.0,
+    misfit: 0.05,
+    undecided_max: Duration::from_secs(90),
+    lasts: Duration::from_secs(8),
+    healthy: (0.01, 0.055),
+    fails_by_chance: (0.000_3, 0.5),
+    unevenness: 1.6,
+    packets: (4.0, 2.0),
+};
+
+/// The number of steps in the window.
+pub(crate) const STEPS: usize = (MODEL.window.as_secs() / MODEL.step.as_secs()) as usize;
+
+/// The evidence of `bad` among `all` attempts for the rate `with` against the rate `without`.
+pub(crate) fn evidence(bad: f64, all: f64, with: f64, without: f64) -> f64 {
+    bad * (with / without).ln() + (all - bad).max(0.0) * ((1.0 - with) / (1.0 - without)).ln()
+}

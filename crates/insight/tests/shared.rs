@@ -1,0 +1,51 @@
+//! Tests causes that all paths share, or all paths between zones.
+
+use crate::support::{Lab, watch};
+use canary_insight::{Insight, Kind, Report};
+
+/// Breaks the pairs for which `is_broken` holds, and returns the report of a minute later.
+fn after(
+    (nodes, zones): (usize, usize),
+    is_broken: impl Fn(usize, usize) -> bool,
+    breaks: impl Fn(&mut Lab, (usize, usize)) -> bool,
+) -> Report {
+    let (mut lab, mut insight) = (Lab::new(nodes, zones), Insight::new());
+    (lab.published_every, lab.measured_every) = (6, 3);
+    watch(&mut lab, &mut insight, 30);
+    let pairs = (0..nodes).flat_map(|one| (0..nodes).map(move |other| (one, other)));
+    for pair in pairs.filter(|(one, other)| one != other && is_broken(*one, *other)) {
+        breaks(&mut lab, pair);
+    }
+    watch(&mut lab, &mut insight, 60)
+}
+
+fn is_only(report: &Report, kind: Kind, words: &str) {
+    let [event] = &report.events[..] else { panic!("{:#?}", report.events) };
+    assert_eq!(event.incident.kind, kind, "{}", report.verdict);
+    assert!(event.incident.culprit.is_shared(), "{}", report.verdict);
+    assert!(report.verdict.contains(words), "{}", report.verdict);
+}
+
+#[test]
+fn a_loss_on_all_paths_is_one_incident_that_blames_no_host() {
+    for mesh in [(5, 0), (14, 0), (30, 3)] {
+        let report = after(mesh, |_, _| true, |lab, pair| lab.lossy.insert(pair));
+        is_only(&report, Kind::GroupLossy, "of the packets on all paths have been lost");
+    }
+}
+
+#[test]
+fn a_fault_between_all_zones_is_one_incident() {
+    let crosses = |one, other| one / 4 != other / 4;
+    let report = after((12, 3), crosses, |lab, pair| lab.lossy.insert(pair));
+    is_only(&report, Kind::GroupLossy, "between all 3 zones");
+    let report = after((12, 3), crosses, |lab, pair| lab.slow.insert(pair));
+    is_only(&report, Kind::GroupSlow, "between all 3 zones");
+}
+
+#[test]
+fn without_labels_the_groups_between_which_packets_are_lost_are_found() {
+    let report =
+        after((12, 0), |one, other| one % 3 != other % 3, |lab, pair| lab.lossy.insert(pair));
+    is_only(&report, Kind::GroupLossy, "between all 3 groups");
+}
