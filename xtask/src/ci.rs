@@ -14,6 +14,9 @@ use crate::test_programs::{LIST, TestProgram};
 /// How many waiting tests run at the same time. Each has a few bots and polls them, so many more
 /// would fill two cores, and the bots would miss deadlines.
 const WAITING_TESTS: &str = "12";
+/// The package that writes the protobuf messages. It is built alone: it links the libraries of
+/// macros, so with it Cargo compiles all macros again, and then the whole product.
+const GENERATOR: &str = "xtask-messages";
 
 /// Runs all tests.
 pub(crate) fn test(root: &Path) -> bool {
@@ -71,7 +74,7 @@ fn tests(steps: &Steps, root: &Path, lints: impl FnOnce() + Send) {
 /// Builds the tests of the packages that `cargo test` leaves out: the simulator and these tasks.
 /// With `-p`, Cargo would choose other features, and compile the core and its dependencies again.
 fn build_other_tests(steps: &Steps, root: &Path, product: &[TestProgram]) -> Vec<TestProgram> {
-    let mut build = cargo(root, &["test", "--workspace"]);
+    let mut build = cargo(root, &["test", "--workspace", "--exclude", GENERATOR]);
     let built = steps.read_in_background("build the other tests", build.args(LIST));
     let mut programs = TestProgram::all_in(&built.unwrap_or_default());
     programs.retain(|program| product.iter().all(|known| known.package != program.package));
@@ -85,9 +88,13 @@ fn run_other_tests(steps: &Steps, root: &Path, programs: &[TestProgram]) {
         steps.run_in_background(&name, &program.command());
     }
     // `--doc` overrides the `doctest = false` of `canary-rpc`.
-    let arguments = ["test", "--workspace", "--exclude", "canary-rpc", "--doc", "crates/sim/"];
-    let examples = cargo(root, &arguments);
+    let mut examples = cargo(root, &["test", "--workspace", "--doc", "crates/sim/"]);
+    examples.args(["--exclude", "canary-rpc", "--exclude", GENERATOR]);
     steps.run_in_background("tests of sim: examples in comments", &examples);
+    steps.run_in_background(
+        "tests of the generated messages",
+        &cargo(root, &["test", "-p", GENERATOR]),
+    );
 }
 
 /// Whether a build after the tests has nothing to compile. Otherwise, every build compiles again,
