@@ -20,7 +20,7 @@ use crate::search::groups::Groups;
 use crate::search::rates::RatedCause;
 use crate::search::{Search, rates};
 
-/// What one observation of the matrix passes on to the next.
+/// The state that one observation of the matrix passes on to the next.
 #[derive(Debug, Default)]
 pub(crate) struct Diagnosis {
     ended: EndedCauses,

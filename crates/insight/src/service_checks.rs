@@ -85,7 +85,7 @@ impl Services {
         let is_read = self.expiring.as_ref().is_some_and(|(at, _)| now.since(*at) < CHECKS_READ);
         if !is_read || snapshot.has_failed_check() {
             let checks = snapshot.checks();
-            add_failing(&checks, &cut_off, &self.repairs, snapshot, findings);
+            add_failing(&checks, &cut_off, &mut self.repairs, snapshot, findings);
             let found = checks.iter().filter_map(|(check, by)| expiring(check, by, snapshot));
             self.expiring = Some((now, found.collect()));
         }
@@ -96,7 +96,7 @@ impl Services {
 fn add_failing(
     checks: &Checks,
     cut_off: &[BTreeSet<NodeName>],
-    repairs: &Repairs,
+    repairs: &mut Repairs,
     snapshot: &Snapshot,
     findings: &mut Vec<Finding>,
 ) {
@@ -117,6 +117,8 @@ fn add_failing(
             failing.check,
             count(failing.hosts.len(), "host")
         ));
+        let hosts = failing.hosts.iter().copied().cloned().collect();
+        repairs.update(&[hosts], snapshot.now.time);
         false
     });
     let lacking = Lacking::of(&failing, checks);

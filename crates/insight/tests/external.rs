@@ -322,4 +322,10 @@ fn a_check_that_crosses_a_lossy_link_is_evidence_of_it() {
     let evidence = &only(&report).evidence;
     let crossing = "tcp:db.example:5432 fails for 1 host, too".to_owned();
     assert!(evidence.contains(&crossing), "{evidence:?}");
+    // The host does not measure the service again until long after the repair.
+    outside.lab.lossy.clear();
+    for _ in 0..60 {
+        let report = outside.insight.observe(&outside.lab.second());
+        assert!(report.open.iter().all(|open| open.kind == Kind::NodeLossy), "{}", report.verdict);
+    }
 }

@@ -299,7 +299,7 @@ impl Pair {
         }
     }
 
-    /// What went wrong in an attempt that is not recorded yet. Large packets take longer, and a path
+    /// The flaw of an attempt that is not recorded yet. Large packets take longer, and a path
     /// may lose a few until the kernel knows its MTU, so only their failures count.
     pub(crate) fn flaw(&self, attempt: Attempt, packets: Packets) -> Option<Flaw> {
         match attempt {

@@ -123,7 +123,7 @@ pub(crate) struct Recorded {
     /// How the attempt to reach the node failed. `None` if it was answered, or failed because of
     /// this host.
     pub(crate) failure: Option<Failure>,
-    /// What went wrong in it.
+    /// Its flaw, if it has one.
     pub(crate) flaw: Option<Flaw>,
 }
 

@@ -24,7 +24,7 @@ use crate::text::sentence::Case;
 pub(crate) mod failing;
 pub(crate) mod rated;
 
-/// What the findings of one layer are made from.
+/// The inputs for the findings of one layer.
 #[derive(Clone, Copy)]
 pub(crate) struct Scene<'a> {
     pub(crate) evidence: &'a Evidence<'a>,

@@ -26,7 +26,7 @@ const ADVICE_SEEMS_OVER: &str = "it seems to be over; ";
 /// Added to the summary of an incident that is closed although its pairs still fail.
 const REPLACED: &str = " Another incident explains it now.";
 
-/// What happens to an incident whose finding is gone.
+/// The next step for an incident whose finding is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
     /// It is closed, unless it comes back soon.

@@ -14,7 +14,7 @@ const RETRANSMITTED: u8 = 0;
 const SLOW: u8 = 1;
 const FAILED: u8 = 2;
 
-/// What went wrong in one attempt.
+/// The way in which one attempt went wrong.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {

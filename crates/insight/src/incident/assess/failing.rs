@@ -42,7 +42,7 @@ impl Lossy {
     }
 }
 
-/// What shows how often attempts fail by chance.
+/// The inputs for estimating how often attempts fail by chance.
 #[derive(Clone, Copy)]
 pub(crate) struct Noise<'a> {
     pub(crate) lossy: &'a [Lossy],

@@ -3,6 +3,7 @@
 use canary_core::limits::SLOW_MIN;
 
 use super::{Scene, observer_key};
+use crate::detail::one_way::losing_side;
 use crate::evidence::Layer;
 use crate::evidence::counts::Counts;
 use crate::incident::finding::{Finding, key};
@@ -50,12 +51,15 @@ impl Scene<'_> {
             share > healthy
                 && evidence(share * fit.all, fit.all, share.min(0.99), healthy) >= MODEL.lead
         };
+        // A loss in one direction hits fewer packets of an attempt.
+        let is_one_way = !is_slow && losing_side(&block, summary.since, self.evidence).is_some();
+        let exposed = if is_one_way { MODEL.packets.1 / MODEL.packets.0 } else { 1.0 };
         let matters = match is_slow {
             true => {
                 slow.saturating_sub(usual).mul_f64(bad) >= SLOW_MIN
                     && (!is_starved || kind == Kind::ObserverUnreliable)
             }
-            false => exceeds(bad, MODEL.healthy.1) || exceeds(failed, MODEL.healthy.0),
+            false => exceeds(bad, MODEL.healthy.1 * exposed) || exceeds(failed, MODEL.healthy.0),
         };
         // Pairs that have not worked since they began to fail are the subject of another layer.
         let goes_on =
@@ -147,6 +151,6 @@ fn late_share(found: &RatedCause, counts: &Counts<'_>) -> f64 {
 fn is_reported(found: &RatedCause, counts: &Counts<'_>) -> bool {
     let began = counts.time(&found.fit.steps).start;
     let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
-    let mut heard = nodes.filter(|node| node.is_heard && node.can_gossip);
-    heard.all(|node| node.row_data.framed_at >= began + MODEL.lasts)
+    let mut present = nodes.filter(|node| node.status.is_present() && node.can_gossip);
+    present.all(|node| node.row_data.framed_at >= began + MODEL.step * 2)
 }
