@@ -110,7 +110,7 @@ impl History {
 /// An incident that concerns the pair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Incident {
-    /// What it shows about the pair.
+    /// Its meaning for the pair.
     pub kind: IncidentKind,
     /// When the problem began.
     pub since: Wall,

@@ -9,7 +9,7 @@ const NO_SUCH_PATH: &str = "API v2 has no such path";
 /// The text before the name of a parameter that released bots refuse.
 const NO_SUCH_PARAMETER: &str = "unknown field `";
 
-/// What a bot cannot do.
+/// A feature that a bot lacks.
 #[derive(Debug, thiserror::Error)]
 #[error("this bot runs an older release that {0}; ask another bot by --server HOST:PORT")]
 pub(crate) struct Older(String);

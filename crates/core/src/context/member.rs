@@ -11,7 +11,7 @@ use crate::membership::identity::{Instance, Record, Target};
 use crate::row::Version;
 use crate::util::time::{Moment, Time};
 
-/// What several machines need to know about one member. State that only one machine needs is
+/// The facts about one member that several machines need. State that only one machine needs is
 /// private to that machine, in a [`PerMember`](super::per_member::PerMember).
 #[derive(Debug)]
 pub(crate) struct Member {

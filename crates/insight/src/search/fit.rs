@@ -12,7 +12,7 @@ use crate::search::block::Block;
 /// The rates that are tried first. The best one is then refined.
 const RATES: [f64; 4] = [0.05, 0.15, 0.4, 0.9];
 
-/// What explains the attempts apart from the cause that is tested.
+/// The explanation of the attempts without the cause that is tested.
 #[derive(Debug)]
 pub(crate) struct Background {
     /// The share of attempts that go wrong by chance.

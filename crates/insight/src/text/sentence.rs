@@ -150,7 +150,7 @@ impl Case<'_> {
         Sentence::new(head, format!("look at {}", self.outside().unwrap_or(shared)))
     }
 
-    /// What to look at if the failures are not those of a network.
+    /// The advice for failures that are not those of a network.
     fn outside(&self) -> Option<&'static str> {
         match self.summary.main()? {
             Failure::Dns => Some("the name servers and the records of these hosts"),

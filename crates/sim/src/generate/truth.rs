@@ -26,7 +26,7 @@ const CHECKED_EVERY: f64 = 10.0;
 /// Pairs of sites, the smaller index first.
 type Pairs = BTreeSet<(usize, usize)>;
 
-/// What the observer should say about one fault.
+/// The right answer of the observer about one fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Expected {
     Named,

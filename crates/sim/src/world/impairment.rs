@@ -15,7 +15,7 @@ pub const SPIKES_SHARE: f64 = 0.25;
 /// How often a kernel sends the first packet of a connection before a check gives up.
 const CHECK_TRIES: i32 = 3;
 
-/// What happens to packets.
+/// The effect of a fault on packets.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Effect {
     /// This share of them is lost, from 0 to 1.
@@ -36,7 +36,7 @@ pub struct Impairment {
     /// By sender and receiver: whether their packets are affected. The last index stands for the
     /// services that hosts check.
     pub packets: Arc<[Vec<bool>]>,
-    /// What happens to them.
+    /// The effect on them.
     pub effect: Effect,
     /// The share of the connections that take the broken way.
     pub share: f64,
