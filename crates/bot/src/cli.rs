@@ -3,14 +3,16 @@
 pub(crate) mod args;
 pub(crate) mod completion;
 pub(crate) mod error;
+mod invocation;
 pub(crate) mod manual;
+mod past;
+mod shared_args;
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use canary_core::Target;
-use canary_history::Answer;
 use canary_net::Token;
 use canary_net::tls::{Material, Materials, Mode};
 use canary_node::Prober;
@@ -18,13 +20,17 @@ use clap::ArgMatches;
 
 use crate::cli::args::command;
 use crate::cli::error::RunError;
+use crate::cli::invocation::{
+    FAILED, NAME_TAKEN, UNHEALTHY, UNKNOWN, USAGE, chosen, columns, drive, node_name, print,
+    request, room, server,
+};
 use crate::client::local_bot;
 use crate::client::local_bot::Access;
 use crate::client::older::Older;
 use crate::client::{AskError, Server, query};
 use crate::command::demo::Demo;
 use crate::command::doctor::FindingWriter;
-use crate::command::history::{PairPast, with_whole_times};
+use crate::command::history::with_whole_times;
 use crate::command::list::{self, Form, List};
 use crate::command::probe::Ping;
 use crate::command::route::PairRoute;
@@ -40,13 +46,6 @@ use crate::settings::Settings;
 use crate::settings::flags;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::{Problem, Sources};
-
-const FAILED: u8 = 1;
-const USAGE: u8 = 2;
-const UNHEALTHY: u8 = 3;
-const NAME_TAKEN: u8 = 4;
-/// There is no record of the time that the user asked about.
-const UNKNOWN: u8 = 5;
 
 /// Runs the command that this process was started with.
 pub fn main() -> ExitCode {
@@ -70,9 +69,7 @@ pub fn main() -> ExitCode {
     let result = match matches.subcommand() {
         Some(("demo", matches)) => run_demo(matches),
         Some(("status", matches)) => status(matches),
-        Some(("history", matches)) => history(matches),
         Some(("route", matches)) => route(matches),
-        Some(("mark", matches)) => mark(matches),
         Some(("nodes", matches)) => nodes(matches),
         Some(("pairs", matches)) => pairs(matches),
         Some(("matrix", matches)) => matrix(matches),
@@ -91,7 +88,8 @@ pub fn main() -> ExitCode {
         Some(("completion", matches)) => complete(matches),
         Some(("man", matches)) => man(matches),
         Some(("run", matches)) => start(matches, false),
-        _ => start(&matches, false),
+        Some((name, matches)) => past::run(name, matches).expect("the parser knows the command"),
+        None => start(&matches, false),
     };
     result.unwrap_or_else(|error| {
         // The reader has closed the pipe because it needs no more output.
@@ -105,19 +103,6 @@ pub fn main() -> ExitCode {
 /// The arguments of the only subcommand of a command.
 fn only_subcommand(matches: &ArgMatches) -> &ArgMatches {
     matches.subcommand().expect("the parser requires a subcommand").1
-}
-
-/// Writes to stdout, and flushes it.
-fn print(
-    write: impl FnOnce(&mut io::StdoutLock<'static>) -> io::Result<()>,
-) -> Result<(), RunError> {
-    let mut out = io::stdout().lock();
-    write(&mut out).and_then(|()| out.flush()).map_err(RunError::Stdout)
-}
-
-/// Runs requests to a bot until they end.
-fn request<T>(task: impl Future<Output = Result<T, AskError>>) -> Result<T, RunError> {
-    drive(async { Ok(task.await?) })
 }
 
 /// The certificates and the mesh token for `probe`: the given ones, or else those of the bot on
@@ -215,19 +200,6 @@ fn warn(older: Option<&Older>) {
     }
 }
 
-/// The node name that the user gives. A name that is copied from a page or a terminal may have
-/// invisible characters around it. No node name contains them.
-fn node_name(matches: &ArgMatches, name: &str) -> Option<String> {
-    let visible = |text: &str| -> String {
-        text.chars().filter(|sign| !canary_core::is_invisible(*sign)).collect()
-    };
-    chosen(matches, name).map(|text| visible(text).trim().to_owned())
-}
-
-fn chosen<'a>(matches: &'a ArgMatches, name: &str) -> Option<&'a str> {
-    matches.get_one::<String>(name).map(String::as_str)
-}
-
 fn nodes(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     put(&request(List::nodes(&server, chosen(matches, "state")))?, form(matches))
@@ -247,18 +219,6 @@ fn pairs(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn checks(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     put(&request(List::checks(&server))?, form(matches))
-}
-
-/// The width of the terminal in columns, if stdout is one.
-fn room() -> Option<usize> {
-    let is_terminal = io::IsTerminal::is_terminal(&io::stdout());
-    columns().filter(|_| is_terminal)
-}
-
-/// The width of this process's terminal in columns; `None` if the terminal does not know it.
-fn columns() -> Option<usize> {
-    let (columns, _) = ratatui::crossterm::terminal::size().ok()?;
-    Some(columns.into()).filter(|columns| *columns > 0)
 }
 
 fn matrix(matches: &ArgMatches) -> Result<ExitCode, RunError> {
@@ -505,26 +465,6 @@ fn run_demo(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     Ok(if whole || duration.is_none() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
 }
 
-/// The bot to ask: the one that the user names, or else the one on this host.
-fn server(matches: &ArgMatches, access: Access) -> Result<Server, AskError> {
-    let value = |name: &str| chosen(matches, name).filter(|value| !value.is_empty());
-    let path = value("token-file").filter(|_| access != Access::Open);
-    // If the user gives a token, do not look for another one.
-    let access = if path.is_some() { Access::Open } else { access };
-    let server = match value("server") {
-        Some(text) => local_bot::named(text, access)?,
-        None => local_bot::server(access),
-    };
-    let server = match value("ca-cert-path") {
-        Some(path) => server.trusting(vec![Material::File(path.into())]),
-        None => server,
-    };
-    match path {
-        Some(path) => server.with_token_from(path),
-        None => Ok(server),
-    }
-}
-
 fn status(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let status = request(Status::of(&server, chosen(matches, "at")))?;
@@ -538,20 +478,6 @@ fn status(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     Ok(code)
 }
 
-fn history(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let server = server(matches, Access::Read)?;
-    let pair = ["source", "target"].map(|key| node_name(matches, key).unwrap_or_default());
-    let (from, to) = (chosen(matches, "from"), chosen(matches, "to"));
-    let past = request(PairPast::of(&server, pair, from, to))?;
-    let is_json = matches.get_flag("json");
-    print(|out| if is_json { past.write_json(out) } else { past.write(room(), out) })?;
-    Ok(match past.cause() {
-        Answer::NotNetwork => ExitCode::SUCCESS,
-        Answer::Network => ExitCode::from(UNHEALTHY),
-        Answer::Unknown => ExitCode::from(UNKNOWN),
-    })
-}
-
 fn route(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let pair = ["source", "target"].map(|key| node_name(matches, key).unwrap_or_default());
@@ -563,15 +489,6 @@ fn route(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         Some(false) => ExitCode::from(UNHEALTHY),
         None => ExitCode::from(UNKNOWN),
     })
-}
-
-fn mark(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let server = server(matches, Access::Read)?;
-    let words: Vec<_> = matches.get_many::<String>("text").into_iter().flatten().collect();
-    let text = words.into_iter().map(String::as_str).collect::<Vec<_>>().join(" ");
-    request(server.mark(text.trim()))?;
-    writeln!(io::stdout(), "marked: {}", text.trim()).map_err(RunError::Stdout)?;
-    Ok(ExitCode::SUCCESS)
 }
 
 fn tls_dev(matches: &ArgMatches) -> Result<ExitCode, RunError> {
@@ -615,19 +532,6 @@ fn man(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let page = manual::page(chosen).map_err(RunError::Stdout)?;
     io::stdout().write_all(&page).map_err(RunError::Stdout)?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// A single thread measures and gossips, so no measurement waits until another thread wakes up. The
-/// API has its own thread.
-fn drive<T>(task: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(RunError::Thread)?;
-    let ended = runtime.block_on(task);
-    // Do not wait for a DNS look-up that hangs in the system's resolver.
-    runtime.shutdown_background();
-    ended
 }
 
 /// Logs an error with its whole chain of causes. Only this outermost function does so.

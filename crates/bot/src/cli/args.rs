@@ -1,8 +1,10 @@
 //! The commands and their arguments, as the help shows them.
 
-use clap::builder::{PossibleValuesParser, Str, StyledStr};
+use clap::builder::PossibleValuesParser;
 use clap::{Arg, Command, value_parser};
 
+use crate::cli::past::{self, at, period};
+use crate::cli::shared_args::{form_args, group, option, pair, server_args, switch};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
 use crate::render::matrix::METRICS;
@@ -31,7 +33,8 @@ pub(crate) fn command() -> Command {
         .args(settings())
         .args_conflicts_with_subcommands(true)
         .max_term_width(110)
-        .subcommands([running(), demonstration(), status(), history(), routing(), marking()])
+        .subcommands([running(), demonstration(), status(), routing()])
+.subcommands(past::commands())
         .subcommands(asking())
         .subcommands([forgetting(), probing(), doctor(), alerting(), config(), certificates()])
         .subcommands([tokens(), files(), completion(), manual()])
@@ -70,21 +73,6 @@ fn status() -> Command {
         )
 }
 
-fn history() -> Command {
-    Command::new("history")
-        .about("Show whether the network between two nodes was the cause of a problem")
-        .args(pair())
-        .args(period())
-        .arg(switch("json", "Write JSON"))
-        .args(server_args())
-        .after_help(
-            "Examples:\n  canary-bot history payments-7 db-1 --from 02:40 --to 02:55\n  \
-             canary-bot history payments-7 db-1 --from -2h\n\n\
-             Exit codes: 0 not the network, 1 the request to the bot failed, 2 usage error, \
-             3 it was the network, 5 there is no record of a part of the time.",
-        )
-}
-
 fn routing() -> Command {
     Command::new("route")
         .about("Show which routers packets pass between two nodes, and where they end")
@@ -96,35 +84,6 @@ fn routing() -> Command {
              Exit codes: 0 packets arrive, 1 the request to the bot failed, 2 usage error, \
              3 packets do not arrive, 5 a direction could not be traced.",
         )
-}
-
-fn marking() -> Command {
-    let text = Arg::new("text").required(true).num_args(1..).value_name("TEXT");
-    Command::new("mark")
-        .about("Record a change that people made, such as a deployment, on every bot")
-        .arg(text.help("What was done: at most 200 characters"))
-        .args(server_args())
-}
-
-/// How to write a time, for the help.
-const TIME: &str = "such as 10:42, \"yesterday 10:42\", -2h or RFC 3339, in UTC";
-
-/// An earlier time.
-fn at() -> Arg {
-    option("at", "TIME", format!("Show an earlier time, {TIME}")).allow_hyphen_values(true)
-}
-
-/// The two nodes of a pair.
-fn pair() -> [Arg; 2] {
-    let node = |name: &'static str| Arg::new(name).required(true).value_name(name.to_uppercase());
-    [node("source").help("One node"), node("target").help("The other node")]
-}
-
-/// The begin and the end of a period.
-fn period() -> [Arg; 2] {
-    let from = option("from", "TIME", format!("Begin of the period, {TIME}"));
-    let to = option("to", "TIME", "End of the period [default: now]");
-    [from, to].map(|arg| arg.allow_hyphen_values(true))
 }
 
 fn doctor() -> Command {
@@ -330,39 +289,4 @@ fn probing() -> Command {
              2 usage error. With --size, 1 means that large packets do not reach a target. \
              Ctrl-C stops the command and prints the summary.",
         )
-}
-
-/// A command that only has subcommands.
-fn group(name: &'static str, about: &'static str) -> Command {
-    Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
-}
-
-/// A flag that takes a value.
-fn option(name: &'static str, value_name: impl Into<Str>, help: impl Into<StyledStr>) -> Arg {
-    Arg::new(name).long(name).value_name(value_name.into()).help(help.into())
-}
-
-fn switch(name: &'static str, help: &'static str) -> Arg {
-    Arg::new(name).long(name).action(clap::ArgAction::SetTrue).help(help)
-}
-
-fn form_args() -> [Arg; 2] {
-    [
-        switch("json", "Write JSON").conflicts_with("plain"),
-        switch("plain", "Write lines with tabs between columns, without a header"),
-    ]
-}
-
-/// Flags that select the bot to ask, its token, and the authorities to trust.
-fn server_args() -> [Arg; 3] {
-    let server = "API of the bot to ask, such as owl:8080 or https://owl/canary \
-        [default: the bot on this host]";
-    let token = "File whose first line is a token for that API \
-        [default: the token of the bot on this host]";
-    let ca = "PEM file with the authorities to trust for https [default: the system's]";
-    [
-        option("server", "URL", server).env("CANARY_SERVER"),
-        option("token-file", "PATH", token).env("CANARY_TOKEN_FILE"),
-        option("ca-cert-path", "PATH", ca).env("CANARY_CA_CERT_PATH"),
-    ]
 }

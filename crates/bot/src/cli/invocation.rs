@@ -1,0 +1,89 @@
+//! What every command needs while it runs: its arguments, the bot to ask, the output and the exit
+//! codes.
+
+use std::io::{self, Write as _};
+
+use canary_net::tls::Material;
+use clap::ArgMatches;
+
+use crate::cli::error::RunError;
+use crate::client::local_bot::{self, Access};
+use crate::client::{AskError, Server};
+
+pub(super) const FAILED: u8 = 1;
+pub(super) const USAGE: u8 = 2;
+pub(super) const UNHEALTHY: u8 = 3;
+pub(super) const NAME_TAKEN: u8 = 4;
+/// There is no record of the time that the user asked about.
+pub(super) const UNKNOWN: u8 = 5;
+
+/// Writes to stdout, and flushes it.
+pub(super) fn print(
+    write: impl FnOnce(&mut io::StdoutLock<'static>) -> io::Result<()>,
+) -> Result<(), RunError> {
+    let mut out = io::stdout().lock();
+    write(&mut out).and_then(|()| out.flush()).map_err(RunError::Stdout)
+}
+
+/// Runs requests to a bot until they end.
+pub(super) fn request<T>(task: impl Future<Output = Result<T, AskError>>) -> Result<T, RunError> {
+    drive(async { Ok(task.await?) })
+}
+
+/// A single thread measures and gossips, so no measurement waits until another thread wakes up. The
+/// API has its own thread.
+pub(super) fn drive<T>(task: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(RunError::Thread)?;
+    let ended = runtime.block_on(task);
+    // Do not wait for a DNS look-up that hangs in the system's resolver.
+    runtime.shutdown_background();
+    ended
+}
+
+/// The bot to ask: the one that the user names, or else the one on this host.
+pub(super) fn server(matches: &ArgMatches, access: Access) -> Result<Server, AskError> {
+    let value = |name: &str| chosen(matches, name).filter(|value| !value.is_empty());
+    let path = value("token-file").filter(|_| access != Access::Open);
+    // If the user gives a token, do not look for another one.
+    let access = if path.is_some() { Access::Open } else { access };
+    let server = match value("server") {
+        Some(text) => local_bot::named(text, access)?,
+        None => local_bot::server(access),
+    };
+    let server = match value("ca-cert-path") {
+        Some(path) => server.trusting(vec![Material::File(path.into())]),
+        None => server,
+    };
+    match path {
+        Some(path) => server.with_token_from(path),
+        None => Ok(server),
+    }
+}
+
+pub(super) fn chosen<'a>(matches: &'a ArgMatches, name: &str) -> Option<&'a str> {
+    matches.get_one::<String>(name).map(String::as_str)
+}
+
+/// The node name that the user gives. A name that is copied from a page or a terminal may have
+/// invisible characters around it. No node name contains them.
+pub(super) fn node_name(matches: &ArgMatches, name: &str) -> Option<String> {
+    let visible = |text: &str| -> String {
+        text.chars().filter(|sign| !canary_core::is_invisible(*sign)).collect()
+    };
+    chosen(matches, name).map(|text| visible(text).trim().to_owned())
+}
+
+/// The width of the terminal in columns, if stdout is one.
+pub(super) fn room() -> Option<usize> {
+    let is_terminal = io::IsTerminal::is_terminal(&io::stdout());
+    columns().filter(|_| is_terminal)
+}
+
+/// The width of this process's terminal in columns; `None` if the terminal does not know it.
+pub(super) fn columns() -> Option<usize> {
+    let (columns, _) = ratatui::crossterm::terminal::size().ok()?;
+    Some(columns.into()).filter(|columns| *columns > 0)
+}

@@ -1,0 +1,49 @@
+//! Arguments that several commands have.
+
+use clap::builder::{Str, StyledStr};
+use clap::{Arg, Command};
+
+/// A command that only has subcommands.
+pub(super) fn group(name: &'static str, about: &'static str) -> Command {
+    Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
+}
+
+/// A flag that takes a value.
+pub(super) fn option(
+    name: &'static str,
+    value_name: impl Into<Str>,
+    help: impl Into<StyledStr>,
+) -> Arg {
+    Arg::new(name).long(name).value_name(value_name.into()).help(help.into())
+}
+
+pub(super) fn switch(name: &'static str, help: &'static str) -> Arg {
+    Arg::new(name).long(name).action(clap::ArgAction::SetTrue).help(help)
+}
+
+pub(super) fn form_args() -> [Arg; 2] {
+    [
+        switch("json", "Write JSON").conflicts_with("plain"),
+        switch("plain", "Write lines with tabs between columns, without a header"),
+    ]
+}
+
+/// Flags that select the bot to ask, its token, and the authorities to trust.
+pub(super) fn server_args() -> [Arg; 3] {
+    let server = "API of the bot to ask, such as owl:8080 or https://owl/canary \
+        [default: the bot on this host]";
+    let token = "File whose first line is a token for that API \
+        [default: the token of the bot on this host]";
+    let ca = "PEM file with the authorities to trust for https [default: the system's]";
+    [
+        option("server", "URL", server).env("CANARY_SERVER"),
+        option("token-file", "PATH", token).env("CANARY_TOKEN_FILE"),
+        option("ca-cert-path", "PATH", ca).env("CANARY_CA_CERT_PATH"),
+    ]
+}
+
+/// The two nodes of a pair.
+pub(super) fn pair() -> [Arg; 2] {
+    let node = |name: &'static str| Arg::new(name).required(true).value_name(name.to_uppercase());
+    [node("source").help("One node"), node("target").help("The other node")]
+}
