@@ -81,7 +81,8 @@ impl<'a> ProbeTarget<'a> {
         timestamp_arrivals(&stream);
         let stamps = Stamps { kernel: tcp_info::timing(&stream), ..Stamps::default() };
         let clock = Arc::new(Mutex::new(stamps));
-        let stamped = Stamped { stream, waiting: BytesMut::new(), clock: Arc::clone(&clock) };
+        let (waiting, stamps) = (BytesMut::new(), Arc::clone(&clock));
+        let stamped = Stamped { stream, waiting, is_shaking: true, clock: stamps };
         // The TLS settings may be replaced at any time. One probe uses the same ones from start to
         // end.
         let set = guard.tls.get();
@@ -89,7 +90,11 @@ impl<'a> ProbeTarget<'a> {
         let host = self.target.host();
         let shared = || set.resuming(host, self.target.port());
         let client = self.client.clone().or_else(shared);
-        let stream = tls::secure(client, host, stamped).await?;
+        let mut stream = tls::secure(client, host, stamped).await?;
+        match &mut stream {
+            Either::Left(plain) => plain.is_shaking = false,
+            Either::Right(secured) => secured.get_mut().0.is_shaking = false,
+        }
         let tls = set.client.is_some().then(|| begun.elapsed());
         let secured = tls::agreed(&stream);
         // Discard the timestamps of the handshake: they do not belong to the request.
@@ -142,6 +147,11 @@ pub(super) struct Stamped {
     stream: TcpStream,
     /// Data that was written, but not flushed yet.
     waiting: BytesMut,
+    /// During a TLS handshake, data is sent only before a read. So the last message of the
+    /// handshake shares a packet with the request. With two packets under way, the kernel would
+    /// repeat one after a few milliseconds (RFC 8985 section 7.2), and a busy target would look
+    /// like lost packets.
+    is_shaking: bool,
     clock: Arc<Mutex<Stamps>>,
 }
 
@@ -162,10 +172,13 @@ impl Stamped {
 
 impl AsyncRead for Stamped {
     fn poll_read(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if self.is_shaking {
+            ready!(self.poll_send(cx))?;
+        }
         let before = buf.filled().len();
         let arrival = ready!(arrival::poll_read(&self.stream, cx, buf))?;
         if buf.filled().len() > before {
@@ -197,7 +210,7 @@ impl AsyncWrite for Stamped {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_send(cx)
+        if self.is_shaking { Poll::Ready(Ok(())) } else { self.poll_send(cx) }
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -68,8 +68,10 @@ impl Prober {
             return;
         }
         let probing = async {
-            let dialled = peer.secure(stream, Duration::ZERO, &self.guard).await.ok()?;
+            let mut dialled = peer.secure(stream, Duration::ZERO, &self.guard).await.ok()?;
             if self.http2_fallback.needs_http2(peer.target) {
+                // The end of the handshake is not sent yet.
+                tokio::io::AsyncWriteExt::flush(&mut dialled.stream).await.ok()?;
                 return None;
             }
             let request = encode_request(peer, &self.guard, &dialled, None)?;

@@ -259,6 +259,21 @@ async fn fast_probes_work_over_tls() {
 }
 
 #[tokio::test]
+async fn a_busy_target_with_tls_does_not_look_like_lost_packets() {
+    let guard = mutual();
+    let bot = bot(guard.clone()).await;
+    let target = peer(bot.address()).target;
+    let peer = ProbeTarget::at(&target, vec![bot.address()], Duration::ZERO);
+    let mut dialled = peer.dial(&guard, &mut Progress::Dialling).await.unwrap();
+    dialled.stream.write_all(b"a request").await.unwrap();
+    dialled.stream.flush().await.unwrap();
+    // The bot has the same thread, so it does not run during this time.
+    #[expect(clippy::disallowed_methods, reason = "the thread must be blocked")]
+    std::thread::sleep(Duration::from_millis(100));
+    assert_eq!(tcp_info::timing(dialled.socket()).map_or(0, |kernel| kernel.retransmissions), 0);
+}
+
+#[tokio::test]
 async fn a_refusal_by_tls_is_a_failure_without_another_attempt() {
     let bot = bot(mutual()).await;
     let (address, connections) = before(bot.address(), |_, _| None).await;
