@@ -1,4 +1,5 @@
-# A tag v1.2.3 makes programs, packages, an image and the chart of that version.
+# A tag v1.2.3 makes programs, packages, an image and the chart of that version. deploy/release does the work, so that it can
+# be rehearsed on any machine.
 name: release
 on:
   push:
@@ -6,6 +7,8 @@ on:
 permissions:
   contents: write
   packages: write
+env:
+  CANARY_REGISTRY: ghcr.io/${{ github.repository_owner }}
 jobs:
   upgrade:
     uses: ./.github/workflows/upgrade.yaml
@@ -14,47 +17,35 @@ jobs:
     strategy:
       matrix:
         include:
-          - { runner: ubuntu-24.04, arch: amd64, target: x86_64-unknown-linux-gnu }
-          - { runner: ubuntu-24.04-arm, arch: arm64, target: aarch64-unknown-linux-gnu }
+          - { runner: ubuntu-24.04, arch: amd64 }
+          - { runner: ubuntu-24.04-arm, arch: arm64 }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
-    env:
-      CANARY_TARGET: ${{ matrix.target }}
-      CANARY_BINARY: target/${{ matrix.target }}/dist/canary-bot
     steps:
       - uses: actions/checkout@v5
-      - run: test "v$(cargo metadata --no-deps --format-version 1 | jq -r '.packages[] | select(.name == "canary-bot").version')" = "$GITHUB_REF_NAME"
+      - uses: azure/setup-helm@v4
       - run: cargo install --locked cargo-deb@3.8.0 cargo-cyclonedx@0.5.9
-      - run: deploy/build
-      - run: deploy/deb/build
-      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lintian && lintian --fail-on error,warning target/deb/*.deb
-      - run: deploy/image/build "ghcr.io/${{ github.repository }}:${GITHUB_REF_NAME#v}-${{ matrix.arch }}"
-      - run: deploy/image/check "ghcr.io/${{ github.repository }}:${GITHUB_REF_NAME#v}-${{ matrix.arch }}"
-      - run: echo "${{ secrets.GITHUB_TOKEN }}" | docker login ghcr.io --username "${{ github.actor }}" --password-stdin
-      - run: docker push "ghcr.io/${{ github.repository }}:${GITHUB_REF_NAME#v}-${{ matrix.arch }}"
-      - run: |
-          mkdir out
-          tar --owner=0 --group=0 --sort=name -C "$(dirname "$CANARY_BINARY")" -czf "out/canary-bot-${GITHUB_REF_NAME#v}-linux-${{ matrix.arch }}.tar.gz" canary-bot
-          cp target/deb/*.deb out/
-          cp target/image/canary-bot.cdx.json "out/canary-bot-${GITHUB_REF_NAME#v}-linux-${{ matrix.arch }}.cdx.json"
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lintian
+      - run: deploy/release
+      - run: podman login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+        env: { TOKEN: "${{ secrets.GITHUB_TOKEN }}" }
+      - run: deploy/release push
+      # The chart and the checksums are made once, for all architectures.
       - uses: actions/upload-artifact@v4
-        with: { name: "${{ matrix.arch }}", path: out }
+        with: { name: "${{ matrix.arch }}", path: "target/release-files/*${{ matrix.arch }}*", if-no-files-found: error }
   publish:
     needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
+      - uses: azure/setup-helm@v4
       - uses: actions/download-artifact@v5
-        with: { path: out, merge-multiple: true }
-      - run: echo "${{ secrets.GITHUB_TOKEN }}" | docker login ghcr.io --username "${{ github.actor }}" --password-stdin
+        with: { path: target/release-files, merge-multiple: true }
       - run: |
-          image="ghcr.io/${{ github.repository }}:${GITHUB_REF_NAME#v}"
-          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
-      - run: |
-          helm package charts/canary-bot --version "${GITHUB_REF_NAME#v}" --app-version "${GITHUB_REF_NAME#v}" --destination out
-          echo "${{ secrets.GITHUB_TOKEN }}" | helm registry login ghcr.io --username "${{ github.actor }}" --password-stdin
-          helm push out/canary-bot-*.tgz "oci://ghcr.io/${{ github.repository_owner }}/charts"
-      - run: cd out && sha256sum * > SHA256SUMS
-      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes out/*
+          podman login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+        env: { TOKEN: "${{ secrets.GITHUB_TOKEN }}" }
+      - run: deploy/release publish amd64 arm64
+      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes target/release-files/*
         env: { GH_TOKEN: "${{ secrets.GITHUB_TOKEN }}" }
