@@ -56,6 +56,9 @@ operatorToken:
     key: token
 
 tls:
+  # Mutual TLS between the bots, from the token of meshToken alone. It needs no certificates, also for a DaemonSet. The token
+  # must have at least 32 characters.
+  shared: false
   # Secret with tls.crt, tls.key and ca.crt: mutual TLS on both ports. For a Deployment: its certificate is for the host of
   # MESH_JOIN_ADDRESS.
   existingSecret: ""

@@ -1,6 +1,7 @@
-# One bot on every node, with tokens, policies and everything that watches.
+# One bot on every node, with tokens, TLS, policies and everything that watches.
 auth: { existingSecret: { name: canary-api } }
 meshToken: { existingSecret: { name: canary-mesh, key: tokens } }
+tls: { shared: true }
 operatorToken: { existingSecret: { name: canary-operator } }
 networkPolicy:
   enabled: true

@@ -54,10 +54,15 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- fail "mesh.MESH_NAME names one bot, and replicaCount is larger than 1: leave the name out (each takes the name of its pod), or set replicaCount: 1" }}
 {{- end }}
 {{- if and (include "canary-bot.tlsSecret" .) (or (eq $kind "DaemonSet") (gt (int .Values.replicaCount) 1)) }}
-{{- fail "tls gives all bots one certificate, and several bots are dialled at addresses of their own: use meshToken, or mount a certificate of each node by extraVolumes and name it in mesh.MESH_SERVER_CERT_PATH" }}
+{{- fail "tls gives all bots one certificate, and several bots are dialled at addresses of their own: use meshToken with tls.shared, or mount a certificate of each node by extraVolumes and name it in mesh.MESH_SERVER_CERT_PATH" }}
 {{- end }}
 {{- $mode := get .Values.mesh "MESH_TLS" }}
-{{- if and (include "canary-bot.tlsSecret" .) (ne $mode "") (ne $mode "mutual") }}
+{{- $hasMeshToken := or .Values.meshToken.existingSecret.name (hasKey .Values.mesh "MESH_MESH_TOKEN") (hasKey .Values.mesh "MESH_MESH_TOKEN_FILE") (hasKey .Values.mesh "MESH_CONFIG") }}
+{{- range .Values.addEnv }}{{ if regexMatch "^MESH_(MESH_TOKEN|CONFIG)" (toString .name) }}{{ $hasMeshToken = true }}{{ end }}{{ end }}
+{{- if and (eq $mode "shared") (not $hasMeshToken) }}
+{{- fail "tls.shared makes certificates from the mesh token, and there is none: set meshToken.existingSecret.name" }}
+{{- end }}
+{{- if and (include "canary-bot.tlsSecret" .) (not (has $mode (list "" "mutual" "shared"))) }}
 {{- fail (printf "tls makes the ports speak TLS, and mesh.MESH_TLS is %s: remove one of them" $mode) }}
 {{- end }}
 {{- range $which := list "api" "mesh" }}
@@ -67,10 +72,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 {{- $isKnown := not (include "canary-bot.tlsIsElsewhere" .) }}
-{{- if and $isKnown (or .Values.ingress.mesh.enabled .Values.gateway.mesh.enabled) (ne $mode "edge") (not (include "canary-bot.servesTls" .)) }}
+{{- if and $isKnown (or .Values.ingress.mesh.enabled .Values.gateway.mesh.enabled) (ne $mode "edge") (or (eq $mode "shared") (not (include "canary-bot.servesTls" .))) }}
 {{- fail "an ingress or a gateway in front of the mesh port ends TLS: set mesh.MESH_TLS=edge, so that the bots dial TLS" }}
 {{- end }}
 {{- $dialsTls := or (include "canary-bot.servesTls" .) (eq $mode "edge") (and (eq $mode "") (or (hasKey .Values.mesh "MESH_CA_CERT") (hasKey .Values.mesh "MESH_CA_CERT_PATH"))) }}
+{{- if eq $mode "shared" }}{{ $dialsTls = ne (get .Values.mesh "MESH_PLAIN_TEXT") "send" }}{{ end }}
 {{- range .Values.externalPeers }}
 {{- if and $isKnown (hasPrefix "https://" .) (not $dialsTls) }}
 {{- fail (printf "externalPeers has %s, and the bots would dial it in plain text: set mesh.MESH_TLS=edge, or remove https://" .) }}
@@ -125,11 +131,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
-{{/* Not empty if both ports speak TLS themselves. */}}
+{{/* Not empty if the API port speaks TLS itself. */}}
 {{- define "canary-bot.servesTls" -}}
 {{- $mode := get .Values.mesh "MESH_TLS" }}
 {{- $given := or (include "canary-bot.tlsSecret" .) (get .Values.mesh "MESH_SERVER_CERT_PATH") (get .Values.mesh "MESH_SERVER_CERT") }}
-{{- if or (eq $mode "mutual") (and (eq $mode "") $given) }}yes{{ end }}
+{{- if or (eq $mode "mutual") (and (has $mode (list "" "shared")) $given) }}yes{{ end }}
 {{- end }}
 
 {{/* How Kubernetes asks a bot. If its TLS settings are not in the values, only a connection works for sure. */}}

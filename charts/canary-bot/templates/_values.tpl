@@ -14,6 +14,12 @@ for numbers and booleans, as it was typed.
 {{- $_ := set $.Values "unquotedName" (printf "mesh.%s is %s" $name $text) }}
 {{- end }}
 {{- end }}
+{{- if .Values.tls.shared }}
+{{- if ne (default "shared" (get $mesh "MESH_TLS")) "shared" }}
+{{- fail (printf "tls.shared is set, and mesh.MESH_TLS is %s: remove one of them" (get $mesh "MESH_TLS")) }}
+{{- end }}
+{{- $_ := set $mesh "MESH_TLS" "shared" }}
+{{- end }}
 {{- $_ := set .Values "mesh" $mesh }}
 {{- end }}
 
@@ -54,7 +60,7 @@ without a value is off.
 {{- $text = toString $port }}
 {{- end }}
 {{- /* The templates compare it, and the bot takes it in any case. */}}
-{{- if eq .name "MESH_TLS" }}{{ $text = lower $text }}{{ end }}
+{{- if has .name (list "MESH_TLS" "MESH_PLAIN_TEXT") }}{{ $text = lower $text }}{{ end }}
 {{- $text }}
 {{- end }}
 {{- end }}

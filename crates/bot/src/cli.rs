@@ -6,6 +6,7 @@ pub(crate) mod error;
 mod invocation;
 pub(crate) mod manual;
 mod past;
+mod setup;
 mod shared_args;
 
 use std::io::{self, Write as _};
@@ -14,7 +15,7 @@ use std::time::Duration;
 
 use canary_core::Target;
 use canary_net::Token;
-use canary_net::tls::{Material, Materials, Mode};
+use canary_net::tls::{Material, Materials, Mode, PlainText, Set};
 use canary_node::Prober;
 use clap::ArgMatches;
 
@@ -46,6 +47,7 @@ use crate::settings::Settings;
 use crate::settings::flags;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::{Problem, Sources};
+use crate::settings::tokens::{Purpose, TokenSource};
 
 /// Runs the command that this process was started with.
 pub fn main() -> ExitCode {
@@ -68,6 +70,8 @@ pub fn main() -> ExitCode {
     };
     let result = match matches.subcommand() {
         Some(("demo", matches)) => run_demo(matches),
+        Some(("init", matches)) => setup::init(matches),
+        Some(("join", matches)) => setup::join(matches),
         Some(("status", matches)) => status(matches),
         Some(("route", matches)) => route(matches),
         Some(("nodes", matches)) => nodes(matches),
@@ -105,29 +109,35 @@ fn only_subcommand(matches: &ArgMatches) -> &ArgMatches {
     matches.subcommand().expect("the parser requires a subcommand").1
 }
 
-/// The certificates and the mesh token for `probe`: the given ones, or else those of the bot on
+/// The certificates and the mesh tokens for `probe`: the given ones, or else those of the bot on
 /// this host.
-fn credentials(matches: &ArgMatches) -> Result<(Materials, Option<Token>), AskError> {
+fn credentials(matches: &ArgMatches, is_shared: bool) -> Result<(Materials, Vec<Token>), AskError> {
     let file = |name: &str| matches.get_one::<String>(name).map(|path| Material::File(path.into()));
     let token = matches.get_one::<String>("mesh-token-file");
     if token.is_none() && file("ca-cert-path").is_none() {
-        let (materials, token) = local_bot::credentials().unwrap_or_else(|problems| {
-            let _ = writeln!(
-                io::stderr(),
-                "without the certificates and the mesh token of the bot on this host: {problems}"
-            );
-            (Materials::default(), None)
-        });
+        let local = local_bot::settings().and_then(|bot| Ok((bot.mesh_tokens.load()?, bot)));
+        let (tokens, materials) = match local {
+            // The certificates of such a bot are those of its API port.
+            Ok((tokens, bot)) if bot.shared.is_some() => (tokens, Materials::default()),
+            Ok((tokens, bot)) => (tokens, bot.tls),
+            Err(problems) => {
+                let _ = writeln!(
+                    io::stderr(),
+                    "without the certificates and the mesh token of the bot on this host: {problems}"
+                );
+                Default::default()
+            }
+        };
         // Without mutual TLS, any host could be at the target and read the token.
-        let is_verified = materials.mode == Mode::Mutual;
-        let may_have_it = token.is_none() || is_verified || are_known(matches);
+        let is_verified = is_shared || materials.mode == Mode::Mutual;
+        let may_have_it = tokens.is_empty() || is_verified || are_known(matches);
         if !may_have_it {
             let _ = writeln!(
                 io::stderr(),
                 "without a mesh token, because the bot on this host knows no node at this target; to present one, give --mesh-token-file"
             );
         }
-        return Ok((materials, token.filter(|_| may_have_it)));
+        return Ok((materials, if may_have_it { tokens } else { Vec::new() }));
     }
     let (ca, certificate) = (file("ca-cert-path"), file("server-cert-path"));
     let mode = match (&ca, &certificate) {
@@ -142,7 +152,17 @@ fn credentials(matches: &ArgMatches) -> Result<(Materials, Option<Token>), AskEr
         key: file("server-key-path"),
         ..Materials::default()
     };
-    Ok((materials, token.map(|path| Server::token_from(path)).transpose()?))
+    // During a rotation, the target may have a certificate of any token in the file.
+    let all = |path: &String| {
+        let source =
+            TokenSource { file: Some(path.into()), purpose: Purpose::Mesh, given: Vec::new() };
+        source.load().ok().filter(|_| is_shared)
+    };
+    let tokens = match token.and_then(all) {
+        Some(tokens) => tokens,
+        None => Vec::from_iter(token.map(|path| Server::token_from(path)).transpose()?),
+    };
+    Ok((materials, tokens))
 }
 
 /// Whether the bot on this host knows a node at each of the targets.
@@ -153,10 +173,20 @@ fn are_known(matches: &ArgMatches) -> bool {
 }
 
 fn probe(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let (materials, token) = credentials(matches)?;
+    let is_shared = match chosen(matches, "tls") {
+        Some(mode) => mode == "shared",
+        None => chosen(matches, "ca-cert-path").is_none() && local_bot::dials_shared(),
+    };
+    let (materials, tokens) = credentials(matches, is_shared)?;
+    let tls = match is_shared {
+        true => Set::shared(&tokens, PlainText::Refuse)
+            .map_err(|error| RunError::Secrets(error.to_string()))?,
+        false if chosen(matches, "tls").is_some() => Set::default(),
+        false => materials.load().map_err(AskError::from)?,
+    };
     let guard = canary_net::Guard {
-        tls: canary_net::Live::new(materials.load().map_err(AskError::from)?),
-        tokens: canary_net::Live::new(canary_net::Tokens::new(token)),
+        tls: canary_net::Live::new(tls),
+        tokens: canary_net::Live::new(canary_net::Tokens::new(tokens)),
         ..canary_net::Guard::default()
     };
     let time = |name| matches.get_one::<Duration>(name).copied().unwrap_or_default();

@@ -9,5 +9,6 @@ pub(crate) mod history;
 pub(crate) mod list;
 pub(crate) mod probe;
 pub(crate) mod route;
+pub(crate) mod setup;
 pub(crate) mod status;
 pub(crate) mod top;

@@ -108,7 +108,7 @@ async fn run_at(settings: Settings, signals: &mut Signals) -> Result<Stop, RunEr
         address = %me.target,
         targets = targets.join(","),
         mesh_name = me.mesh.as_str(),
-        tls = %mode_name(mode),
+        tls = %if again.shared.is_some() { "shared" } else { mode_name(mode) },
         mesh_token = if has_mesh_token { "yes" } else { "no" },
         mesh = %bot.address(),
         api = %api_address,
@@ -118,7 +118,7 @@ async fn run_at(settings: Settings, signals: &mut Signals) -> Result<Stop, RunEr
     let is_closed = has_mesh_token || (mode == Mode::Mutual && client_auth == ClientAuth::Required);
     if !is_closed {
         warn!(
-            "the mesh port is open to anybody who reaches it: give --mesh-token-file, or a CA, a certificate and a key (docs/security.md)"
+            "the mesh port is open to anybody who reaches it: give --mesh-token-file and --tls shared, or a CA, a certificate and a key (docs/security.md)"
         );
     }
     if targets.is_empty() {

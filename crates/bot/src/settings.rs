@@ -19,7 +19,7 @@ use std::time::Duration;
 use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Value};
 use canary_net::IpNet;
 use canary_net::origin::Origin;
-use canary_net::tls::Materials;
+use canary_net::tls::{Materials, PlainText};
 use canary_node::{Check, Protocol, Seed};
 
 use crate::daemon::history::test_directory;
@@ -78,7 +78,10 @@ pub(crate) struct Settings {
     pub(crate) operator_tokens: TokenSource,
     /// If there is none, the mesh port is open to every peer that TLS admits.
     pub(crate) mesh_tokens: TokenSource,
+    /// With shared TLS, these certificates are only for the API port.
     pub(crate) tls: Materials,
+    /// How the mesh uses plain text, if it has shared TLS.
+    pub(crate) shared: Option<PlainText>,
     pub(crate) proxies: Vec<IpNet>,
     pub(crate) protocol: Protocol,
     pub(crate) content: Content,
@@ -185,6 +188,7 @@ impl Settings {
         let api_tokens = parser.tokens("token", "token-file", Purpose::Api);
         let operator_tokens = parser.operator_tokens(&api_tokens);
         let mesh_tokens = parser.tokens("mesh-token", "mesh-token-file", Purpose::Mesh);
+        let shared = parser.shared(&mesh_tokens);
         let proxies = parser.each(
             "proxy-address",
             "write an address, or a network such as 10.0.0.0/8",
@@ -241,6 +245,7 @@ impl Settings {
                 operator_tokens,
                 mesh_tokens,
                 tls,
+                shared,
                 proxies,
                 protocol,
                 content,

@@ -309,6 +309,8 @@ fn values_that_cannot_work_are_refused_with_what_to_do() {
         ("tls.existingSecret=x", "use meshToken"),
         ("kind=Deployment,replicaCount=3,tls.existingSecret=x", "use meshToken"),
         ("kind=Deployment,tls.existingSecret=x,mesh.MESH_TLS=edge", "remove one of them"),
+        ("tls.shared=true", "set meshToken.existingSecret.name"),
+        ("tls.shared=true,mesh.MESH_TLS=edge", "remove one of them"),
         ("ingress.api.enabled=true", "name a host"),
         ("gateway.mesh.enabled=true", "set mesh.MESH_TLS=edge"),
         ("serviceMonitor.create=true,serviceMonitor.token=x", "set auth.existingSecret.name"),
@@ -458,8 +460,10 @@ fn the_pods_of_a_daemon_set_find_each_other_by_the_headless_service_and_measure(
         return;
     }
     let Some(lab) = Lab::build(3) else { return };
-    let values =
-        ["--set", "auth.existingSecret.name=api", "--set", "meshToken.existingSecret.name=mesh"];
+    let values = [
+        "--set",
+        "auth.existingSecret.name=api,meshToken.existingSecret.name=mesh,tls.shared=true",
+    ];
     let (done, manifests) = render(&values);
     assert!(done, "{manifests}");
     let manifests = parsed(&manifests);
@@ -481,7 +485,8 @@ fn the_pods_of_a_daemon_set_find_each_other_by_the_headless_service_and_measure(
     let _files: Vec<_> =
         lab.hosts.iter().map(|host| ResolverFile::write(&lab, host, search)).collect();
     let made = std::fs::create_dir("/etc/canary-bot").is_ok();
-    let secrets = BTreeMap::from([("api", TOKEN), ("mesh", "between-the-bots")]);
+    let secrets =
+        BTreeMap::from([("api", TOKEN), ("mesh", "a-token-between-the-bots-of-this-test")]);
     let mut bots: Vec<_> =
         (1..=3).map(|number| start_pod(&lab, number, &manifests, &secrets)).collect();
     let whole = wait(secs(30), || {
@@ -496,7 +501,10 @@ fn the_pods_of_a_daemon_set_find_each_other_by_the_headless_service_and_measure(
         let _ = std::fs::remove_dir("/etc/canary-bot");
     }
     assert!(whole.is_some(), "{logs:#?}");
-    assert_contains(&logs[0], &["name=node-1", "mesh_token=\"yes\"", "this is no pod"]);
+    assert_contains(
+        &logs[0],
+        &["name=node-1", "tls=shared", "mesh_token=\"yes\"", "this is no pod"],
+    );
     assert!(!logs[0].contains("others on this host may"), "{}", logs[0]);
     // Kubernetes stops a container with SIGTERM and waits.
     for bot in &mut bots {

@@ -1,11 +1,11 @@
-//! Runs the commands of the manual for hosts as printed: the installation with mutual TLS and a
-//! mesh token, and the replacement of all tokens and certificates.
+//! Runs the commands of the manual for hosts as printed: the installation by `init` and `join`, that
+//! with certificates, and the replacement of tokens and certificates.
 
 use std::process::Command;
 
 use crate::support::lab::Lab;
 use crate::support::tools::{program, said};
-use crate::support::without_settings;
+use crate::support::{beside_others, without_settings};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -19,19 +19,43 @@ fn blocks(page: &str, heading: &str) -> Vec<String> {
     lines.map(|block| block.split_once('\n').unwrap().1.to_owned()).collect()
 }
 
+/// The definition of `install_tokens`. The check of the manual only prints the status, and its
+/// reader waits, so it is left out.
+fn install_tokens() -> String {
+    let block = blocks("operate.md", "## Rotate the mesh token").remove(0);
+    block.split_once("check_mesh()").unwrap().0.to_owned()
+}
+
 #[test]
-fn hosts_are_installed_and_change_their_secrets_as_the_manual_says() {
-    if ["bash", "nsenter", "unshare"].iter().any(|name| program(name).is_none()) {
-        return;
-    }
-    let Some(lab) = Lab::build(3) else { return };
-    let install = |heading| blocks("install-hosts.md", heading);
+fn hosts_are_set_up_by_two_commands_each_as_the_readme_says() {
+    let _turn = beside_others();
+    let commands = blocks("../README.md", "## Install").concat();
+    let [package, init, join] = ["dpkg", " init", " join"]
+        .map(|word| commands.lines().find(|line| line.contains(word)).unwrap().to_owned());
+    let commands = format!("package='{package}' init='{init}' join='{join}'");
+    run("init", &[&commands, include_str!("guide/init.sh")], "all hosts are set up");
+}
+
+#[test]
+fn hosts_with_shared_tls_change_their_mesh_token_as_the_manual_says() {
+    let _turn = beside_others();
+    let install = "for host in canary-{1,2,3}.example.net; do ssh $host dpkg; done
+        ssh canary-1 canary-bot init --print-invitation > invitation
+        for host in canary-{2,3}; do ssh $host canary-bot join $NETWORK.1 < invitation & jobs+=($!); done
+        wait ${jobs[@]}";
+    let rotate = &blocks("operate.md", "## Rotate the mesh token")[1];
+    let end = "[ $(ssh canary-3 cat /etc/canary-bot/mesh-token | wc -l) = 1 ] &&
+        ! ssh canary-3 canary-bot join canary-1.example.net < invitation && echo the token is new";
+    run("rotation", &[install, &install_tokens(), rotate, end], "the token is new");
+}
+
+#[test]
+fn hosts_with_certificates_are_installed_and_change_their_secrets_as_the_manual_says() {
+    let install = |heading| blocks("install-certificates.md", heading);
     let operate = |heading| blocks("operate.md", heading);
-    let token = install("## 1. Build the package")[0].lines().last().unwrap().to_owned();
-    let [package, tls, mesh_token] =
-        ["## 2. Install it on every host", "## 3. Add mutual TLS", "### A mesh token"]
-            .map(|heading| install(heading)[0].clone());
-    let configure = install("## 4. Configure and start");
+    let [package, tls] = ["## 1. Install the package on every host", "## 2. Add the certificates"]
+        .map(|heading| install(heading)[0].clone());
+    let configure = install("## 3. Configure and start");
     // Each host writes its own name into the file.
     let start = format!(
         "for host in canary-{{1,2,3}}.example.net; do\n\
@@ -39,21 +63,14 @@ fn hosts_are_installed_and_change_their_secrets_as_the_manual_says() {
          scp config.toml $host: && ssh $host 'install -m 644 config.toml /etc/canary-bot/\n{}'\ndone\n",
         configure[0], configure[1]
     );
-    let rotate = operate("## Rotate the mesh token");
-    // The check of the manual only prints the status, and its reader waits.
-    let (define, _) = rotate[0].split_once("check_mesh()").unwrap();
-    let api_token = operate("## Rotate the API token").concat();
+    let api_token = operate("## Rotate the API token")[..3].concat();
     let renew = operate("## Renew certificates")[0].clone();
     let steps = [
-        &token,
         &package,
         &tls,
-        &mesh_token,
         &start,
         "check_mesh",
-        define,
-        &rotate[1],
-        "check_mesh",
+        &install_tokens(),
         &api_token,
         "check_mesh",
         &renew,
@@ -62,7 +79,16 @@ fn hosts_are_installed_and_change_their_secrets_as_the_manual_says() {
         "check_mesh",
         "check_end",
     ];
-    let folder = std::env::temp_dir().join(format!("canary-guide-{}", std::process::id()));
+    run("certificates", &steps, "all secrets are new");
+}
+
+/// Runs commands on the machine of a user with three hosts, and expects the line `last`.
+fn run(name: &str, steps: &[&str], last: &str) {
+    if ["bash", "nsenter", "unshare"].iter().any(|name| program(name).is_none()) {
+        return;
+    }
+    let Some(lab) = Lab::build(3) else { return };
+    let folder = std::env::temp_dir().join(format!("canary-guide-{name}-{}", std::process::id()));
     let package = folder.join("target/deb");
     std::fs::create_dir_all(&package).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_canary-bot"), package.join("canary-bot"))
@@ -70,7 +96,9 @@ fn hosts_are_installed_and_change_their_secrets_as_the_manual_says() {
     std::fs::write(package.join("canary-bot_0.1.0-1_amd64.deb"), "").unwrap();
     let script = format!("{}\nset -x\n{}", include_str!("guide/hosts.sh"), steps.join("\n"));
     let [a, b, c] = lab.network;
-    let path = format!("{}:{}", package.display(), std::env::var("PATH").unwrap());
+    // This folder has a stand-in for systemctl.
+    let stand_ins = format!("{ROOT}/crates/bot/tests/guide");
+    let path = format!("{}:{stand_ins}:{}", package.display(), std::env::var("PATH").unwrap());
     let mut command = Command::new("bash");
     command.args(["-c", &script]).current_dir(&folder).env("PATH", path);
     command.env("HOSTS", lab.hosts.join(" ")).env("NETWORK", format!("{a}.{b}.{c}"));
@@ -79,5 +107,5 @@ fn hosts_are_installed_and_change_their_secrets_as_the_manual_says() {
     without_settings(&mut command);
     let (_, text) = said(&mut command);
     std::fs::remove_dir_all(&folder).unwrap();
-    assert!(text.contains("\nall secrets are new\n"), "{text}");
+    assert!(text.contains(&format!("\n{last}\n")), "{text}");
 }

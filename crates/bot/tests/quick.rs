@@ -11,6 +11,7 @@ mod hostile;
 mod released;
 mod screens;
 mod secrets;
+mod shared;
 mod support;
 mod terminal;
 mod values;

@@ -75,6 +75,24 @@ fn a_host_that_restarts_with_an_old_mesh_token_is_reported_by_every_bot_and_by_i
     }
 }
 
+#[test]
+fn a_host_with_another_token_for_shared_tls_is_reported_with_that_reason() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(2) else { return };
+    let flags = |token: &str| {
+        words(&["--tls", "shared", "--join-interval", "1s", "--mesh-token", &token.repeat(8)])
+    };
+    let (member, refused) = (lab.start_with(1, &flags("ours")), lab.start_with(2, &flags("mine")));
+    refused.wait_for_log(REPORTED_WITHIN, "it has another mesh token");
+    let is_reported = || {
+        let text = format!("{:?}", member.incidents());
+        ["node_refused", "wrong mesh token", &lab.address(2).to_string()]
+            .iter()
+            .all(|part| text.contains(part))
+    };
+    assert!(wait(REPORTED_WITHIN, is_reported).is_some(), "{:#?}", member.incidents());
+}
+
 /// Writes the certificate of a host, trusts its API, and returns its flags.
 fn secured(
     lab: &Lab,

@@ -18,6 +18,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use canary_core::RefusedFor;
 use http_body_util::BodyExt as _;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::{Body, Incoming};
@@ -33,7 +34,6 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, error, warn};
@@ -50,7 +50,7 @@ use crate::refused_clients::{RefusedClients, why_refused};
 use crate::shortcut::{
     Channel, SHORTCUT_BYTES_MAX, Seen, Shortcut, acknowledge_with_answers, begin,
 };
-use crate::tls::{Facts, PeerNames, Set, check_resumed};
+use crate::tls::{Facts, PeerNames, Set, check_resumed, revoked};
 use crate::unread::Unread;
 use crate::write_timeout::WriteTimeout;
 
@@ -170,13 +170,35 @@ pub enum PortTls {
 }
 
 impl PortTls {
-    fn config(&self) -> Option<Arc<ServerConfig>> {
-        match self {
-            Self::Plain => None,
-            Self::Mesh(live) => live.get().mesh.clone(),
-            Self::Api(live) => live.get().api.clone(),
-        }
+    /// The TLS settings for a new connection. `None` for plain text.
+    fn current(&self) -> Option<Tls> {
+        let (live, is_mesh) = match self {
+            Self::Plain => return None,
+            Self::Mesh(live) => (live, true),
+            Self::Api(live) => (live, false),
+        };
+        let set = live.get();
+        let config = if is_mesh { set.mesh.clone() } else { set.api.clone() }?;
+        Some(Tls { config, shared: set.is_shared().then(|| (live.clone(), set)) })
     }
+}
+
+/// The TLS settings of one connection.
+struct Tls {
+    config: Arc<ServerConfig>,
+    /// With shared TLS: the current settings, and those that `config` belongs to.
+    shared: Option<(Live<Set>, Arc<Set>)>,
+}
+
+/// In the extensions of a request if the handshake of its connection proved a mesh token.
+#[derive(Clone, Copy, Debug)]
+pub struct TokenProven;
+
+/// The identity that the handshake of a connection proved.
+enum Proof {
+    None,
+    Names(PeerNames),
+    Token,
 }
 
 /// The address of the client. Every request has it in its extensions.
@@ -220,6 +242,8 @@ const NOT_PLAIN: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain;
 /// Most bytes to read from such a client. Closing a connection with unread data would discard the
 /// response.
 const NOT_PLAIN_BYTES_MAX: u64 = 64 * 1024;
+/// The first byte of a TLS connection (RFC 8446 section 5.1).
+const HANDSHAKE_RECORD: u8 = 22;
 /// How often an HTTP/2 client gets a ping, and how long it may take to answer.
 const PING: (Duration, Duration) = (Duration::from_secs(20), Duration::from_secs(10));
 
@@ -236,7 +260,7 @@ pub fn serve(
 ) -> Boxed<()> {
     if shortcut.is_some() {
         timestamp_arrivals(&listener);
-        if port_tls.config().is_none() {
+        if port_tls.current().is_none() {
             acknowledge_with_answers(&listener);
         }
     }
@@ -304,7 +328,7 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
                 continue;
             }
         };
-        let tls = port_tls.config();
+        let tls = port_tls.current();
         let shortcut = port.shortcut.as_ref().filter(|_| tls.is_none());
         let seen = shortcut.map_or(Seen::Nothing, |known| Seen::at(&stream, known, &mut buffer));
         // Already answered. Dropping the socket sends the response together with the FIN.
@@ -318,11 +342,11 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
             continue;
         };
         let port = Arc::clone(&port);
-        let Some(config) = tls else {
-            let stream = Either::Left(WriteTimeout::new(stream, port.limits.write_timeout));
+        let stream = WriteTimeout::new(stream, port.limits.write_timeout);
+        let Some(tls) = tls else {
             connections.spawn(async move {
                 let _permit = permit;
-                port.serve_connection(stream, peer, None, seen).await;
+                port.serve_connection(Either::Left(stream), peer, Proof::None, seen).await;
             });
             continue;
         };
@@ -330,19 +354,13 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
             stats.handshakes_full.fetch_add(1, Ordering::Relaxed);
             continue;
         };
-        let stream = WriteTimeout::new(stream, port.limits.write_timeout);
         connections.spawn(async move {
             let _permit = permit;
-            let shaken = port.shake(config, stream, peer).await;
+            let shaken = port.shake(&tls, stream, peer).await;
             drop(of_address);
-            let Some(stream) = shaken else { return };
-            // Parsing cannot fail: the handshake has verified this certificate.
-            let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-            let names = certificate.map(|certificate| {
-                Facts::of(certificate).map(|facts| facts.names).unwrap_or_default()
-            });
-            let stream = Either::Right(Box::new(stream));
-            port.serve_connection(stream, peer, names, Seen::Nothing).await;
+            if let Some(stream) = shaken {
+                port.serve_shaken(stream, peer, tls).await;
+            }
         });
     }
     drop(listener);
@@ -413,20 +431,28 @@ struct Port {
 }
 
 impl Port {
-    /// Runs the TLS handshake with a client. If the client is refused, counts that and returns
-    /// `None`.
+    /// Runs the TLS handshake with a client, unless it sends plain text and may do so. If the
+    /// client is refused, counts that and returns `None`.
     async fn shake(
         &self,
-        config: Arc<ServerConfig>,
+        tls: &Tls,
         mut stream: WriteTimeout,
         peer: SocketAddr,
-    ) -> Option<TlsStream<WriteTimeout>> {
+    ) -> Option<Channel> {
         let (number, crowded_out) = self.handshakes.begin(&self.stats);
         let shaking = async {
             if self.has_browsers {
                 refuse_plain(&mut stream).await?;
             }
-            TlsAcceptor::from(config).accept(stream).await
+            if tls.shared.as_ref().is_some_and(|(_, set)| set.accepts_plain_text()) {
+                let mut first = [0];
+                stream.stream().peek(&mut first).await?;
+                if first != [HANDSHAKE_RECORD] {
+                    return Ok(Either::Left(stream));
+                }
+            }
+            let stream = TlsAcceptor::from(Arc::clone(&tls.config)).accept(stream).await?;
+            Ok(Either::Right(Box::new(stream)))
         };
         let shaken = tokio::select! {
             shaken = tokio::time::timeout(self.limits.handshake_time, shaking) => shaken,
@@ -435,17 +461,20 @@ impl Port {
         self.handshakes.end(number);
         match shaken {
             // The next handshake of this client is a full one, which fails with a reason.
-            Ok(Ok(stream)) if check_resumed(stream.get_ref().1, UnixTime::now()).is_err() => {
+            Ok(Ok(Either::Right(stream)))
+                if check_resumed(stream.get_ref().1, UnixTime::now()).is_err() =>
+            {
                 self.stats.handshakes_failed.fetch_add(1, Ordering::Relaxed);
                 None
             }
             Ok(Ok(stream)) => Some(stream),
             Ok(Err(error)) => {
                 self.stats.handshakes_failed.fetch_add(1, Ordering::Relaxed);
-                if let Some(why) = why_refused(&error) {
+                let why = why_refused(&error);
+                if let Some(why) = why {
                     self.stats.refused.record(peer.ip(), why);
                 }
-                self.log_refusal(&error, peer);
+                self.log_refusal(&error, why.filter(|_| tls.shared.is_some()), peer);
                 None
             }
             Err(_) => {
@@ -455,12 +484,19 @@ impl Port {
         }
     }
 
-    fn log_refusal(&self, error: &io::Error, peer: SocketAddr) {
+    /// `shared` is the reason of the refusal, on a port with shared TLS.
+    fn log_refusal(&self, error: &io::Error, shared: Option<RefusedFor>, peer: SocketAddr) {
         // A client that only connects and closes again is a health check.
         let is_refusal =
             error.get_ref().is_some_and(<dyn Error + Send + Sync>::is::<rustls::Error>);
         match is_refusal.then(|| self.refused.allows()).flatten() {
-            Some(left_out) if presents_nothing(error) => warn!(
+            Some(left_out) if shared == Some(RefusedFor::TokenWrong) => {
+                warn!(%peer, left_out, "refused a peer: it has another mesh token; give both the same");
+            }
+            Some(left_out) if shared == Some(RefusedFor::Plain) => {
+                warn!(%peer, left_out, "refused a client that sends plain text; a bot needs --tls shared");
+            }
+            Some(left_out) if shared.is_none() && presents_nothing(error) => warn!(
                 %peer,
                 left_out,
                 "refused a client that presents no certificate; --client-auth optional admits those, such as old (Go) bots"
@@ -472,24 +508,48 @@ impl Port {
         }
     }
 
+    /// Serves a connection after its handshake. With shared TLS, it ends when its token is removed.
+    async fn serve_shaken(&self, stream: Channel, peer: SocketAddr, tls: Tls) {
+        let certificate = match &stream {
+            Either::Left(_) => None,
+            Either::Right(stream) => stream.get_ref().1.peer_certificates().and_then(<[_]>::first),
+        };
+        let (proof, member) = match (certificate, tls.shared) {
+            (None, _) => (Proof::None, None),
+            (Some(certificate), Some(shared)) => {
+                (Proof::Token, Some((shared, certificate.clone())))
+            }
+            (Some(certificate), None) => {
+                // Parsing cannot fail: the handshake has verified this certificate.
+                let names = Facts::of(certificate).map(|facts| facts.names).unwrap_or_default();
+                (Proof::Names(names), None)
+            }
+        };
+        let is_revoked = async {
+            let ((live, set), certificate) = member?;
+            revoked(&live, set, &certificate).await;
+            Some(())
+        };
+        tokio::select! {
+            biased;
+            Some(()) = is_revoked => debug!(%peer, "closing a connection: its mesh token was removed"),
+            () = self.serve_connection(stream, peer, proof, Seen::Nothing) => {}
+        }
+    }
+
     /// Answers requests that the shortcut supports, and passes everything else to HTTP.
-    async fn serve_connection(
-        &self,
-        stream: Channel,
-        peer: SocketAddr,
-        names: Option<PeerNames>,
-        seen: Seen,
-    ) {
+    async fn serve_connection(&self, stream: Channel, peer: SocketAddr, proof: Proof, seen: Seen) {
         // When the first request has to be complete.
         let due = Instant::now() + self.limits.header_time;
         let shortcut = self.shortcut.as_ref();
-        let begun = begin(stream, peer, seen, shortcut, due, &self.stats.idle, &self.stop).await;
+        let client = (peer, matches!(proof, Proof::Token));
+        let begun = begin(stream, client, seen, shortcut, due, &self.stats.idle, &self.stop).await;
         if let Some((stream, read)) = begun {
             // The builder reads the first bytes before HTTP/2 writes. From then on, HTTP/2 flushes
             // whenever it is woken, as [`HttpStream`] requires.
             let stream = HttpStream::after(read, stream, self.limits.coalesced_bytes_max);
             // Boxed: most connections only use the shortcut, and do not need this memory.
-            Box::pin(self.serve_http(stream, due, peer, names)).await;
+            Box::pin(self.serve_http(stream, due, peer, proof)).await;
         }
     }
 
@@ -498,7 +558,7 @@ impl Port {
         stream: HttpStream<Channel>,
         due: Instant,
         peer: SocketAddr,
-        names: Option<PeerNames>,
+        proof: Proof,
     ) {
         // When the latest request arrived, or the client last accepted a part of a response.
         let active = Arc::new(Mutex::new(None));
@@ -509,8 +569,10 @@ impl Port {
         let stamped = hyper::service::service_fn(move |mut request: Accepted| {
             *crate::lock(&latest) = Some(Instant::now());
             request.extensions_mut().insert(Peer(peer));
-            if let Some(names) = &names {
-                request.extensions_mut().insert(names.clone());
+            match &proof {
+                Proof::None => {}
+                Proof::Names(names) => _ = request.extensions_mut().insert(names.clone()),
+                Proof::Token => _ = request.extensions_mut().insert(TokenProven),
             }
             let in_pieces = request.version() == hyper::Version::HTTP_2;
             let (answer, unread, gone, latest) =

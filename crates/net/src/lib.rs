@@ -33,7 +33,7 @@ pub mod token;
 mod unread;
 mod write_timeout;
 
-pub use accept::{Accepted, Answered, Limits, Peer, PortTls, Service, Stats, service};
+pub use accept::{Accepted, Answered, Limits, Peer, PortTls, Service, Stats, TokenProven, service};
 pub use alarm::Alarm;
 pub use calls::refused_call;
 pub use failures::Failures;
@@ -85,6 +85,13 @@ pub struct Guard {
     pub failures: Arc<Failures>,
     /// Results of reloading changed files.
     pub reloads: Arc<Reloads>,
+}
+
+impl Guard {
+    /// The header with the token for other bots, unless the TLS handshake proves the token.
+    pub fn token_header(&self) -> Option<http::HeaderValue> {
+        if self.tls.get().proves_token() { None } else { self.tokens.get().header() }
+    }
 }
 
 /// Formats an error with the whole chain of its causes.

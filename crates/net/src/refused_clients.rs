@@ -27,6 +27,9 @@ pub(crate) fn why_refused(error: &io::Error) -> Option<RefusedFor> {
     let error = error.get_ref()?.downcast_ref::<Error>()?;
     Some(match error {
         Error::NoCertificatesPresented => RefusedFor::CertificateMissing,
+        // Only bots with shared TLS end a handshake in this way.
+        Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure)
+        | Error::AlertReceived(AlertDescription::AccessDenied) => RefusedFor::TokenWrong,
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => RefusedFor::Plain,
         Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) => {
             let millis = not_after.as_secs().saturating_mul(1000);

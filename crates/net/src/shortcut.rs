@@ -26,8 +26,10 @@ use crate::write_timeout::WriteTimeout;
 
 /// Returns the response if the bytes are a complete known request, and `None` if HTTP has to read
 /// them. The client sends no further request, so the connection ends with the response. The other
-/// arguments are when the request arrived, and the socket of the connection.
-pub type Shortcut = Arc<dyn Fn(&[u8], Arrival, BorrowedFd<'_>) -> Option<Vec<u8>> + Send + Sync>;
+/// arguments are when the request arrived, the socket of the connection, and whether its handshake
+/// proved a mesh token.
+pub type Shortcut =
+    Arc<dyn Fn(&[u8], Arrival, BorrowedFd<'_>, bool) -> Option<Vec<u8>> + Send + Sync>;
 
 /// Most bytes that a [`Shortcut`] gets. Longer requests are left to HTTP. One packet of 9,000 bytes
 /// fits, the largest that most networks carry.
@@ -63,7 +65,7 @@ impl Seen {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Self::Nothing,
             Err(_) => return Self::End,
         };
-        let Some(answer) = shortcut(read, arrival, stream.as_fd()) else {
+        let Some(answer) = shortcut(read, arrival, stream.as_fd(), false) else {
             return Self::Other(Bytes::copy_from_slice(read));
         };
         let _ = send_last(stream, &answer);
@@ -75,7 +77,7 @@ impl Seen {
 /// read. If nothing has arrived until `due`, it closes the connection and counts it in `idle`.
 pub(crate) async fn begin(
     mut stream: Channel,
-    peer: SocketAddr,
+    (peer, is_token_proven): (SocketAddr, bool),
     seen: Seen,
     shortcut: Option<&Shortcut>,
     due: Instant,
@@ -92,7 +94,7 @@ pub(crate) async fn begin(
         let read = read_some(&mut stream).await?;
         let answer = {
             let transport = transport_of(&stream);
-            shortcut(&read, transport.arrival, transport.stream().as_fd())
+            shortcut(&read, transport.arrival, transport.stream().as_fd(), is_token_proven)
         };
         let Some(answer) = answer else { return Ok(Some(read)) };
         send_answer(&mut stream, &answer).await?;

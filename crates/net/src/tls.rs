@@ -6,6 +6,7 @@
 mod certificate;
 mod pem;
 mod sessions;
+mod shared;
 mod verify;
 
 use std::collections::BTreeSet;
@@ -29,6 +30,8 @@ pub use rustls::pki_types::CertificateDer;
 pub use rustls::pki_types::pem::PemObject;
 pub use sessions::check_resumed;
 use sessions::{Sessions, Tickets};
+pub(crate) use shared::revoked;
+pub use shared::{PlainText, SHARED_TOKEN_LENGTH_MIN, SharedError};
 use verify::Configured;
 
 /// Largest file of certificates or keys in bytes: a bundle of a few hundred authorities fits.
@@ -201,6 +204,7 @@ pub struct Set {
     /// The settings of outgoing connections with a full handshake. `None` for plain text.
     pub client: Option<Arc<ClientConfig>>,
     sessions: Sessions,
+    shared: Option<shared::Shared>,
     /// The bot's own certificate.
     pub own: Option<Facts>,
     /// Whether the mesh port refuses clients without a certificate.

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use canary_net::accept::{Limits, PortTls, Stats, serve};
 use canary_net::arrival::Arrival;
-use canary_net::tls::{ClientAuth, Material, Materials, Mode, Set};
-use canary_net::{Live, Shortcut};
+use canary_net::tls::{ClientAuth, Material, Materials, Mode, PlainText, Set};
+use canary_net::{Live, Shortcut, Token};
 use http_body_util::Full;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -147,7 +147,7 @@ async fn answer_to(address: std::net::SocketAddr, request: &str) -> String {
 async fn known_requests_are_answered_without_http() {
     let is_dated = Arc::new(AtomicBool::new(cfg!(not(target_os = "linux"))));
     let dated = Arc::clone(&is_dated);
-    let shortcut = move |read: &[u8], arrival: Arrival, _: BorrowedFd<'_>| {
+    let shortcut = move |read: &[u8], arrival: Arrival, _: BorrowedFd<'_>, _: bool| {
         dated.fetch_or(!arrival.elapsed().is_zero(), Ordering::Relaxed);
         (read == b"known").then(|| b"answer".to_vec())
     };
@@ -208,4 +208,33 @@ async fn plain_http_to_an_api_port_with_tls_gets_a_hint() {
         }
         assert_eq!(port.close().await.handshakes_failed.load(Ordering::Relaxed), 1);
     }
+}
+
+#[tokio::test]
+async fn removing_a_token_ends_its_connections_and_no_others() {
+    let set = |tokens: &[&str]| {
+        let tokens: Vec<_> =
+            tokens.iter().map(|text| Token::new(&text.repeat(8)).unwrap()).collect();
+        Set::shared(&tokens, PlainText::Refuse).unwrap()
+    };
+    let live = Live::new(set(&["old-", "new-"]));
+    let long = Duration::from_secs(60);
+    let limits = Limits { header_time: long, idle_time: long, ..limits() };
+    let port = Port::open(PortTls::Mesh(live.clone()), limits, None).await;
+    let connect = async |tokens| {
+        let stream = TcpStream::connect(port.address).await.unwrap();
+        let connector = tokio_rustls::TlsConnector::from(set(tokens).client.unwrap());
+        let stream = connector.connect("owl".try_into().unwrap(), stream).await.unwrap();
+        let (caller, connection) = h2::client::handshake(stream).await.unwrap();
+        (caller, tokio::spawn(connection))
+    };
+    let is_answered = async |caller: &mut h2::client::SendRequest<bytes::Bytes>| {
+        let request = http::Request::get("https://owl/").body(()).unwrap();
+        caller.send_request(request, true).unwrap().0.await.is_ok()
+    };
+    let (mut old, mut new) = (connect(&["old-"]).await, connect(&["new-", "old-"]).await);
+    assert!(is_answered(&mut old.0).await && is_answered(&mut new.0).await);
+    live.swap(set(&["new-"]));
+    assert!(tokio::time::timeout(Duration::from_secs(10), old.1).await.is_ok(), "it is still open");
+    assert!(is_answered(&mut new.0).await);
 }

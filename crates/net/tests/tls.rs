@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "tls/shared.rs"]
+mod shared;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;

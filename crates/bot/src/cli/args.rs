@@ -4,6 +4,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Arg, Command, value_parser};
 
 use crate::cli::past::{self, at, period};
+use crate::cli::setup;
 use crate::cli::shared_args::{form_args, group, option, pair, server_args, switch};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
@@ -33,7 +34,9 @@ pub(crate) fn command() -> Command {
         .args(settings())
         .args_conflicts_with_subcommands(true)
         .max_term_width(110)
-        .subcommands([running(), demonstration(), status(), routing()])
+        .subcommands([running(), demonstration()])
+        .subcommands(setup::commands())
+        .subcommands([status(), routing()])
 .subcommands(past::commands())
         .subcommands(asking())
         .subcommands([forgetting(), probing(), doctor(), alerting(), config(), certificates()])
@@ -281,6 +284,13 @@ fn probing() -> Command {
                 .requires("server-cert-path"),
         )
         .arg(path("mesh-token-file", "File whose first line is a mesh token"))
+        .arg(
+            option("tls", "MODE", "shared: TLS from the mesh token. none: plain text [default: as the bot on this host]")
+                .value_parser(["shared", "none"])
+                .hide_possible_values(true)
+                .conflicts_with("ca-cert-path")
+                .requires_if("none", "mesh-token-file"),
+        )
         .arg(switch("json", "Write a JSON object for each attempt"))
         .after_help(
             "Without certificates and --mesh-token-file, the command presents those of the bot on \

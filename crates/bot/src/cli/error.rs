@@ -24,6 +24,8 @@ pub(crate) enum RunError {
     #[error(transparent)]
     Issue(#[from] crate::command::credentials::IssueError),
     #[error(transparent)]
+    Setup(#[from] crate::command::setup::SetupError),
+    #[error(transparent)]
     Ask(#[from] crate::client::AskError),
     #[error(
         "the verdict on this fault comes up to {} s after the start; give a longer --for",
@@ -57,6 +59,9 @@ impl RunError {
     pub(crate) fn is_usage(&self) -> bool {
         use crate::client::AskError;
         use crate::command::credentials::IssueError;
+        if let Self::Setup(error) = self {
+            return error.is_usage();
+        }
         matches!(
             self,
             Self::Ask(AskError::Url(_))

@@ -105,6 +105,9 @@ const AROUND: &str = "\
 /etc/canary\\-bot/config.toml
 Where the systemd unit has the settings (\\-\\-config). Commands that ask a bot find it by them.
 .TP
+/etc/canary\\-bot/config.auto.toml
+The settings that init and join write. Those of config.toml go before them.
+.TP
 /etc/canary\\-bot/api\\-token
 Where it has the token of the API (\\-\\-token\\-file). Such commands read it, too.
 .SH SIGNALS

@@ -8,8 +8,6 @@ use std::io::{BufRead as _, BufReader, ErrorKind, Read as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
-use canary_net::Token;
-use canary_net::tls::Materials;
 use clap::{Arg, ArgMatches, Command};
 
 use crate::client::{AskError, Endpoint, Server};
@@ -20,9 +18,9 @@ use crate::settings::sources::{Problem, Sources};
 use crate::settings::tokens::TokenSource;
 
 /// The settings of the bot, as installed by the package and used by its systemd unit.
-const CONFIG: &str = "/etc/canary-bot/config.toml";
+pub(crate) const CONFIG: &str = "/etc/canary-bot/config.toml";
 /// The token of the bot's API, as installed by the package.
-const TOKEN: &str = "/etc/canary-bot/api-token";
+pub(crate) const TOKEN: &str = "/etc/canary-bot/api-token";
 /// The most addresses that are tried besides the usual ones.
 const OTHERS_MAX: usize = 4;
 /// How many bytes of the kernel's table of sockets are read. Listening sockets come first.
@@ -60,15 +58,20 @@ fn no_flags() -> ArgMatches {
     Command::new("").args(args).get_matches_from([""])
 }
 
-/// The credentials of the bot on this host. An error lists the mistakes in its settings.
-pub(crate) fn credentials() -> Result<(Materials, Option<Token>), String> {
+/// Whether the bot on this host connects with shared TLS. This needs no access to its secrets.
+pub(crate) fn dials_shared() -> bool {
+    let sources = sources(&no_flags(), &mut Vec::new());
+    sources.chooses("tls", "shared") && !sources.chooses("plain-text", "send")
+}
+
+/// The settings of the bot on this host. An error lists their mistakes.
+pub(crate) fn settings() -> Result<Settings, String> {
     let mut problems = Vec::new();
     let sources = sources(&no_flags(), &mut problems);
-    let settings = Settings::parse(&sources, problems).map_err(|problems| {
+    Settings::parse(&sources, problems).map_err(|problems| {
         let problems: Vec<_> = problems.iter().map(ToString::to_string).collect();
         problems.join("; ")
-    })?;
-    Ok((settings.tls, settings.mesh_tokens.load()?.into_iter().next()))
+    })
 }
 
 /// The bot on this host.

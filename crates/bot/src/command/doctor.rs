@@ -18,10 +18,8 @@ use canary_net::tls::{ClientAuth, Mode};
 use canary_node::{Once, Prober, Protocol, Seed, Unmeasured};
 use serde_json::json;
 
-pub(crate) use self::seen::remedy;
-use self::seen::{
-    LARGE_LOST, Runs, Way, is_own_target, joined, local, offsets, own_target, resolved,
-};
+use self::seen::{LARGE_LOST, Runs, Way, is_own_target, joined, local, offsets};
+pub(crate) use self::seen::{own_target, remedy, resolved};
 use crate::cli::error::RunError;
 use crate::client::AskError;
 use crate::client::local_bot;
@@ -183,6 +181,12 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         self.ok("name", format!("{}, at {}", settings.name, own_target(settings)))?;
         let set = guard.tls.get();
         match &set.own {
+            Some(_) if set.is_shared() => {
+                self.ok(
+                    "certificate",
+                    "made from the mesh token; it does not expire (--tls shared)",
+                )?;
+            }
             Some(own) => self.ok(
                 "certificate",
                 format!("{}, by {}, until {}", own.subject, own.issuer, own.dates.1),
@@ -200,13 +204,15 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         }
         let has_token = !guard.tokens.get().is_empty();
         let needed = match (has_token, set.requires_certificates) {
+            (true, true) if set.is_shared() => "a certificate that is made from a mesh token",
             (true, true) => "a mesh token and a certificate",
             (true, false) => "a mesh token",
             (false, true) => "a certificate",
             (false, false) => "",
         };
         if needed.is_empty() {
-            let remedy = "give --mesh-token-file, or a CA, a certificate and a key";
+            let remedy =
+                "give --mesh-token-file and --tls shared, or a CA, a certificate and a key";
             self.warn("mesh port", "with these settings anybody who reaches it can join", remedy)?;
         } else {
             self.ok("mesh port", format!("peers must present {needed}"))?;
@@ -220,7 +226,7 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         let shut = [
             (has_token, "a mesh token is required (--mesh-token)"),
             (
-                set.requires_certificates,
+                set.requires_certificates && !set.is_shared(),
                 "certificates are required (--client-auth optional admits them)",
             ),
             (!settings.config.mesh_name.as_str().is_empty(), "the mesh has a name (--mesh-name)"),
@@ -233,7 +239,8 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                 self.note("migration", format!("old (Go) bots are kept out: {}", why.join("; ")))
             }
         }?;
-        if settings.tls.mode == Mode::Mutual && settings.tls.client_auth != ClientAuth::Off {
+        let is_mutual = settings.tls.mode == Mode::Mutual && !set.is_shared();
+        if is_mutual && settings.tls.client_auth != ClientAuth::Off {
             self.note(
                 "migration",
                 "old (Go) bots ran in plain text with these TLS settings; here all ports speak TLS",
@@ -328,13 +335,14 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         guard: &Guard,
     ) -> io::Result<Option<Runs>> {
         let (check, address, name) = ("mesh port", settings.listen, &settings.name);
+        let listening = Target::new(&local(address.ip()).to_string(), address.port()).ok();
         let (target, guard) = match settings.tls.mode {
+            _ if settings.shared.is_some() => (listening, guard.clone()),
             // The certificate is valid for the host to which others connect.
             Mode::Mutual => (Some(own_target(settings)), guard.clone()),
-            Mode::None | Mode::Edge => (
-                Target::new(&local(address.ip()).to_string(), address.port()).ok(),
-                Guard { tokens: guard.tokens.clone(), ..Guard::default() },
-            ),
+            Mode::None | Mode::Edge => {
+                (listening, Guard { tokens: guard.tokens.clone(), ..Guard::default() })
+            }
         };
         let Some(target) = target else { return Ok(None) };
         if let Ok(once) = Prober::new(TARGET_TIMEOUT, guard).measure(&target).await {

@@ -39,7 +39,20 @@ fn host(seed: &Seed) -> &str {
     }
 }
 
-fn address_towards(targets: impl Iterator<Item = SocketAddr>) -> IpAddr {
+/// The address of this host in the first IPv4 network that it has a route to. For a host without a
+/// default route.
+pub(crate) fn address_in_any_network() -> IpAddr {
+    let routes = std::fs::read_to_string("/proc/self/net/route").unwrap_or_default();
+    address_towards(routes.lines().filter_map(|line| {
+        let network = u32::from_str_radix(line.split_whitespace().nth(1)?, 16).ok()?;
+        // The address of a network itself may count as a broadcast.
+        let host = u32::from_be(network) | 1;
+        Some(SocketAddr::from((host.to_be_bytes(), 9)))
+    }))
+}
+
+/// The address from which this host reaches the first of these addresses that it has a route to.
+pub(crate) fn address_towards(targets: impl Iterator<Item = SocketAddr>) -> IpAddr {
     // Documentation addresses (RFC 5737, RFC 3849): no host has them, and they take the default
     // route.
     let anybody = [

@@ -234,7 +234,15 @@ pub(crate) const FLAGS: &[Flag] = &[
         "MODE",
         "depends on the certificates given",
         "none: no TLS. edge: this bot listens without TLS behind a proxy that terminates TLS, and uses TLS to connect to other nodes. mutual: TLS \
-         with certificates on both sides. By default, a CA alone selects edge, and a CA with a certificate and a key selects mutual",
+         with certificates on both sides. shared: mutual TLS between bots from the mesh token alone, without files of certificates. \
+         By default, a CA alone selects edge, and a CA with a certificate and a key selects mutual",
+    ),
+    one(
+        "plain-text",
+        "USE",
+        "refuse",
+        "Plain text between bots, while a running mesh switches to --tls shared. send: connect in plain text, and accept both. \
+         accept: connect with TLS, and accept both. refuse: only TLS",
     ),
     one(
         "client-auth",
@@ -305,7 +313,12 @@ pub(crate) const FLAGS: &[Flag] = &[
     one("log-format", "FORMAT", "text", "text or json"),
     switch("debug", "Same as --log-level debug"),
     switch("debug-grpc", "Also log messages of the RPC and HTTP libraries"),
-    one("config", "PATH", "none", "Configuration file in TOML. Its keys are the flag names"),
+    one(
+        "config",
+        "PATH",
+        "none",
+        "Configuration file in TOML. Its keys are the flag names. For NAME.toml, the file NAME.auto.toml of init and join adds the settings that it leaves out",
+    ),
     switch("dry-run", "Check the whole configuration, report all errors, and exit"),
     one(
         "mesh-protocol",
@@ -358,7 +371,8 @@ pub(crate) const FIRST: &[&str] = &[
 /// The possible values of a setting that has only a few; empty for any other setting.
 pub(crate) fn choices(name: &str) -> &'static [&'static str] {
     match name {
-        "tls" => &["none", "edge", "mutual"],
+        "tls" => &["none", "edge", "mutual", "shared"],
+        "plain-text" => &["refuse", "accept", "send"],
         "client-auth" => &["required", "optional", "off"],
         "metrics-level" => &["minimal", "off", "pairs", "histograms"],
         "ui" | "metrics-legacy" | "routes" => &["on", "off"],

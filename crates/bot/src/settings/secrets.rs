@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
 use std::time::{Duration, Instant, SystemTime};
 
 use canary_api::{AlertReceiver, Push};
-use canary_net::tls::{Materials, Set, TlsError};
+use canary_net::tls::{Materials, PlainText, Set, TlsError};
 use canary_net::{Alarm, Guard, Live, Reloads, Tokens};
 use canary_node::Check;
 use tokio::signal::unix::Signal;
@@ -28,6 +28,9 @@ use crate::settings::{Destination, Settings};
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a read may take before the files count as invalid.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The name of the mesh tokens in the log.
+const MESH_TOKENS: &str = "tokens of the mesh";
 
 /// The guards of the mesh port and of the API port.
 #[derive(Clone)]
@@ -176,16 +179,23 @@ impl Secrets {
     pub(crate) fn load(settings: &Settings) -> Result<(Self, Guards, Receivers), RunError> {
         let mut secrets = Self::default();
         secrets.in_force = secrets.add_set("certificates", &settings.tls, Materials::load)?;
+        let (tls, tokens) = match settings.shared {
+            Some(plain_text) => secrets.add_shared(&settings.mesh_tokens, plain_text)?,
+            None => {
+                (secrets.in_force.clone(), secrets.add_tokens(MESH_TOKENS, &settings.mesh_tokens)?)
+            }
+        };
         let mesh = Guard {
             failures: Arc::default(),
-            tls: secrets.in_force.clone(),
-            tokens: secrets.add_tokens("tokens of the mesh", &settings.mesh_tokens)?,
+            tls,
+            tokens,
             proxies: settings.proxies.clone().into(),
             reloads: Arc::clone(&secrets.reloads),
         };
         let tokens = secrets.add_tokens("tokens of the API", &settings.api_tokens)?;
         let operators = secrets.add_tokens("tokens of operators", &settings.operator_tokens)?;
-        let guards = Guards { api: Guard { tokens, ..mesh.clone() }, mesh, operators };
+        let api = Guard { tokens, tls: secrets.in_force.clone(), ..mesh.clone() };
+        let guards = Guards { api, mesh, operators };
 
         let what = "authorities for receivers of metrics and alerts";
         let trusted = secrets.add_set(what, &settings.push_trust, Materials::load)?;
@@ -236,6 +246,34 @@ impl Secrets {
             load,
         ));
         live.swap(Tokens::new(source.load().map_err(RunError::Secrets)?));
+        Ok(live)
+    }
+
+    /// Reads mesh tokens and derives TLS settings from them, and keeps both up to date from now on.
+    fn add_shared(
+        &mut self,
+        source: &TokenSource,
+        plain_text: PlainText,
+    ) -> Result<(Live<Set>, Live<Tokens>), RunError> {
+        let live = (Live::<Set>::default(), Live::<Tokens>::default());
+        let (hashed, read, in_force) = (source.clone(), source.clone(), live.clone());
+        let load = move || {
+            let (loaded, (tls, tokens)) = (read.read()?, in_force.clone());
+            let set = Set::shared(&loaded.tokens, plain_text).map_err(|error| error.to_string())?;
+            Ok(Box::new(move || {
+                loaded.warnings.iter().for_each(|warning| warn!("{warning}"));
+                tokens.swap(Tokens::new(loaded.tokens));
+                tls.swap(set);
+            }) as Apply)
+        };
+        let fingerprint = move || hashed.fingerprint();
+        self.groups.push(Watched::new(
+            MESH_TOKENS,
+            source.file.is_some(),
+            fingerprint,
+            load.clone(),
+        ));
+        load().map_err(RunError::Secrets)?();
         Ok(live)
     }
 

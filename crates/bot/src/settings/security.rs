@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use canary_net::Token;
-use canary_net::tls::{ClientAuth, Material, Materials, Mode, TlsError};
+use canary_net::tls::{ClientAuth, Material, Materials, Mode, PlainText, Set, TlsError};
 use canary_node::Seed;
 
 use super::{Join, Parser, parse};
@@ -77,6 +77,14 @@ impl Parser<'_> {
     /// The targets to join at. A scheme must match the TLS mode, so that data which should be
     /// encrypted is never sent in plain text.
     pub(super) fn seeds(&mut self, mode: Mode) -> Vec<Seed> {
+        let mode = match (
+            self.sources.chooses("tls", "shared"),
+            self.sources.chooses("plain-text", "send"),
+        ) {
+            (true, true) => Mode::None,
+            (true, false) => Mode::Mutual,
+            (false, _) => mode,
+        };
         self.each("target", "write HOST:PORT or dns:NAME:PORT", |value| {
             let (scheme, rest) = value.split_once("://").map_or((None, value), |(scheme, rest)| (Some(scheme), rest));
             match (scheme, mode) {
@@ -114,8 +122,45 @@ impl Parser<'_> {
         file.or(text)
     }
 
-    /// The TLS mode that the user sets; `None` if it is not set.
+    /// How the mesh uses plain text, if it has shared TLS.
+    pub(super) fn shared(&mut self, tokens: &TokenSource) -> Option<PlainText> {
+        let plain_text = self.choice("plain-text", |value| match value {
+            "refuse" => Some(PlainText::Refuse),
+            "accept" => Some(PlainText::Accept),
+            "send" => Some(PlainText::Send),
+            _ => None,
+        });
+        if !self.sources.chooses("tls", "shared") {
+            if plain_text != PlainText::Refuse {
+                self.problem_of(
+                    "plain-text",
+                    "it applies only to --tls shared; add that, or remove it",
+                );
+            }
+            return None;
+        }
+        // Tokens that cannot be read are already reported.
+        if let Ok(Err(error)) = tokens.load().map(|tokens| Set::shared(&tokens, plain_text)) {
+            self.problems.push(Problem(error.to_string()));
+        }
+        self.warnings.extend(match plain_text {
+            PlainText::Send => Some(
+                "--plain-text send: this bot sends the mesh token and all data unencrypted; when all bots have --tls shared, go on with --plain-text accept".to_owned(),
+            ),
+            PlainText::Accept => Some(
+                "--plain-text accept: the mesh port still accepts plain text; when no bot sends any, remove the setting, and replace the mesh token".to_owned(),
+            ),
+            _ => None,
+        });
+        Some(plain_text)
+    }
+
+    /// The TLS mode that the user sets; `None` if it follows from the certificates. With shared
+    /// TLS it does, and applies to the API port.
     fn pinned(&mut self) -> Option<Mode> {
+        if self.sources.chooses("tls", "shared") {
+            return None;
+        }
         self.one("tls", |value| match parse::choice("tls", value) {
             Some("none") => Ok(Mode::None),
             Some("edge") => Ok(Mode::Edge),
@@ -193,7 +238,11 @@ impl Parser<'_> {
             });
         }
         let (authority, pair) = (!ca.is_empty(), certificate.is_some() || key.is_some());
+        let is_shared = self.sources.chooses("tls", "shared");
         match (pinned, authority, pair) {
+            _ if is_shared && authority != pair => say(
+                "with --tls shared, certificates are only for the API port, which needs a CA, a certificate and a key; give all three, or none",
+            ),
             (None, _, false) | (None | Some(Mode::Mutual), true, true) => {}
             (Some(Mode::None), false, false) | (Some(Mode::Edge), _, false) => {}
             (None, false, true) => say(
@@ -216,7 +265,11 @@ impl Parser<'_> {
                 say(&format!("--tls mutual lacks {}", missing.join(" and ")));
             }
         }
-        if is_auth_given && mode != Mode::Mutual {
+        if is_auth_given && is_shared {
+            if client_auth != ClientAuth::Required {
+                say("with --tls shared every peer needs a certificate; remove --client-auth");
+            }
+        } else if is_auth_given && mode != Mode::Mutual {
             say(
                 "--client-auth sets which clients of the mesh port need a certificate, and only --tls mutual has TLS there; remove it, or add a CA, a certificate and a key",
             );

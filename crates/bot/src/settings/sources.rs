@@ -81,13 +81,34 @@ impl Sources {
         if let Some(path) =
             sources.given.get("config").and_then(|given| given.values.last()).map(PathBuf::from)
         {
-            match file::read(&path) {
-                Ok(text) => sources.add_text(&path, &text, problems),
-                Err(what) => problems
-                    .push(Problem(format!("the configuration file {} {what}", path.display()))),
+            sources.add_file(&path, problems);
+            let written = written_beside(&path);
+            if written.exists() {
+                sources.add_file(&written, problems);
             }
         }
         sources
+    }
+
+    /// Adds the settings of a file, except those that another source has set.
+    pub(crate) fn add_file(&mut self, path: &Path, problems: &mut Vec<Problem>) {
+        match file::read(path) {
+            Ok(text) => self.add_text(path, &text, problems),
+            Err(what) => {
+                problems.push(Problem(format!("the configuration file {} {what}", path.display())));
+            }
+        }
+    }
+
+    /// Sets a setting, and returns its former value.
+    pub(crate) fn set(&mut self, name: &'static str, given: Given) -> Option<Given> {
+        self.given.insert(name, given)
+    }
+
+    /// Whether a setting with a few possible values has this one.
+    pub(crate) fn chooses(&self, name: &str, choice: &str) -> bool {
+        let value = self.get(name).and_then(|given| given.values.last());
+        value.is_some_and(|value| super::parse::choice(name, value) == Some(choice))
     }
 
     /// The settings of a single file.
@@ -102,7 +123,6 @@ impl Sources {
         self.given.remove(name);
     }
 
-    /// Adds the settings of a file, except those that another source has set.
     fn add_text(&mut self, path: &Path, text: &str, problems: &mut Vec<Problem>) {
         for (flag, values) in file::settings(path, text, problems, &mut self.warnings) {
             let given = Given { values, origin: Origin::File(path.to_owned(), flag.name) };
@@ -123,7 +143,12 @@ impl Sources {
     }
 }
 
-fn of_command_line(flag: &Flag, matches: &ArgMatches) -> Option<Given> {
+/// The file in which `init` and `join` write settings, so that they never change that of the user.
+pub(crate) fn written_beside(config: &Path) -> PathBuf {
+    config.with_extension("auto.toml")
+}
+
+pub(crate) fn of_command_line(flag: &Flag, matches: &ArgMatches) -> Option<Given> {
     if matches.value_source(flag.name) != Some(ValueSource::CommandLine) {
         return None;
     }

@@ -1,4 +1,4 @@
-# Stand-ins for ssh, sudo, dpkg and systemd, so that the commands of the manual run as printed on
+# Stand-ins for ssh, sudo and dpkg, so that the commands of the manual run as printed on
 # hosts in network namespaces. HOSTS has the names of the namespaces, NETWORK their network, UNIT and
 # CONFIG the files of the package. The current directory is the user's checkout.
 set -uo pipefail
@@ -9,7 +9,10 @@ for namespace in $HOSTS; do
     # All processes of a host end with the first one.
     ip netns exec "$namespace" unshare --mount --uts --pid --fork --kill-child --mount-proc bash -c '
         hostname canary-$0
-        mount -t tmpfs none /etc && mount -t tmpfs none /run && mkdir -p /etc/systemd/system /run/home
+        awk=$(realpath /usr/bin/awk)
+        mount -t tmpfs none /etc && mount -t tmpfs none /run && mount -t tmpfs none /var/lib || exit
+        mkdir -p /etc/systemd/system /etc/alternatives /run/home /run/systemd/system
+        ln -s "$awk" /etc/alternatives/awk
         echo "hosts: files" > /etc/nsswitch.conf
         for number in 1 2 3; do echo "$1.$number canary-$number.example.net"; done > /etc/hosts
         touch /run/is-up
@@ -29,25 +32,7 @@ dpkg() {
     install -m 644 "$CONFIG" /etc/canary-bot/ && canary-bot token new /etc/canary-bot/api-token
 }
 journalctl() { cat /run/log; }
-systemctl() {
-    local key value variables=() credentials=/run/credentials/canary-bot.service
-    [ "$1" = daemon-reload ] && return
-    [ -e /run/pid ] && kill "$(cat /run/pid)" && tail -s 0.1 --pid="$(cat /run/pid)" -f /dev/null
-    rm -rf /run/pid $credentials
-    [ "$1" = disable ] && return
-    while IFS='=' read -r key value; do
-        value=${value//%n/canary-bot.service}
-        case $key in
-        LoadCredential) install -D -m 400 "${value#*:}" "$credentials/${value%%:*}" || return 1 ;;
-        Environment) variables+=($value) ;;
-        esac
-    done < <(cat /etc/systemd/system/canary-bot.service /etc/systemd/system/canary-bot.service.d/*.conf)
-    env -i "${variables[@]}" "$(command -v canary-bot)" run --config /etc/canary-bot/config.toml \
-        >> /run/log 2>&1 < /dev/null &
-    echo $! > /run/pid
-    until canary-bot check > /dev/null 2>&1; do kill -0 $! || { tail -n 5 /run/log; return 1; }; done
-}
-export -f sudo dpkg journalctl systemctl
+export -f sudo dpkg journalctl
 
 # Run on the machine of the user.
 number_of() { local name=${1%%.*}; echo "${name#canary-}"; }
@@ -84,11 +69,9 @@ all_report() {
 check_mesh() { all_report '^All 3 nodes reach each other\.$'; }
 # Checks that the hosts have the secrets of this directory, and that no bot ever had invalid ones.
 check_end() {
-    local file host
+    local host
     for host in canary-{1,2,3}.example.net; do
-        for file in api-token mesh-token; do
-            ssh $host cat /etc/canary-bot/$file | cmp - $file || exit 1
-        done
+        ssh $host cat /etc/canary-bot/api-token | cmp - api-token || exit 1
         ssh $host cat /etc/canary-bot/ca.pem | cmp - tls/ca.pem || exit 1
         ssh $host grep -F "' ERROR '" /run/log && exit 1
     done

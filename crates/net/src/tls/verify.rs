@@ -76,6 +76,7 @@ macro_rules! signatures {
         }
     };
 }
+pub(super) use signatures;
 
 impl<V: ServerCertVerifier + ?Sized> ServerCertVerifier for Configured<V> {
     fn verify_server_cert(

@@ -70,8 +70,8 @@ impl Builder {
         let service =
             MeshService::new(me, snapshot, requests_in, Arc::clone(&traffic), proxies, refused);
         let stop = CancellationToken::new();
-        let _stop = stop.clone().drop_guard();
-        drop(canary_net::spawn(serve(listener, service, None, self.guard, port, stop)));
+        let open = stop.clone().drop_guard();
+        let serving = canary_net::spawn(serve(listener, service, None, self.guard, port, stop));
         // A request without a reply fails, as if no bot ran here.
         drop(canary_net::spawn(async move { while requests.recv().await.is_some() {} }));
 
@@ -104,6 +104,9 @@ impl Builder {
                 break;
             }
         }
+        // The caller may start a bot on the port next.
+        drop(open);
+        let _ = serving.await;
         Ok(ways)
     }
 }

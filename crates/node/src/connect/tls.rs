@@ -32,11 +32,15 @@ pub(crate) fn words(error: &io::Error) -> String {
     use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
     match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
         Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
-            "the other does not speak TLS; is it without certificates?".to_owned()
+            "the other does not speak TLS; is it without certificates or --tls shared?".to_owned()
         }
+        Some(
+            Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure)
+            | Error::AlertReceived(AlertDescription::AccessDenied),
+        ) => "it has another mesh token; give both the same".to_owned(),
         Some(Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
-        )) => "its certificate is not of a CA that this bot trusts; compare --ca-cert-path on both"
+        )) => "its certificate is not of a CA that this bot trusts; compare --tls and --ca-cert-path on both"
             .to_owned(),
         Some(Error::InvalidCertificate(
             CertificateError::Expired | CertificateError::ExpiredContext { .. },

@@ -36,7 +36,7 @@ pub(super) fn encode_request(
     dialled: &Dialled,
     filled_to: Option<usize>,
 ) -> Option<Vec<u8>> {
-    let token = guard.tokens.get().header();
+    let token = guard.token_header();
     let authority = peer.target.to_string();
     let request = ProbeRequest {
         https: dialled.tls.is_some(),

@@ -35,7 +35,7 @@ pub(super) async fn ask(
     let path = if old_bot.is_some() { RTT_PATH } else { PROBE_PATH };
     let head = Head {
         uri: format!("{scheme}://{}{path}", peer.target),
-        token: guard.tokens.get().header(),
+        token: guard.token_header(),
         answer_max: ANSWER_BYTES_MAX,
     };
     let send_request = || caller.call(head.clone(), Bytes::from_static(&EMPTY_MESSAGE));

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use buffa::Message;
@@ -12,6 +12,7 @@ use canary_core::limits::CONNECT_TIMEOUT;
 use canary_core::{
     CallError, Detail, Failure, Instance, NodeName, Record, Request, Response, Snapshot, Target,
 };
+use canary_net::tls::Set;
 use canary_net::{COALESCED_BYTES_MAX, FirstError, Guard, HttpStream, Live, Tokens};
 use canary_old_bots::Unanswered;
 use canary_rpc::ErrorCode;
@@ -44,6 +45,8 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_millis(1200);
 pub(crate) struct Link {
     caller: Caller,
     tokens: Live<Tokens>,
+    /// The TLS settings with which the connection was made.
+    tls: Weak<Set>,
     scheme: &'static str,
     since: Instant,
     first_error: FirstError,
@@ -59,8 +62,9 @@ struct Driver {
 }
 
 impl Link {
-    fn is_closed(&self) -> bool {
-        self.driver.task.is_finished()
+    /// Whether further calls may use it. Newer TLS settings may no longer trust the peer.
+    fn is_usable(&self, current: &Arc<Set>) -> bool {
+        !self.driver.task.is_finished() && self.tls.as_ptr() == Arc::as_ptr(current)
     }
 
     /// Calls a method of a peer with a [`framed`] message.
@@ -319,7 +323,7 @@ impl Links {
     fn warm(&self, target: &Target) -> Option<Link> {
         let mut links = canary_net::lock(&self.links);
         let (link, used) = links.get_mut(target)?;
-        if link.is_closed() {
+        if !link.is_usable(&self.guard.tls.get()) {
             links.remove(target);
             return None;
         }
@@ -339,7 +343,8 @@ impl Links {
     /// Closes connections that were not used recently.
     pub(crate) fn sweep(&self) {
         let mut links = canary_net::lock(&self.links);
-        links.retain(|_, (link, used)| !link.is_closed() && used.elapsed() < IDLE_MAX);
+        let set = self.guard.tls.get();
+        links.retain(|_, (link, used)| link.is_usable(&set) && used.elapsed() < IDLE_MAX);
     }
 
     /// Connects to a peer whose certificate must be valid for `host`. Boxed: most calls reuse a
@@ -408,8 +413,9 @@ impl Links {
             }
         });
         let driver = Arc::new(Driver { task, _open: open.drop_guard() });
-        let (tokens, scheme) = (self.guard.tokens.clone(), tls::scheme(&set));
-        Ok(Link { caller, tokens, scheme, since: Instant::now(), first_error, driver })
+        let tokens = if set.proves_token() { Live::default() } else { self.guard.tokens.clone() };
+        let (tls, scheme) = (Arc::downgrade(&set), tls::scheme(&set));
+        Ok(Link { caller, tokens, tls, scheme, since: Instant::now(), first_error, driver })
     }
 
     fn keep(&self, target: &Target, link: &Link) {

@@ -83,8 +83,8 @@ pub(crate) async fn serve(
         limits,
         stats,
         stop.clone(),
-        Some(Arc::new(move |read: &[u8], arrival, socket: BorrowedFd<'_>| {
-            known.probed(read, arrival, socket)
+        Some(Arc::new(move |read: &[u8], arrival, socket: BorrowedFd<'_>, is_proven| {
+            known.probed(read, arrival, socket, is_proven)
         })),
         canary_net::service(move |request| Arc::clone(&port).answer(request)),
     );
@@ -107,16 +107,23 @@ struct Port {
 impl Port {
     /// Answers a probe that arrived as one fast probe. `None` for any other data, and for a caller
     /// without a valid token.
-    fn probed(&self, read: &[u8], arrival: Arrival, socket: BorrowedFd<'_>) -> Option<Vec<u8>> {
+    fn probed(
+        &self,
+        read: &[u8],
+        arrival: Arrival,
+        socket: BorrowedFd<'_>,
+        is_token_proven: bool,
+    ) -> Option<Vec<u8>> {
         let tokens = self.guard.tokens.get();
-        if tokens.is_empty() && self.usual_probe.get().is_some_and(|usual| usual == read) {
+        let is_admitted = is_token_proven || tokens.is_empty();
+        if is_admitted && self.usual_probe.get().is_some_and(|usual| usual == read) {
             return self.service.probed(arrival, socket);
         }
         let request = ProbeRequest::read(read)?;
         if request.filling == 0 && request.token.is_none() {
             self.usual_probe.get_or_init(|| read.to_vec());
         }
-        if !tokens.is_empty() {
+        if !is_admitted {
             let token = http::HeaderValue::from_bytes(request.token?).ok()?;
             (tokens.judge(Some(&token)) == Verdict::Valid).then_some(())?;
         }

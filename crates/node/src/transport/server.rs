@@ -15,7 +15,7 @@ use canary_core::{
 use canary_net::arrival::Arrival;
 use canary_net::tls::PeerNames;
 use canary_net::token::Verdict;
-use canary_net::{Guard, IpNet, LogThrottle, Peer, Quota, Rates, RefusedClients};
+use canary_net::{Guard, IpNet, LogThrottle, Peer, Quota, Rates, RefusedClients, TokenProven};
 use canary_rpc::client::{EMPTY_MESSAGE, framed};
 use canary_rpc::{
     AnswerFuture, Call, Calls, ConnectError, ErrorCode, HEALTH_SERVICE, Health, Method,
@@ -208,7 +208,8 @@ impl MeshService {
             *response.status_mut() = http::StatusCode::UNSUPPORTED_MEDIA_TYPE;
             return Some(response);
         }
-        if tokens.is_empty() || request.uri().path() == HEALTH_CHECK {
+        let is_proven = request.extensions().get::<TokenProven>().is_some();
+        if is_proven || tokens.is_empty() || request.uri().path() == HEALTH_CHECK {
             return None;
         }
         let why = match tokens.judge(request.headers().get(http::header::AUTHORIZATION)) {

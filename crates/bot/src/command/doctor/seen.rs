@@ -32,7 +32,7 @@ pub(super) enum Way {
 /// The failure of a path on which small packets arrive and large ones do not.
 pub(super) const LARGE_LOST: &str = "large packets are lost";
 
-pub(super) fn own_target(settings: &Settings) -> Target {
+pub(crate) fn own_target(settings: &Settings) -> Target {
     match &settings.join {
         Join::Target(target) => target.clone(),
         Join::Host(host) => Target::new(host, settings.listen.port().max(1))
@@ -60,7 +60,7 @@ pub(super) fn local(address: IpAddr) -> IpAddr {
 }
 
 /// The addresses of a name, or the error as the rest of a sentence.
-pub(super) async fn resolved(host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+pub(crate) async fn resolved(host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
     let bare = host.trim_matches(['[', ']']).to_owned();
     let found = tokio::time::timeout(TARGET_TIMEOUT, tokio::net::lookup_host((bare, port))).await;
     let found: Vec<_> = match found {
@@ -105,7 +105,7 @@ pub(crate) fn remedy(kind: Failure, detail: Option<FailureDetail>) -> &'static s
             "the host is down, or a firewall drops what is sent: open its mesh port to this host"
         }
         Failure::Tls => {
-            "the CA, the certificate and the TLS mode of both sides must fit: compare the `started` lines of both"
+            "the TLS mode of both sides must fit, and so must their certificates or, with --tls shared, their mesh tokens: compare the `started` lines of both"
         }
         Failure::Reset => {
             "something cuts the connection: a proxy or a firewall on the way, or the limits of that bot"

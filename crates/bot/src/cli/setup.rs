@@ -1,0 +1,188 @@
+//! The commands that set up a host: their arguments, input and output.
+
+use std::fmt::Write as _;
+use std::io::{self, BufRead as _, IsTerminal as _, Read, Write as _};
+use std::process::ExitCode;
+
+use canary_core::Target;
+use clap::{Arg, ArgMatches, Command};
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+
+use crate::cli::error::RunError;
+use crate::cli::invocation::{chosen, drive, print, room};
+use crate::cli::shared_args::{option, switch};
+use crate::client::local_bot::{CONFIG, TOKEN};
+use crate::command::doctor::own_target;
+use crate::command::setup::invitation::{Invitation, InvitationError, PREFIX};
+use crate::command::setup::{self, Done, SetupError, VARIABLE};
+use crate::daemon::log;
+use crate::settings::flags::{self, FLAGS, Flag};
+use crate::settings::sources::{Given, Origin, Problem, of_command_line};
+
+/// The settings that differ between hosts, or that a host needs in order to join.
+const SETTINGS: [&str; 8] = [
+    "label",
+    "name",
+    "mesh-name",
+    "listen-address",
+    "listen-port",
+    "join-address",
+    "api-address",
+    "api-port",
+];
+/// Most bytes that are searched for an invitation.
+const INPUT_BYTES_MAX: u64 = 64 * 1024;
+const AFTER_HELP: &str = "The command writes tokens and config.auto.toml to /etc/canary-bot, and starts the \
+    systemd service. Without systemd it prints the command that runs the bot. Run it again to change a setting: \
+    the others stay. If it fails, it undoes its changes.\n\n\
+    Exit codes: 0 the host is set up, 1 it is not, 2 usage or configuration error.";
+
+fn settings() -> impl Iterator<Item = &'static Flag> {
+    FLAGS.iter().filter(|flag| SETTINGS.contains(&flag.name))
+}
+
+pub(super) fn commands() -> [Command; 2] {
+    // The service does not get the variables of this command, so it reads none.
+    let arg = |flag: &Flag| flag.arg().help(format!("{} [default: {}]", flag.help, flag.default));
+    let command = |name, about| {
+        Command::new(name).about(about).args(settings().map(arg)).after_help(AFTER_HELP)
+    };
+    let hosts = Arg::new("host").required(true).num_args(1..).value_name("HOST[:PORT]");
+    [
+        command("init", "Set up the first host of a mesh with TLS, and show the invitation for all others").arg(
+            switch("print-invitation", "Write only the invitation to stdout, also if that is no terminal. It is a secret"),
+        ),
+        command("join", "Set up this host as a member of a mesh, with the invitation that init shows")
+            .arg(hosts.help("Hosts of the mesh. One of them must answer"))
+            .arg(option(
+                "invitation-file",
+                "PATH",
+                format!("File with the invitation [default: the variable {VARIABLE}, or else standard input]"),
+            )),
+    ]
+}
+
+pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let done = drive(setup::run(given(matches)?, &[], None))?;
+    let mut text = report(&done);
+    let own = own_target(&done.settings).to_string();
+    let host = own.strip_suffix(&format!(":{}", flags::default("listen-port"))).unwrap_or(&own);
+    let _ = write!(text, "\nOn every other host, run:\n\n  sudo canary-bot join {host}\n\n");
+    let invitation = done.invitation.reveal();
+    if matches.get_flag("print-invitation") {
+        log::say(text.trim_end().to_owned());
+        text = format!("{invitation}\n");
+    } else if io::stdout().is_terminal() {
+        let _ = writeln!(
+            text,
+            "It asks for this invitation. Keep it secret: it admits any host.\n\n{invitation}"
+        );
+    } else {
+        text += "It asks for the invitation, which is a secret. To see it: sudo canary-bot init --print-invitation\n";
+    }
+    print(|out| out.write_all(text.as_bytes()))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+pub(super) fn join(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let mut flags = given(matches)?;
+    let hosts = matches.get_many::<String>("host").into_iter().flatten();
+    let hosts = hosts.map(|host| target(host)).collect::<Result<Vec<_>, _>>()?;
+    let values = hosts.iter().map(ToString::to_string).collect();
+    flags.push(("target", Given { values, origin: Origin::Flag("target") }));
+    let invitation = match Invitation::find(&input(matches).map_err(SetupError::Unread)?) {
+        // A host that has joined needs none.
+        Err(InvitationError::Missing) if setup::is_set_up() => None,
+        found => Some(found.map_err(SetupError::from)?),
+    };
+    let done = drive(setup::run(flags, &hosts, invitation))?;
+    print(|out| out.write_all(report(&done).as_bytes()))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The settings on the command line, if the command may run.
+fn given(matches: &ArgMatches) -> Result<Vec<(&'static str, Given)>, SetupError> {
+    if std::env::args_os().any(|argument| argument.to_string_lossy().contains(PREFIX)) {
+        return Err(SetupError::InvitationInArguments);
+    }
+    if !rustix::process::geteuid().is_root() {
+        return Err(SetupError::NotRoot);
+    }
+    Ok(settings().filter_map(|flag| Some((flag.name, of_command_line(flag, matches)?))).collect())
+}
+
+/// A host with or without a port.
+fn target(host: &str) -> Result<Target, SetupError> {
+    let port = flags::default("listen-port");
+    let with_port = match host.parse::<std::net::Ipv6Addr>() {
+        Ok(address) => format!("[{address}]:{port}"),
+        Err(_) if host.contains(':') && !host.ends_with(']') => host.to_owned(),
+        Err(_) => format!("{host}:{port}"),
+    };
+    crate::settings::target(&with_port)
+        .map_err(|why| SetupError::Settings(vec![Problem(format!("{host:?} is no host: {why}"))]))
+}
+
+/// The text that has the invitation.
+fn input(matches: &ArgMatches) -> io::Result<String> {
+    let variable = std::env::var(VARIABLE).unwrap_or_default();
+    let source: Box<dyn Read> = match chosen(matches, "invitation-file") {
+        Some("-") | None if !io::stdin().is_terminal() && variable.is_empty() => {
+            Box::new(io::stdin())
+        }
+        Some("-") | None if !variable.is_empty() => return Ok(variable),
+        None if setup::is_set_up() => return Ok(String::new()),
+        Some("-") | None => return ask(),
+        Some(path) => Box::new(std::fs::File::open(path)?),
+    };
+    let mut bytes = Vec::new();
+    source.take(INPUT_BYTES_MAX).read_to_end(&mut bytes)?;
+    Ok(canary_net::files::text(&bytes).map_err(io::Error::other)?.into_owned())
+}
+
+/// Reads the invitation from the terminal without showing it.
+fn ask() -> io::Result<String> {
+    let (stdin, mut line) = (io::stdin(), String::new());
+    let before = tcgetattr(&stdin)?;
+    let mut hidden = before.clone();
+    hidden.local_modes.remove(LocalModes::ECHO);
+    hidden.local_modes.insert(LocalModes::ECHONL);
+    tcsetattr(&stdin, OptionalActions::Now, &hidden)?;
+    let _ = write!(io::stderr(), "Paste the invitation, and press Enter. It is not shown: ");
+    let read = stdin.lock().take(INPUT_BYTES_MAX).read_line(&mut line);
+    // Discard further pasted lines, which the shell would run.
+    tcsetattr(&stdin, OptionalActions::Flush, &before)?;
+    read.map(|_| line)
+}
+
+/// Describes the changes and the state of the mesh.
+fn report(Done { settings, written, status, .. }: &Done) -> String {
+    for warning in &settings.warnings {
+        log::say(format!("canary-bot: warning: {warning}"));
+    }
+    let mut text = match written.is_empty() {
+        true => "No file was changed.\n".to_owned(),
+        false => written.iter().map(|path| format!("Wrote {path}\n")).collect(),
+    };
+    let Some(status) = status else {
+        let program = std::env::current_exe().unwrap_or_else(|_| "canary-bot".into());
+        let run =
+            format!("{} run --config {CONFIG} --data-dir /var/lib/canary-bot", program.display());
+        return format!("{text}\nsystemd does not run here. Start the bot with:\n\n  sudo {run}\n");
+    };
+    let page =
+        crate::settings::api_address::Api::of(settings).url(match settings.api_listen.ip() {
+            any if any.is_unspecified() => crate::daemon::own_address::address(&settings.seeds),
+            address => address,
+        });
+    let mut verdict = Vec::new();
+    let _ = status.write(room(), &mut verdict);
+    let _ = write!(
+        text,
+        "\n{} runs at {}, with TLS.\nIts page is {page}. To see the token: sudo tail -n 1 {TOKEN}\n\n{}",
+        settings.name,
+        own_target(settings),
+        String::from_utf8_lossy(&verdict)
+    );
+    text
+}

@@ -1,0 +1,65 @@
+//! Why a host was not set up.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use super::invitation::InvitationError;
+use crate::settings::sources::Problem;
+
+/// Why `init` or `join` failed. The host is then as it was before, unless the error says otherwise.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SetupError {
+    #[error("this command writes to /etc and starts a service; run it with sudo")]
+    NotRoot,
+    #[error(
+        "an argument is an invitation, which other users and the history of the shell can read there; give only the host, and paste the invitation when this command asks for it"
+    )]
+    InvitationInArguments,
+    #[error(transparent)]
+    Invitation(#[from] InvitationError),
+    #[error("cannot read the invitation")]
+    Unread(#[source] io::Error),
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\ncanary-bot: "))]
+    Settings(Vec<Problem>),
+    #[error("{0} was not written by init or join, so it is not replaced; move it away")]
+    Foreign(PathBuf),
+    #[error(
+        "this host has another mesh token than the invitation; to move it to the mesh of the invitation, stop its bot and remove {0}"
+    )]
+    OtherMesh(&'static str),
+    #[error("this host has no route to other hosts; set up its network, or give --listen-address")]
+    NoAddress,
+    #[error(
+        "a bot runs here that was not set up by init or join; stop it, or switch its mesh to TLS as docs/operate.md says"
+    )]
+    Runs,
+    #[error(
+        "cannot listen on {address}: {error}; stop the program that has the port, or give another --{flag} or --listen-address"
+    )]
+    Listen { address: SocketAddr, flag: &'static str, error: io::Error },
+    #[error("cannot join {host}: {why}")]
+    Join { host: String, why: String },
+    #[error("the system gives no random numbers: {0}")]
+    Random(String),
+    #[error("cannot write {0}: {1}")]
+    Write(PathBuf, io::Error),
+    #[error("{0}; journalctl -u canary-bot has the log of the bot")]
+    Service(String),
+    #[error("interrupted")]
+    Interrupted,
+    #[error("{0}. All changes were undone")]
+    Undone(Box<Self>),
+    #[error("{}. These changes could not be undone: {}", .0, .1.join(", "))]
+    NotUndone(Box<Self>, Vec<String>),
+}
+
+impl SetupError {
+    /// Whether the error is a mistake in the arguments or the settings.
+    pub(crate) fn is_usage(&self) -> bool {
+        matches!(
+            self,
+            Self::InvitationInArguments | Self::Invitation(_) | Self::Unread(_) | Self::Settings(_)
+        )
+    }
+}

@@ -1,0 +1,99 @@
+//! The invitation: the secrets that all hosts of a mesh share, as one word.
+
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use canary_net::Token;
+
+/// The start of every invitation, with the version of its format.
+pub(crate) const PREFIX: &str = "canary1_";
+/// Bytes of the checksum, which finds mistakes of copying.
+const CHECK_BYTES: usize = 4;
+
+/// The secrets of a mesh.
+#[derive(Clone, Debug)]
+pub(crate) struct Invitation {
+    pub(crate) mesh_token: Token,
+    /// One token that reads the API of every bot, for people and Prometheus.
+    pub(crate) api_token: Token,
+}
+
+/// Why a text is no invitation. No message contains a part of it.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum InvitationError {
+    #[error(
+        "no invitation is given; pass it on standard input, by --invitation-file or in CANARY_INVITATION. On a host of the mesh, sudo canary-bot init --print-invitation prints it"
+    )]
+    Missing,
+    #[error(
+        "this is no invitation, which begins with {PREFIX}; on a host of the mesh, sudo canary-bot init --print-invitation prints it"
+    )]
+    Foreign,
+    #[error("the invitation is incomplete or has a mistake; copy it again")]
+    Damaged,
+}
+
+impl Invitation {
+    /// The invitation as text. It is a secret.
+    pub(crate) fn reveal(&self) -> String {
+        let tokens = format!("{} {}", self.mesh_token.reveal(), self.api_token.reveal());
+        let check = digest(&SHA256, tokens.as_bytes());
+        let bytes = [tokens.as_bytes(), &check.as_ref()[..CHECK_BYTES]].concat();
+        format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes))
+    }
+
+    /// Finds the invitation in a text. It may stand in quotes or among other lines, and may be
+    /// broken into several lines.
+    pub(crate) fn find(text: &str) -> Result<Self, InvitationError> {
+        if text.trim().is_empty() {
+            return Err(InvitationError::Missing);
+        }
+        let (_, rest) = text.split_once(PREFIX).ok_or(InvitationError::Foreign)?;
+        let mut word = String::new();
+        let is_between = |c: char| !c.is_ascii_alphanumeric() && !matches!(c, '-' | '_');
+        // Even the longest tokens make fewer lines.
+        let mut parts = rest.split(is_between).filter(|part| !part.is_empty()).take(100);
+        let found = parts.find_map(|part| {
+            word.push_str(part);
+            Self::decode(&word)
+        });
+        found.ok_or(InvitationError::Damaged)
+    }
+
+    fn decode(word: &str) -> Option<Self> {
+        let bytes = URL_SAFE_NO_PAD.decode(word).ok()?;
+        let (tokens, check) = bytes.split_last_chunk::<CHECK_BYTES>()?;
+        digest(&SHA256, tokens).as_ref().starts_with(check).then_some(())?;
+        let (mesh, api) = str::from_utf8(tokens).ok()?.split_once(' ')?;
+        Some(Self { mesh_token: Token::new(mesh).ok()?, api_token: Token::new(api).ok()? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn an_invitation_is_found_however_it_was_copied_and_refused_if_it_is_damaged() {
+        let [mesh_token, api_token] = [(); 2].map(|()| Token::generate().unwrap());
+        let word = Invitation { mesh_token, api_token }.reveal();
+        let (start, end) = word.split_at(80);
+        for copied in [
+            format!("{word}\r\n"),
+            format!("CANARY_INVITATION=\"{word}\""),
+            format!("The invitation:\n\n  {word}\n\nMore text"),
+            format!("{start}\n  {end}"),
+        ] {
+            assert_eq!(Invitation::find(&copied).unwrap().reveal(), word);
+        }
+        for (text, expected) in [
+            (" \n", InvitationError::Missing),
+            ("a-mesh-token", InvitationError::Foreign),
+            (start, InvitationError::Damaged),
+            (&format!("{start}AAAA{end}"), InvitationError::Damaged),
+        ] {
+            assert_eq!(Invitation::find(text).unwrap_err(), expected);
+        }
+    }
+}

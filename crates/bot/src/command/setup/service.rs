@@ -1,0 +1,89 @@
+//! The systemd service of the bot.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// Where the unit goes if no package has installed one.
+pub(super) const UNIT: &str = "/etc/systemd/system/canary-bot.service";
+/// The drop-in that passes the secrets to the service, whose user cannot read their files.
+pub(super) const DROP_IN: &str = "/etc/systemd/system/canary-bot.service.d/init.conf";
+pub(super) const CREDENTIALS: &str = "[Service]
+LoadCredential=mesh-token:/etc/canary-bot/mesh-token
+Environment=MESH_MESH_TOKEN_FILE=/run/credentials/%n/mesh-token
+LoadCredential=operator-token:/etc/canary-bot/operator-token
+Environment=MESH_OPERATOR_TOKEN_FILE=/run/credentials/%n/operator-token
+";
+/// The directories that systemd makes for the history. The first one is a link to the second one.
+const STATE: [&str; 2] = ["/var/lib/canary-bot", "/var/lib/private/canary-bot"];
+
+/// The state of the service before any change.
+#[derive(Debug)]
+pub(super) struct Service {
+    was_enabled: bool,
+    pub(super) was_active: bool,
+    had_state: bool,
+}
+
+/// Whether the unit is installed.
+pub(super) fn has_unit() -> bool {
+    let has = |root| Path::new(root).join("systemd/system/canary-bot.service").exists();
+    ["/etc", "/lib", "/usr/lib", "/usr/local/lib"].into_iter().any(has)
+}
+
+/// The unit of the package, for a program at another path.
+pub(super) fn unit(program: &Path) -> String {
+    let program = program.display().to_string().replace('%', "%%");
+    include_str!("../../../../../deploy/systemd/canary-bot.service")
+        .replace("ExecStart=/usr/bin/canary-bot", &format!("ExecStart=\"{program}\""))
+}
+
+impl Service {
+    /// `None` if systemd does not run this host. The test is that of sd_booted(3).
+    pub(super) fn find() -> Option<Self> {
+        Path::new("/run/systemd/system").is_dir().then(|| Self {
+            was_enabled: systemctl("is-enabled canary-bot").is_ok(),
+            was_active: systemctl("is-active canary-bot").is_ok(),
+            had_state: STATE.iter().any(|path| Path::new(path).exists()),
+        })
+    }
+
+    /// Starts the service, now and at boot. A running one restarts only if files have changed.
+    pub(super) fn start(&self, has_changed: bool) -> Result<(), String> {
+        systemctl("daemon-reload")?;
+        systemctl("enable canary-bot")?;
+        systemctl(if has_changed { "restart canary-bot" } else { "start canary-bot" })
+    }
+
+    /// Returns to the former state, and calls `undo` for the files at the right moment. It goes on
+    /// after errors, to restore as much as possible.
+    pub(super) fn restore<T>(&self, has_changed: bool, undo: impl FnOnce() -> T) -> T {
+        if has_changed || !self.was_active {
+            let _ = systemctl("stop canary-bot");
+            let _ = systemctl("reset-failed canary-bot");
+        }
+        if !self.was_enabled {
+            let _ = systemctl("disable canary-bot");
+        }
+        if !self.had_state {
+            STATE.iter().for_each(|path| _ = std::fs::remove_dir_all(path));
+        }
+        let undone = undo();
+        let _ = systemctl("daemon-reload");
+        if self.was_active {
+            let _ = systemctl("start canary-bot");
+        }
+        undone
+    }
+}
+
+fn systemctl(arguments: &str) -> Result<(), String> {
+    let mut command = Command::new("systemctl");
+    command.args(arguments.split(' ')).env_remove(super::VARIABLE).stdin(Stdio::null());
+    let said = match command.output() {
+        Ok(output) if output.status.success() => return Ok(()),
+        Ok(output) => String::from_utf8_lossy(&output.stderr).into_owned(),
+        Err(error) => error.to_string(),
+    };
+    let said = said.lines().next().unwrap_or_default().trim_end_matches('.');
+    Err(format!("systemctl {arguments} failed: {said}"))
+}

@@ -1,0 +1,49 @@
+# shellcheck shell=bash disable=SC2154,SC2029
+# Follows hosts.sh. $package, $init and $join are the commands of the README.
+set -e
+files() { ssh "$1" 'find /etc /var/lib | sort; find /etc -type f -exec cksum {} + | sort'; }
+# fails HOST WORDS COMMAND: the command fails with these words, and changes no file.
+fails() {
+    local before
+    before=$(files "$1")
+    if (set +x && ssh "$1" "$3" >said 2>&1); then return 1; fi
+    cat said
+    grep -qF -- "$2" said
+    [ "$(files "$1")" = "$before" ]
+}
+
+for host in canary-{1,2,3}; do ssh "$host" "$package"; done
+ssh canary-1 "$init" >said
+if grep canary1_ said; then exit 1; fi
+ssh canary-1 canary-bot init --print-invitation >invitation
+
+fails canary-2 'no invitation is given' "$join" </dev/null
+fails canary-2 'an argument is an invitation' "canary-bot join canary-1 $(cat invitation)"
+if grep canary1_ said; then exit 1; fi
+fails canary-2 'Connection refused' 'canary-bot join canary-3.example.net' <invitation
+fails canary-2 'does not reach this host' "canary-bot join $NETWORK.1 --join-address $NETWORK.3" <invitation
+fails canary-2 'also named canary-1' "canary-bot join $NETWORK.1 --name canary-1" <invitation
+ssh canary-2 touch /run/does-not-start
+fails canary-2 'All changes were undone' "$join" <invitation
+ssh canary-2 rm /run/does-not-start
+
+own_token=$(ssh canary-2 cat /etc/canary-bot/api-token)
+ssh canary-2 "$join" <invitation >said
+grep -x 'All 2 nodes reach each other.' said
+CANARY_INVITATION=$(cat invitation) ssh canary-3 "$join" </dev/null
+check_mesh
+
+# A repetition changes nothing, and does not restart the bot.
+before=$(files canary-2 && ssh canary-2 cat /run/pid)
+ssh canary-2 "$join" <invitation
+[ "$(files canary-2 && ssh canary-2 cat /run/pid)" = "$before" ]
+ssh canary-2 canary-bot init --print-invitation | cmp - invitation
+
+ssh canary-2 cmp /etc/canary-bot/config.toml "$CONFIG"
+[ "$(ssh canary-2 head -n 1 /etc/canary-bot/api-token)" = "$own_token" ]
+[ "$(ssh canary-1 cat /etc/canary-bot/operator-token)" != "$(ssh canary-2 cat /etc/canary-bot/operator-token)" ]
+ssh canary-1 canary-bot nodes | grep 'canary-3.*zone=b'
+ssh canary-1 canary-bot probe -c 1 canary-3.example.net:8081
+# The operator token is accepted, so the bot looks at the node.
+fails canary-2 'the node lives' 'canary-bot forget canary-3'
+echo "all hosts are set up"
