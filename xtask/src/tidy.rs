@@ -14,7 +14,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("canary-core", &[]),
     ("canary-old-bots", &["canary-core"]),
     ("canary-insight", &["canary-core"]),
-    ("canary-history", &["canary-core"]),
+    ("canary-history", &["canary-core", "canary-insight"]),
     ("canary-net", &["canary-core"]),
     ("canary-rpc", &["canary-net"]),
     ("canary-node", &["canary-core", "canary-old-bots", "canary-net", "canary-rpc"]),
@@ -22,7 +22,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "canary-api",
         &["canary-core", "canary-history", "canary-insight", "canary-net", "canary-rpc"],
     ),
-    ("canary-sim", &["canary-core", "canary-old-bots", "canary-insight"]),
+    ("canary-sim", &["canary-core", "canary-old-bots", "canary-insight", "canary-history"]),
     (
         "canary-bot",
         &[

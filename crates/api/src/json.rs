@@ -17,6 +17,7 @@ mod incident;
 mod matrix;
 mod node;
 mod pair;
+mod report;
 mod route;
 mod verdict;
 
@@ -29,6 +30,7 @@ pub use incident::*;
 pub use matrix::*;
 pub use node::*;
 pub use pair::*;
+pub use report::*;
 pub use route::*;
 pub use verdict::*;
 

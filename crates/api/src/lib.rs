@@ -23,6 +23,6 @@ pub use push::{Push, PushProtocol};
 pub use server::serve::serve;
 pub use source::{
     DetailFuture, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing, Routing, Source,
-    Transport,
+    Summarizing, Transport,
 };
-pub use v2::{OPENAPI, marks, open_at_end};
+pub use v2::{OPENAPI, marks, missing_events, open_at_end};

@@ -35,7 +35,7 @@ const PARTS: &[(&str, &str)] = parts![
     "colours.js" "dom.js" "earlier.js" "errors.js" "failures.js" "follow.js" "grid.js" "happened.js"
     "headline.js" "icon.svg" "incidents.js" "layout.js" "matrix.js" "missing.js" "names.js"
     "node.js" "others.js" "paint.js" "pair.js" "panel.js" "places.js" "recent.js" "record.js"
-    "route.js" "selection.js" "signin.js" "strip.js" "table.js" "timeline.js" "uplot.css" "uplot.js"
+    "report.js"     "route.js" "selection.js" "signin.js" "strip.js" "table.js" "timeline.js" "uplot.css" "uplot.js"
     "verdict.js" "words.js"
 ];
 
@@ -322,6 +322,6 @@ fn text(value: &Value) -> String {
     html
 }
 
-fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

@@ -1,5 +1,6 @@
 //! Where the API gets its data. The program implements [`Source`] for a running bot.
 
+use std::ops::RangeInclusive;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +8,7 @@ use std::time::Duration;
 use canary_core::{
     Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, SentAlerts, Snapshot, Wall,
 };
-use canary_history::{Record, StoredEvent, Wanted};
+use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
 use canary_insight::Report;
 
 /// The source of the data that the API serves.
@@ -34,6 +35,11 @@ pub trait Source: Send + Sync + 'static {
     fn recall(&self, wanted: Wanted) -> Recalling {
         drop(wanted);
         Box::pin(async { Recalled::default() })
+    }
+    /// Sums up the measurements of a node in at most a day.
+    fn summarize(&self, source: NodeName, minutes: RangeInclusive<Minute>) -> Summarizing {
+        let recalling = self.recall(Wanted::for_summary(&source, None, &minutes));
+        Box::pin(async move { Summary::of(&minutes, recalling.await.records) })
     }
     /// Records events.
     fn remember(&self, events: Vec<StoredEvent>) {
@@ -73,6 +79,9 @@ pub struct Recalled {
 /// The result of a request for recorded measurements.
 pub type Recalling = Pin<Box<dyn Future<Output = Recalled> + Send>>;
 
+/// The result of a request for a summary.
+pub type Summarizing = Pin<Box<dyn Future<Output = Summary> + Send>>;
+
 /// A mark that was set at another bot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerMark {
@@ -93,6 +102,10 @@ pub struct HistoryState {
     pub bytes: u64,
     /// Why it cannot be written to disk. `None` if there is no problem.
     pub trouble: Option<String>,
+    /// The number of its files in which this run has found damage.
+    pub damaged: usize,
+    /// Whether the bot has just started, and fetches missing records from other bots.
+    pub is_restoring: bool,
 }
 
 /// The result of removing a node.

@@ -7,6 +7,7 @@ mod history;
 mod known;
 mod metrics;
 mod refusals;
+mod reports;
 mod route;
 mod v1;
 mod v2;

@@ -7,7 +7,9 @@
 #![cfg_attr(test, allow(unused_qualifications, reason = "generated code names types in full"))]
 
 mod checks;
+mod episodes;
 mod events;
+mod export;
 mod headline;
 mod history;
 mod incidents;
@@ -15,12 +17,15 @@ pub(crate) mod live;
 mod matrix;
 mod mesh;
 mod nodes;
+pub(crate) mod notes;
 #[cfg(test)]
 mod openapi;
 mod paging;
 mod pairs;
 mod past;
+mod questions;
 mod removal;
+mod report;
 mod response;
 mod route;
 mod stored_events;
@@ -39,17 +44,18 @@ use crate::json::Problem;
 use crate::server::etag::{JSON, tagged};
 use crate::server::state::Api;
 pub(crate) use response::{BODY_BYTES_MAX, refuse};
-pub use stored_events::{marks, open_at_end};
+pub use stored_events::{marks, missing_events, open_at_end};
 pub(crate) use views::time;
 
 /// The OpenAPI document of API v2.
 pub const OPENAPI: &str = include_str!("../../../docs/openapi.json");
 
 /// Every endpoint.
-fn endpoints() -> [(&'static str, MethodRouter<Arc<Api>>); 14] {
+fn endpoints() -> [(&'static str, MethodRouter<Arc<Api>>); 16] {
     [
         ("/api/v2/verdict", get(incidents::verdict)),
         ("/api/v2/incidents", get(incidents::incidents)),
+        ("/api/v2/incidents/{id}/export", get(export::export)),
         ("/api/v2/mesh", get(mesh::mesh)),
         ("/api/v2/nodes", get(nodes::nodes)),
         ("/api/v2/nodes/{name}", get(nodes::node).delete(removal::remove)),
@@ -59,6 +65,7 @@ fn endpoints() -> [(&'static str, MethodRouter<Arc<Api>>); 14] {
         ("/api/v2/matrix", get(matrix::matrix)),
         ("/api/v2/checks", get(checks::checks)),
         ("/api/v2/history", get(history::history)),
+        ("/api/v2/report", get(report::report)),
         ("/api/v2/events", get(events::events)),
         ("/api/v2/marks", post(events::mark)),
         ("/api/v2/stream", get(stream::stream)),
@@ -70,7 +77,8 @@ pub(crate) fn router() -> Router<Arc<Api>> {
     let router = endpoints()
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler));
-    router.layer(axum::middleware::from_fn(response::negotiate))
+    let apart = axum::middleware::from_fn_with_state(questions::room(), questions::run_apart);
+    router.layer(apart).layer(axum::middleware::from_fn(response::negotiate))
 }
 
 /// The parsed OpenAPI document, for the documentation page and the list of endpoints.

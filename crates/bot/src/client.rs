@@ -245,7 +245,31 @@ impl Server {
         serde_json::from_slice(&answer).map_err(|why| self.unreadable(why))
     }
 
-    /// The same for a command that has `--json`.
+    /// Sends a GET request for a text of the type `accept`, which may take long as long as parts of
+    /// it arrive. `arrived` gets the text so far, and may remove from it. Returns the rest.
+    pub(crate) async fn follow(
+        &self,
+        path: &str,
+        accept: &'static str,
+        mut arrived: impl FnMut(&mut Vec<u8>),
+    ) -> Result<Vec<u8>, AskError> {
+        let response =
+            self.in_time(self.send(Method::GET, path, Bytes::new(), Some(accept))).await?;
+        let (mut body, mut text) =
+            (self.with_status(response, path, StatusCode::OK).await?, Vec::new());
+        while let Some(frame) = self.in_time(async { Ok(body.frame().await) }).await? {
+            let frame =
+                frame.map_err(|why| AskError::Broken { url: self.url(), why: why.into() })?;
+            text.extend(frame.into_data().unwrap_or_default());
+            if text.len() > ANSWER_BYTES_MAX {
+                return Err(AskError::Large { url: self.url() });
+            }
+            arrived(&mut text);
+        }
+        Ok(text)
+    }
+
+    /// The same as [`get`](Self::get) for a command that has `--json`.
     pub(crate) async fn reply<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -272,7 +296,7 @@ impl Server {
     /// Removes a dead node from the mesh. `by` names the person who removes it.
     pub(crate) async fn remove(&self, node: &str, by: &str) -> Result<(), AskError> {
         let path = format!("/api/v2/nodes/{}?by={}", encoded(node), encoded(by));
-        let response = self.in_time(self.send(Method::DELETE, &path, Bytes::new())).await?;
+        let response = self.in_time(self.send(Method::DELETE, &path, Bytes::new(), None)).await?;
         match self.with_status(response, &path, StatusCode::NO_CONTENT).await {
             Err(AskError::Refused(why)) => Err(AskError::Kept { node: node.to_owned(), why }),
             other => other.map(drop),
@@ -283,7 +307,7 @@ impl Server {
     pub(crate) async fn mark(&self, text: &str) -> Result<(), AskError> {
         let (path, mark) = ("/api/v2/marks", NewMark { text: text.to_owned() });
         let body = Bytes::from(serde_json::json!(mark).to_string());
-        let response = self.in_time(self.send(Method::POST, path, body)).await?;
+        let response = self.in_time(self.send(Method::POST, path, body, None)).await?;
         self.with_status(response, path, StatusCode::CREATED).await.map(drop)
     }
 
@@ -316,7 +340,7 @@ impl Server {
     }
 
     async fn fetch(&self, path: &str) -> Result<Bytes, AskError> {
-        let response = self.send(Method::GET, path, Bytes::new()).await?;
+        let response = self.send(Method::GET, path, Bytes::new(), None).await?;
         let body = self.with_status(response, path, StatusCode::OK).await?;
         match Limited::new(body, ANSWER_BYTES_MAX).collect().await {
             Ok(body) => Ok(body.to_bytes()),
@@ -331,6 +355,7 @@ impl Server {
         method: Method,
         path: &str,
         body: Bytes,
+        accept: Option<&str>,
     ) -> Result<Response<Incoming>, AskError> {
         let known = self.listening.get().copied();
         let mut tried = String::new();
@@ -338,7 +363,7 @@ impl Server {
             if known.is_some_and(|known| known != number) {
                 continue;
             }
-            match self.send_to(endpoint, method.clone(), path, body.clone()).await {
+            match self.send_to(endpoint, method.clone(), path, body.clone(), accept).await {
                 Err(AskError::Connect { why, .. })
                     if known.is_none() && endpoint.address.is_some() =>
                 {
@@ -361,6 +386,7 @@ impl Server {
         method: Method,
         path: &str,
         body: Bytes,
+        accept: Option<&str>,
     ) -> Result<Response<Incoming>, AskError> {
         let url = || endpoint.url.clone();
         let origin: Origin = endpoint.url.parse().map_err(|_| AskError::Url(url()))?;
@@ -389,6 +415,9 @@ impl Server {
         }
         if let Some(login) = &self.proxy_login {
             request = request.header(header::AUTHORIZATION, login);
+        }
+        if let Some(accept) = accept {
+            request = request.header(header::ACCEPT, accept);
         }
         if !body.is_empty() {
             request = request.header(header::CONTENT_TYPE, "application/json");

@@ -8,6 +8,7 @@ pub(crate) mod doctor;
 pub(crate) mod history;
 pub(crate) mod list;
 pub(crate) mod probe;
+pub(crate) mod report;
 pub(crate) mod route;
 pub(crate) mod setup;
 pub(crate) mod status;

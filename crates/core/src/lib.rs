@@ -72,7 +72,7 @@ pub use gossip::digest::{Entry, Line, Lines, pack_entries, unpack_entries};
 pub use gossip::message::{
     Answer, Exchange, Heard, InstanceRange, JoinAnswer, Request, Response, RowNews, Suspicion,
 };
-pub use measure::baseline::{Slower, is_slow};
+pub use measure::baseline::{Slower, is_slow, is_unusual};
 pub use measure::freshness::{Outcome, RowState, Unmeasured, unmeasured};
 pub use measure::loss_direction::{Delay, Lost};
 pub use measure::pair::{Detail, Pair};

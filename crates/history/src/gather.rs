@@ -2,6 +2,7 @@
 //! row.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use canary_core::{NodeName, Wall};
 
@@ -10,6 +11,8 @@ use crate::segment::{Change, Record, Writer};
 
 /// Smaller differences between clocks are ignored. They are within the time of a message.
 const CLOCKS_APART_MIN: i64 = 1_000;
+/// Two bots record the same change with times that differ by less than this.
+const SAME_CHANGE: Duration = Duration::from_secs(2);
 
 /// Moves a record by `millis`, from the clock of one bot to that of another.
 #[must_use]
@@ -79,11 +82,20 @@ pub fn add(records: &mut Vec<Record>, others: Vec<Record>) {
     let known: BTreeSet<(NodeName, Minute)> = records.iter().filter_map(row).collect();
     let key =
         |change: &Change| (change.source.clone(), change.target.clone(), Minute::of(change.at));
-    let changed = records.iter().filter_map(|record| match record {
-        Record::Change(change) => Some(key(change)),
+    let changes = records.iter().filter_map(|record| match record {
+        Record::Change(change) => Some(change),
         _ => None,
     });
-    let changed: BTreeSet<_> = changed.collect();
+    let changed: BTreeSet<_> = changes.clone().map(key).collect();
+    let exact =
+        |change: &Change, at| (change.source.clone(), change.target.clone(), change.failure, at);
+    let times: BTreeSet<_> = changes.map(|change| exact(change, change.at)).collect();
+    let is_known = |change: &Change| {
+        let last = change.at.unix_millis().saturating_add(SAME_CHANGE.as_millis() as u64);
+        let near = [change.at.back(SAME_CHANGE), Wall::from_unix_millis(last)];
+        let [first, last] = near.map(|at| exact(change, at));
+        times.range(first..=last).next().is_some()
+    };
     // A source that was restarted in this minute has lost its failures.
     let lost = others.iter().filter_map(|record| match record {
         Record::Change(change) if change.failure.is_some() => Some(key(change)),
@@ -92,6 +104,7 @@ pub fn add(records: &mut Vec<Record>, others: Vec<Record>) {
     let lost: BTreeSet<_> = lost.filter(|key| !changed.contains(key)).collect();
     let is_new = |record: &Record| match record {
         Record::Row(row) => !known.contains(&(row.source.clone(), row.minute)),
+        Record::Change(change) if is_known(change) => false,
         Record::Change(change) => {
             !known.contains(&(change.source.clone(), Minute::of(change.at)))
                 || lost.contains(&key(change))

@@ -73,7 +73,7 @@ pub fn keepers<'a>(
 
 /// Whether `bot` is one of the [`keepers`] of `source`. For most sources a few candidates show that it
 /// is not, so a bot finds its sources without weighing all pairs of the mesh.
-pub(crate) fn is_keeper(
+pub fn is_keeper(
     bot: &Candidate,
     source: &NodeName,
     zone: Option<&str>,

@@ -10,6 +10,7 @@
 //! * [`read`] and [`Writer`] define the [format](segment) of such a file. A bot answers others in
 //!   the same format.
 //! * [`answer`] decides for one pair whether the network was the cause of a problem.
+//! * [`Quality`] sums up how good the network was, from a [`Summary`] of each source and day.
 //!
 //! A second without a record is unknown. Nothing in this crate fills such gaps.
 
@@ -19,11 +20,13 @@ mod keepers;
 mod members;
 mod minute;
 mod pack;
+mod quality;
 mod recorder;
 mod sample;
 mod seconds;
 mod segment;
 mod store;
+mod summary;
 pub mod when;
 
 pub use answer::{
@@ -31,9 +34,10 @@ pub use answer::{
     first_record, state_at,
 };
 pub use gather::{add, missing, moved, packed, packed_latest};
-pub use keepers::{Candidate, candidates, keepers, zone};
+pub use keepers::{Candidate, candidates, is_keeper, keepers, zone};
 pub use members::Members;
 pub use minute::Minute;
+pub use quality::{Figures, Quality};
 pub use recorder::{NODES_EVERY, Recorder};
 pub use sample::{Latency, Sample};
 pub use seconds::{Seconds, gaps, minutes, period};
@@ -42,3 +46,4 @@ pub use segment::{
     read,
 };
 pub use store::{Files, Memory, ReadError, Size, Store};
+pub use summary::{Counts, SUMMARY_MINUTES, Summary, Tally};

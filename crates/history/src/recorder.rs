@@ -72,6 +72,8 @@ pub struct Recorder {
 struct Copied {
     version: Version,
     instance: u64,
+    /// The probes of the latest frame, and those of earlier ones that no pair has got.
+    attempts: u32,
     /// Whether the row was current during all of this minute. If not, the copy may lack failures,
     /// and is not recorded.
     is_whole: bool,
@@ -151,6 +153,7 @@ struct Counted {
     /// By the code of their kind.
     failures: [u64; Failure::ALL.len()],
     losses: u64,
+    lost: [u64; 2],
 }
 
 impl Counted {
@@ -347,6 +350,7 @@ impl Recorder {
                 successes: series.successes,
                 failures: series.failures,
                 losses: series.retransmissions,
+                lost: [member.pair.lost().to_target, member.pair.lost().to_source],
             };
             let name = &member.record.name;
             let track = match self.own.get_mut(name) {
@@ -366,6 +370,9 @@ impl Recorder {
             sample.failures = sample.failures.saturating_add(failures);
             let losses = new(counted.losses, before.losses);
             sample.losses = sample.losses.saturating_add(losses);
+            sample.lost = [0, 1].map(|way| {
+                sample.lost[way].saturating_add(new(counted.lost[way], before.lost[way]))
+            });
             let Some((attempt, wall)) = member.pair.latest() else { continue };
             let begun = now.time.back(now.wall.since(wall));
             let pace =
@@ -533,7 +540,14 @@ fn read_row(
         .first()
         .filter(|_| snapshot.members.iter().all(|member| member.takes_part));
     let common = any.map(|target| Pace::of(snapshot, publisher, Some(target)));
-    for CellNews { place: index, cell, note: detail, attempted, is_patch, .. } in
+    // A frame has the losses of all probes since the previous one, so all of them must count.
+    let targets = roster.names().len().saturating_sub(1).max(1) as u32;
+    if row.frame().version() > copied.version {
+        copied.attempts %= targets;
+        copied.attempts = copied.attempts.saturating_add(row.attempts().map_or(0, |all| all.count));
+    }
+    let per_pair = (copied.attempts / targets).clamp(1, LATENCIES_MAX as u32) as u16;
+    for CellNews { place: index, cell, note: detail, attempted, is_patch, lost } in
         row.news(copied.version)
     {
         let (Some(target), false) = (roster.names().get(index), cell.state == State::Unknown)
@@ -548,6 +562,9 @@ fn read_row(
         // Each full publication has the retransmissions since the previous one.
         if !is_patch {
             track.sample.losses = track.sample.losses.saturating_add(cell.retransmissions.into());
+            for (sum, lost) in track.sample.lost.iter_mut().zip([lost.to_target, lost.to_source]) {
+                *sum = sum.saturating_add(u16::try_from(lost).unwrap_or(u16::MAX));
+            }
         }
         let (failure, latency) = match cell.state {
             State::Ok { total, .. } => (None, Some(total)),
@@ -558,7 +575,8 @@ fn read_row(
         if !is_new && !is_other {
             continue;
         }
-        track.sample.attempts = track.sample.attempts.saturating_add(1);
+        let attempts = if is_patch || is_other || failure.is_some() { 1 } else { per_pair };
+        track.sample.attempts = track.sample.attempts.saturating_add(attempts);
         track.sample.failures = track.sample.failures.saturating_add(u16::from(failure.is_some()));
         let is_accepted = detail == Some(FailureDetail::Accepted);
         let failed_before = track.has_failed() && failure.is_some();

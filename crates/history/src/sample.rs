@@ -6,18 +6,25 @@ use canary_core::{Failure, LatencyCode, is_slow};
 
 use crate::seconds::Seconds;
 
+/// A probe sends this many packets in each direction whose loss is counted: the first one of the
+/// connection, and the request or its answer. Losses in every 20th probe, which is large, are not
+/// counted.
+pub(crate) const PACKETS: f64 = 2.0 * 19.0 / 20.0;
+
 /// The results of one pair in one minute. There is a sample only if the state of the pair was known
 /// in that minute.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sample {
     /// Probes whose results arrived. The source of the pair has all results. A bot that copies them
-    /// from gossip has fewer: the latest result of each publication. Zero means that earlier
-    /// results were still valid.
+    /// from gossip has the latest result of each publication, and the number of probes between two
+    /// that were answered. Zero means that earlier results were still valid.
     pub attempts: u16,
     /// Probes that failed.
     pub failures: u16,
     /// TCP segments that the kernel of the source sent again, because packets were lost.
     pub losses: u16,
+    /// Lost packets whose direction is known: on the way to the target, and on the way back.
+    pub lost: [u16; 2],
     /// The latencies of the answered probes. `None` if no probe was answered.
     pub latency: Option<Latency>,
     /// How the latest probe failed, if the pair was failing at the end of the minute.
@@ -70,6 +77,7 @@ impl Sample {
             attempts: self.attempts.saturating_add(later.attempts),
             failures: self.failures.saturating_add(later.failures),
             losses: self.losses.saturating_add(later.losses),
+            lost: [0, 1].map(|way| self.lost[way].saturating_add(later.lost[way])),
             latency,
             failure: later.failure,
             is_accepted: later.is_accepted,

@@ -34,6 +34,11 @@ impl Seconds {
         self.0 >> (at.unix_millis() / 1_000 % 60) & 1 == 1
     }
 
+    /// How many seconds it has.
+    pub(crate) fn count(self) -> u64 {
+        self.0.count_ones().into()
+    }
+
     /// The periods of successive seconds, in the order of time.
     pub fn periods(self, minute: Minute) -> impl Iterator<Item = Range<Wall>> {
         let wall = move |second: u32| {

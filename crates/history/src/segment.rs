@@ -3,15 +3,18 @@
 //! docs/history-format.md describes it. A segment is only ever extended. A reader stops at the
 //! first record that is damaged or incomplete, so a crash costs at most the latest record.
 
+mod sample;
+
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use canary_core::{Failure, JitterCode, LatencyCode, NodeName, Status, Wall, stable_hash};
+use canary_core::{Failure, LatencyCode, NodeName, Status, Wall, stable_hash};
 
+use self::sample::{Before, FAILED_BEFORE, put_sample, read_sample, read_state, state};
 use crate::members::Members;
 use crate::minute::Minute;
-use crate::pack::{Malformed, Reader, Values as _, put, unzigzag, zigzag};
-use crate::sample::{Latency, Sample};
+use crate::pack::{Malformed, Reader, Values as _, put};
+use crate::sample::Sample;
 use crate::seconds::Seconds;
 
 /// The first bytes of every segment. The last one is the version of the format.
@@ -38,21 +41,9 @@ mod kind {
     pub(super) const USUAL: u8 = 7;
     /// The seconds without a result of the pairs in the next row. It stands before [`USUAL`].
     pub(super) const UNMEASURED: u8 = 8;
-}
-
-/// The parts of a sample's first byte. Its upper half is the change of the median.
-mod tag {
-    /// The lower two bits: how the number of attempts changed.
-    pub(super) const ATTEMPTS: u8 = 0b11;
-    pub(super) const MORE: u8 = 1;
-    pub(super) const FEWER: u8 = 2;
-    pub(super) const OTHER: u8 = 3;
-    /// Failures, losses and the state follow.
-    pub(super) const TROUBLE: u8 = 1 << 2;
-    /// A latency follows.
-    pub(super) const LATENCY: u8 = 1 << 3;
-    /// The change of the median does not fit into four bits, and follows as a varint.
-    pub(super) const FAR: u8 = 15;
+    /// The lost packets of the pairs in the next row, by direction. It stands before [`UNMEASURED`],
+    /// because earlier releases expect that kind directly before the row.
+    pub(super) const LOST: u8 = 9;
 }
 
 /// The pairs of one source in one minute, sorted by target.
@@ -126,7 +117,7 @@ impl Record {
     }
 
     /// The minute that the record is about.
-    pub(crate) fn minute(&self) -> Minute {
+    pub fn minute(&self) -> Minute {
         match self {
             Self::Row(row) => row.minute,
             Self::Change(change) => Minute::of(change.at),
@@ -160,6 +151,13 @@ impl Wanted {
         Self { minutes, source: None, target: None, events: true, nodes: true }
     }
 
+    /// Only the events of a node, and the minutes in which it measured. A pair of a node with
+    /// itself has no measurements.
+    pub fn events_of(node: &NodeName, minutes: RangeInclusive<Minute>) -> Self {
+        let node = Some(node.clone());
+        Self { source: node.clone(), target: node, nodes: false, ..Self::all(minutes) }
+    }
+
     fn includes(&self, at: Wall) -> bool {
         self.minutes.contains(&Minute::of(at))
     }
@@ -182,13 +180,6 @@ pub struct Writer {
     bytes: Vec<u8>,
     names: BTreeMap<NodeName, u32>,
     before: BTreeMap<(u32, u32), Before>,
-}
-
-/// The values of a pair's previous sample.
-#[derive(Clone, Copy, Debug, Default)]
-struct Before {
-    attempts: u16,
-    median: u16,
 }
 
 impl Default for Writer {
@@ -255,6 +246,9 @@ impl Writer {
             row.samples.iter().map(|(target, sample)| (self.index_of(target), *sample)).collect();
         indices.sort_unstable_by_key(|(index, _)| *index);
         indices.dedup_by_key(|(index, _)| *index);
+        self.put_values(kind::LOST, &indices, |Sample { lost: [there, back], .. }| {
+            Some(u64::from(*back) << 16 | u64::from(*there)).filter(|both| *both != 0)
+        });
         self.put_values(kind::UNMEASURED, &indices, |sample| {
             Some(sample.unmeasured.bits()).filter(|bits| *bits != 0)
         });
@@ -318,80 +312,6 @@ fn checksum(kind: u8, body: &[u8]) -> u32 {
     stable_hash([kind].into_iter().chain(body.iter().copied())) as u32
 }
 
-fn put_sample(out: &mut Vec<u8>, sample: &Sample, before: &mut Before) {
-    let mut first = match i32::from(sample.attempts) - i32::from(before.attempts) {
-        0 => 0,
-        1 => tag::MORE,
-        -1 => tag::FEWER,
-        _ => tag::OTHER,
-    };
-    let is_troubled = sample.failures > 0 || sample.losses > 0 || sample.failure.is_some();
-    if is_troubled {
-        first |= tag::TROUBLE;
-    }
-    let far = sample.latency.map(|latency| {
-        first |= tag::LATENCY;
-        let median = latency.median.get();
-        zigzag(i32::from(median) - i32::from(before.median))
-    });
-    if let Some(far) = far {
-        first |= (far.min(tag::FAR.into()) as u8) << 4;
-    }
-    out.push(first);
-    if first & tag::ATTEMPTS == tag::OTHER {
-        put(out, sample.attempts.into());
-    }
-    before.attempts = sample.attempts;
-    if is_troubled {
-        put(out, sample.failures.into());
-        put(out, sample.losses.into());
-        out.push(state(sample.failure, sample.is_accepted));
-    }
-    if let (Some(far), Some(Latency { median, worst })) = (far, sample.latency) {
-        if far >= tag::FAR.into() {
-            put(out, far.into());
-        }
-        before.median = median.get();
-        let above = worst.decode().saturating_sub(median.decode());
-        out.push(JitterCode::encode(above).get());
-    }
-}
-
-fn read_sample(reader: &mut Reader<'_>, before: &mut Before) -> Result<Sample, Malformed> {
-    let first = reader.byte()?;
-    let attempts = match first & tag::ATTEMPTS {
-        0 => before.attempts,
-        tag::MORE => before.attempts.checked_add(1).ok_or(Malformed)?,
-        tag::FEWER => before.attempts.checked_sub(1).ok_or(Malformed)?,
-        _ => reader.number()?,
-    };
-    before.attempts = attempts;
-    let mut sample = Sample { attempts, ..Sample::default() };
-    if first & tag::TROUBLE != 0 {
-        sample.failures = reader.number()?;
-        sample.losses = reader.number()?;
-        (sample.failure, sample.is_accepted) = read_state(reader.byte()?);
-    }
-    if first & tag::LATENCY != 0 {
-        let far = match first >> 4 {
-            tag::FAR => reader.number()?,
-            near => near.into(),
-        };
-        let median = i32::from(before.median).checked_add(unzigzag(far)).ok_or(Malformed)?;
-        let median = u16::try_from(median).ok().and_then(LatencyCode::from_raw);
-        let median = median.ok_or(Malformed)?;
-        before.median = median.get();
-        let above = JitterCode::from_raw(reader.byte()?).ok_or(Malformed)?;
-        // The smallest code stands for no distance.
-        let worst = match above.get() {
-            1 => median,
-            _ => LatencyCode::encode(median.decode() + above.decode()),
-        };
-        sample.latency = Some(Latency { median, worst });
-    }
-    Ok(sample)
-}
-
 /// Reads values that few samples of a row have, by the numbers of their targets.
 fn read_values<T>(
     body: &[u8],
@@ -407,24 +327,6 @@ fn read_values<T>(
         next = index + 1;
     }
     Ok(values)
-}
-
-/// The part of a state that tells that the host accepts connections.
-const ACCEPTED: u8 = 1 << 6;
-/// The pair failed before, too. Only changes have this bit.
-const FAILED_BEFORE: u8 = 1 << 7;
-/// The part that has the failure. The other bits are free for later releases.
-const FAILURE: u8 = (1 << 6) - 1;
-
-/// 0 if the pair works, or else 1 plus the code of the failure.
-fn state(failure: Option<Failure>, is_accepted: bool) -> u8 {
-    let accepted = if is_accepted { ACCEPTED } else { 0 };
-    failure.map_or(0, |failure| (failure.code() + 1) | accepted)
-}
-
-fn read_state(state: u8) -> (Option<Failure>, bool) {
-    let code = (state & FAILURE).checked_sub(1);
-    (code.map(|code| Failure::from_code(code.into())), state & ACCEPTED != 0)
 }
 
 const fn status_code(status: Status) -> u8 {
@@ -455,19 +357,31 @@ pub fn read(
     wanted: &Wanted,
     visit: &mut dyn FnMut(Record),
 ) -> Result<(), FormatError> {
+    read_up_to_damage(bytes, wanted, visit).map(drop)
+}
+
+/// The same. Returns the number of bytes from the first damaged record to the end.
+pub(crate) fn read_up_to_damage(
+    bytes: &[u8],
+    wanted: &Wanted,
+    visit: &mut dyn FnMut(Record),
+) -> Result<usize, FormatError> {
     let mut decoder = Decoder { wanted, names: Vec::new(), before: BTreeMap::new(), pairs: 0 };
-    let mut extras = Extras::default();
+    let (mut extras, mut rest) = (Extras::default(), bytes.len().saturating_sub(MAGIC.len()));
     for (kind, body) in records(bytes)? {
         if decoder.decode(kind, body, extras, visit).is_err() {
             break;
         }
+        // The length, the checksum and the kind stand before the body.
+        rest -= 9 + body.len();
         extras = match kind {
             kind::USUAL => Extras { usual: body, ..extras },
             kind::UNMEASURED => Extras { unmeasured: body, ..extras },
+            kind::LOST => Extras { lost: body, ..extras },
             _ => Extras::default(),
         };
     }
-    Ok(())
+    Ok(rest)
 }
 
 /// The last list of members in a segment. Nodes that were alive then are taken to be alive until
@@ -529,6 +443,7 @@ fn record<'a>(reader: &mut Reader<'a>) -> Result<(u8, &'a [u8]), Malformed> {
 struct Extras<'a> {
     usual: &'a [u8],
     unmeasured: &'a [u8],
+    lost: &'a [u8],
 }
 
 struct Decoder<'a> {
@@ -619,6 +534,7 @@ impl Decoder<'_> {
         let extras = if is_in_time { extras } else { Extras::default() };
         let usual = read_values(extras.usual, |code| LatencyCode::from_raw(code.try_into().ok()?))?;
         let seconds = read_values(extras.unmeasured, |bits| Some(Seconds::from_bits(bits)))?;
+        let lost = read_values(extras.lost, |both| Some([both as u16, (both >> 16) as u16]))?;
         let is_of_minutes = self.wanted.target.as_ref() == Some(&source);
         // The seconds in which no pair was measured.
         let mut idle = None;
@@ -639,17 +555,19 @@ impl Decoder<'_> {
                 before.resize(end, Before::default());
             }
             for (target, before) in before.iter_mut().enumerate().take(end).skip(first) {
-                let sample = read_sample(&mut reader, before)?;
                 let name = &self.names[target];
+                let is_kept = is_in_time && !is_of_minutes && is_wanted(&self.wanted.target, name);
+                let sample = read_sample(&mut reader, before, is_kept)?;
                 if !is_in_time {
                     continue;
                 }
                 let unmeasured = seconds.get(&target).copied().unwrap_or_default();
                 if is_of_minutes {
                     idle = Some(idle.unwrap_or(Seconds::ALL) & unmeasured);
-                } else if is_wanted(&self.wanted.target, name) {
+                } else if is_kept {
                     let usual = usual.get(&target).copied();
-                    samples.push((name.clone(), Sample { usual, unmeasured, ..sample }));
+                    let lost = lost.get(&target).copied().unwrap_or_default();
+                    samples.push((name.clone(), Sample { usual, unmeasured, lost, ..sample }));
                 }
             }
         }

@@ -4,12 +4,14 @@
 //! by a later run of the bot. So there is nothing to repair after a crash. The oldest files are
 //! removed when all of them together exceed the limit.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
+use std::ops::RangeInclusive;
 
 use canary_core::{NodeName, Wall};
 
+use crate::gather::moved;
 use crate::members::Members;
 use crate::minute::Minute;
 use crate::segment::{self, FormatError, Record, Wanted, Writer};
@@ -87,6 +89,8 @@ struct Tier {
     /// The size of each file by its name. The names are in the order of time.
     sizes: BTreeMap<String, u64>,
     open: Option<Open>,
+    /// The files that this run has written since its clock was set.
+    own: BTreeSet<String>,
     /// The minute of the latest write, and for how many minutes the clock has not jumped.
     written: Minute,
     steady: u32,
@@ -103,8 +107,8 @@ struct Open {
 
 impl Tier {
     fn new(files: Box<dyn Files>, bytes_max: u64) -> Self {
-        let sizes = BTreeMap::new();
-        Self { files, bytes_max, sizes, open: None, written: Minute::default(), steady: 0 }
+        let (sizes, own) = Default::default();
+        Self { files, bytes_max, sizes, own, open: None, written: Minute::default(), steady: 0 }
     }
 
     fn list_files(&mut self) -> io::Result<()> {
@@ -140,6 +144,7 @@ impl Tier {
         // Files may have been removed or added by people.
         self.list_files()?;
         let (name, writer) = self.create(now, now, records)?;
+        self.own.insert(name.clone());
         self.open = Some(Open { name, begun: minute, latest: minute, writer });
         Ok(())
     }
@@ -216,11 +221,25 @@ impl Tier {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => self.sizes.remove(name),
         };
+        self.own.remove(name);
         Ok(())
     }
 
     fn bytes(&self) -> u64 {
         self.sizes.values().sum()
+    }
+
+    fn read(
+        &self,
+        name: &str,
+        wanted: &Wanted,
+        visit: &mut dyn FnMut(Record),
+    ) -> Result<(), ReadError> {
+        let bytes = self.files.read(name)?;
+        match segment::read_up_to_damage(&bytes, wanted, visit)? {
+            0 => Ok(()),
+            lost => Err(ReadError::Damaged { lost, all: bytes.len() }),
+        }
     }
 
     /// The files that may have records of these minutes, oldest first.
@@ -351,17 +370,79 @@ impl Store {
     }
 
     /// Passes the wanted records to `visit`, roughly in the order of time. Files that cannot be
-    /// read are left out, and returned with the reason.
+    /// read to their end are returned with the reason.
     pub fn read(&self, wanted: &Wanted, visit: &mut dyn FnMut(Record)) -> Vec<(String, ReadError)> {
         let mut unread = Vec::new();
         for tier in self.disk.iter().chain([&self.memory]) {
             for name in tier.of(wanted) {
-                let read = tier.files.read(name).map_err(ReadError::from);
-                let read = read.and_then(|bytes| Ok(segment::read(&bytes, wanted, visit)?));
-                unread.extend(read.err().map(|error| (name.clone(), error)));
+                unread.extend(tier.read(name, wanted, visit).err().map(|why| (name.clone(), why)));
             }
         }
         unread
+    }
+
+    /// The names of the files on disk, oldest first.
+    pub fn files(&self) -> Vec<String> {
+        self.disk.iter().flat_map(|disk| disk.sizes.keys().cloned()).collect()
+    }
+
+    /// Reads a whole file on disk.
+    ///
+    /// # Errors
+    ///
+    /// If a part of it cannot be read.
+    pub fn check(&self, name: &str) -> Result<(), ReadError> {
+        let none = Wanted { nodes: false, ..Wanted::all(Minute(0)..=Minute(0)) };
+        let disk = self.disk.as_ref().filter(|disk| disk.sizes.contains_key(name));
+        disk.map_or(Ok(()), |disk| disk.read(name, &none, &mut drop))
+    }
+
+    /// Ends a damaged file, because no reader would get to later records. Returns the minutes that
+    /// it may have had.
+    pub fn give_up(&mut self, name: &str) -> Option<RangeInclusive<Minute>> {
+        self.disk.as_mut()?.open.take_if(|open| open.name == name);
+        begun(name).map(|begun| begun.plus(-LATE_MINUTES)..=begun.plus(FILE_MINUTES.into()))
+    }
+
+    /// The first minute of the oldest file on disk, and the last one with measurements that is not
+    /// after `now`.
+    pub fn span(&self, now: Wall) -> Option<RangeInclusive<Minute>> {
+        let disk = self.disk.as_ref()?;
+        let past = disk.sizes.keys().filter(|name| created(name).is_some_and(|at| at <= now));
+        // The last files may have only events, or records that came late.
+        let last_row = |name: &String| {
+            Some(segment::members_and_last_row(&disk.files.read(name).ok()?).ok()?.1)
+        };
+        // A file is created at the end of its first minute.
+        let first = begun(past.clone().next()?)?.plus(-1);
+        Some(first..=past.rev().take(4).filter_map(last_row).fold(first, Minute::max))
+    }
+
+    /// Notes that the clock was set, and moves the records since it was last set by `millis`.
+    pub fn move_own(&mut self, now: Wall, millis: i64) {
+        let all = Wanted::all(Minute(0)..=Minute(u32::MAX));
+        let mut own = BTreeSet::new();
+        for tier in self.disk.iter_mut().chain([&mut self.memory]) {
+            tier.open = None;
+            own.append(&mut tier.own);
+        }
+        for name in own.iter().filter(|_| millis != 0) {
+            let mut records = Vec::new();
+            for tier in self.disk.iter_mut().chain([&mut self.memory]) {
+                if tier.read(name, &all, &mut |record| records.push(moved(record, millis))).is_ok()
+                {
+                    // A file that stays is removed when its time comes.
+                    let _ = tier.remove(name);
+                }
+            }
+            self.write(now, &records);
+        }
+    }
+
+    /// Whether more records would soon displace the oldest ones.
+    pub fn is_full(&self) -> bool {
+        let tier = self.disk.as_ref().filter(|_| self.trouble.is_none()).unwrap_or(&self.memory);
+        tier.bytes() > tier.bytes_max - tier.bytes_max / FILE_SHARE
     }
 }
 
@@ -374,4 +455,12 @@ pub enum ReadError {
     /// It is no segment of this release.
     #[error(transparent)]
     Format(#[from] FormatError),
+    /// A record is damaged or incomplete. The records before it were read.
+    #[error("the last {lost} of its {all} bytes begin with a damaged record")]
+    Damaged {
+        /// The bytes from that record to the end.
+        lost: usize,
+        /// The size of the file.
+        all: usize,
+    },
 }

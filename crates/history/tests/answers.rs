@@ -12,6 +12,8 @@ use canary_history::{
 /// 2026-12-22 02:40:00 UTC.
 const BEGIN: Minute = Minute(29_965_120);
 const MINUTES: i64 = 15;
+const ACQUITTED: &str = "Not the network, as far as it was tested: new TCP connections to port 8081. Breaks under 5 s, other ports and throughput were not tested.";
+const LIMITS: &str = "The test was new TCP connections to port 8081. Breaks under 5 s, other ports and throughput were not tested.";
 
 fn code(micros: u64) -> LatencyCode {
     LatencyCode::encode(Duration::from_micros(micros))
@@ -84,12 +86,12 @@ fn judge_period(
     incidents: &[Incident],
 ) -> Finding {
     let (source, target) = (&name("payments-7"), &name("db-1"));
-    canary_history::answer(
-        &Question { source, target, period, usual: Some(code(300)) },
-        there,
-        back,
-        incidents,
-    )
+    let question = Question {
+        usual: Some(code(300)),
+        port: Some(8081),
+        ..Question::new(source, target, period)
+    };
+    canary_history::answer(&question, there, back, incidents)
 }
 
 fn incident(kind: IncidentKind, summary: &str) -> Incident {
@@ -115,7 +117,8 @@ fn the_first_sentence_says_whether_it_was_the_network() {
         history.samples.insert(BEGIN.plus(3), Sample { losses, ..healthy(300) });
         history
     };
-    let partition = incident(IncidentKind::Other, "zone=a and zone=b do not reach each other.");
+    let partition =
+        incident(IncidentKind::PathsFailing, "zone=a and zone=b do not reach each other.");
     let unreachable = incident(IncidentKind::NodeUnreachable, "db-1 has been unreachable.");
     let down = incident(IncidentKind::BotDown, "The bot of db-1 does not run.");
     let check = |there: History, back: History, incidents: &[Incident], sentence: &str| {
@@ -129,7 +132,7 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     };
     let time = "from 02:44:11 to 02:46:02, for 1 min 51 s.";
 
-    check(good(), good(), &[], "Not the network.");
+    check(good(), good(), &[], ACQUITTED);
     let sentence = "Unknown: no record of payments-7 between 02:44 and 02:51.";
     check(without(4..11), without(4..11), &[], sentence);
     // The other direction was measured, and may work while this one fails.
@@ -145,7 +148,8 @@ fn the_first_sentence_says_whether_it_was_the_network() {
 
     // The restart of a bot does not hide a fault of the network.
     let sentence = format!("It was the network: db-1 did not reach payments-7 (timeout) {time}");
-    check(with_breaks(&[(600, 606, Failure::Refused)]), broken(Failure::Timeout), &[], &sentence);
+    let restart = History { starts: vec![at(606)], ..with_breaks(&[(600, 606, Failure::Refused)]) };
+    check(restart, broken(Failure::Timeout), &[], &sentence);
     // A source without resources has measured nothing.
     let sentence = format!(
         "Unknown: no record of payments-7 between 02:44 and 02:46. payments-7 could not measure, because it lacked descriptors, ports, memory or CPU time, {time}"
@@ -166,14 +170,18 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     let sentence =
         "It was the network or the host: db-1 has been unreachable. It ended at 02:46:02.";
     check(broken(Failure::Timeout), good(), &[unreachable], sentence);
-    let sentence = "Not the network: The bot of db-1 does not run. It ended at 02:46:02.";
-    check(broken(Failure::Refused), restarted(), &[down], sentence);
     let sentence =
-        format!("Not the network: db-1 refused the connection: its bot did not run, {time}");
+        format!("Not the network: The bot of db-1 does not run. It ended at 02:46:02. {LIMITS}");
+    check(broken(Failure::Refused), restarted(), &[down], &sentence);
+    let sentence = format!(
+        "Not the network: db-1 refused the connection: its bot did not run, {time} {LIMITS}"
+    );
     check(broken(Failure::Refused), restarted(), &[], &sentence);
 
     let hangs = format!("db-1 accepted connections, but its bot did not answer, {time}");
-    check(hanging(), good(), &[], &format!("Not the network: {hangs}"));
+    check(hanging(), restarted(), &[], &format!("Not the network: {hangs} {LIMITS}"));
+    // The bot ran, so a filter may have dropped the data.
+    check(hanging(), good(), &[], &format!("Unknown: {hangs}"));
     // Nothing is known about the rest of the time.
     let later = History { samples: hanging().samples.split_off(&BEGIN.plus(4)), ..hanging() };
     let sentence = format!("Unknown: no record of payments-7 between 02:40 and 02:44. {hangs}");
@@ -184,13 +192,15 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     );
     check(broken(Failure::Protocol), good(), &[], &sentence);
 
-    // An incident without an effect on the pair is none of its problems.
-    check(good(), good(), &[partition], "Not the network.");
-    check(slow(1), good(), &[], "Not the network.");
+    // An answer contradicts neither an incident nor its own figures.
+    let sentence = "Unknown: the probes between payments-7 and db-1 show no fault, but zone=a and zone=b do not reach each other. It ended at 02:46:02.";
+    check(good(), good(), &[partition], sentence);
+    let sentence = "Unknown: payments-7 → db-1 was slower than usual for 1 min, but no incident names the cause. A busy host looks the same.";
+    check(slow(1), good(), &[], sentence);
     let sentence = "It was the network: payments-7 → db-1 was slower than usual for 4 min.";
     check(slow(4), good(), &[], sentence);
-    check(lossy(2), good(), &[], "Not the network.");
-    let sentence = "It was the network: packets between payments-7 and db-1 were lost: 9 were sent again during 300 probes.";
+    check(lossy(2), good(), &[], ACQUITTED);
+    let sentence = "It was the network: packets between payments-7 and db-1 were lost: 9 were sent again during 20 probes between 02:43 and 02:44.";
     check(lossy(9), good(), &[], sentence);
 }
 
@@ -319,7 +329,7 @@ fn faults_of_the_size_that_is_called_noticeable_are_noticed() {
             // Packets may be lost in one direction alone.
             let ratio = noticeable.loss_ratio;
             let lossy = simulated(&mut random, minutes, &mut |random, _| random.f64() < ratio);
-            losses += usize::from(ask(&lossy, minutes).cause == Answer::Network);
+            losses += usize::from(ask(&lossy, minutes).cause != Answer::NotNetwork);
             // A good network loses a packet in 10,000.
             let good = simulated(&mut random, minutes, &mut |random, _| random.f64() < 2e-4);
             healthy += usize::from(ask(&good, minutes).cause == Answer::NotNetwork);
@@ -337,12 +347,8 @@ fn a_pair_that_is_slow_from_the_first_day_on_is_found() {
     for minute in 5..MINUTES {
         history.samples.insert(BEGIN.plus(minute), healthy(80_000));
     }
-    let question = Question {
-        source: &name("payments-7"),
-        target: &name("db-1"),
-        period: at(0)..BEGIN.plus(MINUTES).start(),
-        usual: None,
-    };
+    let (source, target) = (&name("payments-7"), &name("db-1"));
+    let question = Question::new(source, target, at(0)..BEGIN.plus(MINUTES).start());
     assert_eq!(canary_history::answer(&question, &history, &good(), &[]).cause, Answer::Network);
 }
 
@@ -360,7 +366,9 @@ fn with_breaks(breaks: &[(u64, u64, Failure)]) -> History {
 fn a_failure_that_began_before_the_period_counts_with_its_kind() {
     let restart = [(600, 606, Failure::Refused)];
     let silent = "It was the network: payments-7 did not reach db-1 (timeout) since before 02:40 to 02:40:20.";
-    let refused = "Not the network: db-1 refused the connection: its bot did not run, since before 02:40 to 02:40:20.";
+    let refused = &format!(
+        "Not the network: db-1 refused the connection: its bot did not run, since before 02:40 to 02:40:20. {LIMITS}"
+    );
     for (failure, failures, later, sentence) in [
         // A dead node is probed rarely, so no probe of the period failed.
         (Failure::Timeout, 0, &[][..], silent),
@@ -372,6 +380,7 @@ fn a_failure_that_began_before_the_period_counts_with_its_kind() {
         there.samples.insert(BEGIN.plus(-1), before);
         there.samples.insert(BEGIN, Sample { failures, ..healthy(300) });
         there.changes.insert(0, change(20, None));
+        there.starts = vec![at(20), at(606)];
         assert_eq!(ask(&there, &good(), &[]).sentence, sentence);
     }
 }
@@ -387,7 +396,8 @@ fn the_time_between_two_breaks_is_no_part_of_them() {
 
 #[test]
 fn a_restart_does_not_explain_a_failure_at_another_time() {
-    let mut there = with_breaks(&[(600, 606, Failure::Refused)]);
+    let mut there =
+        History { starts: vec![at(606)], ..with_breaks(&[(600, 606, Failure::Refused)]) };
     there.samples.insert(BEGIN.plus(2), Sample { failures: 1, ..healthy(300) });
     assert_eq!(
         ask(&there, &good(), &[]).sentence,
@@ -401,17 +411,92 @@ fn a_firewall_that_refuses_connections_is_the_network() {
         ask(&broken(Failure::Refused), &good(), &[]).sentence,
         "It was the network: payments-7 did not reach db-1 (refused, although its bot ran) from 02:44:11 to 02:46:02, for 1 min 51 s."
     );
-    // After less than a minute, only other nodes show that the bot ran.
-    let short = with_breaks(&[(251, 280, Failure::Refused)]);
-    assert_eq!(ask(&short, &good(), &[]).cause, Answer::NotNetwork);
-    let path = incident(IncidentKind::TargetRuns, "payments-7 does not reach db-1.");
-    assert_eq!(ask(&short, &good(), &[path]).cause, Answer::Network);
+    let short = with_breaks(&[(251, 258, Failure::Refused)]);
+    assert_eq!(ask(&short, &good(), &[]).cause, Answer::Network);
+    // The bot of the target was restarted, or has no record of this time.
+    let mut stopped = good();
+    stopped.samples.get_mut(&BEGIN.plus(4)).unwrap().unmeasured =
+        Seconds::of(BEGIN.plus(4), &(at(250)..at(257)));
+    assert_eq!(ask(&short, &stopped, &[]).cause, Answer::NotNetwork);
+    assert_eq!(ask(&short, &History::default(), &[]).cause, Answer::NotNetwork);
+    let path = incident(IncidentKind::PathsFailing, "payments-7 does not reach db-1.");
+    assert_eq!(ask(&short, &History::default(), &[path]).cause, Answer::Network);
+}
+
+#[test]
+fn a_failure_of_one_pair_is_the_network_if_all_others_reach_its_target() {
+    let (source, target) = (&name("payments-7"), &name("db-1"));
+    let question = Question {
+        reached: vec![(target.clone(), at(266))],
+        ..Question::new(source, target, at(0)..at(900))
+    };
+    for (there, back, cause) in [
+        (hanging(), good(), Answer::Network),
+        (broken(Failure::Refused), History::default(), Answer::Network),
+        (broken(Failure::Tls), good(), Answer::Unknown),
+    ] {
+        assert_eq!(canary_history::answer(&question, &there, &back, &[]).cause, cause);
+    }
+}
+
+#[test]
+fn the_incidents_of_that_time_decide_what_the_probes_of_one_pair_cannot() {
+    use IncidentKind::*;
+    let with = |sample: Sample| {
+        let mut history = good();
+        history.samples.insert(BEGIN.plus(5), sample);
+        history
+    };
+    let spike = Some(Latency { median: code(300), worst: code(400_000) });
+    for (there, back, kind, cause) in [
+        (with(Sample { latency: spike, ..healthy(300) }), good(), Degraded, Answer::Network),
+        (good(), with(Sample { losses: 1, ..healthy(300) }), Degraded, Answer::Network),
+        (good(), good(), Degraded, Answer::Unknown),
+        (good(), good(), LargeLost, Answer::Network),
+        (good(), good(), Check, Answer::Unknown),
+        (good(), good(), Other, Answer::NotNetwork),
+        (hanging(), good(), PathsFailing, Answer::Network),
+        (broken(Failure::Tls), good(), PathsFailing, Answer::Network),
+        (broken(Failure::Tls), broken(Failure::Reset), Host, Answer::NotNetwork),
+        (broken(Failure::Timeout), broken(Failure::Local), NodeFailing, Answer::NotNetwork),
+        (broken(Failure::Dns), good(), PathsFailing, Answer::Unknown),
+        (with(healthy(80_000)), good(), Busy, Answer::Unknown),
+    ] {
+        let Finding { cause: found, sentence, .. } =
+            ask(&there, &back, &[incident(kind, "So it was.")]);
+        assert_eq!(found, cause, "{kind:?}: {sentence}");
+    }
+}
+
+#[test]
+fn the_usual_loss_of_a_long_line_is_no_fault() {
+    let mut random = fastrand::Rng::with_seed(9);
+    for _ in 0..100 {
+        let there = simulated(&mut random, 120, &mut |random, _| random.f64() < 0.02);
+        let mut there = History { changes: Vec::new(), ..there };
+        for (minute, _) in there.samples.iter().filter(|(_, sample)| sample.failures > 0) {
+            let second = u64::from(minute.0 - BEGIN.0) * 60;
+            there
+                .changes
+                .extend([change(second + 1, Some(Failure::Timeout)), change(second + 4, None)]);
+        }
+        there.samples.values_mut().for_each(|sample| sample.failure = None);
+        let Finding { cause, sentence, .. } =
+            judge_period(at(3_600)..at(7_200), &there, &good(), &[]);
+        assert_ne!(cause, Answer::Network, "{sentence}");
+    }
+}
+
+#[test]
+fn the_time_of_a_break_does_not_depend_on_its_probes() {
+    let Finding { failing, failed_at, .. } = ask_about(&broken(Failure::Timeout), 200, 260);
+    assert_eq!((failing.as_secs(), failed_at < Some(at(260))), (9, true));
 }
 
 #[test]
 fn a_longer_period_does_not_hide_lost_packets() {
     const DAY: i64 = 24 * 60;
-    let lossy = incident(IncidentKind::Other, "Packets between payments-7 and db-1 are lost.");
+    let lossy = incident(IncidentKind::Degraded, "Packets between payments-7 and db-1 are lost.");
     for (losses, incidents, cause) in [
         (8, vec![], Answer::Network),
         (2, vec![lossy], Answer::Network),
@@ -432,7 +517,7 @@ fn a_longer_period_does_not_hide_lost_packets() {
 fn loss_and_slowness_of_the_opposite_direction_count() {
     for (sample, words) in [
         (healthy(80_000), "db-1 → payments-7 was slower than usual for 3 min"),
-        (Sample { losses: 3, ..healthy(300) }, "packets between db-1 and payments-7 were lost"),
+        (Sample { losses: 5, ..healthy(300) }, "packets between db-1 and payments-7 were lost"),
     ] {
         let mut back = good();
         back.samples.extend((4..7).map(|minute| (BEGIN.plus(minute), sample)));
@@ -459,7 +544,7 @@ fn ask_about(there: &History, from: u64, to: u64) -> Finding {
         at(from)..at(to),
         there,
         &good(),
-        &[incident(IncidentKind::Other, "The mesh is split.")],
+        &[incident(IncidentKind::PathsFailing, "The mesh is split.")],
     )
 }
 
@@ -482,7 +567,8 @@ fn only_the_ways_of_failing_within_the_period_count() {
     // The host is silent for 19 s, and then refuses connections for 20 s.
     let mut there = with_breaks(&[(251, 290, Failure::Timeout)]);
     there.changes.insert(1, Change { failed_before: true, ..change(270, Some(Failure::Refused)) });
-    let cause = |from, to| ask_about(&there, from, to).cause;
+    there.starts.push(at(290));
+    let cause = |from, to| judge_period(at(from)..at(to), &there, &good(), &[]).cause;
     assert_eq!([cause(255, 260), cause(275, 280)], [Answer::Network, Answer::NotNetwork]);
 }
 
@@ -507,12 +593,12 @@ fn seconds_without_a_result_are_unknown() {
         )
     };
     for (from, to, sentence) in [
-        (240, 283, "Not the network.".to_owned()),
+        (240, 283, ACQUITTED.to_owned()),
         (300, 360, stopped("02:45:00 and 02:45:54")),
         (0, 900, stopped("02:44:43 and 02:45:54")),
-        (354, 360, "Not the network.".to_owned()),
+        (354, 360, ACQUITTED.to_owned()),
     ] {
-        assert_eq!(ask_about(&there, from, to).sentence, sentence);
+        assert_eq!(judge_period(at(from)..at(to), &there, &good(), &[]).sentence, sentence);
     }
 }
 

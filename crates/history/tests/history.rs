@@ -4,7 +4,9 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod answers;
+mod quality;
 mod recorder;
 mod store;
 #[path = "../../insight/tests/support/mod.rs"]
 mod support;
+mod when;

@@ -175,13 +175,15 @@ fn a_pair_is_slow_by_what_its_source_knew_as_usual() {
     lab.slow.insert((2, 3));
     let records = repacked(&record(&mut lab, &mut Recorder::default(), 300));
     let last = Minute::of(lab.now().wall).plus(-1);
-    for (target, cause) in [(3, Answer::Network), (4, Answer::NotNetwork)] {
+    // Only an incident tells a slow network from a busy host.
+    for (target, cause) in [(3, Answer::Unknown), (4, Answer::NotNetwork)] {
         // The pair was slow in all of its record.
         let history = of_pair(&records, 2, target);
         let minutes = last.plus(-2)..=last;
         let usual = history.median(&minutes);
         let period = minutes.start().start()..last.plus(1).start();
-        let question = Question { source: &name(2), target: &name(target), period, usual };
+        let (source, target) = (&name(2), &name(target));
+        let question = Question { usual, ..Question::new(source, target, period) };
         let finding = answer(&question, &history, &History::default(), &[]);
         assert_eq!(finding.cause, cause, "{}", finding.sentence);
         assert!(finding.usual < Some(LatencyCode::encode(Duration::from_millis(3)).decode()));

@@ -10,9 +10,9 @@ use canary_core::{
     NodeName, Status, Target, Wall,
 };
 use canary_history::{
-    Change, Files, FormatError, Latency, MAGIC, Members, Memory, Minute, Nodes, Record, Row,
-    Sample, Seconds, Store, StoredEvent, Wanted, Writer, latest_members, packed, packed_latest,
-    read,
+    Change, Files, FormatError, Latency, MAGIC, Members, Memory, Minute, Nodes, ReadError, Record,
+    Row, Sample, Seconds, Store, StoredEvent, Wanted, Writer, latest_members, packed,
+    packed_latest, read,
 };
 use std::time::Duration;
 
@@ -36,6 +36,7 @@ fn sample(random: &mut fastrand::Rng) -> Sample {
         attempts: random.u16(19..22),
         failures: if failed { random.u16(1..19) } else { 0 },
         losses: if random.u8(..) < 3 { random.u16(..) } else { 0 },
+        lost: if failed { [random.u16(..), random.u16(..3)] } else { [0; 2] },
         latency: Some(Latency { median, worst: median }),
         failure: (failed && random.bool()).then_some(Failure::Timeout),
         is_accepted: false,
@@ -266,7 +267,10 @@ fn a_store_that_is_killed_at_1000_points_loses_only_the_minute_that_it_writes() 
             }
             let store = Store::new(0).with_disk(Box::new(disk.clone()), 1 << 20);
             assert_eq!(store.trouble(), None);
-            let mut found = stored(&store, &all()).into_iter().peekable();
+            // A record that was written in part is reported as damage.
+            let mut found = Vec::new();
+            store.read(&all(), &mut |record| found.push(record));
+            let mut found = found.into_iter().peekable();
             for (minute, records) in written[..next].iter().enumerate() {
                 let kept = records.iter().filter(|record| found.next_if_eq(record).is_some());
                 assert!(kept.count() == records.len() || !complete.contains(&minute), "{minute}");
@@ -588,4 +592,43 @@ fn any_minute_of_200_hosts_is_read_within_a_second() {
         ..Wanted::all(BEGIN..=BEGIN.plus(count.into()))
     };
     assert_eq!(stored(&store, &wanted).len() as u32, count);
+}
+
+#[test]
+fn lost_packets_of_every_version_are_read() {
+    let sample =
+        |lost| Sample { attempts: 20, lost, usual: LatencyCode::from_raw(40), ..Sample::default() };
+    let samples =
+        vec![(name(0), sample([3, 0])), (name(2), sample([0, 0])), (name(7), sample([1, 700]))];
+    let written = [Record::Row(Row { source: name(1), minute: BEGIN, samples })];
+    assert_eq!(records(&released_file("1-lost", &written), &all()), written);
+}
+
+#[test]
+fn damage_is_reported_and_later_records_go_into_another_file() {
+    let (mut disk, written) = (Disk::default(), minutes(8, 1, 5, 14));
+    let mut store = disk.open();
+    write_minutes(&mut store, 0, &written[..5]);
+    let [file] = &store.files()[..] else { panic!("one file has five minutes") };
+    let mut bytes = disk.read(file).unwrap();
+    let middle = bytes.len() * 2 / 3;
+    bytes[middle] ^= 4;
+    disk.remove(file).and_then(|()| disk.create(file, &bytes)).unwrap();
+    assert!(matches!(store.check(file), Err(ReadError::Damaged { .. })));
+    assert!(store.give_up(file).unwrap().contains(&BEGIN.plus(4)));
+    write_minutes(&mut store, 5, &written[5..]);
+    let mut found = Vec::new();
+    assert_eq!(store.read(&all(), &mut |record| found.push(record)).len(), 1);
+    assert!(found.len() < 8 && found.ends_with(&written[5..].concat()), "{}", found.len());
+}
+
+#[test]
+fn records_follow_a_clock_that_is_corrected() {
+    let mark = |minute| Record::Event(StoredEvent { at: at(minute, 5), text: "mark".to_owned() });
+    for (wrong, right) in [(12, 10), (10, 400)] {
+        let mut store = Disk::default().open();
+        store.write(at(wrong, 59), &[mark(wrong)]);
+        store.move_own(at(right, 59), (i64::from(right) - i64::from(wrong)) * 60_000);
+        assert_eq!(stored(&store, &all()), [mark(right)]);
+    }
 }

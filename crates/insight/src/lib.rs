@@ -37,6 +37,8 @@ mod incident;
 pub mod limits;
 mod model;
 mod pace;
+#[doc(hidden)]
+pub mod recorded;
 mod reported;
 mod search;
 mod service_checks;

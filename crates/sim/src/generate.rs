@@ -2,6 +2,7 @@
 //! the incidents with the planted faults.
 
 mod case;
+mod past;
 mod play;
 mod truth;
 
@@ -10,10 +11,12 @@ use std::fmt;
 use std::io::{self, Write};
 use std::time::Duration;
 
+use canary_history::Answer;
 use canary_insight::{Confidence, Incident};
 
 pub use self::case::Case;
 use self::case::Pattern;
+use self::past::Past;
 use self::play::Life;
 use self::truth::{Expected, Truth};
 
@@ -76,13 +79,18 @@ pub struct Scores {
     pub in_health: (usize, Duration),
     /// How long it took to name each fault that broke all connections for good.
     pub hard_named: Vec<Duration>,
+    /// Faults that an answer about the past calls noticeable, and yet acquits.
+    pub acquitted: Share,
+    /// Answers about cases without a fault that blame the network.
+    pub blamed: Share,
 }
 
 impl Scores {
     /// Plays a case and adds its scores. Returns what was missed, and all incidents as text.
     pub fn add(&mut self, case: &Case) -> (BTreeSet<&'static str>, Vec<String>) {
         let truth = Truth::of(case);
-        let (observers, watched) = play::play(case, &truth.heard);
+        let mut past = Past::new(case);
+        let (observers, watched) = play::play(case, &truth.heard, &mut past);
         let lives = &observers[0].lives;
         let mut missed = BTreeSet::new();
         let mut count = |is_miss: bool, what| {
@@ -140,7 +148,19 @@ impl Scores {
                 self.hard_named.extend(named.map(|(at, _)| at.saturating_sub(fault.begins)));
             }
         }
-        (missed, lives.iter().flat_map(|life| script(life, &truth)).collect())
+        let ended =
+            lives.iter().map(|life| life.closed.as_ref().map_or(last(life), |(_, end)| end));
+        let answers = past.ask(case, &ended.collect::<Vec<_>>());
+        for asked in &answers {
+            if asked.is_noticeable {
+                self.acquitted.add(count(asked.is(Answer::NotNetwork), "acquitted") > 0);
+            } else if case.faults.is_empty() {
+                self.blamed.add(count(asked.is(Answer::Network), "blamed in the past") > 0);
+            }
+        }
+        let answers =
+            answers.into_iter().map(|asked| format!("history: {}", asked.finding.sentence));
+        (missed, lives.iter().flat_map(|life| script(life, &truth)).chain(answers).collect())
     }
 
     /// Whether all scores reach their goals.
@@ -150,6 +170,7 @@ impl Scores {
             && (self.sure.of == 0 || self.sure.percent() >= 70.0)
             && self.misleading.percent() <= 1.0
             && self.after_repair + self.left_open + self.in_health.0 == 0
+            && self.acquitted.part + self.blamed.part == 0
     }
 }
 
@@ -199,6 +220,8 @@ impl fmt::Display for Scores {
             f,
             "incidents without a fault (none)             {in_health} in {hours:.1} hours"
         )?;
+        writeln!(f, "noticeable faults acquitted (none)           {}", self.acquitted)?;
+        writeln!(f, "healthy pasts blamed (none)                  {}", self.blamed)?;
         writeln!(
             f,
             "hard faults named after                      {} s, nine of ten after {} s",

@@ -73,7 +73,7 @@ impl Mesh {
         let name = |id: HostId| -> NodeName { self.world.name(id).clone() };
         let (source, target) = (&name(source), &name(target));
         let period = minutes.start().start()..minutes.end().plus(1).start();
-        let question = Question { source, target, period, usual: None };
+        let question = Question::new(source, target, period);
         answer(&question, &History::of(&self.records, source, target), &History::default(), &[])
     }
 }
@@ -118,7 +118,9 @@ fn faults_that_are_called_noticeable_are_in_the_record_of_a_mesh() {
             mesh.world.set_way(*a, *b, Some(Link { loss: size.loss_ratio, ..Link::default() }));
         }
         let minutes = mesh.run(MINUTES, |_, _| {});
-        let found = noticeable.iter().filter(|(pair, _)| is_found(&mesh, *pair, &minutes)).count();
+        // So few losses make no incident, but they prevent the acquittal.
+        let is_noticed = |pair| mesh.ask(pair, &minutes).cause != Answer::NotNetwork;
+        let found = noticeable.iter().filter(|(pair, _)| is_noticed(*pair)).count();
         assert!(found >= 95, "{found} of {FAULTS} losses, measured every {interval} s");
     }
 }

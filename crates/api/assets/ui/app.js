@@ -16,6 +16,7 @@ import { NodePanel } from "./node.js";
 import { OthersView } from "./others.js";
 import { PairPanel } from "./pair.js";
 import { PlacesView } from "./places.js";
+import { ReportView } from "./report.js";
 import { SignIn } from "./signin.js";
 import { StripView } from "./strip.js";
 import { VerdictView } from "./verdict.js";
@@ -51,6 +52,7 @@ class Page {
     new ChecksView(this),
     new PlacesView(this),
     new HappenedView(this),
+    new ReportView(this),
   ];
   #hasPanel = false;
 

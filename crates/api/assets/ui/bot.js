@@ -47,6 +47,11 @@ export class Bot {
     return new Matrix(await body.arrayBuffer());
   }
 
+  /** The answer as text. `arrived` gets each of its parts, as bytes. */
+  async text(path, accept, signal, arrived) {
+    return (await this.#ask(`api/v2/${path}`, accept, signal, { arrived })).text();
+  }
+
   /** Sets a mark. */
   mark(text, signal) {
     const headers = { "Content-Type": "application/json" };
@@ -71,7 +76,7 @@ export class Bot {
     throw diagnose({ response, refusal });
   }
 
-  async #fetch(path, ended, options) {
+  async #fetch(path, ended, { arrived, ...options }) {
     const stop = new AbortController();
     const end = () => stop.abort();
     let isLate = false;
@@ -95,6 +100,7 @@ export class Bot {
       const reader = response.body?.getReader();
       for (let part = await reader?.read(); part && !part.done; part = await reader.read()) {
         parts.push(part.value);
+        arrived?.(part.value);
         wait();
       }
       return { response, body: new Blob(parts) };

@@ -2,6 +2,7 @@
 
 import { CardView, element } from "./dom.js";
 import { headline } from "./headline.js";
+import { exportButton } from "./report.js";
 import { count, sentence } from "./words.js";
 
 export class IncidentsView extends CardView {
@@ -16,7 +17,11 @@ export class IncidentsView extends CardView {
     if (!shown.length) return this.clear();
     const all = at ? "Incidents at that time" : "Open incidents";
     const title = element("h2", { text: open ? `${all} (${open})` : "Incident" });
-    this.card.show(title, ...shown.map((incident) => this.#button(incident, matrix, at !== null)));
+    const parts = (incident) => [
+      this.#button(incident, matrix, at !== null),
+      incident.id === chosen && exportButton(this.page.bot, incident, "Save as a file to send"),
+    ];
+    this.card.show(title, ...shown.map(parts));
   }
 
   #button(incident, matrix, isPast) {

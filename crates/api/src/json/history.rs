@@ -15,7 +15,7 @@ pub struct PairHistory {
     /// The end of the period.
     pub to: String,
     /// Whether the network was the cause of a problem in this period: `network`, `not_network`, or
-    /// `unknown` if there is no record of a part of the period, and no fault in the rest.
+    /// `unknown` if there is no record of a part of the period, or the record allows both answers.
     pub cause: String,
     /// The same in words.
     pub answer: String,
@@ -54,13 +54,17 @@ pub struct PastMeasured {
     pub attempts: u64,
     /// Probes that failed.
     pub failures: u64,
+    /// For how long the pair failed within the period. A node that is down is probed less often, so
+    /// this says more than `failures`.
+    #[cfg_attr(test, schema(value_type = f64))]
+    pub failing_seconds: Option<f64>,
     /// TCP segments that the source sent again because packets were lost.
     pub retransmissions: u64,
     pub median_seconds: Option<f64>,
     pub worst_seconds: Option<f64>,
 }
 
-/// A fault of this size is noticed in 95 of 100 cases. Smaller ones may be missing in the record.
+/// A fault of this size prevents `not_network` in 95 of 100 cases. Smaller ones may be missed.
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct NoticeableFault {
@@ -118,6 +122,9 @@ pub struct Unanswered {
 }
 
 /// Every release sends recorded events and incidents with sorted keys.
-fn with_sorted_keys<S: Serializer>(value: &impl Serialize, out: S) -> Result<S::Ok, S::Error> {
-    serde_json::json!(value).serialize(out)
+pub(crate) fn with_sorted_keys<S: Serializer>(
+    values: &[impl Serialize],
+    out: S,
+) -> Result<S::Ok, S::Error> {
+    out.collect_seq(values.iter().map(|value| serde_json::json!(value)))
 }

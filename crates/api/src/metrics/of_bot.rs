@@ -97,6 +97,8 @@ fn history(history: &HistoryState, out: &mut Exposition) {
     let help =
         "Whether measurements can be stored in --data-dir. If not (0), they are kept in memory.";
     gauges(out, "canary_history_disk_ok", help, None, works);
+    let help = "Files of the history in which this run has found damage. The log names them.";
+    gauges(out, "canary_history_damaged_files", help, None, [(vec![], history.damaged as f64)]);
 }
 
 /// The results of pushing metrics. Without a receiver there are no series.

@@ -141,11 +141,16 @@ async fn alive(State(api): State<Arc<Api>>) -> Response {
 }
 
 /// Readiness: the bot answers and has learned which nodes the mesh expects. For this, it waits for
-/// reports of other bots: 3 s if no join target accepts it, and 15 s if one did. After that,
+/// reports of other bots: 3 s if no join target accepts it, and 15 s if one did. It then
+/// fetches its history, for at most a minute, so that a rolling upgrade loses none. After that,
 /// readiness never depends on peers. Otherwise a partition would take every bot out of service.
 async fn ready(State(api): State<Arc<Api>>) -> Response {
     if !api.source.snapshot().settled {
         let words = "this bot has just started, and learns which nodes the mesh expects\n";
+        return (StatusCode::SERVICE_UNAVAILABLE, words).into_response();
+    }
+    if api.source.history().is_restoring {
+        let words = "this bot has just started, and fetches its history from other bots\n";
         return (StatusCode::SERVICE_UNAVAILABLE, words).into_response();
     }
     alive(State(api)).await

@@ -47,13 +47,15 @@ fn port_limits(proxies: Arc<[IpNet]>) -> Limits {
 /// Records events, and sends changes to the watching clients.
 async fn watch(live: Arc<v2::live::Live>, source: Arc<dyn Source>, stop: CancellationToken) {
     let mut alarm = canary_net::Alarm::default();
-    let mut recorded = 0;
+    let (mut recorded, mut notes) = (0, v2::notes::Notes::default());
     while !stop.is_cancelled() {
         let snapshot = source.snapshot();
         for mark in source.peer_marks() {
             live.receive(mark, snapshot.now.wall);
         }
-        live.update(&snapshot, &source.report(), source.history());
+        let report = source.report();
+        live.update(&snapshot, &report, source.history());
+        notes.observe(&source, &snapshot, &report);
         let events = live.events_after(&mut recorded, snapshot.now.wall);
         if !events.is_empty() {
             source.remember(events);

@@ -14,7 +14,7 @@ fn name(text: &str) -> NodeName {
     text.parse().unwrap()
 }
 
-fn ago(seconds: u64) -> Wall {
+pub(super) fn ago(seconds: u64) -> Wall {
     NOW.back(Duration::from_secs(seconds))
 }
 
@@ -25,7 +25,7 @@ fn sample(failures: u16, failure: Option<Failure>) -> Sample {
 }
 
 /// An incident with all the fields that released bots store. `fields` replace the usual values.
-fn stored_incident(fields: Value) -> Value {
+pub(super) fn stored_incident(fields: Value) -> Value {
     let mut incident = serde_json::json!({
         "id": "00000000000000aa", "kind": "path_failing", "subkind": null, "severity": "warning",
         "confidence": "high", "state": "closed", "since": "2023-11-14T22:03:30.000Z",
@@ -39,14 +39,14 @@ fn stored_incident(fields: Value) -> Value {
 }
 
 /// The record of an event with these fields.
-fn stored(at: Wall, mut event: Value) -> Past {
+pub(super) fn stored(at: Wall, mut event: Value) -> Past {
     event["at"] = crate::v2::time(at).into();
     Past::Event(StoredEvent { at, text: event.to_string() })
 }
 
 /// An API whose records begin 40 minutes ago. The duck did not reach the goose from 22:03:30 to
 /// 22:05:10, and the row of the goose has a gap of five minutes.
-fn api() -> Api {
+pub(super) fn api() -> Api {
     let api = Api::new();
     let incident = stored_incident(serde_json::json!({}));
     let event = |at: Wall, kind: &str, text: Option<&str>| {
@@ -104,6 +104,7 @@ async fn answers_about_the_past_have_the_reviewed_shape() {
     for (name, path) in [
         ("history.json", "/api/v2/history?source=duck&target=goose&from=22:00&to=22:08&step=2m"),
         ("matrix-past.json", "/api/v2/matrix?at=22:04:10"),
+        ("report.json", "/api/v2/report?source=zone=east&target=goose&from=21:30&to=22:10"),
         ("verdict-past.json", "/api/v2/verdict?at=22:04:10"),
     ] {
         golden(name, &api.get(path).await);
@@ -113,10 +114,11 @@ async fn answers_about_the_past_have_the_reviewed_shape() {
         history["answer"].as_str().unwrap().to_owned()
     };
     let healthy = answer("/api/v2/history?source=duck&target=owl&from=-20m").await;
-    assert_eq!(healthy, "Not the network.");
+    let acquitted = "Not the network, as far as it was tested: new TCP connections to port 8081. Breaks under 5 s, other ports and throughput were not tested.";
+    assert_eq!(healthy, acquitted);
     // Without a begin, the request is not about the time before the first record.
     let new = answer("/api/v2/history?source=duck&target=owl").await;
-    assert_eq!(new, "Not the network since 21:34. There is no earlier record.");
+    assert_eq!(new, format!("{acquitted} The record begins at 21:34."));
     let early = answer("/api/v2/history?source=duck&target=owl&from=21:30&to=21:40").await;
     assert!(early.starts_with("Unknown: no record of duck between 21:30 and"), "{early}");
 }
@@ -366,6 +368,10 @@ async fn a_wrong_request_about_the_past_is_refused_with_the_remedy() {
         ("history?source=duck&target=owl&from=22:50&to=23:10", 400, "as in 22:50+01:00"),
         ("events?from=22:50", 400, "yesterday 22:50"),
         ("history?source=duck&target=owl&from=-90d", 400, "31 days"),
+        ("history?source=duck&target=owl&from=22:05&to=22:00", 400, "swap the two"),
+        ("report?source=zone=north", 404, "no node has the label"),
+        ("report?source=duck&target=duck", 400, "same node"),
+        ("report?month=2023-11&to=now", 400, "either a month"),
         ("history?source=duck&target=owl&step=x", 400, "1m, 15m or 1h"),
     ] {
         api.refuses(&format!("/api/v2/{path}"), status, words).await;

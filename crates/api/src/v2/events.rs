@@ -114,8 +114,7 @@ async fn recorded(
 
 /// Sets a mark: an event with a text, such as the start of a deployment.
 ///
-/// The answering bot sends the mark to all bots that it reaches. It accepts at most 30 marks per
-/// minute.
+/// The answering bot sends the mark to all other bots. It accepts at most 30 marks per minute.
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/marks",

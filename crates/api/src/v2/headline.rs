@@ -59,6 +59,12 @@ const VERBS: [(&str, &str); 9] = [
 ];
 
 impl Incident {
+    /// `None` if it has none, or one of a newer release.
+    pub(super) fn known_subkind(&self) -> Option<Subkind> {
+        let exact = self.subkind.as_ref().unwrap_or(&self.kind);
+        SUBKINDS.into_iter().map(|(subkind, _)| subkind).find(|subkind| subkind.as_str() == exact)
+    }
+
     /// Writes the headline: in the past tense if the incident is over, or if `is_past` is set. With
     /// a kind or a culprit of a newer release, it stays as it is, or is the summary.
     pub(super) fn write_headline(&mut self, is_past: bool) {
@@ -76,8 +82,8 @@ fn headline(incident: &Incident, is_past: bool) -> Option<String> {
         culprit,
         Culprit::Path { both_ways: true, .. } | Culprit::Groups { both_ways: true, .. }
     );
-    let exact = incident.subkind.as_ref().unwrap_or(&incident.kind);
-    let exact = SUBKINDS.into_iter().find(|(subkind, _)| subkind.as_str() == exact);
+    let subkind = incident.known_subkind();
+    let exact = SUBKINDS.into_iter().find(|(of, _)| Some(*of) == subkind);
     let template = match exact {
         Some((_, template)) => template,
         None => match incident.known_kind()? {

@@ -1,31 +1,34 @@
 //! The past of one pair, and whether the network was the cause of a problem.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
-use canary_core::{LatencyCode, NodeName, Wall};
+use canary_core::{CheckKind, LatencyCode, NodeName, Record as Node, ServiceCheck, Snapshot, Wall};
 use canary_history::{
-    Finding, History, Incident as Known, IncidentKind, Minute, Question, Sample, USUAL_MINUTES,
-    Wanted, first_record, when,
+    Answer, Finding, History, Incident as Known, IncidentKind, Minute, Question, Record, Sample,
+    USUAL_MINUTES, Wanted, first_record, when,
 };
-use canary_insight::Kind;
+use canary_insight::Subkind;
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
 use super::Problem;
-use super::past::{Past, episodes, minutes, period_of};
+use super::episodes::{Episode, episodes};
+use super::past::{FOLLOWED_FOR, Past, minutes, period_of};
 use super::response::answer;
-use super::stored_events::{self, Episode};
+use super::stored_events;
 use super::views::{time, word};
 use crate::Recalled;
 use crate::json::{
-    Gap, NoticeableFault, Others, PairChanged, PairHistory, PastMeasured, Point, Unanswered,
+    Culprit, Event, Gap, Incident, NoticeableFault, OrNewer, Others, PairChanged, PairHistory,
+    PastMeasured, Point, Unanswered,
 };
 use crate::server::state::Api;
 
@@ -33,8 +36,8 @@ use crate::server::state::Api;
 const USUAL_PERIOD: Duration = Duration::from_secs(3600);
 /// Without a step, a response has about this many points.
 const POINTS: u32 = 720;
-/// Two marks with one text are the same if their times differ by fewer milliseconds.
-const SAME_MARK: u64 = 5_000;
+/// Two marks with one text are the same if their times differ by less than this.
+const SAME_MARK: Duration = Duration::from_secs(5);
 /// The most points that a request may ask for.
 const POINTS_MAX: u32 = 10_000;
 
@@ -49,7 +52,7 @@ pub(super) struct Filter {
     target: String,
     /// The begin of the period, such as `02:40`, `yesterday 02:40`, `-2h` or RFC 3339. Times
     /// without an offset are UTC. Default: an hour before the end, or the first record of the pair
-    /// if that is later.
+    /// if that is in the first half of this hour. It may be a range, such as `02:40-02:55`.
     #[cfg_attr(test, param(example = "-2h"))]
     from: Option<String>,
     /// The end of the period. Default: now.
@@ -84,121 +87,181 @@ pub(super) async fn history(
     let Query(Filter { source, target, from, to, step }) = filter?;
     let now = api.source.snapshot().now.wall;
     let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
-    let span = minutes(period);
-    let count = span.end().0 - span.start().0 + 1;
-    let step = match step {
-        Some(text) => step_of(&text, count)?,
-        None => count.div_ceil(POINTS),
-    };
-    let is_whole = from.is_some();
-    let unknown = |name: &str| {
-        Problem::not_found(format!("no node is called {name:?}; /api/v2/nodes lists all"))
-    };
+    let count = count(period);
+    let step = step.map(|text| step_of(&text, count)).transpose()?;
     let name = |text: &str| text.parse::<NodeName>().map_err(|_| unknown(text));
     let (source, target) = (name(&source)?, name(&target)?);
     if source == target {
         let detail = "source and target are the same node; a node does not measure itself";
         return Err(Problem::bad_request(detail));
     }
-    let wanted = |source: &NodeName, target: &NodeName| Wanted {
-        minutes: span.start().plus(-USUAL_MINUTES)..=*span.end(),
-        source: Some(source.clone()),
-        target: Some(target.clone()),
-        events: true,
-        nodes: false,
-    };
-    let (there, back) = tokio::join!(
-        api.source.recall(wanted(&source, &target)),
-        api.source.recall(wanted(&target, &source)),
-    );
-    let mut histories = (
-        History::of(&there.records, &source, &target),
-        History::of(&back.records, &target, &source),
-    );
-    let is_known = |name: &NodeName| {
+    let asked = Asked { source, target, period, step, is_whole: from.is_some() || to.is_some() };
+    let (view, events) = asked.answer(&api).await?;
+    drop(events);
+    Ok(answer(&headers, &view))
+}
+
+pub(super) fn unknown(name: &str) -> Problem {
+    Problem::not_found(format!("no node is called {name:?}; /api/v2/nodes lists all"))
+}
+
+fn count(period: (Wall, Wall)) -> u32 {
+    let span = minutes(period);
+    span.end().0 - span.start().0 + 1
+}
+
+/// A node that this bot knows now.
+pub(super) fn node<'a>(snapshot: &'a Snapshot, name: &NodeName) -> Option<&'a Node> {
+    let member = snapshot.member(name).map(|member| &*member.record);
+    member.or(Some(&*snapshot.me).filter(|me| me.name == *name))
+}
+
+/// A question about a pair.
+pub(super) struct Asked {
+    pub(super) source: NodeName,
+    pub(super) target: NodeName,
+    pub(super) period: (Wall, Wall),
+    /// The minutes from one point to the next. `None` for the usual number of points.
+    pub(super) step: Option<u32>,
+    /// Whether the period stays as it is if the record begins later.
+    pub(super) is_whole: bool,
+}
+
+impl Asked {
+    /// Returns the answer, and the events that both nodes and this bot have recorded.
+    pub(super) async fn answer(self, api: &Api) -> Result<(PairHistory, Vec<Record>), Problem> {
+        let Self { source, target, period, step, is_whole } = self;
         let snapshot = api.source.snapshot();
-        snapshot.me.name == *name || snapshot.member(name).is_some()
-    };
-    if histories.0.samples.is_empty() && histories.1.samples.is_empty() {
-        for name in [&source, &target] {
-            if !is_known(name) {
-                return Err(unknown(name.as_str()));
+        let (now, span) = (snapshot.now.wall, minutes(period));
+        let last = span.end().plus(FOLLOWED_FOR).min(Minute::of(now));
+        let wanted = |source: &NodeName, target: &NodeName| Wanted {
+            minutes: span.start().plus(-USUAL_MINUTES)..=last,
+            source: Some(source.clone()),
+            target: Some(target.clone()),
+            events: true,
+            nodes: false,
+        };
+        let (mut there, mut back) = tokio::join!(
+            api.source.recall(wanted(&source, &target)),
+            api.source.recall(wanted(&target, &source)),
+        );
+        let mut records = std::mem::take(&mut there.records);
+        records.append(&mut back.records);
+        let mut histories =
+            (History::of(&records, &source, &target), History::of(&records, &target, &source));
+        let has_record = |of: &History| of.samples.range(..=span.end()).next().is_some();
+        if let Some(name) =
+            [&source, &target].into_iter().find(|name| node(&snapshot, name).is_none())
+            && !has_record(&histories.0)
+            && !has_record(&histories.1)
+        {
+            return Err(unknown(name.as_str()));
+        }
+        // Before a new pair was measured, there was nothing to record. But a short record says too
+        // little about the period.
+        let middle = period.1.back(period.1.since(period.0) / 2);
+        let first = first_record(&histories.0, &histories.1);
+        let first = first.filter(|first| !is_whole && period.0 < *first && *first <= middle);
+        let period = (first.unwrap_or(period.0), period.1);
+        let mut incidents = episodes(&records, &api.source.report(), now, None);
+        records.retain(|record| matches!(record, Record::Event(_)));
+        records.shrink_to_fit();
+        let marks = read_events(
+            &records,
+            period,
+            [(&target, &mut histories.0), (&source, &mut histories.1)],
+        );
+        let kind = |episode: &Episode| kind_for(episode, [&source, &target], &snapshot);
+        incidents.retain(|episode| episode.overlaps(period) && kind(episode).is_some());
+        let known = |episode @ Episode { since, until, incident }: &Episode| {
+            let summary = incident.summary.clone();
+            Some(Known { kind: kind(episode)?, since: *since, until: *until, summary })
+        };
+        let known: Vec<_> = incidents.iter().filter_map(known).collect();
+        let span = minutes(period);
+        let mut question = Question {
+            usual: histories.0.usual(&span),
+            port: node(&snapshot, &target).map(|node| node.target.port()),
+            ..Question::new(&source, &target, canary_history::period(period.0, period.1))
+        };
+        let mut finding = canary_history::answer(&question, &histories.0, &histories.1, &known);
+        let mut others = None;
+        if let Some(at) = finding.failed_at {
+            let past = Past::measured(api, at).await;
+            let ways = [(&source, &target), (&target, &source)];
+            let [to_target, to_source] = ways.map(|(from, to)| Others::of(&past, from, to));
+            let reached = [(&target, &to_target), (&source, &to_source)].into_iter();
+            let reached = reached.filter(|(_, of)| of.reached_target > 0 && of.missed_target == 0);
+            question.reached = reached.map(|(name, _)| (name.clone(), at)).collect();
+            if finding.cause != Answer::Network {
+                finding = canary_history::answer(&question, &histories.0, &histories.1, &known);
             }
+            others = Some(to_target);
+        }
+        let step = step.unwrap_or_else(|| count(period).div_ceil(POINTS));
+        let begins = first.map(|first| when::clock(first, Minute::of(first).start() != first));
+        let view = PairHistory {
+            source: source.to_string(),
+            target: target.to_string(),
+            from: time(period.0),
+            to: time(period.1),
+            cause: finding.cause.as_str().to_owned(),
+            answer: match begins {
+                Some(begins) => format!("{} The record begins at {begins}.", finding.sentence),
+                None => finding.sentence.clone(),
+            },
+            measured: PastMeasured::of(&finding),
+            usual_seconds: seconds(finding.usual),
+            noticeable: finding.noticeable.map(|noticeable| NoticeableFault {
+                break_seconds: noticeable.break_of.as_secs_f64(),
+                loss_ratio: noticeable.loss_ratio,
+            }),
+            gaps: finding.gaps.iter().map(Gap::of).collect(),
+            others,
+            changes: changes(&histories, period),
+            incidents: incidents.into_iter().map(|episode| episode.incident).collect(),
+            marks,
+            step_seconds: u64::from(step) * 60,
+            points: points(&histories.0, &span, step),
+            reverse_points: points(&histories.1, &span, step),
+            // Earlier records are only needed for the usual latency.
+            unanswered: match finding.gaps.is_empty() {
+                true => Vec::new(),
+                false => unanswered(there, back),
+            },
+        };
+        Ok((view, records))
+    }
+}
+
+/// Adds to each direction when the bot of its target stopped and started. Returns the marks of the
+/// period.
+fn read_events(
+    records: &[Record],
+    (from, to): (Wall, Wall),
+    mut ways: [(&NodeName, &mut History); 2],
+) -> Vec<Event> {
+    let mut marks = Vec::new();
+    for (at, event) in stored_events::events(records) {
+        let way = ways.iter_mut().find(|(name, _)| event.node.as_deref() == Some(name.as_str()));
+        match (event.kind.as_str(), way) {
+            ("mark", _) if (from..=to).contains(&at) => marks.push((at, event)),
+            ("node_left", Some((_, history))) => history.stops.push(at),
+            ("node_restarted", Some((_, history))) => history.starts.push(at),
+            _ => {}
         }
     }
-    // Before a new pair was measured, there was nothing to record.
-    let first = first_record(&histories.0, &histories.1);
-    let first = first.filter(|first| !is_whole && period.0 < *first && *first <= period.1);
-    let (period, span) = match first {
-        Some(first) => ((first, period.1), minutes((first, period.1))),
-        None => (period, span),
-    };
-    let records: Vec<_> = there.records.iter().chain(&back.records).cloned().collect();
-    let events = || stored_events::events(&records);
-    let stops = events().filter(|(_, event)| {
-        event.kind == "node_left" && event.node.as_deref() == Some(target.as_str())
-    });
-    histories.0.stops = stops.map(|(at, _)| at).collect();
-    let mut incidents = episodes(&records, &api.source.report(), now);
-    incidents.retain(|incident| {
-        incident.overlaps(period) && incident.concerns(source.as_str(), target.as_str())
-    });
-    let known: Vec<_> = incidents.iter().map(known).collect();
-    let usual = histories.0.usual(&span);
-    let asked = canary_history::period(period.0, period.1);
-    let question = Question { source: &source, target: &target, period: asked, usual };
-    let finding = canary_history::answer(&question, &histories.0, &histories.1, &known);
-    let others = match finding.failed_at {
-        Some(at) => Some(Others::of(&Past::measured(&api, at.min(now)).await, &source, &target)),
-        None => None,
-    };
-    let marks =
-        events().filter(|(at, event)| event.kind == "mark" && (period.0..=period.1).contains(at));
-    let mut marks: Vec<_> = marks.collect();
-    marks.sort_by_key(|(at, _)| *at);
+    for (_, history) in ways {
+        history.stops.sort_unstable();
+        history.starts.sort_unstable();
+    }
     // Other bots have the same mark with a time by their own clocks.
+    marks.sort_by(|(at, mark), (then, other)| (&mark.text, at).cmp(&(&other.text, then)));
     marks.dedup_by(|(at, mark), (before, same)| {
-        mark.text == same.text && at.unix_millis() - before.unix_millis() < SAME_MARK
+        mark.text == same.text && at.since(*before) < SAME_MARK
     });
-    let view = PairHistory {
-        source: source.to_string(),
-        target: target.to_string(),
-        from: time(period.0),
-        to: time(period.1),
-        cause: finding.cause.as_str().to_owned(),
-        answer: match first {
-            Some(first) => {
-                let begun = when::clock(first, Minute::of(first).start() != first);
-                match finding.sentence.as_str() {
-                    "Not the network." => {
-                        format!("Not the network since {begun}. There is no earlier record.")
-                    }
-                    sentence => format!("{sentence} The record begins at {begun}."),
-                }
-            }
-            None => finding.sentence.clone(),
-        },
-        measured: PastMeasured::of(&finding),
-        usual_seconds: seconds(finding.usual),
-        noticeable: finding.noticeable.map(|noticeable| NoticeableFault {
-            break_seconds: noticeable.break_of.as_secs_f64(),
-            loss_ratio: noticeable.loss_ratio,
-        }),
-        gaps: finding.gaps.iter().map(Gap::of).collect(),
-        others,
-        changes: changes(&histories, period),
-        incidents: incidents.into_iter().map(|episode| episode.incident).collect(),
-        marks: marks.into_iter().map(|(_, mark)| mark).collect(),
-        step_seconds: u64::from(step) * 60,
-        points: points(&histories.0, &span, step),
-        reverse_points: points(&histories.1, &span, step),
-        // Earlier records are only needed for the usual latency.
-        unanswered: match finding.gaps.is_empty() {
-            true => Vec::new(),
-            false => unanswered(there, back),
-        },
-    };
-    Ok(answer(&headers, &view))
+    marks.sort_by_key(|(at, _)| *at);
+    marks.into_iter().map(|(_, mark)| mark).collect()
 }
 
 fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
@@ -215,29 +278,60 @@ fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
     Ok(step)
 }
 
-fn known(Episode { since, until, incident }: &Episode) -> Known {
-    let kind = incident.known_kind().map_or(IncidentKind::Other, |kind| match kind {
-        Kind::BotDown => IncidentKind::BotDown,
-        Kind::NodeUnreachable => IncidentKind::NodeUnreachable,
-        Kind::HostCutOff => IncidentKind::HostCutOff,
-        Kind::PathFailing | Kind::OneWay | Kind::InboundBroken | Kind::OutboundBroken => {
-            IncidentKind::TargetRuns
-        }
-        Kind::Partition
-        | Kind::NodeLossy
-        | Kind::GroupLossy
-        | Kind::PathLossy
-        | Kind::NodeSlow
-        | Kind::GroupSlow
-        | Kind::PathSlow
-        | Kind::ObserverUnreliable
-        | Kind::CertificateExpiring
-        | Kind::NameConflict
-        | Kind::TargetUnanswered
-        | Kind::VersionSkew
-        | Kind::OriginalStuck => IncidentKind::Other,
-    });
-    Known { kind, since: *since, until: *until, summary: incident.summary.clone() }
+/// The meaning of an incident for a pair. `None` if it does not concern the pair.
+fn kind_for(episode: &Episode, pair: [&NodeName; 2], snapshot: &Snapshot) -> Option<IncidentKind> {
+    let incident = &episode.incident;
+    let subkind = incident.known_subkind();
+    let is_of_pair = |name: &String| pair.iter().any(|own| own.as_str() == name);
+    let is_blamed = match &incident.culprit {
+        OrNewer::Known(Culprit::Node { node }) => is_of_pair(node),
+        OrNewer::Known(Culprit::Nodes { group }) => group.nodes.iter().any(is_of_pair),
+        _ => false,
+    };
+    if subkind == Some(Subkind::CheckFailed) {
+        return check_for(incident, is_blamed, pair, snapshot);
+    }
+    let kind = IncidentKind::of(incident.known_kind(), subkind);
+    // A cause between all groups of a label lists all nodes, and spares the pairs within a group.
+    let is_spared = matches!(&incident.culprit, OrNewer::Known(Culprit::Groups { from, .. })
+    if from.label.as_deref().and_then(|label| label.strip_suffix("=*")).is_some_and(|key| {
+        let [one, other] = pair.map(|name| node(snapshot, name)?.labels.value(key));
+        one.is_some() && one == other
+    }));
+    let is_of_host = is_blamed && matches!(kind, IncidentKind::Host | IncidentKind::Busy);
+    (is_of_host || episode.concerns(pair[0].as_str(), pair[1].as_str()) && !is_spared)
+        .then_some(kind)
+}
+
+/// The same for a check that failed. `is_blamed` is true if it failed for a host of the pair, and
+/// worked for others.
+fn check_for(
+    incident: &Incident,
+    is_blamed: bool,
+    pair: [&NodeName; 2],
+    snapshot: &Snapshot,
+) -> Option<IncidentKind> {
+    // Each line of the evidence begins with a check.
+    let checks = incident.evidence.iter().filter_map(|line| line.split(' ').next());
+    let checks = checks.filter(|word| word.contains(':')).filter_map(|word| word.parse().ok());
+    let checks: Vec<ServiceCheck> = checks.collect();
+    let is_at_pair = |check: &ServiceCheck| {
+        pair.iter().any(|name| {
+            node(snapshot, name).is_some_and(|node| node.target.host() == check.host())
+                || check.host().split('.').next() == Some(name.as_str())
+        })
+    };
+    let is_for_all = matches!(incident.culprit, OrNewer::Known(Culprit::Target { .. }));
+    let may_be_at_pair = |check: &ServiceCheck| {
+        let is_service = matches!(check.kind(), CheckKind::Tcp | CheckKind::Http);
+        // Nothing here knows the address behind a name.
+        let is_named = check.host().parse::<IpAddr>().is_err();
+        is_service && ((is_blamed || is_for_all) && is_at_pair(check) || is_blamed && is_named)
+    };
+    match checks.iter().any(may_be_at_pair) {
+        true => Some(IncidentKind::Check),
+        false => is_blamed.then_some(IncidentKind::Other),
+    }
 }
 
 fn seconds(time: Option<Duration>) -> Option<f64> {
@@ -303,6 +397,7 @@ impl PastMeasured {
         Self {
             attempts: finding.attempts,
             failures: finding.failures,
+            failing_seconds: seconds(Some(finding.failing)),
             retransmissions: finding.losses,
             median_seconds: seconds(finding.median),
             worst_seconds: seconds(finding.worst),

@@ -7,15 +7,15 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use http::HeaderMap;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
+use super::episodes::Episode;
 use super::past::{Past, incidents_at, incidents_of, period_of, time_of};
 use super::response::answer;
-use super::stored_events::Episode;
-use crate::json::{Gap, Incident, Incidents, Verdict};
+use crate::json::{Gap, Incident, Incidents, Verdict, with_sorted_keys};
 use crate::server::state::Api;
 
 /// Which incidents.
@@ -100,7 +100,8 @@ pub(super) async fn verdict(
 ///
 /// Open incidents come first, the most severe one at the top. Closed incidents follow, newest
 /// first. The bot keeps at most 64 open and 128 closed incidents. With `at`, `from` or `to`, the
-/// incidents come from its history, and `state` is their latest one.
+/// incidents come from its history, and `state` is their latest one. With `at`, each is as it
+/// was at that time, and otherwise at its worst.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents",
@@ -141,7 +142,13 @@ pub(super) async fn incidents(
 }
 
 /// Every release sends recorded incidents with sorted keys.
-fn recorded(episodes: Vec<Episode>, gaps: Vec<Gap>) -> serde_json::Value {
-    let incidents = episodes.into_iter().map(|episode| episode.incident).collect();
-    serde_json::json!(Incidents { incidents, gaps: Some(gaps) })
+#[derive(Serialize)]
+struct Recorded {
+    gaps: Vec<Gap>,
+    #[serde(serialize_with = "with_sorted_keys")]
+    incidents: Vec<Incident>,
+}
+
+fn recorded(episodes: Vec<Episode>, gaps: Vec<Gap>) -> Recorded {
+    Recorded { gaps, incidents: episodes.into_iter().map(|episode| episode.incident).collect() }
 }

@@ -235,7 +235,11 @@ impl Live {
         *recorded = events.last().map_or(*recorded, |event| event.sequence);
         let events = events.iter().filter(|event| Topic::of(event) != Topic::Pair);
         let stored = |event: &Arc<Event>| StoredEvent {
-            at: when::parse(&event.at, now).unwrap_or(now),
+            // The times of incidents are those of most clocks, and not always those of this host.
+            at: when::parse(&event.at, now)
+                .ok()
+                .filter(|_| event.incident.is_none())
+                .unwrap_or(now),
             text: serde_json::to_string(&**event).expect("an event is texts and numbers"),
         };
         events.map(stored).collect()

@@ -8,7 +8,8 @@ use utoipa::openapi::{Content, RefOr};
 
 use super::response::PACKED;
 use super::{
-    checks, events, history, incidents, matrix, mesh, nodes, pairs, removal, route, stream,
+    checks, events, export, history, incidents, matrix, mesh, nodes, pairs, removal, report, route,
+    stream,
 };
 
 #[derive(OpenApi)]
@@ -22,6 +23,7 @@ use super::{
     paths(
         incidents::verdict,
         incidents::incidents,
+        export::export,
         mesh::mesh,
         nodes::nodes,
         nodes::node,
@@ -32,6 +34,7 @@ use super::{
         matrix::matrix,
         checks::checks,
         history::history,
+        report::report,
         events::events,
         events::mark,
         stream::stream

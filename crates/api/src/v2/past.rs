@@ -3,34 +3,32 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Status, Wall};
 use canary_history::{
     Change, Minute, NODES_EVERY, Record, Sample, Seconds, Wanted, state_at, when,
 };
-use canary_insight::{Kind, Report, Severity};
+use canary_insight::{Kind, Severity};
 use futures_util::{StreamExt as _, stream};
 
 use super::Problem;
-use super::stored_events::{self, Episode};
+use super::episodes::{Episode, episodes, measured};
 use super::views::time;
 use crate::json::{
-    Coverage, Culprit, Gap, Incident, IncidentCounts, NodeCounts, OrNewer, PairCounts, Verdict,
+    Coverage, Culprit, Gap, IncidentCounts, NodeCounts, OrNewer, PairCounts, Verdict,
 };
 use crate::server::state::Api;
 
-/// The longest period of one request. A store rarely has more.
-const PERIOD_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
+/// The longest period of one request. A store rarely has more. A month has one more hour if the
+/// clocks are set back in it.
+const PERIOD_MAX: Duration = Duration::from_secs((31 * 24 + 1) * 3600);
 /// Incidents that were opened up to this time before a period may still have been open in it.
 const OPEN_BEFORE: i64 = 7 * 24 * 60;
-/// An incident is opened up to two minutes after it began, or later in a very large mesh.
-const OPENED_WITHIN: i64 = 5;
+/// An incident is opened some minutes after it began, and most are closed within an hour.
+pub(super) const FOLLOWED_FOR: i64 = 60;
 /// How many other bots are asked for the incidents of a time at which this bot did not run.
 const ASKED_MAX: usize = 3;
-/// Two bots report the same incident with start times that differ by less than this.
-const SAME_INCIDENT: u64 = 60_000;
 /// The most nodes that are added to a matrix because rows name them. A row may invent names.
 const UNLISTED_MAX: usize = 1_000;
 /// The most nodes that are gone and whose rows are requested, and how many at the same time.
@@ -68,32 +66,8 @@ pub(super) fn period_of(
     now: Wall,
 ) -> Result<(Wall, Wall), Problem> {
     let refused = |why: String| Problem::bad_request(why);
-    let to = match to {
-        Some(text) if when::is_soon(text, now) => now,
-        Some(text) => time_of(text, now)?,
-        None => now,
-    };
-    let from_text = from;
-    let from = match from {
-        None => to.back(usual),
-        Some(text) => {
-            when::parse_begin(text, to, now).map_err(|error| refused(error.to_string()))?
-        }
-    };
-    // A person in another time zone means the last minutes, and not nearly a whole day.
-    if let Some(text) = from_text
-        && to == now
-        && when::is_soon(text, now)
-    {
-        let (begin, now) = (when::clock(from, false), when::clock(now, false));
-        return Err(refused(format!(
-            "the period begins at {begin} UTC, and the clock of this bot shows {now} UTC; add the offset of your time zone, as in {begin}+01:00, or write yesterday {begin}"
-        )));
-    }
-    if from > to {
-        let [from, to] = [from, to].map(when::date_time);
-        return Err(refused(format!("the period begins at {from} UTC, after its end at {to} UTC")));
-    }
+    let (from, to) =
+        when::parse_period(from, to, usual, now).map_err(|error| refused(error.to_string()))?;
     if to.back(PERIOD_MAX) > from {
         return Err(refused("a period has at most 31 days; ask for a part of it".to_owned()));
     }
@@ -380,56 +354,6 @@ impl Past {
     }
 }
 
-/// The recorded incidents and those that this bot still knows, the most severe and the oldest
-/// first.
-pub(super) fn episodes(records: &[Record], report: &Report, now: Wall) -> Vec<Episode> {
-    let mut events: Vec<_> = stored_events::events(records).collect();
-    events.sort_by_key(|(at, _)| *at);
-    // The sequence numbers of a run begin with the time of its start.
-    let starts: BTreeSet<_> = events.iter().map(|(_, event)| event.sequence / 1000).collect();
-    let recorded = events.into_iter().filter_map(|(_, event)| event.incident);
-    let known = report.closed.iter().rev().chain(&report.open).map(|known| Incident::of(known));
-    let mut episodes: Vec<Episode> = Vec::new();
-    for episode in recorded.chain(known).filter_map(|incident| Episode::of(incident, now)) {
-        let is_same = |other: &&mut Episode| {
-            let apart = other.since.unix_millis().abs_diff(episode.since.unix_millis());
-            other.incident.id == episode.incident.id && apart < SAME_INCIDENT
-        };
-        match episodes.iter_mut().find(is_same) {
-            Some(before) => *before = episode,
-            None => episodes.push(episode),
-        }
-    }
-    // A run that ended could not close its incidents. If they were over when the next run began, they
-    // ended at an unknown time after the last measurement.
-    let is_open = |episode: &Episode| {
-        let is_same = |incident: &Arc<canary_insight::Incident>| {
-            let apart = incident.since.unix_millis().abs_diff(episode.since.unix_millis());
-            incident.id.to_string() == episode.incident.id && apart < SAME_INCIDENT
-        };
-        report.open.iter().any(is_same)
-    };
-    let measured = measured(records);
-    let end_before = |next_run: Wall| {
-        let started = Minute::of(next_run);
-        let last = measured.range(..started).next_back().map(|(last, _)| last.plus(1));
-        last.filter(|end| *end < started).map_or(next_run, Minute::start)
-    };
-    for episode in episodes.iter_mut().filter(|episode| episode.until.is_none()) {
-        let Ok(opened) = when::parse(&episode.incident.opened_at, now) else { continue };
-        let next_run = starts.range(opened.unix_millis() + 1..).next().copied();
-        if let Some(next_run) = next_run.filter(|_| !is_open(episode)) {
-            let end = end_before(Wall::from_unix_millis(next_run)).max(opened);
-            episode.until = Some(end);
-            episode.incident.state = "closed".to_owned();
-            episode.incident.closed_at = Some(time(end));
-            episode.incident.write_headline(true);
-        }
-    }
-    episodes.sort_by_key(|episode| (!episode.incident.is_critical(), episode.since));
-    episodes
-}
-
 /// Collects the notes of a period from a bot's own history, and the minutes that it has.
 pub(super) async fn events_of(
     api: &Api,
@@ -438,14 +362,8 @@ pub(super) async fn events_of(
     before: i64,
 ) -> Vec<Record> {
     let all = minutes(period);
-    let wanted = Wanted {
-        minutes: all.start().plus(-before)..=all.end().plus(OPENED_WITHIN),
-        source: Some(bot.clone()),
-        target: Some(bot.clone()),
-        events: true,
-        nodes: false,
-    };
-    api.source.recall(wanted).await.records
+    let minutes = all.start().plus(-before)..=all.end().plus(FOLLOWED_FOR);
+    api.source.recall(Wanted::events_of(bot, minutes)).await.records
 }
 
 /// The incidents that were open during a part of a period, and the parts of it in which this bot
@@ -454,7 +372,7 @@ pub(super) async fn incidents_of(api: &Api, period: (Wall, Wall)) -> (Vec<Episod
     let snapshot = api.source.snapshot();
     let now = snapshot.now.wall;
     let records = events_of(api, &snapshot.me.name, period, OPEN_BEFORE).await;
-    let mut episodes = episodes(&records, &api.source.report(), now);
+    let mut episodes = episodes(&records, &api.source.report(), now, None);
     episodes.retain(|episode| episode.overlaps(period));
     (episodes, gaps(&records, period, now))
 }
@@ -488,23 +406,9 @@ async fn reported_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
             (records, missing) = (theirs, Vec::new());
         }
     }
-    let mut episodes = episodes(&records, &api.source.report(), now);
+    let mut episodes = episodes(&records, &api.source.report(), now, Some(at));
     episodes.retain(|episode| episode.was_open(at));
     (episodes, missing)
-}
-
-/// The minutes with measurements, each with the seconds that have none.
-fn measured(records: &[Record]) -> BTreeMap<Minute, Seconds> {
-    let mut measured = BTreeMap::new();
-    for record in records {
-        let Record::Row(row) = record else { continue };
-        let each = row.samples.iter().map(|(_, sample)| sample.unmeasured);
-        let idle = each.reduce(|one, other| one & other).unwrap_or_default();
-        // A bot that was restarted has two rows of one minute.
-        let known = measured.entry(row.minute).or_insert(Seconds::ALL);
-        *known = *known & idle;
-    }
-    measured
 }
 
 fn gaps(records: &[Record], (from, to): (Wall, Wall), now: Wall) -> Vec<Gap> {

@@ -14,6 +14,8 @@ const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json"
 
 /// The content type of the packed matrix.
 pub(crate) const PACKED: &str = "application/octet-stream";
+pub(crate) const CSV: &str = "text/csv";
+pub(crate) const EVENT_STREAM: &str = "text/event-stream";
 
 /// The maximum size of a request body. Only marks have a body.
 pub(crate) const BODY_BYTES_MAX: usize = 4 * 1024;
@@ -100,17 +102,24 @@ fn accepted(headers: &HeaderMap) -> impl Iterator<Item = (String, f64)> {
     })
 }
 
-/// Whether an `Accept` header prefers the packed form to JSON. The larger weight wins, and of equal
-/// weights the first one. A wildcard does not select the packed form. Generated clients list every
-/// type of the document.
-pub(crate) fn prefers_packed(headers: &HeaderMap) -> bool {
-    let (mut weight_max, mut is_packed) = (0.0, false);
+/// The type that an `Accept` header prefers among JSON and `others`. The larger weight wins, and of
+/// equal weights the first one. A wildcard selects JSON. Generated clients list every type of the
+/// document.
+pub(crate) fn preferred(headers: &HeaderMap, others: &[&'static str]) -> &'static str {
+    const USUAL: &str = "application/json";
+    let (mut weight_max, mut best) = (0.0, USUAL);
     for (kind, weight) in accepted(headers) {
-        if weight > weight_max && [PACKED, "application/json"].contains(&&*kind) {
-            (weight_max, is_packed) = (weight, kind == PACKED);
+        let offered = others.iter().chain([&USUAL]).find(|offered| **offered == kind);
+        if let Some(offered) = offered.filter(|_| weight > weight_max) {
+            (weight_max, best) = (weight, offered);
         }
     }
-    is_packed
+    best
+}
+
+/// Whether an `Accept` header prefers the packed form to JSON.
+pub(crate) fn prefers_packed(headers: &HeaderMap) -> bool {
+    preferred(headers, &[PACKED]) == PACKED
 }
 
 /// Whether an `Accept` header allows one of these types. Without the header, every type is allowed.
@@ -130,7 +139,9 @@ pub(crate) fn is_acceptable(headers: &HeaderMap, types: &[&str]) -> bool {
 pub(crate) async fn negotiate(request: Request, next: Next) -> Response {
     let types: &[&str] = match request.uri().path() {
         "/api/v2/matrix" => &["application/json", PACKED],
-        "/api/v2/stream" => &["text/event-stream"],
+        "/api/v2/stream" => &[EVENT_STREAM],
+        "/api/v2/report" => &["application/json", CSV, EVENT_STREAM],
+        path if path.starts_with("/api/v2/incidents/") => &["text/html"],
         _ => &["application/json", "application/problem+json"],
     };
     if is_acceptable(request.headers(), types) {

@@ -15,6 +15,7 @@ use utoipa::IntoParams;
 use super::Problem;
 use super::response::answer;
 use super::views::time;
+use crate::Source;
 use crate::json::{NodeRoute, RouteHop, RouteTrace, RouteWay};
 use crate::server::state::Api;
 
@@ -100,22 +101,26 @@ pub(super) async fn route(
         let detail = "source and target are the same node";
         return Err(Problem::bad_request(detail));
     }
+    Ok(answer(&headers, &between(&*api.source, &source, &target).await))
+}
+
+/// Traces both directions.
+pub(super) async fn between(bot: &dyn Source, source: &NodeName, target: &NodeName) -> NodeRoute {
     let (there, back) = tokio::join!(
-        api.source.route(source.clone(), target.clone()),
-        api.source.route(target.clone(), source.clone()),
+        bot.route(source.clone(), target.clone()),
+        bot.route(target.clone(), source.clone()),
     );
-    let snapshot = api.source.snapshot();
-    let (there, why_there) = or_published(there, &source, &target, &snapshot);
-    let (back, why_back) = or_published(back, &target, &source, &snapshot);
+    let snapshot = bot.snapshot();
+    let (there, why_there) = or_published(there, source, target, &snapshot);
+    let (back, why_back) = or_published(back, target, source, &snapshot);
     let now = snapshot.now.wall;
-    let view = NodeRoute {
-        answer: route_text(&source, &target, there.as_ref(), back.as_ref()),
+    NodeRoute {
+        answer: route_text(source, target, there.as_ref(), back.as_ref()),
         source: source.to_string(),
         target: target.to_string(),
         there: RouteWay::of(there.as_ref(), why_there, now),
         back: RouteWay::of(back.as_ref(), why_back, now),
-    };
-    Ok(answer(&headers, &view))
+    }
 }
 
 /// If the source could not be asked, its row may have a trace.

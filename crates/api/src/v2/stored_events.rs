@@ -1,14 +1,15 @@
-//! Reads the recorded events, and the incidents and marks in them.
+//! Reads the recorded events, and the marks in them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::{NodeName, Wall, is_invisible};
-use canary_history::{Record, when};
+use canary_history::{Record, StoredEvent};
 use canary_insight::Id;
 
+use super::episodes::{Episode, state_of};
 use crate::PeerMark;
-use crate::json::{Event, Incident};
+use crate::json::Event;
 
 /// The sequence numbers of two runs differ by more than this. They begin with the time of the start
 /// in microseconds.
@@ -17,6 +18,9 @@ const RUN_SEQUENCES: u64 = 1_000_000;
 /// A run that lasted longer than this has found the incidents of the run before again, if they were
 /// not over.
 const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(60);
+
+/// Two bots notice the same event within this time.
+const SAME_EVENT: Duration = Duration::from_secs(20);
 
 /// The maximum length of a mark in characters. A mark is a label in a graph, not a report.
 pub(super) const MARK_CHARS_MAX: usize = 200;
@@ -35,40 +39,6 @@ pub(super) fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Event)> 
         event.incident.iter_mut().for_each(|incident| incident.write_headline(false));
         Some((stored.at, event))
     })
-}
-
-/// An incident, as a bot reported it last.
-#[derive(Debug)]
-pub(super) struct Episode {
-    pub(super) since: Wall,
-    pub(super) until: Option<Wall>,
-    pub(super) incident: Incident,
-}
-
-impl Episode {
-    pub(super) fn of(incident: Incident, now: Wall) -> Option<Self> {
-        let time = |text: &str| when::parse(text, now).ok();
-        let until = incident.closed_at.as_deref().and_then(time);
-        Some(Self { since: time(&incident.since)?, until, incident })
-    }
-
-    /// Whether it was open at a time.
-    pub(super) fn was_open(&self, at: Wall) -> bool {
-        self.since <= at && self.until.is_none_or(|until| until > at)
-    }
-
-    /// Whether it was open during a part of a period.
-    pub(super) fn overlaps(&self, (from, to): (Wall, Wall)) -> bool {
-        self.since <= to && self.until.is_none_or(|until| until >= from)
-    }
-
-    /// Whether it explains the pair of these nodes, in any direction.
-    pub(super) fn concerns(&self, one: &str, other: &str) -> bool {
-        let has = |names: &[String], name: &str| names.iter().any(|known| known == name);
-        let pairs = &self.incident.pairs;
-        let explains = |source, target| has(&pairs.sources, source) && has(&pairs.targets, target);
-        explains(one, other) || explains(other, one)
-    }
 }
 
 /// The incidents that were open when the last run of this bot ended, and when each began. `records`
@@ -124,4 +94,27 @@ pub fn marks(records: &[Record], bot: &NodeName) -> Vec<PeerMark> {
         Some(PeerMark { at, node, text })
     };
     events(records).filter_map(mark).collect()
+}
+
+/// The events of incidents and nodes that another bot has recorded, and this one has not. Events
+/// about that bot itself, and marks, are left out.
+pub fn missing_events(own: &[Record], theirs: Vec<Record>) -> Vec<Record> {
+    let key = |record: &Record| {
+        let Record::Event(stored @ StoredEvent { at, text }) = record else { return None };
+        let subject = match serde_json::from_str(text) {
+            Ok(Event { kind, incident: Some(incident), .. }) => (kind, incident.id),
+            Ok(Event { kind, node: Some(node), .. }) if kind.starts_with("node_") => (kind, node),
+            Ok(_) => return None,
+            Err(_) => (String::new(), state_of(stored)?.id),
+        };
+        Some((subject, *at))
+    };
+    let known: BTreeSet<_> = own.iter().filter_map(key).collect();
+    let is_missing = |record: &Record| {
+        key(record).is_some_and(|(subject, at)| {
+            let next = known.range((subject.clone(), at.back(SAME_EVENT))..).next();
+            next.is_none_or(|(of, then)| *of != subject || then.back(SAME_EVENT) > at)
+        })
+    };
+    theirs.into_iter().filter(is_missing).collect()
 }

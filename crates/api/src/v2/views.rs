@@ -131,7 +131,7 @@ pub(crate) enum Refusals {
     /// This path cannot respond with a type that the `Accept` header allows.
     #[response(status = 406, content_type = "application/problem+json")]
     Accept(Problem),
-    /// There were too many failed authentications.
+    /// There were too many failed authentications, or too many questions about the past at once.
     #[response(status = 429, content_type = "application/problem+json")]
     Often(Problem),
 }

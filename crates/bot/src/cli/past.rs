@@ -10,16 +10,21 @@ use crate::cli::error::RunError;
 use crate::cli::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};
 use crate::cli::shared_args::{option, pair, server_args, switch};
 use crate::client::local_bot::Access;
+use crate::client::{encoded, query};
 use crate::command::history::PairPast;
+use crate::command::report::Report;
+use crate::render::text::printable;
 
 pub(super) fn commands() -> Vec<Command> {
-    vec![history(), marking()]
+    vec![history(), report(), export(), marking()]
 }
 
 /// Runs the command `name`, if it is one of [`commands`].
 pub(super) fn run(name: &str, matches: &ArgMatches) -> Option<Result<ExitCode, RunError>> {
     match name {
         "history" => Some(run_history(matches)),
+        "report" => Some(run_report(matches)),
+        "export" => Some(run_export(matches)),
         "mark" => Some(run_mark(matches)),
         _ => None,
     }
@@ -34,10 +39,48 @@ fn history() -> Command {
         .args(server_args())
         .after_help(
             "Examples:\n  canary-bot history payments-7 db-1 --from 02:40 --to 02:55\n  \
-             canary-bot history payments-7 db-1 --from -2h\n\n\
+             canary-bot history payments-7 db-1 --from -2h\n  \
+             canary-bot history payments-7 db-1 --from yesterday 02:40-02:55 Europe/Berlin\n\n\
              Exit codes: 0 not the network, 1 the request to the bot failed, 2 usage error, \
-             3 it was the network, 5 there is no record of a part of the time.",
+             3 it was the network, 5 it is not known.",
         )
+}
+
+fn report() -> Command {
+    let side = |name: &'static str, help| Arg::new(name).value_name(name.to_uppercase()).help(help);
+    let month =
+        option("month", "MONTH", "A whole month, such as 2026-11 or \"2026-11 Europe/Berlin\"");
+    Command::new("report")
+        .about("Show how good the network was: availability, latency, lost packets and incidents")
+        .arg(side(
+            "source",
+            "A node, or the nodes with a label such as zone=a [default: all nodes]",
+        ))
+        .arg(side("target", "The other side [default: all nodes]"))
+        .arg(month.conflicts_with_all(["from", "to"]))
+        .args(period())
+        .args([switch("json", "Write JSON").conflicts_with("csv"), switch("csv", "Write CSV")])
+        .args(server_args())
+        .after_help(
+            "Without a period, the report is about the last 24 hours.\n\n\
+             Examples:\n  canary-bot report zone=a zone=b --month 2026-11\n  \
+             canary-bot report payments-7 db-1 --from yesterday --to yesterday\n  \
+             canary-bot report --from -7d --csv > week.csv\n\n\
+             Exit codes: 0 success, 1 the request to the bot failed, 2 usage error, \
+             5 there is no record of the period.",
+        )
+}
+
+fn export() -> Command {
+    let id = "The id of the incident, as status, history and report show it";
+    Command::new("export")
+        .about("Write one incident as an HTML file to send to a provider")
+        .arg(Arg::new("id").required(true).value_name("INCIDENT").help(id))
+        .arg(at().help(format!(
+            "Take the latest incident with this id that had begun at this time, {TIME}"
+        )))
+        .args(server_args())
+        .after_help("Example:\n  canary-bot export 42ceebe991fc33d1 > incident.html")
 }
 
 fn marking() -> Command {
@@ -49,7 +92,8 @@ fn marking() -> Command {
 }
 
 /// How to write a time, for the help.
-const TIME: &str = "such as 10:42, \"yesterday 10:42\", -2h or RFC 3339, in UTC";
+const TIME: &str =
+    "such as 10:42, \"yesterday 10:42\", -2h or RFC 3339; in UTC, unless a time zone follows";
 /// An earlier time.
 pub(super) fn at() -> Arg {
     option("at", "TIME", format!("Show an earlier time, {TIME}")).allow_hyphen_values(true)
@@ -57,8 +101,8 @@ pub(super) fn at() -> Arg {
 
 /// The begin and the end of a period.
 pub(super) fn period() -> [Arg; 2] {
-    let from = option("from", "TIME", format!("Begin of the period, {TIME}"));
-    let to = option("to", "TIME", "End of the period [default: now]");
+    let from = option("from", "TIME", format!("Begin of the period or a range, {TIME}"));
+    let to = option("to", "TIME", "End of the period; a day stands for its end [default: now]");
     [from, to].map(|arg| arg.allow_hyphen_values(true))
 }
 
@@ -74,6 +118,35 @@ fn run_history(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         Answer::Network => ExitCode::from(UNHEALTHY),
         Answer::Unknown => ExitCode::from(UNKNOWN),
     })
+}
+
+fn run_report(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let server = server(matches, Access::Read)?;
+    let sides = ["source", "target"].map(|key| node_name(matches, key));
+    let period = ["month", "from", "to"].map(|key| (key, chosen(matches, key)));
+    let report = request(Report::of(&server, sides, period))?;
+    print(|out| match (matches.get_flag("json"), matches.get_flag("csv")) {
+        (true, _) => report.write_json(out),
+        (_, true) => report.write_csv(out),
+        _ => report.write(room(), out),
+    })?;
+    Ok(if report.is_unknown() { ExitCode::from(UNKNOWN) } else { ExitCode::SUCCESS })
+}
+
+fn run_export(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let server = server(matches, Access::Read)?;
+    let path = format!(
+        "/api/v2/incidents/{}/export",
+        encoded(&node_name(matches, "id").unwrap_or_default())
+    );
+    let path = query(&path, &[("at", chosen(matches, "at"))]);
+    let html = request(server.follow(&path, "text/html", |_| {}))?;
+    print(|out| {
+        String::from_utf8_lossy(&html)
+            .lines()
+            .try_for_each(|line| writeln!(out, "{}", printable(line)))
+    })?;
+    Ok(ExitCode::SUCCESS)
 }
 
 fn run_mark(matches: &ArgMatches) -> Result<ExitCode, RunError> {

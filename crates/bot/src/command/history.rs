@@ -3,6 +3,7 @@
 
 use std::ffi::OsString;
 use std::io::{self, Write};
+use std::time::Duration;
 
 use canary_api::json::{NoticeableFault, PairHistory};
 use canary_core::Wall;
@@ -13,7 +14,7 @@ use crate::command::list::{duration, meant, node_names};
 use crate::render::short_names::folded;
 use crate::render::text::{escaped, printable, summary, time};
 
-/// The most changes that are listed. `--json` has all.
+/// The most changes, and the most incidents, that are listed. `--json` has all.
 const CHANGES_MAX: usize = 20;
 
 /// The past of one pair.
@@ -81,6 +82,12 @@ impl PairPast {
             if is_outside { " just before or after this time" } else { "" },
             counted(measured.retransmissions, "packet")
         ));
+        let failing =
+            measured.failing_seconds.map(|seconds| Duration::try_from_secs_f64(seconds.round()));
+        if let Some(Ok(failing)) = failing.filter(|failing| *failing != Ok(Duration::ZERO)) {
+            let failing = when::length(failing);
+            lines.push(format!("failing     for {failing}; a failing pair may get fewer probes"));
+        }
         let usual = past.usual_seconds.map_or_else(|| "not known".to_owned(), duration);
         if let Some((median, worst)) = measured.median_seconds.zip(measured.worst_seconds) {
             let (median, worst) = (duration(median), duration(worst));
@@ -121,8 +128,11 @@ impl PairPast {
         if changes.len() > CHANGES_MAX {
             lines.push(format!("change      {} more; --json has all", changes.len() - CHANGES_MAX));
         }
-        for incident in &past.incidents {
-            lines.push(format!("incident    {}", summary(incident)));
+        for incident in past.incidents.iter().take(CHANGES_MAX) {
+            lines.push(format!("incident    {} ({})", summary(incident), incident.id));
+        }
+        if let Some(more @ 1..) = past.incidents.len().checked_sub(CHANGES_MAX) {
+            lines.push(format!("incident    {more} more; --json has all"));
         }
         for mark in &past.marks {
             let text = mark.text.as_deref().unwrap_or_default();
@@ -141,22 +151,20 @@ impl PairPast {
 
 /// Joins the words of a time that was typed without quotes, as in `--at yesterday 10:42`.
 pub(crate) fn with_whole_times(mut arguments: Vec<OsString>) -> Vec<OsString> {
-    /// As in `90 min ago`, or in a day, a time and an offset.
-    const WORDS_MAX: usize = 3;
-    // Whether a text is a time does not depend on the present.
-    let is_time = |text: &str| when::parse(text, Wall::from_unix_millis(1 << 41)).is_ok();
+    /// As in `Sat 26 Dec 2026 06:20:01 PM CET`.
+    const WORDS_MAX: usize = 7;
     let mut flag = 0;
     while let Some(argument) = arguments.get(flag) {
         flag += 1;
-        if !["--at", "--from", "--to"].iter().any(|name| argument == name) {
+        if !["--at", "--from", "--to", "--month"].iter().any(|name| argument == name) {
             continue;
         }
         let words = arguments[flag..].iter().map_while(|word| word.to_str());
         let words: Vec<_> = words.take(WORDS_MAX).collect();
-        // A node that is called `1` would pass for an offset.
+        // A node that is called `1` would pass for an offset. `date` writes the year last.
         let is_whole = |count: &usize| {
-            let last = words[count - 1];
-            !last.bytes().all(|byte| byte.is_ascii_digit()) && is_time(&words[..*count].join(" "))
+            let is_number = words[count - 1].bytes().all(|byte| byte.is_ascii_digit());
+            (!is_number || *count > 4) && when::is_time(&words[..*count].join(" "))
         };
         if let Some(count) = (2..=words.len()).rev().find(is_whole) {
             let time = words[..count].join(" ");
@@ -198,6 +206,8 @@ mod tests {
                 "--from 90 min ago --to 2026-12-21 10:42 UTC",
                 "--from|90 min ago|--to|2026-12-21 10:42 UTC",
             ),
+            ("--at Sat Dec 26 18:20:01 UTC 2026 a", "--at|Sat Dec 26 18:20:01 UTC 2026|a"),
+            ("--from 10:40 10:45 Europe/Berlin a b", "--from|10:40 10:45 Europe/Berlin|a|b"),
             ("--from 10:42 1 2", "--from|10:42|1|2"),
             ("--from yesterday db-1 --to", "--from|yesterday|db-1|--to"),
         ] {

@@ -1,14 +1,15 @@
 //! Connects a bot with its API.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_api::{
     Content, DetailFuture, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing,
-    Routing, Source, Transport,
+    Routing, Source, Summarizing, Transport,
 };
 use canary_core::{MemberView, NodeName, SentAlerts, Snapshot};
-use canary_history::{StoredEvent, Wanted};
+use canary_history::{Minute, StoredEvent, Summary, Wanted};
 use canary_insight::Report;
 use canary_net::Guard;
 use canary_node::{Direction, Kind, Reader};
@@ -78,7 +79,8 @@ pub(crate) async fn serve(
         None => serving.await,
         Some(archive) => tokio::select! {
             () = serving => {}
-            () = archive.follow_marks() => {}
+            () = Arc::clone(&archive).follow_marks() => {}
+            () = archive.restore() => {}
         },
     }
     if let Some(archive) = archive {
@@ -131,6 +133,13 @@ impl Source for ReaderSource {
             let (records, unanswered) = archive.recall(wanted).await;
             Recalled { records, unanswered }
         })
+    }
+
+    fn summarize(&self, source: NodeName, minutes: RangeInclusive<Minute>) -> Summarizing {
+        match self.archive.clone() {
+            Some(archive) => Box::pin(archive.summarize(source, minutes)),
+            None => Box::pin(async { Summary::default() }),
+        }
     }
 
     fn remember(&self, events: Vec<StoredEvent>) {

@@ -48,6 +48,24 @@ await step("an incident that is over leads to the mesh as it was, and its URL, t
   await page.context().close();
 });
 
+await step("a report has the incident, which can be saved as a file", async () => {
+  const page = await signedIn(home.url);
+  await until(page, "happened-list", failed);
+  await page.fill("#report-source", "zone=east");
+  await page.fill("#report-target", "zone=west");
+  await page.click("#report-form button");
+  await until(page, "report", "zone=west → zone=east");
+  await until(page, "report", failed);
+  await accessible(page, "a report");
+  await page.screenshot({ path: `${pictures}/report.png`, fullPage: true });
+  const saving = page.waitForEvent("download");
+  await page.locator("#report li", { hasText: failed }).first().getByRole("button").click();
+  await (await saving).saveAs(`${pictures}/incident.html`);
+  await page.goto(`file://${pictures}/incident.html`);
+  assert.equal(await page.title(), failed);
+  await page.context().close();
+});
+
 await step("the keyboard alone reaches an earlier time, and the present again", async () => {
   const page = await signedIn(home.url);
   await page.locator("#strip-chart .recorded").first().waitFor();

@@ -48,6 +48,12 @@ pub fn is_slow(now: LatencyCode, usual: LatencyCode) -> bool {
     }
 }
 
+/// Whether a latency is above the usual one by more than its pair varies. `spread` is the mean
+/// distance of the pair's latencies from the usual one.
+pub fn is_unusual(total: Duration, usual: Duration, spread: Duration) -> bool {
+    total > usual + SLOW_MIN.max(spread.mul_f64(UNUSUAL.0)).max(usual.mul_f64(UNUSUAL.1))
+}
+
 /// The usual latency of one pair, and the evidence that the pair is slower now.
 #[derive(Clone, Debug)]
 pub(crate) struct Usual {
@@ -129,11 +135,7 @@ impl Usual {
 
     /// The usual latency, if this one is above it by more than the pair usually varies.
     pub(crate) fn exceeded(&self, total: Duration) -> Option<LatencyCode> {
-        self.usual.filter(|usual| {
-            let usual = usual.decode();
-            total
-                > usual + SLOW_MIN.max(self.spread.mul_f64(UNUSUAL.0)).max(usual.mul_f64(UNUSUAL.1))
-        })
+        self.usual.filter(|usual| is_unusual(total, usual.decode(), self.spread))
     }
 
     fn take(&mut self, median_now: u16) {

@@ -8,6 +8,7 @@ use canary_insight::{Change, Incident, Insight, Report, pause_after};
 use fastrand::Rng;
 
 use super::case::{Case, Labelled, Location, Planted};
+use super::past::Past;
 use super::truth::name;
 use crate::world::{Clock, Effect, HostId, Impairment, Router, Starvation, Wire, World};
 
@@ -84,7 +85,7 @@ impl Observer {
 
 /// Plays a case. Returns its observers, which are up to two of the hosts `among`, and for how long
 /// they watched.
-pub(super) fn play(case: &Case, among: &[usize]) -> (Vec<Observer>, Duration) {
+pub(super) fn play(case: &Case, among: &[usize], past: &mut Past) -> (Vec<Observer>, Duration) {
     let mut rng = Rng::with_seed(case.seed);
     let mut world = world(case, &mut rng);
     let mut hosts = among.to_vec();
@@ -107,6 +108,7 @@ pub(super) fn play(case: &Case, among: &[usize]) -> (Vec<Observer>, Duration) {
     loop {
         let at = world.elapsed().saturating_sub(warm_up);
         observers.iter_mut().for_each(|observer| observer.observe(&world, at));
+        past.observe(&world, at);
         let is_open = observers[0].lives.iter().any(|life| life.closed.is_none());
         if at >= repaired + if is_open { COOL_DOWN.1 } else { COOL_DOWN.0 } {
             return (observers, world.elapsed());

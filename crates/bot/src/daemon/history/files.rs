@@ -62,7 +62,10 @@ impl Directory {
         if self.lock.is_some() && path.exists() {
             return Ok(());
         }
-        self.lock = None;
+        if self.lock.take().is_some() {
+            let directory = self.path.display();
+            tracing::warn!(%directory, "the directory of the history was removed; restart the bot to fetch its records from other bots");
+        }
         fs::create_dir_all(&self.path)?;
         OpenOptions::new().create(true).truncate(false).write(true).open(&path)?;
         // A file that is open for writing would keep people from mounting the disk read-only.

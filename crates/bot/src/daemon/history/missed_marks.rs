@@ -1,17 +1,19 @@
-//! Marks that were set while this bot did not run, or while it was cut off.
+//! Brings each mark to every bot.
 //!
-//! A bot sends its marks only to the bots that it reaches. The others ask for them later.
+//! A bot sends its marks to the present bots, until they take them. A bot that did not run or was
+//! cut off asks for them later.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use canary_api::PeerMark;
 use canary_core::{Instance, MemberView, NodeName, Snapshot, Time, rendezvous};
-use canary_history::Minute;
-use canary_node::RecallError;
+use canary_history::{Minute, Wanted};
+use canary_node::{Mark, RecallError};
 
-use super::{Archive, events_of};
+use super::{Archive, has_history};
 
 /// How often to look for members that are back.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
@@ -21,11 +23,11 @@ const MISSED_MAX: Duration = Duration::from_secs(24 * 3600);
 const ANSWERS: usize = 2;
 /// How many members are asked at most.
 const ASKED_MAX: usize = 8;
-/// The most marks that are taken from one member. A malicious one could invent more.
-const MARKS_MAX: usize = 64;
-/// Two marks with the same text from the same node are the same if their times differ by less than
-/// this. The clocks of bots differ.
-const SAME_MARK: Duration = Duration::from_secs(60);
+/// A bot asks for so much more than it has missed. The clocks of bots differ.
+const MARGIN: Duration = Duration::from_secs(60);
+/// A mark that a member did not take is sent again so often, each time after a longer pause. That
+/// takes about ten minutes.
+const REPEATS: u32 = 10;
 
 /// The members that this bot saw.
 #[derive(Debug, Default)]
@@ -56,8 +58,7 @@ impl Seen {
                 Some(before) => before.missed.max(before.away.map(|away| now.since(away))),
             };
             self.0.insert(name.clone(), Contact { instance, away: None, missed });
-            // Bots of the first release have no marks, and count a request for them as malformed.
-            if let Some(missed) = missed.filter(|_| member.reports_missing) {
+            if let Some(missed) = missed.filter(|_| has_history(member)) {
                 returned.push(member);
                 longest = longest.max(missed);
             }
@@ -95,9 +96,11 @@ impl Archive {
             // After a partition, the bots of one side ask different bots of the other one.
             let me = &snapshot.me.name;
             returned.sort_by_key(|member| rendezvous(me, &member.record.name));
+            let now = snapshot.now.wall;
+            let minutes = Minute::of(now.back(missed + LOOK_INTERVAL + MARGIN))..=Minute::of(now);
             let mut answers = 0;
             for member in returned.into_iter().take(ASKED_MAX) {
-                match self.fetch_marks(member, missed).await {
+                match self.fetch_marks(member, minutes.clone()).await {
                     Ok(()) => answers += 1,
                     // An earlier release has no marks.
                     Err(RecallError::None(_)) => seen.skip(&member.record.name),
@@ -115,28 +118,48 @@ impl Archive {
     }
 
     /// Adds the marks of a member that this bot lacks.
-    async fn fetch_marks(&self, member: &MemberView, missed: Duration) -> Result<(), RecallError> {
-        let snapshot = self.reader.snapshot();
-        let (me, now) = (&snapshot.me.name, snapshot.now.wall);
-        let first = Minute::of(now.back(missed + LOOK_INTERVAL + SAME_MARK));
-        let events = |node| events_of(node, first..=Minute::of(now));
-        let source = &member.record.name;
-        let theirs = self.request(member, source, &events(source)).await?;
+    async fn fetch_marks(
+        &self,
+        member: &MemberView,
+        minutes: RangeInclusive<Minute>,
+    ) -> Result<(), RecallError> {
+        let (me, source) = (&self.reader.snapshot().me.name, &member.record.name);
+        let theirs =
+            self.request(member, source, &Wanted::events_of(source, minutes.clone())).await?;
         let busy = || RecallError::Unanswered(me.clone(), "it has too many requests".to_owned());
-        let own = self.read(events(me)).await.ok_or_else(busy)?;
-        let mut known = canary_api::marks(&own, me);
-        let mut marks = canary_net::lock(&self.marks);
-        known.extend(marks.waiting.iter().cloned());
-        let is_same = |one: &PeerMark, other: &PeerMark| {
-            let apart = one.at.unix_millis().abs_diff(other.at.unix_millis());
-            one.text == other.text
-                && one.node == other.node
-                && u128::from(apart) < SAME_MARK.as_millis()
-        };
-        let mut missed = canary_api::marks(&theirs, source);
-        missed.retain(|mark| !known.iter().any(|known| is_same(known, mark)));
-        missed.truncate(MARKS_MAX);
-        marks.waiting.append(&mut missed);
+        let near = minutes.start().plus(-1)..=minutes.end().plus(1);
+        let own = self.read(Wanted::events_of(me, near)).await.ok_or_else(busy)?;
+        let (theirs, own) = (canary_api::marks(&theirs, source), canary_api::marks(&own, me));
+        canary_net::lock(&self.marks).add_missed(theirs, own);
         Ok(())
+    }
+
+    /// Sends a mark to all present bots.
+    pub(crate) fn spread(&self, text: &str) {
+        let (snapshot, set) = (self.reader.snapshot(), Instant::now());
+        let (node, text) = (snapshot.me.name.clone(), text.to_owned());
+        let own = PeerMark { at: snapshot.now.wall, node: node.clone(), text: text.clone() };
+        canary_net::lock(&self.marks).remember(own, false);
+        let mark = Mark { node, text, age: Duration::ZERO };
+        for member in snapshot.present().filter(|member| member.takes_part) {
+            let (reader, mut member, mut mark) =
+                (self.reader.clone(), member.clone(), mark.clone());
+            canary_net::spawn(async move {
+                for repeat in 1..=REPEATS {
+                    let Err(RecallError::Unanswered(name, _)) =
+                        reader.mark(&member, mark.clone()).await
+                    else {
+                        return;
+                    };
+                    tokio::time::sleep(LOOK_INTERVAL * repeat).await;
+                    let snapshot = reader.snapshot();
+                    let Some(present) = snapshot.member(&name).filter(|of| has_history(of)) else {
+                        return;
+                    };
+                    (member, mark.age) = (present.clone(), set.elapsed());
+                }
+                tracing::warn!(node = %member.record.name, "a node did not take a mark");
+            });
+        }
     }
 }

@@ -1,0 +1,167 @@
+// How good the network was between two nodes or groups, and an incident as a file to send.
+
+import { byId, Card, element, fact, save } from "./dom.js";
+import { count, date, duration, lasted, moment } from "./words.js";
+
+/**
+ * @typedef {import("./bot.js").Bot} Bot
+ * @typedef {{ id: string, since: string, closed_at: ?string, headline: string }} Incident
+ * @typedef {{ source: string, target: string, lost_packets: number, loss_ratio: ?number }} Direction
+ * @typedef {object} Report
+ * @property {string} from
+ * @property {string} to
+ * @property {number} pairs
+ * @property {?number} availability_ratio
+ * @property {string} counting
+ * @property {number} down_seconds
+ * @property {number} any_down_seconds
+ * @property {number} measured_ratio
+ * @property {?number} median_seconds
+ * @property {?number} worst_seconds
+ * @property {Direction[]} directions
+ * @property {Incident[]} incidents
+ * @typedef {{ name: string, labels: Record<string, string> }} Node
+ * @typedef {{ bot: Bot, follower: { now: number, known: { matrix: ?{ nodes: Node[] } } } }} Page
+ */
+
+const INCIDENTS_MAX = 8;
+/** The form offers this month and so many before it. */
+const MONTHS_BEFORE = 3;
+
+/** @param {string} id */
+const field = (id) => /** @type {HTMLInputElement} */ (byId(id));
+
+/** @param {unknown} error */
+const message = (error) => (error instanceof Error ? error.message : String(error));
+
+/**
+ * Only the whole is 100 %.
+ * @param {number} ratio
+ * @param {number} digits
+ */
+const share = (ratio, digits) =>
+  `${(ratio < 1 ? Math.min(ratio * 100, 100 - 0.1 ** digits) : 100).toFixed(digits)} %`;
+
+/**
+ * A button that saves an incident as one HTML file.
+ * @param {Bot} bot
+ * @param {Incident} incident
+ * @param {string} text
+ */
+export function exportButton(bot, { id, since }, text) {
+  const button = element("button", { type: "button", text, "data-key": `export ${id} ${since}` });
+  button.addEventListener("click", async () => {
+    const path = `incidents/${encodeURIComponent(id)}/export?at=${encodeURIComponent(since)}`;
+    try {
+      const html = await bot.text(path, "text/html", new AbortController().signal, undefined);
+      save(`incident-${date(since)}.html`, "text/html", html);
+    } catch (error) {
+      button.textContent = message(error);
+    }
+  });
+  return button;
+}
+
+export class ReportView {
+  #page;
+  #card = new Card("report");
+  /** @type {?AbortController} */
+  #asking = null;
+
+  /** @param {Page} page */
+  constructor(page) {
+    this.#page = page;
+    field("report-form").addEventListener("focusin", () => this.#offerSides());
+    field("report-form").addEventListener("submit", (event) => {
+      event.preventDefault();
+      void this.#ask();
+    });
+  }
+
+  clear() {
+    this.#asking?.abort();
+    this.#card.clear();
+    for (const id of ["report-sides", "report-note"]) field(id).replaceChildren();
+    for (const id of ["report-source", "report-target"]) field(id).value = "";
+  }
+
+  render() {
+    const now = new Date(this.#page.follower.now);
+    if (field("report-period").children.length || Number.isNaN(now.getTime())) return;
+    const months = Array.from({ length: MONTHS_BEFORE + 1 }, (_, ago) => {
+      const month = date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth() - ago)).slice(0, 7);
+      return [`month=${month}`, month];
+    });
+    const periods = [["from=-1d", "the last day"], ["from=-7d", "the last 7 days"], ...months];
+    field("report-period").append(
+      ...periods.map(([value, text]) => element("option", { value, text })),
+    );
+  }
+
+  #offerSides() {
+    const nodes = this.#page.follower.known.matrix?.nodes ?? [];
+    const labels = nodes.flatMap((node) => Object.entries(node.labels).map((of) => of.join("=")));
+    const sides = new Set([...labels.toSorted(), ...nodes.map(({ name }) => name)]);
+    field("report-sides").replaceChildren(...[...sides].map((value) => element("option", { value })));
+  }
+
+  async #ask() {
+    this.#asking?.abort();
+    const { signal } = (this.#asking = new AbortController());
+    const query = new URLSearchParams(field("report-period").value);
+    for (const side of ["source", "target"]) {
+      const name = field(`report-${side}`).value.trim();
+      if (name) query.set(side, name);
+    }
+    const note = field("report-note");
+    note.textContent = "Reading the history …";
+    this.#card.clear();
+    /** @param {Uint8Array} part */
+    const arrived = (part) => {
+      const step = /"done":(\d+),"all":(\d+)\}\s*$/.exec(new TextDecoder().decode(part));
+      if (step) note.textContent = `Reading the history: ${share(+step[1] / +step[2], 0)}`;
+    };
+    try {
+      const events = await this.#page.bot.text(`report?${query}`, "text/event-stream", signal, arrived);
+      /** @param {string} kind */
+      const data = (kind) => JSON.parse(events.split(`event: ${kind}\ndata: `)[1].split("\n")[0]);
+      this.#show(data("report"), data("csv"));
+      note.textContent = "";
+    } catch (error) {
+      if (!signal.aborted) note.textContent = message(error);
+    }
+  }
+
+  /**
+   * @param {Report} report
+   * @param {string} csv
+   */
+  #show(report, csv) {
+    const { availability_ratio: available, pairs, incidents } = report;
+    if (available === null)
+      return this.#card.show(element("p", { text: "There is no record of this period." }));
+    const any = ` for each of ${pairs} pairs; at least one for ${lasted(report.any_down_seconds)}`;
+    const facts = [
+      fact("Period", [moment(report.from), " to ", moment(report.to)]),
+      fact("Available", share(available, 3)),
+      fact("Down", `${(report.down_seconds / 60).toFixed(1)} min${pairs > 1 ? any : ""}`),
+      fact("Measured", `${share(report.measured_ratio, 1)} of the period`),
+      fact("Latency", `${duration(report.median_seconds)} median, ${duration(report.worst_seconds)} worst`),
+      ...report.directions.map(({ source, target, lost_packets: lost, loss_ratio: ratio }) =>
+        fact("Lost", `${source} → ${target}: ${count(lost, "packet")} (${share(ratio ?? 0, 3)})`),
+      ),
+      fact("Incidents", String(incidents.length)),
+    ];
+    const rows = incidents.slice(0, INCIDENTS_MAX).map((incident) => {
+      const button = exportButton(this.#page.bot, incident, "Save");
+      return element("li", {}, moment(incident.since), ` ${incident.headline} `, button);
+    });
+    const onclick = () => save(`report-${date(report.from)}.csv`, "text/csv", csv);
+    return this.#card.show(
+      element("dl", {}, ...facts.flat()),
+      rows.length > 0 && element("ul", { class: "entries" }, ...rows),
+      element("p", { class: "small", text: report.counting }),
+      element("button", { type: "button", text: "Save as CSV", onclick }),
+    );
+  }
+}

@@ -1,0 +1,119 @@
+//! How good the network was in a period.
+
+use serde::{Deserialize, Serialize};
+
+use super::Gap;
+
+/// How good the network between two sets of nodes was in a period.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct NetworkReport {
+    /// One side: a node, a label such as `zone=a`, or `all nodes`.
+    pub source: String,
+    /// The other side.
+    pub target: String,
+    /// The number of pairs with one node on each side. Both directions are one pair.
+    pub pairs: u64,
+    /// The begin of the period.
+    pub from: String,
+    /// The end of the period.
+    pub to: String,
+    /// The share of the measured time in which a pair was up. Null if nothing was measured.
+    pub availability_ratio: Option<f64>,
+    /// How availability is counted, in words.
+    pub counting: String,
+    /// How long a pair was down, on average.
+    pub down_seconds: f64,
+    /// How long at least one pair was down.
+    pub any_down_seconds: u64,
+    /// The share of the period in which a pair was measured, on average.
+    pub measured_ratio: f64,
+    /// The median of the hourly medians of all pairs.
+    pub median_seconds: Option<f64>,
+    pub worst_seconds: Option<f64>,
+    /// Both directions. There is only one entry if both sides are the same.
+    pub directions: Vec<ReportDirection>,
+    /// The incidents that concern these pairs, each at its worst. The most severe come first.
+    pub incidents: Vec<ReportIncident>,
+    /// Parts of the period in which the answering bot may have missed incidents.
+    pub incident_gaps: Vec<Gap>,
+}
+
+/// The probes and packets from one side to the other.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReportDirection {
+    pub source: String,
+    pub target: String,
+    /// Probes of the source.
+    pub attempts: u64,
+    /// Probes that failed.
+    pub failures: u64,
+    /// TCP segments that the source sent again, because packets were lost in either direction.
+    pub retransmissions: u64,
+    /// Packets of answered probes that are known to have been lost in this direction.
+    pub lost_packets: u64,
+    /// Their share, from 0 to 1. Null if no probe was answered.
+    pub loss_ratio: Option<f64>,
+}
+
+/// An incident in short. `/api/v2/incidents` has the rest.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReportIncident {
+    pub id: String,
+    pub kind: String,
+    pub severity: String,
+    pub since: String,
+    pub closed_at: Option<String>,
+    pub headline: String,
+}
+
+/// How far a report is. It is the data of the event `progress`.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct ReportProgress {
+    pub done: usize,
+    pub all: usize,
+}
+
+impl NetworkReport {
+    /// The report as CSV (RFC 4180), with one line for each direction.
+    pub fn csv(&self) -> String {
+        let mut csv = "source,target,from,to,pairs,availability_ratio,down_seconds,any_down_seconds,\
+            measured_ratio,median_seconds,worst_seconds,incidents,attempts,failures,retransmissions,\
+            lost_packets,loss_ratio\r\n"
+            .to_owned();
+        let number =
+            |number: Option<f64>| number.map(|number| number.to_string()).unwrap_or_default();
+        for way in &self.directions {
+            let sums =
+                [self.pairs as f64, self.down_seconds, self.any_down_seconds as f64].map(Some);
+            let figures =
+                [sums[0], self.availability_ratio, sums[1], sums[2], Some(self.measured_ratio)];
+            let incidents = self.incidents.len() as u64;
+            let counts =
+                [incidents, way.attempts, way.failures, way.retransmissions, way.lost_packets];
+            let mut cells = [&way.source, &way.target].map(|name| text_cell(name)).to_vec();
+            cells.extend(
+                [&self.from, &self.to].map(|at| at.replace(|c| !"0123456789-:.TZ".contains(c), "")),
+            );
+            cells.extend(
+                figures.into_iter().chain([self.median_seconds, self.worst_seconds]).map(number),
+            );
+            cells.extend(counts.iter().map(u64::to_string).chain([number(way.loss_ratio)]));
+            csv += &(cells.join(",") + "\r\n");
+        }
+        csv
+    }
+}
+
+/// A name as a cell. An apostrophe keeps a spreadsheet from reading it as a formula, a number, a
+/// date or a truth value.
+fn text_cell(name: &str) -> String {
+    let name: String = name.chars().filter(|c| !canary_core::is_invisible(*c)).collect();
+    let lower = name.to_ascii_lowercase();
+    let is_plain = name.starts_with(char::is_alphabetic)
+        && !["true", "false"].contains(&&*lower)
+        && !canary_history::when::is_time(&lower.replace(['-', '.', '/'], " "));
+    format!("\"{}{}\"", if is_plain { "" } else { "'" }, name.replace('"', "\"\""))
+}

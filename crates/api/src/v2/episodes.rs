@@ -1,0 +1,172 @@
+//! Joins the recorded states of incidents.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use canary_core::Wall;
+use canary_history::{Minute, Record, Seconds, StoredEvent, when};
+use canary_insight::Report;
+use serde::{Deserialize, Serialize};
+
+use super::views::time;
+use crate::json::{Event, Incident, NodeRoute};
+
+/// Two bots report the same incident with start times that differ by fewer milliseconds.
+const SAME_INCIDENT: u64 = 60_000;
+
+/// The state of an open incident between its events. It is stored like an event, but has none of
+/// its fields, so that no release lists it.
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) struct Note {
+    pub(super) state: Incident,
+    /// The route of one of its pairs.
+    pub(super) route: Option<NodeRoute>,
+}
+
+/// The incident in an event or a note.
+pub(super) fn state_of(stored: &StoredEvent) -> Option<Incident> {
+    match serde_json::from_str::<Event>(&stored.text) {
+        Ok(event) => event.incident,
+        Err(_) => Some(serde_json::from_str::<Note>(&stored.text).ok()?.state),
+    }
+}
+
+/// An incident from its begin to its end.
+#[derive(Debug)]
+pub(super) struct Episode {
+    pub(super) since: Wall,
+    pub(super) until: Option<Wall>,
+    pub(super) incident: Incident,
+}
+
+impl Episode {
+    pub(super) fn of(incident: Incident, now: Wall) -> Option<Self> {
+        let time = |text: &str| when::parse(text, now).ok();
+        let until = incident.closed_at.as_deref().and_then(time);
+        Some(Self { since: time(&incident.since)?, until, incident })
+    }
+
+    /// Adds a later state. It has the times, and `replaces` the rest.
+    fn follow(&mut self, mut later: Self, replaces: bool) {
+        let Incident { since, closed_at, state, .. } = &mut later.incident;
+        let times = (since.clone(), closed_at.take(), std::mem::take(state));
+        (self.since, self.until) = (later.since, later.until);
+        if replaces {
+            self.incident = later.incident;
+        }
+        (self.incident.since, self.incident.closed_at, self.incident.state) = times;
+    }
+
+    /// Whether it was open at a time.
+    pub(super) fn was_open(&self, at: Wall) -> bool {
+        self.since <= at && self.until.is_none_or(|until| until > at)
+    }
+
+    /// Whether it was open during a part of a period.
+    pub(super) fn overlaps(&self, (from, to): (Wall, Wall)) -> bool {
+        self.since <= to && self.until.is_none_or(|until| until >= from)
+    }
+
+    /// Whether it explains the pair of these nodes, in any direction.
+    pub(super) fn concerns(&self, one: &str, other: &str) -> bool {
+        let has = |names: &[String], name: &str| names.iter().any(|known| known == name);
+        let pairs = &self.incident.pairs;
+        let explains = |source, target| has(&pairs.sources, source) && has(&pairs.targets, target);
+        explains(one, other) || explains(other, one)
+    }
+}
+
+/// The recorded incidents and those that this bot still knows, the most severe and the oldest
+/// first. Each is as it was `at` a time, or else at its worst.
+pub(super) fn episodes(
+    records: &[Record],
+    report: &Report,
+    now: Wall,
+    at: Option<Wall>,
+) -> Vec<Episode> {
+    let mut stored: Vec<_> = events(records).collect();
+    stored.sort_unstable();
+    stored.dedup();
+    // The sequence numbers of a run begin with the time of its start.
+    let sequence = |event: &&StoredEvent| serde_json::from_str::<Sequence>(&event.text).ok();
+    let starts: BTreeSet<_> =
+        stored.iter().filter_map(sequence).map(|of| of.sequence / 1000).collect();
+    let recorded = stored.into_iter().filter_map(|event| Some((event.at, state_of(event)?)));
+    let known = report.closed.iter().rev().chain(&report.open);
+    let known = known.map(|known| (now, Incident::of(known)));
+    // Each with the time of its latest state.
+    let mut episodes: Vec<(Episode, Wall)> = Vec::new();
+    let (mut by_opening, mut by_begin) = (BTreeMap::new(), BTreeMap::new());
+    for (seen, incident) in recorded.chain(known) {
+        let Some(later) = Episode::of(incident, now) else { continue };
+        let (id, since) = (&later.incident.id, later.since.unix_millis());
+        let opening = (id.clone(), later.incident.opened_at.clone());
+        let near =
+            (id.clone(), since.saturating_sub(SAME_INCIDENT))..(id.clone(), since + SAME_INCIDENT);
+        let is_same = |index: &usize| {
+            let earlier = &episodes[*index].0;
+            earlier.until.is_none_or(|until| until > later.since)
+                && later.until.is_none_or(|until| until > earlier.since)
+        };
+        let of_other_bot = || by_begin.range(near).rev().map(|(_, index)| *index).find(is_same);
+        let index =
+            by_opening.get(&opening).copied().or_else(of_other_bot).unwrap_or(episodes.len());
+        by_opening.insert(opening, index);
+        by_begin.insert((id.clone(), since), index);
+        let Some((episode, latest)) = episodes.get_mut(index) else {
+            episodes.push((later, seen));
+            continue;
+        };
+        let extent = |of: &Episode| (of.incident.is_critical(), of.incident.pairs.explained);
+        let replaces = match at {
+            Some(at) => seen <= at && later.until.is_none(),
+            None => extent(&later) >= extent(episode),
+        };
+        episode.follow(later, replaces);
+        *latest = seen;
+    }
+    // The end of an incident is missing if its run crashed, or its file is damaged. It then ended
+    // at an unknown time after the last measurement.
+    let measured = measured(records);
+    let minutes = measured.keys().zip(measured.keys().skip(1));
+    let gaps =
+        minutes.filter(|(one, next)| one.plus(1) < **next).map(|(one, _)| one.plus(1).start());
+    let ends: BTreeSet<_> = gaps.map(Wall::unix_millis).chain(starts).collect();
+    for (episode, latest) in &mut episodes {
+        let end = ends.range(latest.unix_millis().saturating_add(1)..).next();
+        if let Some(end) = end.filter(|_| episode.until.is_none() && *latest < now) {
+            episode.until = Some(Wall::from_unix_millis(*end));
+            episode.incident.state = "closed".to_owned();
+            episode.incident.closed_at = episode.until.map(time);
+        }
+        episode.incident.write_headline(false);
+    }
+    episodes.sort_by_key(|(episode, _)| (!episode.incident.is_critical(), episode.since));
+    episodes.into_iter().map(|(episode, _)| episode).collect()
+}
+
+#[derive(Deserialize)]
+struct Sequence {
+    sequence: u64,
+}
+
+/// The events and notes among records.
+pub(super) fn events(records: &[Record]) -> impl Iterator<Item = &StoredEvent> {
+    records.iter().filter_map(|record| match record {
+        Record::Event(event) => Some(event),
+        _ => None,
+    })
+}
+
+/// The minutes with measurements, each with the seconds that have none.
+pub(super) fn measured(records: &[Record]) -> BTreeMap<Minute, Seconds> {
+    let mut measured = BTreeMap::new();
+    for record in records {
+        let Record::Row(row) = record else { continue };
+        let each = row.samples.iter().map(|(_, sample)| sample.unmeasured);
+        let idle = each.reduce(|one, other| one & other).unwrap_or_default();
+        // A bot that was restarted has two rows of one minute.
+        let known = measured.entry(row.minute).or_insert(Seconds::ALL);
+        *known = *known & idle;
+    }
+    measured
+}

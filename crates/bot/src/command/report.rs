@@ -1,0 +1,164 @@
+//! `canary-bot report`: how good the network was in a period.
+
+use std::io::{self, IsTerminal as _, Write};
+use std::time::Duration;
+
+use canary_api::json::{NetworkReport, ReportDirection, ReportIncident, ReportProgress};
+use canary_history::when;
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::client::{AskError, Reply, Server, query};
+use crate::command::list::{duration, meant, node_names};
+use crate::render::short_names::folded;
+use crate::render::text::{escaped, printable, time};
+
+/// The most incidents that are listed. `--json` has all.
+const INCIDENTS_MAX: usize = 20;
+
+/// A report of a bot.
+#[derive(Debug)]
+pub(crate) struct Report(Reply<NetworkReport>);
+
+impl Report {
+    /// Requests a report. `period` has the parameters of its time. A terminal shows the progress.
+    pub(crate) async fn of(
+        server: &Server,
+        sides: [Option<String>; 2],
+        period: [(&str, Option<&str>); 3],
+    ) -> Result<Self, AskError> {
+        let nodes = node_names(server).await?;
+        let [source, target] =
+            sides.map(|side| side.map(|name| meant(&nodes, name.clone()).unwrap_or(name)));
+        let sides = [("source", source.as_deref()), ("target", target.as_deref())];
+        let path = query("/api/v2/report", &[&sides[..], &period].concat());
+        let (mut json, is_watched) = (Value::Null, io::stderr().is_terminal());
+        let show = |line: &str| drop(is_watched.then(|| write!(io::stderr(), "\r{line:<30}\r")));
+        // So many bytes are known to end no event.
+        let mut searched = 0;
+        let read = |text: &mut Vec<u8>| {
+            while let Some(end) = text[searched..].windows(2).position(|two| two == b"\n\n") {
+                let event: Vec<_> = text.drain(..std::mem::take(&mut searched) + end + 2).collect();
+                if let Some(data) = event.strip_prefix(b"event: report\ndata: ") {
+                    json = serde_json::from_slice(data).unwrap_or_default();
+                } else if let Some(data) = event.strip_prefix(b"event: progress\ndata: ")
+                    && let Ok(ReportProgress { done, all }) = serde_json::from_slice(data)
+                {
+                    show(&format!(
+                        "reading the history: {:.0} %",
+                        100.0 * done as f64 / all as f64
+                    ));
+                }
+            }
+            searched = text.len().saturating_sub(1);
+        };
+        let followed = server.follow(&path, "text/event-stream", read).await;
+        show("");
+        followed?;
+        let shape = NetworkReport::deserialize(&json).map_err(|why| server.unreadable(why))?;
+        Ok(Self(Reply { shape, json }))
+    }
+
+    /// Whether nothing was measured.
+    pub(crate) fn is_unknown(&self) -> bool {
+        self.0.shape.availability_ratio.is_none()
+    }
+
+    pub(crate) fn write_json(&self, out: &mut impl Write) -> io::Result<()> {
+        writeln!(out, "{}", escaped(&format!("{:#}", self.0.json)))
+    }
+
+    pub(crate) fn write_csv(&self, out: &mut impl Write) -> io::Result<()> {
+        out.write_all(self.0.shape.csv().as_bytes())
+    }
+
+    /// Writes text for people. On a terminal, lines have at most `room` columns.
+    pub(crate) fn write(&self, room: Option<usize>, out: &mut impl Write) -> io::Result<()> {
+        let lines: Vec<_> = self.lines().iter().map(|line| printable(line)).collect();
+        writeln!(out, "{}", folded(&lines.join("\n"), room))
+    }
+
+    fn lines(&self) -> Vec<String> {
+        let report @ NetworkReport { source, target, pairs, incidents, .. } = &self.0.shape;
+        let between = match source == target {
+            true if source.contains('=') => format!("within {source}"),
+            true => format!("between {source}"),
+            false => format!("between {source} and {target}"),
+        };
+        let length = |seconds: f64| {
+            when::length(Duration::try_from_secs_f64(seconds.round()).unwrap_or_default())
+        };
+        let measured = percent(report.measured_ratio, 1);
+        let first = match report.availability_ratio.map(|ratio| percent(ratio, 3)) {
+            Some(share) => format!(
+                "The network {between} was available for {share} of the measured time. {measured} of the period was measured."
+            ),
+            None => format!("Unknown: there is no record of the network {between} in this period."),
+        };
+        let mut lines = vec![
+            first,
+            String::new(),
+            format!("time        {} to {} UTC", time(&report.from), time(&report.to)),
+            format!("pairs       {pairs}"),
+        ];
+        if self.is_unknown() {
+            return lines;
+        }
+        let (down, any) = (length(report.down_seconds), length(report.any_down_seconds as f64));
+        let minutes = format!("{:.1} min", report.down_seconds / 60.0);
+        lines.push(match pairs {
+            1 => format!("down        {minutes} ({down})"),
+            _ => format!(
+                "down        {minutes} for each pair, on average; at least one pair for {any}"
+            ),
+        });
+        if let Some((median, worst)) = report.median_seconds.zip(report.worst_seconds) {
+            lines.push(format!(
+                "latency     {} median, {} worst",
+                duration(median),
+                duration(worst)
+            ));
+        }
+        for way @ ReportDirection { source, target, lost_packets, .. } in &report.directions {
+            let share = way
+                .loss_ratio
+                .map(|ratio| format!(" ({:.3} %)", ratio * 100.0))
+                .unwrap_or_default();
+            lines.push(format!(
+                "packets     {source} → {target}: {lost_packets} lost{share}; {} probes, {} failed, {} sent again",
+                way.attempts, way.failures, way.retransmissions
+            ));
+        }
+        let unseen = if report.incident_gaps.is_empty() {
+            ""
+        } else {
+            "; this bot did not record the whole period"
+        };
+        lines.push(format!("incidents   {}{unseen}", incidents.len()));
+        for ReportIncident { id, severity, since, closed_at, headline, .. } in
+            incidents.iter().take(INCIDENTS_MAX)
+        {
+            let wall = |text: &str| when::parse(text, Default::default()).unwrap_or_default();
+            let lasted = closed_at.as_ref().map(|end| when::length(wall(end).since(wall(since))));
+            let lasted = lasted.as_deref().unwrap_or("open");
+            lines.push(format!(
+                "incident    {}  {id}  {severity}: {headline}, {lasted}",
+                time(since)
+            ));
+        }
+        if incidents.len() > INCIDENTS_MAX {
+            lines.push(format!(
+                "incident    {} more; --json has all",
+                incidents.len() - INCIDENTS_MAX
+            ));
+        }
+        lines.push(format!("counting    {}", report.counting));
+        lines
+    }
+}
+
+/// A share with so many decimals. Only the whole is 100 %.
+fn percent(ratio: f64, decimals: usize) -> String {
+    let below = 100.0 - 0.1_f64.powi(decimals as i32);
+    format!("{:.decimals$} %", if ratio < 1.0 { (ratio * 100.0).min(below) } else { 100.0 })
+}

@@ -1,0 +1,140 @@
+//! Answers the requests of other bots for the history of this one.
+
+use std::sync::mpsc::SyncSender;
+use std::sync::{Arc, Mutex};
+
+use canary_api::PeerMark;
+use canary_history::{Minute, Record, SUMMARY_MINUTES, Wanted, moved, packed, packed_latest};
+use canary_net::{Boxed, clock};
+use canary_node::{Historian, Mark, Recall};
+use tokio::sync::oneshot;
+
+use super::keeper::Order;
+use super::marks::Marks;
+
+/// The longest answer to another bot in bytes. A message of the mesh holds more.
+const ANSWER_BYTES_MAX: usize = 384 << 10;
+/// One request covers at most this many minutes, so that its answer is short enough.
+pub(super) const REQUEST_MINUTES_MAX: u32 = 7 * 24 * 60;
+/// The same for a request for all pairs of a source, which needs much more memory. The answer about
+/// a longer time is a summary.
+pub(super) const ROW_MINUTES_MAX: u32 = 60;
+
+/// It does not keep the bot alive, because the bot owns it.
+#[derive(Debug)]
+pub(super) struct Answerer {
+    pub(super) orders: SyncSender<Order>,
+    pub(super) marks: Arc<Mutex<Marks>>,
+}
+
+/// Puts the events last, the latest first. An answer that is too long then lacks old events, and
+/// no measurements.
+fn measurements_first(records: Vec<Record>) -> Vec<Record> {
+    let (measurements, events): (Vec<_>, Vec<_>) =
+        records.into_iter().partition(|record| record.source().is_some());
+    measurements.into_iter().chain(events.into_iter().rev()).collect()
+}
+
+impl Historian for Answerer {
+    fn recall(&self, request: Recall) -> Boxed<Option<Vec<u8>>> {
+        let ahead = i64::try_from(clock::wall().unix_millis()).unwrap_or(i64::MAX)
+            - i64::try_from(request.now.unix_millis()).unwrap_or(i64::MAX);
+        let (first, last) = request.minutes;
+        if request.target.is_none() && last.saturating_sub(first) >= ROW_MINUTES_MAX {
+            let minutes =
+                Minute(first)..=Minute(last.min(first.saturating_add(SUMMARY_MINUTES - 1)));
+            let (reply, answer) = oneshot::channel();
+            let _ = self.orders.try_send(Order::Sum(request.source, minutes, ahead, reply));
+            // After an empty answer, the other bot requests the rows.
+            let fits = |packed: &Vec<u8>| packed.len() <= ANSWER_BYTES_MAX;
+            return Box::pin(async move {
+                Some(Some(answer.await.ok()?.pack()).filter(fits).unwrap_or_default())
+            });
+        }
+        let last = last.min(first.saturating_add(REQUEST_MINUTES_MAX));
+        let shift = ahead / 60_000;
+        let is_of_events = request.target.as_ref() == Some(&request.source);
+        // Different clocks may also differ by a part of a minute.
+        let wanted = Wanted {
+            minutes: Minute(first).plus(shift - 1)..=Minute(last).plus(shift + 1),
+            source: Some(request.source),
+            target: request.target,
+            events: request.notes,
+            nodes: false,
+        };
+        let (reply, answer) = oneshot::channel();
+        let _ = self.orders.try_send(Order::Read(wanted, reply));
+        Box::pin(async move {
+            let records = answer.await.ok()?.into_iter();
+            let records: Vec<_> = records.map(|record| moved(record, -ahead)).collect();
+            // A bot that was away asks only for events. It needs the latest marks most.
+            Some(match is_of_events {
+                true => packed_latest(records, ANSWER_BYTES_MAX),
+                false => packed(&measurements_first(records), ANSWER_BYTES_MAX),
+            })
+        })
+    }
+
+    fn mark(&self, Mark { node, text, age }: Mark) -> bool {
+        let mark = PeerMark { at: clock::wall().back(age), node, text };
+        canary_net::lock(&self.marks).receive(mark, !age.is_zero())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::sync_channel;
+
+    use canary_core::NodeName;
+    use canary_history::{Row, Sample, StoredEvent, missing};
+
+    use super::*;
+
+    fn name(text: &str) -> NodeName {
+        text.parse().unwrap()
+    }
+
+    /// Asks for a week. Returns what is read from a store with these records, and the answer.
+    async fn ask(target: Option<&str>, stored: Vec<Record>) -> (Wanted, Vec<Record>) {
+        let (orders, received) = sync_channel(1);
+        let answer = Answerer { orders, marks: Arc::default() }.recall(Recall {
+            source: name("duck"),
+            target: target.map(name),
+            minutes: (1_000, 1_000 + REQUEST_MINUTES_MAX),
+            now: clock::wall(),
+            notes: true,
+        });
+        let Ok(Order::Read(wanted, reply)) = received.try_recv() else { panic!("nothing is read") };
+        reply.send(stored).unwrap();
+        let mut records = Vec::new();
+        canary_history::read(&answer.await.unwrap(), &wanted, &mut |record| records.push(record))
+            .unwrap();
+        (wanted, records)
+    }
+
+    #[tokio::test]
+    async fn many_events_do_not_crowd_measurements_out_of_an_answer() {
+        let minute = |minute: Minute| {
+            let samples = vec![(name("owl"), Sample::default())];
+            let stored = StoredEvent { at: minute.start(), text: "x".repeat(10_000) };
+            [Record::Row(Row { source: name("duck"), minute, samples }), Record::Event(stored)]
+        };
+        let stored = (1_000..1_100).map(Minute).flat_map(minute).collect();
+        let (_, answer) = ask(Some("owl"), stored).await;
+        assert_eq!(missing(&answer, &name("duck"), &(Minute(1_000)..=Minute(1_099))), 0);
+    }
+
+    #[test]
+    fn another_bot_cannot_make_this_one_read_whole_rows_of_a_week() {
+        let (orders, received) = sync_channel(1);
+        drop(Answerer { orders, marks: Arc::default() }.recall(Recall {
+            source: name("duck"),
+            target: None,
+            minutes: (1_000, 1_000 + REQUEST_MINUTES_MAX),
+            now: clock::wall(),
+            notes: false,
+        }));
+        let Ok(Order::Sum(_, minutes, ..)) = received.try_recv() else { panic!("rows are read") };
+        assert_eq!(minutes, Minute(1_000)..=Minute(999 + SUMMARY_MINUTES));
+    }
+}

@@ -1,0 +1,346 @@
+//! The thread that records the snapshots of a bot, and owns its store.
+
+use std::collections::BTreeSet;
+use std::ops::{Range, RangeInclusive};
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use canary_api::{HistoryConfig, HistoryState};
+use canary_core::{NodeName, Now, Snapshot, Wall};
+use canary_history::{
+    FormatError, Minute, ReadError, Record, Recorder, Store, StoredEvent, Summary, Tally, Wanted,
+    moved, packed,
+};
+use canary_net::LogThrottle;
+use canary_node::Reader;
+use tokio::sync::oneshot;
+use tracing::{info, warn};
+
+use super::files::Directory;
+use crate::daemon::diagnosis::Explained;
+
+/// How often a snapshot is recorded. Pairs are measured at most once a second.
+pub(super) const RECORD_INTERVAL: Duration = Duration::from_secs(1);
+/// If a bot starts within this time after it stopped, an incident that is still there is the same
+/// one. After a longer time, it may have been over in between.
+const RESTART_MAX: Duration = Duration::from_secs(600);
+/// Incidents that have been open for longer than this count as new after a restart.
+const OPEN_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
+/// A clock has jumped, or differs from another one, by more than so many milliseconds.
+const CLOCK_EXACT: u64 = 2_000;
+/// After the start, so many files are checked for damage with each snapshot.
+const CHECKED_AT_ONCE: usize = 4;
+
+/// An order for the thread.
+#[derive(Debug)]
+pub(super) enum Order {
+    Read(Wanted, oneshot::Sender<Vec<Record>>),
+    /// Sum up the measurements of a node, for a bot whose clock is so many milliseconds behind.
+    Sum(NodeName, RangeInclusive<Minute>, i64, oneshot::Sender<Summary>),
+    /// Store records of other bots. The answer is whether the store is full.
+    Write(Vec<Record>, oneshot::Sender<bool>),
+    /// Write everything, and end.
+    Close(oneshot::Sender<()>),
+}
+
+/// The data that the thread shares with the tasks of the API.
+#[derive(Debug, Default)]
+pub(super) struct Shared {
+    /// Events for the thread. They are no orders, so that requests cannot crowd them out.
+    pub(super) events: Vec<StoredEvent>,
+    pub(super) state: HistoryState,
+    /// Whether the store is open, and `lost` has the times before this run.
+    pub(super) is_open: bool,
+    /// Periods whose records other bots may have, and this one does not.
+    pub(super) lost: Vec<Range<Wall>>,
+}
+
+/// The store has the times of the clock that most nodes agree on. So its records stay right when the
+/// clock of this host is corrected. Orders have the times of this host.
+pub(super) struct Keeper {
+    reader: Reader,
+    explained: Explained,
+    shared: Arc<Mutex<Shared>>,
+    directory: Option<PathBuf>,
+    store: Store,
+    recorder: Recorder,
+    /// The snapshot that was recorded last.
+    latest: Arc<Snapshot>,
+    /// Milliseconds by which the clock of this host is behind that of the store.
+    behind: i64,
+    /// Records that are written when the minute is over. A bot that crashes again and again then
+    /// leaves few files.
+    waiting: Vec<Record>,
+    /// The files of earlier runs that were not checked yet, and those that are damaged.
+    unchecked: Vec<String>,
+    damaged: BTreeSet<String>,
+}
+
+/// The wall-clock time at which the monotonic clock began. It changes if the wall clock is set.
+fn origin(now: Now) -> i64 {
+    now.wall.unix_millis() as i64 - (now.time.micros() / 1_000) as i64
+}
+
+fn shifted(at: Wall, millis: i64) -> Wall {
+    Wall::from_unix_millis(at.unix_millis().saturating_add_signed(millis))
+}
+
+impl Keeper {
+    pub(super) fn open(
+        reader: Reader,
+        HistoryConfig { directory, bytes_max }: HistoryConfig,
+        explained: Explained,
+        shared: Arc<Mutex<Shared>>,
+    ) -> Self {
+        let store = match &directory {
+            Some(path) => Store::new(canary_api::HISTORY_MEMORY_BYTES)
+                .with_disk(Box::new(Directory::new(path)), bytes_max),
+            None => Store::new(bytes_max),
+        };
+        let (latest, unchecked) = (reader.snapshot(), store.files());
+        let (recorder, behind, waiting, damaged) = Default::default();
+        Self {
+            reader,
+            explained,
+            shared,
+            directory,
+            store,
+            recorder,
+            latest,
+            behind,
+            waiting,
+            unchecked,
+            damaged,
+        }
+    }
+
+    pub(super) fn run(mut self, orders: &Receiver<Order>) {
+        if self.directory.is_some() {
+            self.report();
+            self.resume();
+        }
+        self.find_lost();
+        let mut due = Instant::now();
+        loop {
+            // A request may have been cancelled.
+            match orders.recv_timeout(due.saturating_duration_since(Instant::now())) {
+                Ok(Order::Read(wanted, reply)) => {
+                    let mut records = Vec::new();
+                    self.read(&wanted, 0, &mut |record| records.push(record));
+                    let _ = reply.send(records);
+                }
+                Ok(Order::Sum(source, minutes, ahead, reply)) if !reply.is_closed() => {
+                    let mut tally = Tally::new(&minutes);
+                    let wanted = Wanted::for_summary(&source, None, &minutes);
+                    self.read(&wanted, ahead, &mut |record| tally.add(record));
+                    let _ = reply.send(tally.finish());
+                }
+                Ok(Order::Write(records, reply)) => {
+                    let records: Vec<_> =
+                        records.into_iter().map(|of| moved(of, self.behind)).collect();
+                    self.store.write(self.now(), &records);
+                    self.report();
+                    let _ = reply.send(self.store.is_full());
+                }
+                Ok(Order::Close(done)) => {
+                    self.finish();
+                    let _ = done.send(());
+                    return;
+                }
+                Ok(Order::Sum(..)) | Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+            // Requests must not delay the recording, however many there are.
+            if Instant::now() < due {
+                continue;
+            }
+            if self.reader.is_over() {
+                return self.finish();
+            }
+            self.record();
+            self.check_files();
+            due = Instant::now() + RECORD_INTERVAL;
+        }
+    }
+
+    /// The time of the latest snapshot, by the clock of the store.
+    fn now(&self) -> Wall {
+        shifted(self.latest.now.wall, self.behind)
+    }
+
+    /// Passes on what the last run of this bot knew.
+    fn resume(&self) {
+        let (me, now) = (&self.latest.me.name, self.now());
+        let members = self.store.members(me, now);
+        let stopped = members.as_ref().map(|members| members.at);
+        self.reader.restore(members.map(|members| members.aged(now)).unwrap_or_default());
+        if stopped.is_none_or(|stopped| now.back(RESTART_MAX) > stopped) {
+            return;
+        }
+        let events = Wanted::events_of(me, Minute::of(now.back(OPEN_MAX))..=Minute::of(now));
+        let mut records = Vec::new();
+        // The check of the files reports those that cannot be read.
+        let _ = self.store.read(&events, &mut |record| records.push(record));
+        self.explained.resume(canary_api::open_at_end(&records, now));
+    }
+
+    /// Notes the times before and after the stored records.
+    fn find_lost(&mut self) {
+        self.check_files();
+        let (now, mut shared) = (self.now(), canary_net::lock(&self.shared));
+        let held = self.store.span(now).map(RangeInclusive::into_inner);
+        let (first, end) =
+            held.map_or((now, now), |(first, last)| (first.start(), last.plus(1).start()));
+        let earlier = Some(Wall::default()..first).filter(|_| !self.store.is_full());
+        shared.lost.extend([end..now].into_iter().chain(earlier).filter(|lost| !lost.is_empty()));
+        shared.is_open = true;
+    }
+
+    /// Looks for damage in some more files, the latest first.
+    fn check_files(&mut self) {
+        for file in self.unchecked.split_off(self.unchecked.len().saturating_sub(CHECKED_AT_ONCE)) {
+            if let Err(error) = self.store.check(&file) {
+                self.unreadable(file, &error);
+            }
+        }
+    }
+
+    fn unreadable(&mut self, file: String, error: &ReadError) {
+        if matches!(error, ReadError::Io(_) | ReadError::Format(FormatError::Later(_))) {
+            static UNREAD: LogThrottle = LogThrottle::new();
+            if let Some(left_out) = UNREAD.allows() {
+                warn!(file, %error, left_out, "cannot read a file of the history");
+            }
+        } else if self.damaged.insert(file.clone()) {
+            warn!(file, %error, "a file of the history is damaged; its records are fetched from other bots, check the disk");
+            let lost = self.store.give_up(&file).map(|minutes| {
+                let ends = [minutes.start().start(), minutes.end().start().min(self.now())];
+                shifted(ends[0], -self.behind)..shifted(ends[1], -self.behind)
+            });
+            canary_net::lock(&self.shared).lost.extend(lost.filter(|lost| !lost.is_empty()));
+            self.report();
+        }
+    }
+
+    /// Records the present state, and stores the previous minute if it is over.
+    fn record(&mut self) {
+        let snapshot = self.reader.snapshot();
+        let is_new_minute = Minute::of(snapshot.now.wall) != Minute::of(self.latest.now.wall);
+        self.follow_clock(&snapshot);
+        let records = self.recorder.observe(&snapshot);
+        self.latest = snapshot;
+        self.keep(records);
+        if is_new_minute {
+            self.write();
+        }
+    }
+
+    /// Finds out by how much the clock of this host is wrong.
+    fn follow_clock(&mut self, snapshot: &Snapshot) {
+        let jump = origin(snapshot.now) - origin(self.latest.now);
+        let has_jumped = jump.unsigned_abs() > CLOCK_EXACT;
+        if has_jumped {
+            let records = self.recorder.take(&self.latest);
+            self.waiting.extend(records.into_iter().map(|record| moved(record, self.behind)));
+        }
+        let mut rows =
+            snapshot.present().filter(|of| of.takes_part).filter_map(|of| of.row.as_ref());
+        match (rows.next(), rows.next()) {
+            (_, Some(_)) => {
+                let behind = origin(self.explained.report().now) - origin(snapshot.now);
+                if behind.abs_diff(self.behind) > CLOCK_EXACT {
+                    self.behind = if behind.unsigned_abs() > CLOCK_EXACT { behind } else { 0 };
+                }
+            }
+            _ if !has_jumped => {}
+            // Of two clocks, the wrong one is known only when it is corrected.
+            (Some(row), None)
+                if row.clock_offset_millis(snapshot.now).unsigned_abs() <= CLOCK_EXACT =>
+            {
+                self.write();
+                self.store.move_own(snapshot.now.wall, jump - std::mem::take(&mut self.behind));
+            }
+            _ => {
+                self.store.move_own(snapshot.now.wall, 0);
+                self.behind = 0;
+            }
+        }
+    }
+
+    /// Adds records, and the events that wait.
+    fn keep(&mut self, records: Vec<Record>) {
+        let events = std::mem::take(&mut canary_net::lock(&self.shared).events);
+        let all = events.into_iter().map(Record::Event).chain(records);
+        self.waiting.extend(all.map(|record| moved(record, self.behind)));
+    }
+
+    fn finish(&mut self) {
+        self.latest = self.reader.snapshot();
+        let records = self.recorder.finish(&self.latest);
+        self.keep(records);
+        self.write();
+    }
+
+    /// Visits records with the times of a clock that is so many milliseconds behind this host's.
+    fn read(&mut self, asked: &Wanted, ahead: i64, visit: &mut dyn FnMut(Record)) {
+        // A minute may have begun since the latest recording.
+        self.record();
+        let shift = self.behind.saturating_add(ahead);
+        let (first, last) = asked.minutes.clone().into_inner();
+        let minutes = first.plus(shift / 60_000 - 1)..=last.plus(shift / 60_000 + 1);
+        let wanted = &Wanted { minutes, ..asked.clone() };
+        let visit = &mut |record| match moved(record, shift.saturating_neg()) {
+            // The nodes are written when they change, so earlier ones may still be valid.
+            Record::Nodes(nodes) if Minute::of(nodes.at) <= last => visit(Record::Nodes(nodes)),
+            record if asked.minutes.contains(&record.minute()) => visit(record),
+            _ => {}
+        };
+        for (file, error) in self.store.read(wanted, visit) {
+            self.unreadable(file, &error);
+        }
+        // The records of this minute are not in the store.
+        if *wanted.minutes.end() >= Minute::of(self.now()).plus(-1) || !self.waiting.is_empty() {
+            let is_wanted = |record: &Record| {
+                record.source().zip(wanted.source.as_ref()).is_none_or(|(of, wanted)| of == wanted)
+            };
+            let so_far =
+                self.recorder.so_far(&self.latest).into_iter().map(|of| moved(of, self.behind));
+            let latest: Vec<_> =
+                self.waiting.iter().cloned().chain(so_far).filter(is_wanted).collect();
+            // This release packs them, so it can also read them.
+            let _ = canary_history::read(&packed(&latest, usize::MAX), wanted, visit);
+        }
+    }
+
+    fn write(&mut self) {
+        self.store.write(self.now(), &std::mem::take(&mut self.waiting));
+        self.report();
+    }
+
+    /// Publishes the size of the store and its problem, and logs a new problem.
+    fn report(&self) {
+        let trouble = self.store.trouble().map(str::to_owned);
+        let size = self.store.size();
+        let state = &mut canary_net::lock(&self.shared).state;
+        if trouble != state.trouble {
+            let directory = self.directory.as_deref().unwrap_or(std::path::Path::new("")).display();
+            match &trouble {
+                Some(why) => warn!(
+                    %directory,
+                    why,
+                    "cannot store the history on disk: it is kept in memory, and lost at the end of this process"
+                ),
+                None => info!(%directory, "the history is stored on disk again"),
+            }
+        }
+        *state = HistoryState {
+            is_on_disk: self.directory.is_some(),
+            bytes: size.disk + size.memory,
+            trouble,
+            damaged: self.damaged.len(),
+            ..*state
+        };
+    }
+}

@@ -1,0 +1,209 @@
+//! Fetches the records that this bot has lost from the copies of other bots: after a start without
+//! its files, for the time in which it did not run, and for a damaged file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Range, RangeInclusive};
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{MemberView, NodeName, Snapshot, Wall};
+use canary_history::{Minute, Record, Wanted, add, candidates, is_keeper, minutes, missing, zone};
+use canary_node::RecallError;
+use tracing::{info, warn};
+
+use super::answerer::{REQUEST_MINUTES_MAX, ROW_MINUTES_MAX};
+use super::keeper::Order;
+use super::{Archive, KEEPERS_ASKED, copies, has_history};
+
+/// How often to look for lost records: until the bot is ready, and later.
+const LOOK_INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
+/// A rolling upgrade replaces the next bot when this one is ready. So it is not ready while it
+/// fetches, but at most for this time.
+const UNREADY_MAX: Duration = Duration::from_secs(60);
+/// So many bots are asked for the hours that have records.
+const WITNESSES: usize = 3;
+/// How often a period is requested if bots do not answer.
+const TRIES: usize = 5;
+
+/// The result of fetching a period.
+#[derive(Debug, Default)]
+struct Fetched {
+    records: usize,
+    /// The latest request that failed.
+    error: Option<RecallError>,
+    /// Whether this bot stores the measurements of a node.
+    is_kept: BTreeMap<NodeName, bool>,
+}
+
+impl Fetched {
+    fn of(&mut self, answer: Result<Vec<Record>, RecallError>) -> Vec<Record> {
+        answer.map_err(|error| self.error = Some(error)).unwrap_or_default()
+    }
+}
+
+impl Archive {
+    /// Fetches lost records whenever there are some. Never returns.
+    pub(crate) async fn restore(self: Arc<Self>) {
+        let (mut alarm, mut lost) = (canary_net::Alarm::default(), Vec::new());
+        let first = async {
+            while !self.reader.snapshot().settled || !canary_net::lock(&self.shared).is_open {
+                alarm.after(LOOK_INTERVALS.0).await;
+            }
+            self.fetch_lost(&mut lost).await;
+        };
+        let ready = || canary_net::lock(&self.shared).state.is_restoring = false;
+        {
+            let mut first = std::pin::pin!(first);
+            let is_late = tokio::time::timeout(UNREADY_MAX, &mut first).await.is_err();
+            ready();
+            if is_late {
+                first.await;
+            }
+        }
+        loop {
+            alarm.tick(LOOK_INTERVALS.1).await;
+            self.fetch_lost(&mut lost).await;
+        }
+    }
+
+    /// Fetches each lost period once. Those that must be tried again stay, with their tries.
+    async fn fetch_lost(&self, lost: &mut Vec<(Range<Wall>, usize)>) {
+        let snapshot = self.reader.snapshot();
+        let mut witnesses: Vec<_> = snapshot.present().filter(|of| has_history(of)).collect();
+        if witnesses.is_empty() {
+            return;
+        }
+        // The bots that have run for the longest time most probably have the record.
+        witnesses.sort_by_key(|member| member.record.incarnation);
+        witnesses.truncate(WITNESSES);
+        lost.extend(canary_net::lock(&self.shared).lost.drain(..).map(|period| (period, 0)));
+        for (period, tries) in std::mem::take(lost) {
+            let Fetched { records, error, .. } = self.fetch(&period, &witnesses, &snapshot).await;
+            if records > 0 {
+                info!(records, "fetched missing records of the history from other bots");
+            }
+            match error {
+                Some(RecallError::Unanswered(..)) if tries + 1 < TRIES => {
+                    lost.push((period, tries + 1));
+                }
+                Some(error @ RecallError::Unanswered(..)) => {
+                    warn!(%error, "cannot fetch all missing records of the history");
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Fetches a period, the latest hour first, until the store is full or a week has no record.
+    async fn fetch(
+        &self,
+        period: &Range<Wall>,
+        witnesses: &[&MemberView],
+        snapshot: &Snapshot,
+    ) -> Fetched {
+        let mut fetched = Fetched::default();
+        let (first, mut last) = minutes(period).into_inner();
+        loop {
+            let week = last.plus(1 - i64::from(REQUEST_MINUTES_MAX)).max(first)..=last;
+            // For each hour, the witness that measured the most minutes of it.
+            let mut hours: BTreeMap<u32, (usize, &MemberView)> = BTreeMap::new();
+            for witness in witnesses.iter().rev() {
+                let name = &witness.record.name;
+                let wanted = Wanted { events: false, ..Wanted::events_of(name, week.clone()) };
+                let rows = fetched.of(self.request(witness, name, &wanted).await);
+                let mut known: Vec<_> =
+                    rows.iter().map(|row| row.minute().0 / ROW_MINUTES_MAX).collect();
+                known.sort_unstable();
+                for hour in known.chunk_by(PartialEq::eq) {
+                    let best = hours.entry(hour[0]).or_insert((0, witness));
+                    *best =
+                        std::cmp::max_by_key(*best, (hour.len(), *witness), |(count, _)| *count);
+                }
+            }
+            for (hour, (_, witness)) in hours.iter().rev() {
+                let begin = Minute(hour * ROW_MINUTES_MAX);
+                let hour =
+                    begin.max(*week.start())..=begin.plus(i64::from(ROW_MINUTES_MAX) - 1).min(last);
+                let records =
+                    self.fetch_hour(hour, period.end, witness, snapshot, &mut fetched).await;
+                fetched.records += records.len();
+                let is_full = self.order(|reply| Order::Write(records, reply)).await;
+                if is_full == Some(true) && first == Minute(0) {
+                    return fetched;
+                }
+            }
+            if hours.is_empty() || *week.start() == first {
+                return fetched;
+            }
+            last = week.start().plus(-1);
+        }
+    }
+
+    /// The records of at most an hour before `end` that this bot should have, and does not.
+    async fn fetch_hour(
+        &self,
+        hour: RangeInclusive<Minute>,
+        end: Wall,
+        witness: &MemberView,
+        snapshot: &Snapshot,
+        fetched: &mut Fetched,
+    ) -> Vec<Record> {
+        let (me, first) = (&snapshot.me.name, &witness.record.name);
+        let near = hour.start().plus(-1)..=hour.end().plus(1);
+        let busy = || RecallError::Unanswered(me.clone(), "it has too many requests".to_owned());
+        let Some(own) = self.read(Wanted { nodes: false, ..Wanted::all(near) }).await else {
+            return fetched.of(Err(busy()));
+        };
+        let events =
+            fetched.of(self.request(witness, first, &Wanted::events_of(first, hour.clone())).await);
+        let marks = (canary_api::marks(&events, first), canary_api::marks(&own, me));
+        canary_net::lock(&self.marks).add_missed(marks.0, marks.1);
+        let mut new = canary_api::missing_events(&own, events);
+        let mut held: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        own.into_iter()
+            .for_each(|record| held.entry(record.source().cloned()).or_default().push(record));
+        // The row of the witness names the nodes of that time.
+        let wanted = Wanted { events: false, nodes: false, ..Wanted::all(hour.clone()) };
+        let mut of_witness = Some(fetched.of(self.request(witness, first, &wanted).await));
+        let targets = of_witness.iter().flatten().flat_map(|record| match record {
+            Record::Row(row) => &row.samples[..],
+            _ => &[],
+        });
+        let sources: BTreeSet<_> =
+            targets.map(|(target, _)| target).chain([first]).cloned().collect();
+        let all = candidates(snapshot);
+        for source in sources {
+            let member = snapshot.member(&source);
+            let is_kept = || {
+                let zone = member.and_then(|member| zone(&member.record.labels));
+                let own = all.iter().find(|candidate| candidate.name == *me);
+                source == *me || own.is_some_and(|own| is_keeper(own, &source, zone, &all))
+            };
+            if !*fetched.is_kept.entry(source.clone()).or_insert_with(is_kept) {
+                continue;
+            }
+            let mut records = held.remove(&Some(source.clone())).unwrap_or_default();
+            let known = records.len();
+            let origin = member.filter(|member| has_history(member));
+            for holder in origin.into_iter().chain(copies(snapshot, &source)).take(KEEPERS_ASKED) {
+                if missing(&records, &source, &hour) == 0 {
+                    break;
+                }
+                let theirs = match of_witness.take_if(|_| source == *first) {
+                    Some(theirs) => theirs,
+                    None => fetched.of(self.request(holder, &source, &wanted).await),
+                };
+                add(&mut records, theirs);
+            }
+            new.extend(records.drain(known..));
+        }
+        // The present minute is not over, and this bot has recorded the time after the end itself.
+        new.retain(|record| match record {
+            Record::Row(row) => row.minute < Minute::of(snapshot.now.wall),
+            Record::Change(change) => change.at < end,
+            Record::Event(event) => event.at < end,
+            _ => false,
+        });
+        new
+    }
+}

@@ -1,0 +1,306 @@
+//! The parts of a question about the past: the record of a pair, its incidents, and the answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Range, RangeInclusive};
+
+use canary_core::{Failure, LatencyCode, NodeName, Wall};
+use canary_insight::{Kind, Subkind};
+
+use crate::minute::Minute;
+use crate::sample::Sample;
+use crate::seconds::{self, Seconds};
+use crate::segment::{Change, Record};
+use crate::when;
+
+/// The usual latency is the median of this many minutes before the period.
+pub const USUAL_MINUTES: i64 = 24 * 60;
+/// It is known after so many probes, as in the matrix of the present.
+const USUAL_ATTEMPTS_MIN: u64 = 15;
+
+/// Everything that was recorded about one pair.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct History {
+    /// The samples by minute. A minute without a sample is unknown.
+    pub samples: BTreeMap<Minute, Sample>,
+    /// The changes of its state, in the order of time.
+    pub changes: Vec<Change>,
+    /// When the bot of the target was stopped. No node measures it until it is back.
+    pub stops: Vec<Wall>,
+    /// When a new run of that bot was noticed. Both lists are in the order of time.
+    pub starts: Vec<Wall>,
+}
+
+/// When a pair was recorded first. `None` if it was not, or if the opposite direction
+/// was recorded earlier: then the source did not run, or its record is lost.
+pub fn first_record(there: &History, back: &History) -> Option<Wall> {
+    let first = |history: &History| history.samples.keys().next().copied();
+    // Two nodes that begin to measure each other do not do it at the same moment.
+    let begun =
+        first(there).filter(|begun| first(back).is_none_or(|other| other.plus(1) >= *begun))?;
+    let first = there.measured(begun).next().map_or(begun.plus(1).start(), |part| part.start);
+    // A copy has the changes of a minute, even if it lacks its sample.
+    Some(there.changes.first().map_or(first, |change| change.at.min(first)))
+}
+
+impl History {
+    /// Selects the records of one pair.
+    pub fn of(records: &[Record], source: &NodeName, target: &NodeName) -> Self {
+        let mut history = Self::default();
+        for record in records {
+            match record {
+                Record::Row(row) if row.source == *source => {
+                    let found = row.samples.binary_search_by(|(name, _)| name.cmp(target));
+                    if let Some((_, sample)) = found.ok().and_then(|index| row.samples.get(index)) {
+                        let merged = |before: &Sample| before.merged(*sample);
+                        let sample = history.samples.get(&row.minute).map_or(*sample, merged);
+                        history.samples.insert(row.minute, sample);
+                    }
+                }
+                Record::Change(change) if change.source == *source && change.target == *target => {
+                    history.changes.push(change.clone());
+                }
+                _ => {}
+            }
+        }
+        history.changes.sort_unstable();
+        history.changes.dedup();
+        history
+    }
+
+    /// The usual latency for a period: the median of the day before it.
+    pub fn usual(&self, minutes: &RangeInclusive<Minute>) -> Option<LatencyCode> {
+        let attempts: u64 = self.before(minutes).map(|sample| u64::from(sample.attempts)).sum();
+        let usual = |sample: &Sample| sample.usual.or(sample.latency.map(|latency| latency.median));
+        let mut medians: Vec<_> = self.before(minutes).filter_map(usual).collect();
+        medians.sort_unstable();
+        medians.get(medians.len() / 2).copied().filter(|_| attempts >= USUAL_ATTEMPTS_MIN)
+    }
+
+    /// The samples of the day before a period.
+    pub(super) fn before(&self, minutes: &RangeInclusive<Minute>) -> impl Iterator<Item = &Sample> {
+        let first = *minutes.start();
+        self.samples.range(first.plus(-USUAL_MINUTES)..first).map(|(_, sample)| sample)
+    }
+
+    /// The parts of a period in which the pair was not measured.
+    pub(super) fn gaps(&self, period: &Range<Wall>) -> Vec<Range<Wall>> {
+        // The source may measure again before the minute is over.
+        let unable = self.changes_in(&seconds::minutes(period)).iter();
+        let unable = unable.filter(|change| change.failure == Some(Failure::Local));
+        let unable: BTreeSet<_> = unable.map(|change| Minute::of(change.at)).collect();
+        seconds::gaps(period, |minute| match self.samples.get(&minute) {
+            Some(sample) if sample.failure != Some(Failure::Local) && !unable.contains(&minute) => {
+                sample.unmeasured
+            }
+            _ => Seconds::ALL,
+        })
+    }
+
+    pub(super) fn changes_in(&self, minutes: &RangeInclusive<Minute>) -> &[Change] {
+        let before = |at: Minute| self.changes.partition_point(|change| change.at < at.start());
+        &self.changes[before(*minutes.start())..before(minutes.end().plus(1))]
+    }
+
+    /// The parts of a minute in which the pair was measured.
+    pub(super) fn measured(&self, minute: Minute) -> impl Iterator<Item = Range<Wall>> {
+        self.samples.get(&minute).map_or(Seconds::NONE, |sample| !sample.unmeasured).periods(minute)
+    }
+
+    /// The latency that the fastest quarter of the minutes does not exceed.
+    pub(super) fn fast(&self, minutes: &RangeInclusive<Minute>) -> Option<LatencyCode> {
+        let latencies =
+            self.samples.range(minutes.clone()).filter_map(|(_, sample)| sample.latency);
+        let mut medians: Vec<_> = latencies.map(|latency| latency.median).collect();
+        medians.sort_unstable();
+        medians.get(medians.len() / 4).copied()
+    }
+
+    /// The median of the minutes' medians.
+    pub fn median(&self, minutes: &RangeInclusive<Minute>) -> Option<LatencyCode> {
+        let latencies =
+            self.samples.range(minutes.clone()).filter_map(|(_, sample)| sample.latency);
+        let mut medians: Vec<_> = latencies.map(|latency| latency.median).collect();
+        medians.sort_unstable();
+        medians.get(medians.len() / 2).copied()
+    }
+}
+
+/// An incident that concerns the pair.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Incident {
+    /// Its meaning for the pair.
+    pub kind: IncidentKind,
+    /// When the problem began.
+    pub since: Wall,
+    /// When it ended. `None` while it is open.
+    pub until: Option<Wall>,
+    /// The incident in one sentence.
+    pub summary: String,
+}
+
+/// The kinds of incidents that lead to different answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IncidentKind {
+    /// A host is up, and its bot does not run.
+    BotDown,
+    /// The cause is on a host: its certificate, its token, or an old bot that is stuck.
+    Host,
+    /// A host lacks CPU time.
+    Busy,
+    /// A host is silent. It may be down or cut off.
+    NodeUnreachable,
+    /// The bot that reports the incident reaches no other node.
+    HostCutOff,
+    /// The connections to or from a node fail, and its bot runs.
+    NodeFailing,
+    /// The connections between some nodes fail, and others work.
+    PathsFailing,
+    /// Packets are lost or late, or some connections fail.
+    Degraded,
+    /// Large packets are lost.
+    LargeLost,
+    /// One host of the pair does not reach a checked service that may be on the other one.
+    Check,
+    /// A problem that says nothing about the network between the two nodes.
+    Other,
+}
+
+impl IncidentKind {
+    /// The meaning of an incident of the diagnosis for its pairs. Whether a check concerns a pair
+    /// depends on its address, so the caller decides that.
+    pub fn of(kind: Option<Kind>, subkind: Option<Subkind>) -> Self {
+        match subkind {
+            Some(Subkind::NodeRefused | Subkind::CertificateExpired) => return Self::Host,
+            Some(Subkind::LargePacketsLost) => return Self::LargeLost,
+            Some(subkind) if Subkind::KINDS.contains(&subkind) => return Self::Other,
+            _ => {}
+        }
+        kind.map_or(Self::Other, |kind| match kind {
+            Kind::ObserverUnreliable => Self::Busy,
+            Kind::OriginalStuck => Self::Host,
+            Kind::BotDown => Self::BotDown,
+            Kind::NodeUnreachable => Self::NodeUnreachable,
+            Kind::HostCutOff => Self::HostCutOff,
+            Kind::InboundBroken | Kind::OutboundBroken => Self::NodeFailing,
+            Kind::PathFailing | Kind::OneWay | Kind::Partition => Self::PathsFailing,
+            Kind::NodeLossy | Kind::GroupLossy | Kind::PathLossy => Self::Degraded,
+            Kind::NodeSlow | Kind::GroupSlow | Kind::PathSlow => Self::Degraded,
+            Kind::CertificateExpiring | Kind::VersionSkew => Self::Other,
+            Kind::NameConflict | Kind::TargetUnanswered => Self::Other,
+        })
+    }
+}
+
+impl Incident {
+    pub(super) fn overlaps(&self, period: &Range<Wall>) -> bool {
+        self.since < period.end && self.until.is_none_or(|until| until > period.start)
+    }
+}
+
+/// The answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// The pair was measured the whole time, and worked as usual.
+    NotNetwork,
+    /// The pair failed, lost packets or was slow.
+    Network,
+    /// There is no record of a part of the time, or the record allows both answers.
+    Unknown,
+}
+
+impl Answer {
+    /// The lower-case name, as in the API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::NotNetwork => "not_network",
+            Self::Network => "network",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// The question: the pair and the time.
+#[derive(Clone, Debug)]
+pub struct Question<'a> {
+    /// One node.
+    pub source: &'a NodeName,
+    /// The other node.
+    pub target: &'a NodeName,
+    /// The time.
+    pub period: Range<Wall>,
+    /// The usual latency. `None` if it is not known.
+    pub usual: Option<LatencyCode>,
+    /// The port at which the target is measured. `None` if it is not known.
+    pub port: Option<u16>,
+    /// Nodes of the pair that all other nodes reached at a time.
+    pub reached: Vec<(NodeName, Wall)>,
+}
+
+impl<'a> Question<'a> {
+    /// A question without further knowledge.
+    pub fn new(source: &'a NodeName, target: &'a NodeName, period: Range<Wall>) -> Self {
+        Self { source, target, period, usual: None, port: None, reached: Vec::new() }
+    }
+
+    /// A time in words. It has the date if the period has several days.
+    pub(super) fn time(&self, at: Wall, with_seconds: bool) -> String {
+        let (first, last) = seconds::minutes(&self.period).into_inner();
+        let clock = when::clock(at, with_seconds);
+        let is_of_day = |at: Wall| when::date(at) == when::date(first.start());
+        // The end of a day is written as 00:00.
+        match is_of_day(last.start()) && (is_of_day(at) || at == last.plus(1).start()) {
+            true => clock,
+            false => format!("{} {clock}", when::date(at)),
+        }
+    }
+
+    /// A period in words.
+    pub(super) fn between(&self, period: &Range<Wall>) -> String {
+        let ends = [period.start, period.end];
+        let with_seconds = ends.iter().any(|at| Minute::of(*at).start() != *at);
+        let [from, to] = ends.map(|at| self.time(at, with_seconds));
+        format!("between {from} and {to}")
+    }
+
+    /// The sentence of an incident. It is about the time in which the incident was open.
+    pub(super) fn words(&self, Incident { summary, until, .. }: &Incident) -> String {
+        match until {
+            Some(until) => format!("{summary} It ended at {}.", self.time(*until, true)),
+            None => summary.clone(),
+        }
+    }
+}
+
+/// A fault of the pair.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Fault {
+    pub(super) words: String,
+    pub(super) cause: Answer,
+    /// A moment of the first break. `None` if it is no break.
+    pub(super) at: Option<Wall>,
+}
+
+/// How a pair failed at one moment. `None` if it worked. `sample` is that of the minute, and
+/// `previous` that of the minute before. `changes` are the changes of the pair in both minutes.
+pub fn state_at(
+    sample: &Sample,
+    previous: Option<&Sample>,
+    changes: &[&Change],
+    at: Wall,
+) -> Option<Failure> {
+    let before = changes.iter().filter(|change| change.at <= at).max_by_key(|change| change.at);
+    let after = changes.iter().filter(|change| change.at > at).min_by_key(|change| change.at);
+    match (before, after) {
+        (Some(before), _) if Minute::of(before.at) == Minute::of(at) => before.failure,
+        // The pair failed already. Its failure may be known only after the end of the minute in
+        // which it began, and then that sample does not have it.
+        (_, Some(after)) if after.failure.is_none() || after.failed_before => {
+            let earlier = before.and_then(|before| before.failure);
+            let earlier = earlier.or(previous.and_then(|previous| previous.failure));
+            Some(earlier.or(sample.failure).unwrap_or(Failure::Other))
+        }
+        // If no probe of the minute was answered, nothing shows that the pair worked.
+        (_, Some(_)) => sample.failure.filter(|_| sample.is_failed()),
+        (_, None) => sample.failure,
+    }
+}

@@ -1,0 +1,279 @@
+//! Sums up the measurements of a source, so that a report about many pairs needs neither their
+//! minutes in memory nor on the wire.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use canary_core::{Failure, LatencyCode, NodeName};
+
+use crate::minute::Minute;
+use crate::pack::{Malformed, Reader, Values as _, put};
+use crate::sample::Sample;
+use crate::seconds::Seconds;
+use crate::segment::{Change, Record, Wanted};
+
+/// The first bytes of a packed summary.
+const MAGIC: &[u8; 8] = b"CANARYS\x01";
+/// A summary covers at most so many minutes.
+pub const SUMMARY_MINUTES: u32 = 24 * 60;
+/// The most pairs of a summary. A row may invent names.
+const PAIRS_MAX: usize = 4_096;
+
+/// The states of a pair in one minute. Its other seconds were not measured.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct States {
+    pub(crate) works: Seconds,
+    /// No answer came.
+    pub(crate) silent: Seconds,
+    /// The host refused connections, or accepted them without an answer. The cause is the network
+    /// only if its bot ran.
+    pub(crate) refused: Seconds,
+}
+
+impl States {
+    /// Adds seconds in which the pair had this failure. Other failures are not about the network.
+    fn add(&mut self, seconds: Seconds, (failure, is_accepted): (Option<Failure>, bool)) {
+        let state = match failure {
+            None => &mut self.works,
+            Some(failure) if is_accepted || failure == Failure::Refused => &mut self.refused,
+            Some(failure) if failure.is_silence() => &mut self.silent,
+            Some(_) => return,
+        };
+        *state = *state | seconds;
+    }
+
+    pub(crate) fn known(self) -> Seconds {
+        self.works | self.silent | self.refused
+    }
+}
+
+/// The counts of one direction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counts {
+    /// Probes.
+    pub attempts: u64,
+    /// Probes that failed.
+    pub failures: u64,
+    /// Segments that the source sent again.
+    pub losses: u64,
+    /// Lost packets whose direction is known: on the way to the target, and on the way back.
+    pub lost: [u64; 2],
+}
+
+impl Counts {
+    fn fields(&mut self) -> [&mut u64; 5] {
+        let Self { attempts, failures, losses, lost: [there, back] } = self;
+        [attempts, failures, losses, there, back]
+    }
+
+    pub(crate) fn add(&mut self, mut other: Self) {
+        for (sum, more) in self.fields().into_iter().zip(other.fields()) {
+            *sum = sum.saturating_add(*more);
+        }
+    }
+}
+
+/// The summary of one direction of a pair.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct OfPair {
+    /// The states from the first minute on, each with the number of minutes that it lasted.
+    pub(crate) runs: Vec<(u32, States)>,
+    pub(crate) counts: Counts,
+    /// The median latency of each hour that has one.
+    pub(crate) medians: Vec<LatencyCode>,
+    pub(crate) worst: Option<LatencyCode>,
+}
+
+/// The summary of the pairs of one source in at most [`SUMMARY_MINUTES`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Summary(pub(crate) BTreeMap<NodeName, OfPair>);
+
+impl Wanted {
+    /// The records that a summary of these minutes needs.
+    pub fn for_summary(
+        source: &NodeName,
+        target: Option<NodeName>,
+        minutes: &RangeInclusive<Minute>,
+    ) -> Self {
+        let minutes = minutes.start().plus(-1)..=*minutes.end();
+        Self { minutes, source: Some(source.clone()), target, events: false, nodes: false }
+    }
+}
+
+impl Summary {
+    /// Sums up the records of one source.
+    pub fn of(minutes: &RangeInclusive<Minute>, records: Vec<Record>) -> Self {
+        let mut tally = Tally::new(minutes);
+        records.into_iter().for_each(|record| tally.add(record));
+        tally.finish()
+    }
+
+    /// The most minutes that any pair has a record of.
+    pub fn minutes(&self) -> u32 {
+        let known = |pair: &OfPair| {
+            let runs = pair.runs.iter().filter(|(_, states)| states.known() != Seconds::NONE);
+            runs.map(|(minutes, _)| minutes).sum()
+        };
+        self.0.values().map(known).max().unwrap_or_default()
+    }
+
+    /// The packed form, for another bot.
+    pub fn pack(&self) -> Vec<u8> {
+        let mut out = MAGIC.to_vec();
+        for (target, OfPair { runs, counts, medians, worst }) in &self.0 {
+            put(&mut out, target.as_str().len() as u64);
+            out.extend(target.as_str().as_bytes());
+            { *counts }.fields().into_iter().for_each(|count| put(&mut out, *count));
+            put(&mut out, worst.map_or(0, LatencyCode::get).into());
+            put(&mut out, medians.len() as u64);
+            medians.iter().for_each(|median| put(&mut out, median.get().into()));
+            put(&mut out, runs.len() as u64);
+            for (minutes, States { works, silent, refused }) in runs {
+                put(&mut out, (*minutes).into());
+                [!*works, *silent, *refused].iter().for_each(|set| put(&mut out, set.bits()));
+            }
+        }
+        out
+    }
+
+    /// Reads the packed form. `None` if the bytes are something else.
+    pub fn unpack(bytes: &[u8]) -> Option<Self> {
+        let (mut reader, mut summary) = (Reader(bytes.strip_prefix(MAGIC)?), Self::default());
+        while !reader.0.is_empty() && summary.0.len() < PAIRS_MAX {
+            summary.0.insert(reader.name().ok()?, OfPair::unpack(&mut reader).ok()?);
+        }
+        Some(summary)
+    }
+}
+
+impl OfPair {
+    fn unpack(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let mut pair = Self::default();
+        for count in pair.counts.fields() {
+            *count = reader.number::<u32>()?.into();
+        }
+        pair.worst = LatencyCode::from_raw(reader.number()?);
+        for _ in 0..reader.number::<u8>()? {
+            pair.medians.push(LatencyCode::from_raw(reader.number()?).ok_or(Malformed)?);
+        }
+        let mut left = SUMMARY_MINUTES;
+        for _ in 0..reader.number::<u16>()? {
+            let minutes = reader.number()?;
+            left = left.checked_sub(minutes).filter(|_| minutes > 0).ok_or(Malformed)?;
+            let mut set = || reader.number().map(Seconds::from_bits);
+            pair.runs.push((minutes, States { works: !set()?, silent: set()?, refused: set()? }));
+        }
+        Ok(pair)
+    }
+}
+
+/// Builds a [`Summary`] from the records of one source, in any order.
+#[derive(Debug)]
+pub struct Tally {
+    /// The minute before the first one. Its end shows how the first one begins.
+    before: Minute,
+    len: usize,
+    pairs: BTreeMap<NodeName, Minutes>,
+}
+
+#[derive(Debug, Default)]
+struct Minutes {
+    measured: Vec<Seconds>,
+    medians: Vec<Option<LatencyCode>>,
+    /// The failure at the end of each minute that has one.
+    failures: BTreeMap<usize, (Option<Failure>, bool)>,
+    changes: Vec<Change>,
+    pair: OfPair,
+}
+
+impl Tally {
+    /// Begins the summary of these minutes. Pass the records of the minute before them, too.
+    pub fn new(minutes: &RangeInclusive<Minute>) -> Self {
+        let count = minutes.end().0.saturating_sub(minutes.start().0).min(SUMMARY_MINUTES - 1);
+        Self { before: minutes.start().plus(-1), len: count as usize + 2, pairs: BTreeMap::new() }
+    }
+
+    fn pair(&mut self, target: &NodeName) -> Option<&mut Minutes> {
+        if !self.pairs.contains_key(target) && self.pairs.len() < PAIRS_MAX {
+            let (measured, medians) = (vec![Seconds::NONE; self.len], vec![None; self.len]);
+            self.pairs.insert(target.clone(), Minutes { measured, medians, ..Minutes::default() });
+        }
+        self.pairs.get_mut(target)
+    }
+
+    /// Adds a record.
+    pub fn add(&mut self, record: Record) {
+        let index = record.minute().0.checked_sub(self.before.0).map(|index| index as usize);
+        match (record, index.filter(|index| *index < self.len)) {
+            (Record::Row(row), Some(index)) => {
+                for (target, sample) in &row.samples {
+                    self.pair(target).into_iter().for_each(|pair| pair.add(index, sample));
+                }
+            }
+            (Record::Change(change), Some(_)) => {
+                if let Some(pair) = self.pair(&change.target.clone()) {
+                    pair.changes.push(change);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// The summary of all records.
+    pub fn finish(self) -> Summary {
+        let pairs = self.pairs.into_iter().map(|(target, pair)| (target, pair.finish(self.before)));
+        Summary(pairs.collect())
+    }
+}
+
+impl Minutes {
+    fn add(&mut self, index: usize, sample: &Sample) {
+        self.measured[index] = self.measured[index] | !sample.unmeasured;
+        if sample.failure.is_some() {
+            self.failures.insert(index, (sample.failure, sample.is_accepted));
+        }
+        if index == 0 {
+            return;
+        }
+        self.medians[index] = sample.latency.map(|latency| latency.median).or(self.medians[index]);
+        self.pair.worst = self.pair.worst.max(sample.latency.map(|latency| latency.worst));
+        self.pair.counts.add(Counts {
+            attempts: sample.attempts.into(),
+            failures: sample.failures.into(),
+            losses: sample.losses.into(),
+            lost: sample.lost.map(u64::from),
+        });
+    }
+
+    fn finish(mut self, before: Minute) -> OfPair {
+        self.changes.sort_unstable();
+        let (mut changes, mut state) = (self.changes.iter().peekable(), (None, false));
+        for (index, measured) in self.measured.iter().enumerate() {
+            let minute = before.plus(index as i64);
+            let is_of_minute = |change: &&Change| Minute::of(change.at) == minute;
+            if !changes.peek().is_some_and(is_of_minute) {
+                state = self.failures.get(&index).copied().unwrap_or_default();
+            }
+            let (mut states, mut rest) = (States::default(), *measured);
+            while let Some(change) = changes.next_if(is_of_minute) {
+                // Each second has the state of its middle.
+                let second = (change.at.unix_millis() % 60_000 + 499) / 1_000;
+                let earlier = Seconds::from_bits((1 << second) - 1);
+                states.add(rest & earlier, state);
+                (rest, state) = (rest & !earlier, (change.failure, change.is_accepted));
+            }
+            states.add(rest, state);
+            match self.pair.runs.last_mut() {
+                _ if index == 0 => {}
+                Some((minutes, same)) if *same == states => *minutes += 1,
+                _ => self.pair.runs.push((1, states)),
+            }
+        }
+        for hour in self.medians[1..].chunks(60) {
+            let mut medians: Vec<_> = hour.iter().flatten().copied().collect();
+            medians.sort_unstable();
+            self.pair.medians.extend(medians.get(medians.len() / 2));
+        }
+        self.pair
+    }
+}

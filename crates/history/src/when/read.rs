@@ -1,0 +1,365 @@
+//! Reads the parts of a written time: its day, its time of day and its time zone.
+
+use std::ops::Range;
+
+use jiff::civil::{Date, Time};
+use jiff::tz::{Offset, TimeZone};
+use jiff::{Span, Timestamp, ToSpan as _};
+
+const SECOND: i64 = 1_000;
+const MINUTE: i64 = 60 * SECOND;
+pub(super) const HOUR: i64 = 60 * MINUTE;
+const DAY: i64 = 24 * HOUR;
+
+const MONTHS: &str =
+    "january february march april may june july august september october november december";
+const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday";
+/// Abbreviations of time zones, by their offset in hours. `CST` and `IST` have several meanings.
+const ABBREVIATIONS: [(i8, &str); 17] = [
+    (-10, "hst"),
+    (-9, "akst"),
+    (-8, "pst akdt"),
+    (-7, "pdt mst"),
+    (-6, "mdt"),
+    (-5, "est cdt"),
+    (-4, "edt"),
+    (0, "utc gmt z wet"),
+    (1, "cet west bst"),
+    (2, "cest eet sast"),
+    (3, "eest msk"),
+    (8, "hkt sgt awst"),
+    (9, "jst kst"),
+    (10, "aest"),
+    (11, "aedt"),
+    (12, "nzst"),
+    (13, "nzdt"),
+];
+/// The offsets in minutes that time zones have, besides whole hours.
+const ODD_OFFSETS: [i64; 13] = [-570, -210, -150, 210, 270, 330, 345, 390, 525, 570, 630, 765, 825];
+
+/// The day of a written time.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) enum Day {
+    /// None is written.
+    #[default]
+    Any,
+    /// So many months and milliseconds before now. Grafana rounds it to a unit, as in `now-1d/d`.
+    Ago(i64, i64, Option<char>),
+    /// Milliseconds since 1970.
+    Unix(i64),
+    /// So many days before today.
+    Back(i64),
+    /// A year, a month and a day. Without a year it is the latest such date, and without a day the
+    /// whole month.
+    Date(Option<i16>, i8, Option<i8>),
+}
+
+/// A time as it was written.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Written {
+    pub(super) day: Day,
+    /// Milliseconds since midnight.
+    time: Option<i64>,
+    zone: Option<TimeZone>,
+    /// Whether the zone holds for the other end of a period, too.
+    is_zone_shared: bool,
+    /// Whether its offset may also be the end of a range.
+    pub(super) is_ambiguous: bool,
+}
+
+impl Written {
+    pub(super) fn is_time_of_day(&self) -> bool {
+        self.day == Day::Any
+    }
+
+    /// Gives the named time zone of one end of a period to the other one, if that has none.
+    pub(super) fn share_zone(&mut self, other: &mut Self) {
+        let shared = [&*self, &*other].into_iter().find(|end| end.is_zone_shared);
+        let zone = shared.and_then(|end| end.zone.clone());
+        self.zone = self.zone.take().or(zone.clone());
+        other.zone = other.zone.take().or(zone);
+    }
+
+    fn zone(&self) -> TimeZone {
+        self.zone.clone().unwrap_or(TimeZone::UTC)
+    }
+
+    fn date_at(&self, millis: i64) -> Option<Date> {
+        Some(self.zone().to_datetime(Timestamp::from_millisecond(millis).ok()?).date())
+    }
+
+    pub(super) fn is_same_day(&self, one: i64, other: i64) -> bool {
+        self.date_at(one) == self.date_at(other)
+    }
+
+    /// The time of day on a date, or its midnight.
+    fn on(&self, date: Date, time: i64) -> Option<i64> {
+        // The offset is that of the time, also on a day on which it changes.
+        let civil = date.to_datetime(Time::midnight()).checked_add(time.milliseconds()).ok()?;
+        let at = self.zone().to_timestamp(civil).ok()?.as_millisecond();
+        (at >= 0).then_some(at)
+    }
+
+    /// When it comes, if it is a time of day within the next hour.
+    pub(super) fn soon(&self, now: i64) -> Option<i64> {
+        let next = self.span(now.checked_add(HOUR)?).filter(|_| self.is_time_of_day())?.start;
+        (next > now).then_some(next)
+    }
+
+    /// Its time: a whole day or month, or an empty range for a point in time.
+    pub(super) fn span(&self, now: i64) -> Option<Range<i64>> {
+        let point = |at: i64| (at >= 0).then_some(at..at);
+        let whole = |first: Date, length: Span| match self.time {
+            Some(time) => point(self.on(first, time)?),
+            None => Some(self.on(first, 0)?..self.on(first.checked_add(length).ok()?, 0)?),
+        };
+        let today = || self.date_at(now);
+        let latest = |date: Date, step: Span| match whole(date, 1.day())? {
+            span if span.start <= now => Some(span),
+            _ => whole(date.checked_sub(step).ok()?, 1.day()),
+        };
+        match self.day {
+            Day::Any => latest(today()?, 1.day()),
+            Day::Unix(at) => point(at),
+            Day::Back(days) => whole(today()?.checked_sub(days.days()).ok()?, 1.day()),
+            Day::Date(None, month, day) => {
+                latest(Date::new(today()?.year(), month, day?).ok()?, 1.year())
+            }
+            Day::Date(Some(year), month, day) => {
+                let length = if day.is_some() { 1.day() } else { 1.month() };
+                whole(Date::new(year, month, day.unwrap_or(1)).ok()?, length)
+            }
+            Day::Ago(months, millis, unit) => {
+                let earlier = today()?.checked_sub(Span::new().try_months(months).ok()?).ok()?;
+                let days = today()?.duration_since(earlier).as_hours() / 24;
+                let at = now.checked_sub(millis)?.checked_sub(days * DAY)?;
+                let date = self.date_at(at)?;
+                let since_monday = date.weekday().to_monday_zero_offset().days();
+                let rounded =
+                    |unit: i64| (at >= 0).then(|| at / unit * unit..(at / unit + 1) * unit);
+                match unit {
+                    None => point(at),
+                    Some('m') => rounded(MINUTE),
+                    Some('h') => rounded(HOUR),
+                    Some('d') => whole(date, 1.day()),
+                    Some('w') => whole(date.checked_sub(since_monday).ok()?, 1.week()),
+                    Some('M') => whole(date.first_of_month(), 1.month()),
+                    Some(_) => None,
+                }
+            }
+        }
+    }
+}
+
+/// Reads a time, or a range of two.
+pub(super) fn read(text: &str) -> Option<(Written, Option<Written>)> {
+    let text = Some(text.trim().trim_matches(['"', '[', ']'])).filter(|text| text.len() <= 200)?;
+    let range = |first: &str, last: &str| {
+        let (mut first, mut last) = (one(first)?, one(last)?);
+        (first.is_zone_shared, last.is_zone_shared) = (first.zone.is_some(), last.zone.is_some());
+        first.share_zone(&mut last);
+        Some((first, Some(last)))
+    };
+    if let Some((first, last)) = ["..", " to ", "–"].iter().find_map(|word| text.split_once(word))
+    {
+        return range(first, last);
+    }
+    one(text).map(|time| (time, None)).or_else(|| {
+        // The first time ends with its minutes or seconds.
+        let places = text.match_indices(['-', ' ']).map(|(place, _)| place);
+        let mut halves = places.map(|place| (&text[..place], &text[place + 1..]));
+        halves.find_map(|(first, last)| {
+            let is_clock = |half: &str| half.contains(':') && !half.trim().starts_with('-');
+            range(first, last).filter(|_| is_clock(first) && is_clock(last))
+        })
+    })
+}
+
+fn one(text: &str) -> Option<Written> {
+    let text = text.trim();
+    if let Some(day) = relative(text) {
+        return Some(Written { day, ..Written::default() });
+    }
+    let lower = text.to_ascii_lowercase().replace(", ", " ");
+    // In RFC 3339, a `t` stands between the date and the time.
+    let is_exact =
+        lower.get(10..11) == Some("t") && lower.starts_with(|c: char| c.is_ascii_digit());
+    let lower = if is_exact { lower.replacen('t', " ", 1) } else { lower };
+    // Go adds the reading of its monotonic clock.
+    let mut words: Vec<_> =
+        lower.split_whitespace().filter(|word| !word.starts_with("m=")).collect();
+    let mut written = Written::default();
+    if let Some((word, zone)) = words.last().and_then(|word| Some((*word, named_zone(word)?))) {
+        (written.zone, written.is_zone_shared) = (Some(zone), word.len() > 1);
+        words.pop();
+    }
+    if let Some(place) = words.iter().position(|word| word.contains(':')) {
+        let word = words.remove(place);
+        let (time, joined) =
+            word.split_at(word.find(['+', '-', 'z', 'a', 'p']).unwrap_or(word.len()));
+        let mut after = words.split_off(place);
+        after.splice(..0, Some(joined).filter(|joined| !joined.is_empty()));
+        let mut of_day = time_of_day(time)?;
+        if let ["am" | "pm", ..] = after[..] {
+            let half = if after.remove(0) == "pm" { 12 * HOUR } else { 0 };
+            of_day = (HOUR..13 * HOUR).contains(&of_day).then_some(of_day % (12 * HOUR) + half)?;
+        }
+        written.time = Some(of_day);
+        // `date` writes the year last, after the time zone.
+        let has_month = words.iter().any(|word| number_of(MONTHS, word).is_some());
+        let has_year = words.iter().any(|word| year(word).is_some());
+        words.extend(after.pop_if(|word| has_month && !has_year && year(word).is_some()));
+        match after[..] {
+            [] => {}
+            [word] if named_zone(word).is_some() => written.zone = named_zone(word),
+            // Go repeats the offset if the time zone has no name.
+            [word] | [word, _]
+                if after.len() == 1 || word.len() == 5 && !after[1].contains(':') =>
+            {
+                let minutes = offset(word)?;
+                let is_real = minutes % 60 == 0 && (-12..=14).contains(&(minutes / 60))
+                    || ODD_OFFSETS.contains(&minutes);
+                // A query has a space in place of a plus sign.
+                let may_be_end = !is_exact && word.contains(':') && !word.starts_with('+');
+                if may_be_end && (!is_real || minutes == 0) {
+                    return None;
+                }
+                let is_apart = joined.is_empty() && word.starts_with('-');
+                written.is_ambiguous =
+                    may_be_end && !is_apart && time.len() <= 5 && minutes.abs() * MINUTE > of_day;
+                written.zone =
+                    Some(TimeZone::fixed(Offset::from_seconds(minutes as i32 * 60).ok()?));
+                written.is_zone_shared = false;
+            }
+            _ => return None,
+        }
+    }
+    written.day = day(&words).filter(|day| *day != Day::Any || written.time.is_some())?;
+    Some(written)
+}
+
+/// Reads `now`, `-2h`, `90 min ago`, the forms of Grafana, and the time since 1970.
+fn relative(text: &str) -> Option<Day> {
+    let digits = text.strip_prefix('@').unwrap_or(text);
+    if digits.len() >= 9 && digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        let number: i64 = digits.parse().ok()?;
+        // Milliseconds have 13 digits from 2001 to 2286.
+        return Some(Day::Unix(if digits.len() >= 12 { number } else { number * SECOND }));
+    }
+    let lower = text.to_ascii_lowercase();
+    if let Some(ago) = lower.strip_prefix('-').or_else(|| lower.strip_suffix("ago")) {
+        return Some(Day::Ago(0, duration(ago)?, None));
+    }
+    let rest = text.get(3..).filter(|_| lower.starts_with("now"))?;
+    let (ago, unit) = match rest.split_once('/') {
+        Some((ago, unit)) => (ago.trim(), Some(unit.parse().ok()?)),
+        None => (rest.trim(), None),
+    };
+    let ago = if ago.is_empty() { "0s" } else { ago.strip_prefix('-')? };
+    Some(match ago.strip_suffix('M') {
+        Some(months) => Day::Ago(months.parse::<u8>().ok()?.into(), 0, unit),
+        None => Day::Ago(0, duration(ago)?, unit),
+    })
+}
+
+fn day(words: &[&str]) -> Option<Day> {
+    let small = |text: &str, max| part(text, max).and_then(|number| i8::try_from(number).ok());
+    let named = |words: &[&str]| {
+        let month = words.iter().find_map(|word| number_of(MONTHS, word))?;
+        let day = words.iter().find_map(|word| small(word, 31));
+        let year = words.iter().find_map(|word| year(word));
+        let parts = 1 + usize::from(day.is_some()) + usize::from(year.is_some());
+        (parts == words.len() && parts > 1).then_some(Day::Date(year, month, day))
+    };
+    match words {
+        [] => Some(Day::Any),
+        ["today"] => Some(Day::Back(0)),
+        ["yesterday"] => Some(Day::Back(1)),
+        [date] => {
+            let mut parts = date.splitn(3, ['-', '/']);
+            let (year, month) = (year(parts.next()?)?, small(parts.next()?, 12)?);
+            let day = parts.next().map_or(Some(None), |day| small(day, 31).map(Some))?;
+            Some(Day::Date(Some(year), month, day))
+        }
+        [weekday, rest @ ..] if number_of(WEEKDAYS, weekday).is_some() => day(rest),
+        _ => named(words),
+    }
+}
+
+/// The number of a month or a weekday, from its name or the first letters of it.
+fn number_of(names: &str, word: &str) -> Option<i8> {
+    let place = names.split(' ').position(|name| word.len() >= 3 && name.starts_with(word))?;
+    Some(place as i8 + 1)
+}
+
+fn year(text: &str) -> Option<i16> {
+    text.parse().ok().filter(|year| text.len() == 4 && *year >= 1970)
+}
+
+fn named_zone(word: &str) -> Option<TimeZone> {
+    let is_it = |(_, names): &&(i8, &str)| names.split(' ').any(|name| name == word);
+    match ABBREVIATIONS.iter().find(is_it) {
+        Some((hours, _)) => Some(TimeZone::fixed(Offset::constant(*hours))),
+        None if word.contains('/') => jiff::tz::TimeZoneDatabase::bundled().get(word).ok(),
+        None => None,
+    }
+}
+
+/// An offset such as `+01:00`, `-0500` or `+01`, in minutes.
+fn offset(text: &str) -> Option<i64> {
+    let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let (hours, minutes) = digits
+        .split_once(':')
+        .unwrap_or_else(|| digits.split_at_checked(2).unwrap_or((digits, "")));
+    let minutes = part(hours, 23)? * 60 + if minutes.is_empty() { 0 } else { part(minutes, 59)? };
+    Some(if text.starts_with('-') { -minutes } else { minutes })
+}
+
+/// A duration such as `2h`, `1h30m` or `90 min`.
+pub(super) fn duration(text: &str) -> Option<i64> {
+    let text: String = text.chars().filter(|c| !c.is_whitespace()).collect();
+    let (mut rest, mut sum) = (text.as_str(), 0_i64);
+    while !rest.is_empty() {
+        let digits = rest.find(|c: char| !c.is_ascii_digit()).filter(|len| *len > 0)?;
+        let (number, after) = rest.split_at(digits);
+        let letters = after.find(|c: char| c.is_ascii_digit()).unwrap_or(after.len());
+        let (unit, after) = after.split_at(letters);
+        let unit = match unit {
+            "s" | "sec" | "secs" | "second" | "seconds" => SECOND,
+            "m" | "min" | "mins" | "minute" | "minutes" => MINUTE,
+            "h" | "hour" | "hours" => HOUR,
+            "d" | "day" | "days" => DAY,
+            "w" | "week" | "weeks" => 7 * DAY,
+            _ => return None,
+        };
+        sum = sum.checked_add(number.parse::<i64>().ok()?.checked_mul(unit)?)?;
+        rest = after;
+    }
+    (!text.is_empty()).then_some(sum)
+}
+
+fn time_of_day(text: &str) -> Option<i64> {
+    let mut parts = text.splitn(3, ':');
+    let (hours, minutes) = (part(parts.next()?, 24)?, part(parts.next()?, 59)?);
+    let (seconds, fraction) = match parts.next() {
+        None => (0, 0),
+        Some(seconds) => {
+            let (seconds, fraction) = seconds.split_once(['.', ',']).unwrap_or((seconds, "0"));
+            if fraction.is_empty() || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+                return None;
+            }
+            let millis: String = fraction.chars().chain("00".chars()).take(3).collect();
+            // RFC 3339 allows the leap second 60.
+            (part(seconds, 60)?, millis.parse::<i64>().ok()?)
+        }
+    };
+    let time = hours * HOUR + minutes * MINUTE + seconds * SECOND + fraction;
+    // The end of a day may be written as 24:00.
+    (hours < 24 || time == DAY).then_some(time)
+}
+
+/// One or two digits.
+fn part(text: &str, max: i64) -> Option<i64> {
+    let is_number = (1..=2).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
+    text.parse().ok().filter(|number| is_number && *number <= max)
+}

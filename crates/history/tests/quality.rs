@@ -1,0 +1,122 @@
+//! The figures of a report.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use canary_core::{Failure, NodeName, Wall};
+use canary_history::{Change, Figures, Minute, Quality, Record, Row, Sample, Seconds, Summary};
+
+/// 2026-11-01 00:00:00 UTC.
+const BEGIN: Minute = Minute(29_891_520);
+
+fn name(text: &str) -> NodeName {
+    text.parse().unwrap()
+}
+
+fn at(millis: u64) -> Wall {
+    Wall::from_unix_millis(BEGIN.start().unix_millis() + millis)
+}
+
+/// The record of one direction that is probed every 3 s, and fails in these times of milliseconds.
+fn probed(pair: [&str; 2], minutes: u64, breaks: &[Range<u64>], how: Failure) -> Vec<Record> {
+    let ([source, target], mut records) = (pair.map(name), Vec::new());
+    let (mut breaks, mut state) = (breaks.iter().peekable(), None);
+    for minute in 0..minutes {
+        let mut sample = Sample { attempts: 20, ..Sample::default() };
+        for begun in (minute * 60_000 + 700..).step_by(3_000).take(20) {
+            while breaks.next_if(|known| known.end <= begun).is_some() {}
+            let failure = breaks.peek().filter(|known| known.contains(&begun)).map(|_| how);
+            if std::mem::replace(&mut state, failure) != failure {
+                let (at, source, target) = (at(begun), source.clone(), target.clone());
+                let (is_accepted, failed_before) = (false, false);
+                records.push(Record::Change(Change {
+                    at,
+                    source,
+                    target,
+                    failure,
+                    is_accepted,
+                    failed_before,
+                }));
+            }
+            sample.failures += u16::from(failure.is_some());
+        }
+        let samples = vec![(target.clone(), Sample { failure: state, ..sample })];
+        records.push(Record::Row(Row {
+            source: source.clone(),
+            minute: BEGIN.plus(minute as i64),
+            samples,
+        }));
+    }
+    records
+}
+
+fn figures(sides: [&[&str]; 2], period: Range<u64>, records: &[Record]) -> Figures {
+    let sides = sides.map(|side| side.iter().map(|node| name(node)).collect::<BTreeSet<_>>());
+    let mut quality = Quality::new(sides, at(period.start)..at(period.end));
+    for day in quality.days() {
+        for (source, _) in quality.sources() {
+            let is_wanted = |record: &&Record| {
+                record.source() == Some(&source)
+                    && (day.start().plus(-1)..=*day.end()).contains(&record.minute())
+            };
+            let summary = Summary::of(&day, records.iter().filter(is_wanted).cloned().collect());
+            quality.add(&source, Summary::unpack(&summary.pack()).unwrap());
+        }
+        quality.end_day();
+    }
+    quality.figures()
+}
+
+#[test]
+fn the_availability_of_a_month_is_that_of_its_planted_breaks() {
+    const MONTH: u64 = 30 * 24 * 60;
+    let mut random = fastrand::Rng::with_seed(66);
+    // Breaks of 2 s to an hour, in one direction or in both.
+    let breaks = (0..300).map(|number| {
+        let begin = number * 8_640_000 + random.u64(..4_000_000);
+        begin..begin + (2e3 * 1_800_f64.powf(random.f64())) as u64
+    });
+    let breaks: Vec<_> = breaks.collect();
+    let some: Vec<_> = breaks.iter().step_by(2).cloned().collect();
+    let mut records = probed(["a", "b"], MONTH, &breaks, Failure::Timeout);
+    records.extend(probed(["b", "a"], MONTH, &some, Failure::Timeout));
+    let Figures { up, down, any_down, .. } = figures([&["a"], &["b"]], 0..MONTH * 60_000, &records);
+    let planted = breaks.iter().map(|known| known.end - known.start).sum::<u64>() as f64 / 1e3;
+    let [found, planted] =
+        [down as f64, planted].map(|down| 100.0 * (1.0 - down / (MONTH * 60) as f64));
+    println!("{found:.4} % of {planted:.4} %");
+    assert!((found - planted).abs() < 0.01 && planted < 99.0, "{found} {planted}");
+    assert_eq!((up + down, any_down), (MONTH * 60, down));
+}
+
+#[test]
+fn a_bot_that_does_not_run_is_not_measured_and_a_firewall_is_down() {
+    let refused =
+        probed(["a", "b"], 10, std::slice::from_ref(&(120_000..240_000)), Failure::Refused);
+    let mut back = probed(["b", "a"], 10, &[], Failure::Timeout);
+    let ask = |back: &[Record]| {
+        figures([&["a"], &["b"]], 30_000..570_000, &[&refused[..], back].concat())
+    };
+    assert_eq!((ask(&back).up, ask(&back).down), (420, 120));
+    for record in &mut back {
+        let Record::Row(row) = record else { continue };
+        row.samples[0].1.unmeasured = Seconds::of(row.minute, &(at(120_000)..at(241_000)));
+    }
+    assert_eq!((ask(&back).up, ask(&back).down), (420, 0));
+}
+
+#[test]
+fn each_pair_of_overlapping_groups_counts_once() {
+    let all = ["a", "b", "c"];
+    let pairs = all.iter().flat_map(|a| all.iter().filter(move |b| a != *b).map(move |b| [*a, *b]));
+    let cut = |pair: [&str; 2]| Vec::from_iter(pair.contains(&"c").then_some(0..60_000));
+    let records: Vec<_> =
+        pairs.flat_map(|pair| probed(pair, 10, &cut(pair), Failure::Timeout)).collect();
+    for (sides, pairs, down) in
+        [([&all[..], &all], 3, 120), ([&all[..1], &all], 2, 60), ([&all[..2], &all[..2]], 1, 0)]
+    {
+        let found = figures(sides, 0..600_000, &records);
+        assert_eq!((found.pairs, found.down, found.up + found.down), (pairs, down, pairs * 600));
+        assert_eq!(found.any_down, down.min(60));
+    }
+}
