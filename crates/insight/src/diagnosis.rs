@@ -30,8 +30,8 @@ pub(crate) struct Diagnosis {
     lossy: Vec<Lossy>,
     /// The share of attempts that go wrong by chance, in each layer of counts.
     chance: BTreeMap<Layer, f64>,
-    /// Layers of counts in which no cause goes on, and when they are searched again.
-    resting: BTreeMap<Layer, Time>,
+    /// The findings of these layers, and when they are searched again.
+    rated: (Found, Time),
 }
 
 /// The findings of one observation.
@@ -67,12 +67,16 @@ impl Diagnosis {
         let blocks = blocks.into_iter().map(|(cause, block, _)| (cause, block)).collect();
         self.ended.update(matrix, &open, blocks, snapshot.now.time);
         let broken: Vec<_> = outages.into_iter().map(|(block, _)| block).collect();
-        self.resting.retain(|_, until| snapshot.now.time < *until);
-        for layer in [Layer::Lossy, Layer::Slow] {
-            if !self.resting.contains_key(&layer) {
-                self.rated(layer, &broken, &mut found, matrix, tracker, snapshot);
+        // Counts change step by step.
+        if snapshot.now.time >= self.rated.1 || matrix.is_renumbered {
+            let mut rated = Found::default();
+            for layer in [Layer::Lossy, Layer::Slow] {
+                self.rated(layer, &broken, &mut rated, matrix, tracker, snapshot);
             }
+            self.rated = (rated, snapshot.now.time + MODEL.step);
         }
+        found.others.extend(self.rated.0.others.iter().cloned());
+        found.rated.clone_from(&self.rated.0.rated);
         found
     }
 
@@ -145,12 +149,7 @@ impl Diagnosis {
                     // Pairs that still fail do so by chance, too, if as many have recovered.
                     let Rates { failed, failing, .. } = summary.rates;
                     let share = failed.min(2.0 * (failed - failing)) * MODEL.unevenness;
-                    lossy.push(Lossy {
-                        block: cause.block.clone(),
-                        pairs: summary.pairs,
-                        share,
-                        is_open: !is_new,
-                    });
+let pairs = summary.pairs;
                     let finding =
                         Scene { evidence, groups, snapshot }.rated(cause, summary, counts);
                     // A long queue also loses packets, and that is the worse news.
@@ -161,13 +160,12 @@ impl Diagnosis {
                     let finding = finding
                         .map(|finding| Finding { is_due: finding.is_due || !is_new, ..finding });
                     is_due = finding.as_ref().map(|finding| finding.is_due);
+                    let (block, is_open) = (cause.block.clone(), is_due == Some(true));
+                    lossy.push(Lossy { block, pairs, share, is_open });
                     found.others.extend(finding);
                 }
                 found.rated.push((layer, cause.cause.clone(), cause.block.clone(), is_due));
             }
-        }
-        if lossy.is_empty() {
-            self.resting.insert(layer, snapshot.now.time + MODEL.step);
         }
         if layer == Layer::Lossy {
             (self.losses, self.lossy) = (causes, lossy);

@@ -24,6 +24,10 @@ pub(crate) struct Model {
     pub(crate) opens_failing: f64,
     /// Nats for health, after the last sign of a cause, with which it is over.
     pub(crate) closes: f64,
+    /// The price in nats of each further episode of a cause that comes and goes.
+    pub(crate) episode: f64,
+    /// The longest pause after which such a cause is still expected to come back.
+    pub(crate) pause_max: Duration,
     /// The lead in nats over all rivals with which a cause is opened or replaces another one, and
     /// with which the confidence is high.
     pub(crate) lead: f64,
@@ -54,6 +58,8 @@ pub(crate) const MODEL: Model = Model {
     opens: 14.0,
     opens_failing: 9.0,
     closes: 7.0,
+    episode: 6.0,
+    pause_max: Duration::from_secs(120),
     lead: 4.6,
     lead_sure: 9.0,
     misfit: 0.05,

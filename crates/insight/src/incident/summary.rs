@@ -96,7 +96,7 @@ pub(crate) fn summarize_rates(
     for (from, to) in block.directions() {
         for source in from.intersection(&counts.evidence.witnesses) {
             let Some(node) = counts.evidence.matrix.node(source) else { continue };
-            let flawed = counts.flawed(source).filter(|(_, step)| fit.steps.contains(step));
+            let flawed = counts.flawed(source).filter(|(_, step)| fit.has(*step));
             let flawed = flawed
                 .map(|(flawed, _)| flawed)
                 .filter(|flawed| to.contains(flawed.target as usize));

@@ -33,10 +33,11 @@ struct Sums {
 /// How well a cause explains the attempts of its pairs.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Fit {
-    /// From its beginning to its last sign.
-    pub(crate) steps: Range<usize>,
-    /// The share of attempts that it made go wrong in that time.
+    /// One bit for each step in which it was active.
+    active: u128,
+    /// The share of attempts that it made go wrong in that time, and in each step.
     pub(crate) rate: f64,
+    rates: Vec<f32>,
     /// The attempts in that time, and those that went wrong.
     pub(crate) all: f64,
     pub(crate) bad: f64,
@@ -48,9 +49,26 @@ pub(crate) struct Fit {
 }
 
 impl Fit {
+    pub(crate) fn has(&self, step: impl Into<usize>) -> bool {
+        self.active >> step.into() & 1 == 1
+    }
+
+    /// From its beginning to its last sign.
+    pub(crate) fn steps(&self) -> Range<usize> {
+        let end = (u128::BITS - self.active.leading_zeros()) as usize;
+        end.min(self.active.trailing_zeros() as usize)..end
+    }
+
+    /// The sum over the steps in which it was active.
+    pub(crate) fn sum(&self, steps: &Steps) -> f64 {
+        self.steps().filter(|step| self.has(*step)).map(|step| f64::from(steps[step])).sum()
+    }
+
     /// Whether the cause has ended. A cause that comes and goes needs a pause that it never had.
     pub(crate) fn is_over(&self) -> bool {
-        self.health > MODEL.closes.max(2.0 * self.health_in_pause)
+        let quiet = MODEL.step * (STEPS - self.steps().end) as u32;
+        let pause = if quiet < MODEL.pause_max { self.health_in_pause } else { 0.0 };
+        self.health > MODEL.closes.max(2.0 * pause)
     }
 }
 
@@ -90,8 +108,11 @@ impl Background {
                 let free_pairs = counts.pairs(to, &self.free[source]);
                 add(&mut free.all, attempts, free_pairs);
                 for (fit, targets) in &self.others {
-                    let pairs = counts.pairs(to, &targets[source]) * fit.rate as f32;
-                    add(&mut explained[fit.steps.clone()], &attempts[fit.steps.clone()], pairs);
+                    let pairs = counts.pairs(to, &targets[source]);
+                    if pairs > 0.0 {
+                        let steps = explained.iter_mut().zip(attempts).zip(&fit.rates);
+                        steps.for_each(|((sum, all), rate)| *sum += all * pairs * rate);
+                    }
                 }
                 if !self.others.is_empty() {
                     add(
@@ -123,72 +144,76 @@ impl Background {
         ((bad + 1.0) / (all + 1.0 / MODEL.healthy.1)).clamp(MODEL.healthy.0, MODEL.healthy.1)
     }
 
-    /// Finds the time and the rate with which a cause of these pairs explains the attempts best.
+    /// Finds the times and the rate with which a cause of these pairs explains the attempts best.
     pub(crate) fn fit(&self, counts: &Counts<'_>, block: &Block) -> Fit {
         let (free, covered, explained) = self.sums(counts, block);
-        let expected = |step: usize| {
-            (self.chance + f64::from(explained[step] / covered.all[step].max(f32::EPSILON)))
-                .min(0.95)
-        };
         let fit_with = |rate: f64| {
             let with = |without: f64| without + rate * (1.0 - without);
             let [of_bad, of_good] =
                 [1.0, 0.0].map(|bad| evidence(bad, 1.0, with(self.chance), self.chance));
-            let nats = (0..STEPS).map(|step| {
+            let nats = std::array::from_fn(|step| {
                 let (bad, all) = (f64::from(free.bad[step]), f64::from(free.all[step]));
                 let of_free = bad * of_bad + (all - bad).max(0.0) * of_good;
-                if covered.all[step] == 0.0 {
-                    return of_free;
+                let (bad, all) = (f64::from(covered.bad[step]), f64::from(covered.all[step]));
+                if explained[step] == 0.0 {
+                    return of_free + bad * of_bad + (all - bad).max(0.0) * of_good;
                 }
-                let expected = expected(step);
+                let expected = (self.chance + f64::from(explained[step]) / all).min(0.95);
                 let uneven =
                     (self.chance + (expected - self.chance) * MODEL.unevenness).min(with(expected));
-                of_free
-                    + evidence(
-                        covered.bad[step].into(),
-                        covered.all[step].into(),
-                        with(expected),
-                        uneven,
-                    )
+                of_free + evidence(bad.min(all), all, with(expected), uneven)
             });
-            Fit { rate, ..best_period(nats) }
+            Fit { rate, ..episodes(&nats) }
         };
         let best = RATES.map(fit_with).into_iter().max_by(|a, b| a.nats.total_cmp(&b.nats));
         let Some(best) = best.filter(|best| best.nats > 0.0) else { return Fit::default() };
-        let sum =
-            |steps: &Steps, fit: &Fit| f64::from(steps[fit.steps.clone()].iter().sum::<f32>());
-        let counted = |fit: Fit| Fit {
-            all: sum(&free.all, &fit) + sum(&covered.all, &fit),
-            bad: sum(&free.bad, &fit) + sum(&covered.bad, &fit),
-            ..fit
+        let bad: Steps = std::array::from_fn(|step| free.bad[step] + covered.bad[step]);
+        let all: Steps = std::array::from_fn(|step| free.all[step] + covered.all[step]);
+        let by_others: Steps =
+            std::array::from_fn(|step| self.chance as f32 * all[step] + explained[step]);
+        let [sum_bad, sum_all, others] = [&bad, &all, &by_others].map(|steps| best.sum(steps));
+        let rate = (sum_bad - others) / (sum_all - others).max(1.0);
+        let refined = fit_with(rate.clamp(RATES[0] / 2.0, RATES[3]));
+        let best = if refined.nats >= best.nats { refined } else { best };
+        // A cause begins and ends within a step, and may come in waves. So other causes must exceed
+        // what its own attempts show in each step.
+        let rate_in = |step: usize| {
+            let usual = if best.has(step) { best.rate as f32 } else { 0.0 };
+            let seen = (bad[step] - by_others[step]) / (all[step] - by_others[step]).max(1.0);
+            usual.max(seen).min(1.0)
         };
-        let best = counted(best);
-        let by_others = self.chance * best.all + sum(&explained, &best);
-        let rate = (best.bad - by_others) / (best.all - by_others).max(1.0);
-        let refined = counted(fit_with(rate.clamp(RATES[0] / 2.0, RATES[3])));
-        if refined.nats >= best.nats { refined } else { best }
+        let rates = (0..STEPS).map(rate_in).collect();
+        Fit { all: best.sum(&all), bad: best.sum(&bad), rates, ..best }
     }
 }
 
-/// The steps with the largest sum of evidence (CUSUM, Page 1954).
-fn best_period(nats: impl Iterator<Item = f64>) -> Fit {
-    let mut best = Fit::default();
-    let (mut start, mut sum, mut peak, mut pause, mut total, mut total_at_best) =
-        (0, 0.0, 0.0, 0.0, 0.0, 0.0);
-    for (step, nats) in nats.enumerate() {
-        if sum <= 0.0 {
-            (start, sum, peak, pause) = (step, 0.0, 0.0, 0.0);
-        }
-        (sum, total) = (sum + nats, total + nats);
-        peak = f64::max(peak, sum);
-        pause = f64::max(pause, peak - sum);
-        if sum > best.nats {
-            (best.steps, best.nats, best.health_in_pause) = (start..step + 1, sum, pause);
-        }
-        // A weaker period after the best one is a sign, too, if it would explain its pairs.
-        if sum == peak && sum > 0.0 && (sum >= best.nats || sum >= MODEL.opens) {
-            total_at_best = total;
-        }
+/// The steps with the largest sum of evidence, if each further episode has a price (Viterbi 1967).
+fn episodes(nats: &[f64; STEPS]) -> Fit {
+    // The best sum and its steps, if the cause is active in the latest step and if it is not.
+    let (mut on, mut off) = ((f64::NEG_INFINITY, 0_u128), (0.0, 0_u128));
+    for (step, nats) in nats.iter().enumerate() {
+        let begins = f64::max(off.0 - MODEL.episode, 0.0);
+        let begins = (begins, if begins > 0.0 { off.1 } else { 0 });
+        let before = if on.0 > begins.0 { on } else { begins };
+        on = (before.0 + nats, before.1 | 1 << step);
+        off = if on.0 > off.0 { on } else { off };
     }
-    Fit { health: total_at_best - total, ..best }
+    let mut fit = Fit { nats: off.0, active: off.1, ..Fit::default() };
+    let (mut step, mut shown) = (fit.steps().start, 0.0);
+    while step < STEPS {
+        let is_active = fit.has(step);
+        let end = (step..STEPS).find(|next| fit.has(*next) != is_active).unwrap_or(STEPS);
+        let sum: f64 = nats[step..end].iter().sum();
+        // After the end of a cause, it takes as much evidence to come back as to begin.
+        let was_over =
+            shown >= MODEL.opens && fit.health > MODEL.closes.max(2.0 * fit.health_in_pause);
+        if is_active && (!was_over || sum >= MODEL.opens) {
+            fit.health_in_pause = fit.health_in_pause.max(std::mem::take(&mut fit.health));
+            shown += sum;
+        } else {
+            fit.health -= sum;
+        }
+        step = end;
+    }
+    fit
 }

@@ -51,10 +51,10 @@ pub(super) fn improve(
         broken[b * nodes + a] += nats;
     };
     for (source, free) in background.free.iter().enumerate() {
-        let attempts: f32 = counts.per_pair[source][fit.steps.clone()].iter().sum();
+        let attempts = fit.sum(&counts.per_pair[source]) as f32;
         free.ones().for_each(|target| add(source, target, attempts * of_good));
         for (target, step) in &counts.bad[source] {
-            if fit.steps.contains(&usize::from(*step)) && free.contains(*target as usize) {
+            if fit.has(*step) && free.contains(*target as usize) {
                 add(source, *target as usize, of_bad - of_good);
             }
         }

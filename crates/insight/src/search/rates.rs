@@ -148,7 +148,7 @@ impl Search<'_> {
     /// How many of the attempts that one cause explains, another one explains as well.
     fn shared(&self, one: &RatedCause, other: &RatedCause) -> usize {
         let is_of = |rated: &RatedCause, source: Index, (target, step): (u32, u8)| {
-            rated.fit.steps.contains(&usize::from(step))
+            rated.fit.has(step)
                 && rated.block.covers(source, target as usize)
         };
         let by_source = self.counts.bad.iter().enumerate();

@@ -113,11 +113,11 @@ fn one_way(
         let (mut bad, mut all) = (0.0, 0.0);
         for source in from.ones() {
             let is_of = |(target, step): &&(u32, u8)| {
-                to.contains(*target as usize) && fit.steps.contains(&usize::from(*step))
+                to.contains(*target as usize) && fit.has(*step)
             };
             bad += counts.bad[source].iter().filter(is_of).count() as f64;
-            let attempts: f32 = counts.per_pair[source][fit.steps.clone()].iter().sum();
-            all += f64::from(attempts * counts.pairs(to, &counts.measured[source]));
+            let pairs = counts.pairs(to, &counts.measured[source]);
+            all += fit.sum(&counts.per_pair[source]) * f64::from(pairs);
         }
         (bad, all, from, to)
     });
@@ -140,7 +140,7 @@ fn one_way(
 
 /// How often the hosts on the smaller side of a cause woke up late while it lasted.
 fn late_share(found: &RatedCause, counts: &Counts<'_>) -> f64 {
-    let time = counts.time(&found.fit.steps);
+    let time = counts.time(&found.fit.steps());
     let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
     let wake_ups = nodes.map(|node| node.row_data.attempts.wake_ups(&time));
     let shares: Vec<_> = wake_ups.map(|(all, late)| (late / all.max(1.0)).min(1.0)).collect();
@@ -149,7 +149,7 @@ fn late_share(found: &RatedCause, counts: &Counts<'_>) -> f64 {
 
 /// Whether the hosts on the smaller side of a cause have published what they saw of it.
 fn is_reported(found: &RatedCause, counts: &Counts<'_>) -> bool {
-    let began = counts.time(&found.fit.steps).start;
+    let began = counts.time(&found.fit.steps()).start;
     let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
     let mut present = nodes.filter(|node| node.status.is_present() && node.can_gossip);
     present.all(|node| node.row_data.framed_at >= began + MODEL.step * 2)
