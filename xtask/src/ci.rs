@@ -1,7 +1,8 @@
 //! `cargo xtask test` and `cargo xtask ci`: which steps run, and which of them run together.
 //!
 //! Most slow tests wait and leave the CPU idle. So the steps that only compute and have no deadline
-//! run beside them, in the background. The tests that load the whole machine run afterwards.
+//! run beside them, with the CPU time that they leave unused. The tests that load the whole machine
+//! run last, one after the other.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,8 +13,11 @@ use crate::steps::Steps;
 use crate::test_programs::{LIST, TestProgram};
 
 /// How many waiting tests run at the same time. Each has a few bots and polls them, so many more
-/// would fill two cores, and the bots would miss deadlines.
-const WAITING_TESTS: &str = "12";
+/// would fill two cores, and the bots would miss deadlines. The second number is for [`LONGEST`].
+const WAITING_TESTS: (&str, &str) = ("12", "4");
+/// The tests that wait for minutes until files are written. They have a run of their own, so that
+/// they begin at once and not in the order of their names.
+const LONGEST: &str = "past::";
 /// The package that writes the protobuf messages. It is built alone: it links the libraries of
 /// macros, so with it Cargo compiles all macros again, and then the whole product.
 const GENERATOR: &str = "xtask-messages";
@@ -61,14 +65,19 @@ fn tests(steps: &Steps, root: &Path, lints: impl FnOnce() + Send) {
             scope.spawn(lints);
             run_other_tests(steps, root, &others);
         });
-        let mut waiting = slow.command();
-        waiting.args(["--test-threads", WAITING_TESTS, "--exact"]);
-        waiting.args(exclusive.iter().flat_map(|name| ["--skip", name]));
-        steps.run("slow tests that mostly wait", &mut waiting);
+        let waiting = |name: &str, threads: &str, filter: &[&str]| {
+            let mut command = slow.command();
+            command.args(["--test-threads", threads]).args(filter);
+            steps.run(name, command.args(exclusive.iter().flat_map(|name| ["--skip", name])));
+        };
+        thread::scope(|scope| {
+            scope.spawn(|| waiting("slow tests of the history", WAITING_TESTS.1, &[LONGEST]));
+            waiting("slow tests that mostly wait", WAITING_TESTS.0, &["--skip", LONGEST]);
+        });
+        let mut alone = slow.command();
+        alone.args(["--test-threads", "1", "--exact"]).args(&exclusive);
+        steps.run("slow tests that load the whole machine", &mut alone);
     });
-    let mut alone = slow.command();
-    alone.args(["--test-threads", "1", "--exact"]).args(&exclusive);
-    steps.run("slow tests that load the whole machine", &mut alone);
 }
 
 /// Builds the tests of the packages that `cargo test` leaves out: the simulator and these tasks.
