@@ -110,7 +110,7 @@ impl Scores {
             }
             self.replaced.add(is_replaced(life));
             self.reopened.add(last(life).reopened > 0);
-            let repaired = subject(life).map(|number| case.faults[number].ends + AFTER_REPAIR);
+            let repaired = truth.repaired(last(life)).map(|at| at + AFTER_REPAIR);
             self.after_repair +=
                 count(repaired.is_some_and(|at| life.opened > at), "opened after the repair");
             self.left_open += count(life.closed.is_none(), "left open");

@@ -5,6 +5,7 @@
 //! or of which the observer can learn nothing, do not count.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use canary_core::NodeName;
 use canary_core::limits::LARGE_EVERY;
@@ -241,6 +242,14 @@ impl<'a> Truth<'a> {
                 && blamed.difference(ignored).eq(own.difference(ignored))
         };
         self.pairs.iter().enumerate().filter(is_named).map(|(number, _)| number).collect()
+    }
+
+    /// When the last fault ended that breaks any of the pairs that an incident blames. If none
+    /// does, when the last of all faults ended.
+    pub(super) fn repaired(&self, incident: &Incident) -> Option<Duration> {
+        let blamed = self.blamed(incident);
+        let all = self.case.faults.iter().zip(&self.pairs);
+        all.map(|(fault, (own, _))| (!blamed.is_disjoint(own), fault.ends)).max().map(|(_, at)| at)
     }
 
     /// The fault that an incident is about, whether or not it names the right culprit.
