@@ -154,8 +154,12 @@ impl AlertPlanner {
             of_others.filter(|alert| alert.is_seen).map(|alert| Id(alert.incident)).collect();
         self.forget(report, &seen_by_others, now);
         let mut messages = Vec::new();
+        let successors = self.successors(report);
         for incident in report.open.iter().chain(&report.closed) {
             let id = incident.id;
+            if successors.values().any(|successor| successor.id == id) {
+                continue;
+            }
             if incident.is_open() && self.has_room_for(id) {
                 self.alerts.entry(id).or_default();
             }
@@ -193,11 +197,38 @@ impl AlertPlanner {
             let is_turn = now.since(missing_since) >= turn && now.since(started) >= ALERT_START;
             let is_paused = alert.paused_until.is_some_and(|until| now < until);
             if (is_turn || kind == MessageKind::Repeated || is_worse) && !is_paused {
-                let incident = Arc::clone(incident);
+                // The alert keeps its identity at the receiver, and says what is known now.
+                let incident = successors.get(&id).map_or_else(
+                    || Arc::clone(incident),
+                    |successor| {
+                        let Incident { summary, advice, .. } = Incident::clone(successor);
+                        Arc::new(Incident { summary, advice, ..Incident::clone(incident) })
+                    },
+                );
                 messages.push(AlertMessage { incident, kind, severity, severity_before });
             }
         }
         messages
+    }
+
+    /// For each open alert of a replaced incident, the incident that explains its pairs now. That
+    /// one needs no alert of its own, unless it is more severe.
+    fn successors<'r>(&self, report: &'r Report) -> BTreeMap<Id, &'r Arc<Incident>> {
+        let has_alert =
+            |incident: &Incident| self.alerts.get(&incident.id).is_some_and(Alert::is_open);
+        let replaced = report.closed.iter().filter(|old| old.is_replaced && has_alert(old));
+        let successor = |old: &Arc<Incident>| {
+            // A fault that began after the alert is news, even if it hides the old one.
+            let follows = |new: &&Arc<Incident>| {
+                (new.since..=new.opened).contains(&old.opened)
+                    && !has_alert(new)
+                    && new.severity <= old.severity
+                    && (new.pairs.cover(&old.pairs) || old.pairs.cover(&new.pairs))
+            };
+            let ended = report.closed.iter().filter(|new| !new.is_replaced);
+            Some((old.id, report.open.iter().chain(ended).find(follows)?))
+        };
+        replaced.filter_map(successor).collect()
     }
 
     /// Notes that the receiver accepted a message of [`Self::due`].

@@ -317,7 +317,7 @@ fn a_restart_of_the_only_bot_that_sees_an_incident_repeats_no_message() {
 }
 
 #[test]
-fn the_alert_of_a_replaced_incident_ends_with_the_one_that_explains_it() {
+fn the_alert_of_a_replaced_incident_ends_with_the_later_fault_that_hides_it() {
     let fault = |id: u64, sources: &[&str], target: &str, is_open: bool| {
         let names = |names: &[&str]| names.iter().map(|name| name.parse().unwrap()).collect();
         let (sources, targets) = (names(sources), names(&[target]));
@@ -327,7 +327,11 @@ fn the_alert_of_a_replaced_incident_ends_with_the_one_that_explains_it() {
     };
     let owl = fault(1, &["duck", "goose", "swan"], "owl", true);
     let path = |is_open| fault(2, &["duck"], "swan", is_open);
-    let swan = |is_open| fault(3, &["duck", "goose", "owl"], "swan", is_open);
+    let swan = |is_open| {
+        let earlier = Incident::clone(&fault(3, &["duck", "goose", "owl"], "swan", is_open));
+        let since = Wall::from_unix_millis(earlier.opened.unix_millis() + 60_000);
+        Arc::new(Incident { since, opened: since, ..earlier })
+    };
     let mut play = Play::new(1, false);
     let mut next = |open: &[_], closed: &[_]| -> Vec<_> {
         let messages = play.next(open, closed).into_iter();
@@ -337,6 +341,36 @@ fn the_alert_of_a_replaced_incident_ends_with_the_one_that_explains_it() {
     assert_eq!(next(&[owl.clone(), swan(true)], &[path(false)]), [(3, Opened)]);
     // The owl is still down, which does not concern the others.
     assert_eq!(next(&[owl], &[swan(false), path(false)]), [(3, Ended), (2, Ended)]);
+}
+
+#[test]
+fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
+    let fault = |id: u64, sources: &[&str], is_open: bool, is_replaced: bool| {
+        let names = |names: &[&str]| names.iter().map(|name| name.parse().unwrap()).collect();
+        let (sources, targets) = (names(sources), names(&["swan"]));
+        let pairs = Pairs { sources, targets, both_ways: true, ..Pairs::default() };
+        let of_swan = Incident::clone(&incident(is_open, Severity::Critical));
+        Arc::new(Incident {
+            id: Id(id),
+            pairs,
+            is_replaced,
+            summary: format!("culprit {id}"),
+            ..of_swan
+        })
+    };
+    let first = |is_open| fault(1, &["duck"], is_open, !is_open);
+    let better = |is_open| fault(2, &["duck", "owl"], is_open, false);
+    let mut play = Play::new(1, false);
+    let mut next = |open: &[_], closed: &[_]| -> Vec<_> {
+        let said = |message: AlertMessage| {
+            (message.incident.id.0, message.kind, message.incident.summary.clone())
+        };
+        play.next(open, closed).into_iter().map(said).collect()
+    };
+    assert_eq!(next(&[first(true)], &[]), [(1, Opened, "culprit 1".to_owned())]);
+    assert_eq!(next(&[better(true)], &[first(false)]), []);
+    assert_eq!(next(&[], &[better(false), first(false)]), [(1, Ended, "culprit 2".to_owned())]);
+    assert_eq!(next(&[], &[better(false), first(false)]), []);
 }
 
 #[test]
