@@ -13,23 +13,11 @@ use fixedbitset::FixedBitSet;
 
 use crate::evidence::matrix::{Failing, Index, Matrix, Node, Recovered};
 use crate::limits::{ALIVE_AFTER, ATTEMPT, HOLD, PROPAGATION, TOGETHER};
+pub(crate) use crate::model::Layer;
 use crate::model::MODEL;
 
 /// Nearly all nodes have reported if at most one in this many has not.
 const NEARLY: usize = 10;
-
-/// A way in which pairs can be bad. Each layer is explained separately.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Layer {
-    /// Pairs that fail.
-    Failing,
-    /// Pairs in which small packets arrive and large ones do not.
-    Large,
-    /// Pairs in which some attempts lose packets or fail.
-    Lossy,
-    /// Pairs in which some attempts are slower than usual.
-    Slow,
-}
 
 /// Probabilities that a pair fails: under a cause, and by chance. The second is the share of pairs
 /// that fail now, with [`CHANCES`] failures added, within these bounds. It is smaller in a large
@@ -40,13 +28,6 @@ const FAILS_BY_CHANCE_MIN: f64 = 0.000_2;
 const CHANCES: usize = 20;
 /// The most failures in a row that count for the shape of a cause.
 const STREAK_MAX: u8 = 5;
-
-impl Layer {
-    /// Whether its pairs fail each time, and not only now and then.
-    pub(crate) fn is_hard(self) -> bool {
-        matches!(self, Self::Failing | Self::Large)
-    }
-}
 
 /// The weight of a working pair against a cause, in nats.
 pub(crate) fn contradiction() -> f64 {
@@ -82,9 +63,11 @@ pub(crate) struct Evidence<'a> {
     /// The pairs that fail, by source, sorted by target. This and the following fields are only
     /// filled in the layers of pairs that fail each time.
     pub(crate) bad: Vec<Vec<Bad>>,
+    /// The same as sets of targets, one for each number of failures in a row, with their weight.
+    pub(crate) streaks: Vec<Vec<(u8, f64, FixedBitSet)>>,
     /// By node, if the rows of the node do not arrive: when it was lost, and whether its host
     /// answers that it has no such bot.
-    lost: Vec<Option<(Time, bool)>>,
+    pub(crate) lost: Vec<Option<(Time, bool)>>,
     /// By source: pairs that were good when they were last measured, as far as this bot knows.
     pub(crate) good: Vec<FixedBitSet>,
     /// The same without old bots, which are measured rarely. Empty if there are none.
@@ -137,6 +120,7 @@ impl<'a> Evidence<'a> {
             present,
             witnesses,
             bad: vec![Vec::new(); matrix.len()],
+            streaks: vec![Vec::new(); matrix.len()],
             lost: vec![None; matrix.len()],
             good: vec![FixedBitSet::new(); matrix.len()],
             good_lately: Vec::new(),
@@ -152,28 +136,33 @@ impl<'a> Evidence<'a> {
         is_outdated: impl Fn(Index, &Failing) -> bool,
     ) -> Option<Self> {
         let is_large = layer == Layer::Large;
-        let failing = |node: &'a Node| {
-            if is_large { &node.row_data.large_lost } else { &node.row_data.failing }
-        };
+        let failing = |node: &'a Node| node.row_data.bad(layer);
         let witnesses = || matrix.nodes().filter(|(_, node)| node.is_witness);
         witnesses().find(|(_, node)| !failing(node).is_empty())?;
         let mut evidence = Self::of_nodes(matrix, layer);
         let old_bots = || matrix.nodes().filter(|(_, node)| node.expected && !node.can_gossip);
         let old_bot_interval = old_bots().map(|(_, node)| node.interval).max().unwrap_or_default();
         let by_chance = if is_large { FAILS_BY_CHANCE } else { evidence.by_chance(&is_outdated) };
+        let of_failure = (FAILS_UNDER_CAUSE / by_chance).ln();
         for (source, node) in witnesses() {
             let bad = |failing: &Failing| {
                 let target = failing.target as usize;
                 let streak = failing.streak(node.holds_at, matrix.interval_of(target));
-                let weight =
-                    f64::from(streak.min(STREAK_MAX)) * (FAILS_UNDER_CAUSE / by_chance).ln();
-                let lasts = is_large || !is_outdated(source, failing) && !failing.is_intermittent();
+                let weight = f64::from(streak.min(STREAK_MAX)) * of_failure;
+                let lasts = !is_outdated(source, failing) && !failing.is_intermittent();
                 let (first, kind, detail) =
                     (failing.first, (!is_large).then_some(failing.kind), failing.detail);
                 let counts = lasts && target != source && evidence.all.contains(target);
                 counts.then_some(Bad { target, weight, streak, first, kind, detail })
             };
             evidence.bad[source] = failing(node).iter().filter_map(bad).collect();
+            let streaks = &mut evidence.streaks[source];
+            for bad in &evidence.bad[source] {
+                let known = streaks.iter().position(|(streak, ..)| *streak == bad.streak);
+                let position = known.unwrap_or(streaks.len());
+                streaks.extend(known.is_none().then(|| (bad.streak, bad.weight, empty(matrix))));
+                streaks[position].2.insert(bad.target);
+            }
             // Pairs with dead nodes are rarely measured, so an old success contradicts nothing.
             let mut good = node.row_data.known.clone();
             good.intersect_with(&evidence.present);
@@ -209,8 +198,8 @@ impl<'a> Evidence<'a> {
             }
         }
         let median = |(mut firsts, refused): (Vec<Time>, usize)| {
-            firsts.sort_unstable();
-            Some((*firsts.get(firsts.len() / 2)?, refused * 2 > firsts.len()))
+            let failed = firsts.len();
+            (failed > 0).then(|| (*firsts.select_nth_unstable(failed / 2).1, refused * 2 > failed))
         };
         failures.into_iter().map(median).collect()
     }

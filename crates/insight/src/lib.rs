@@ -18,7 +18,7 @@
 //! * **Pairs that fail each time**, or lose all large packets. Sources publish this at once. Each
 //!   failure in a row supports a cause, and each working pair contradicts it.
 //! * **Attempts that go wrong now and then**: they lose packets, fail, or are slow. Sources count
-//!   them. A cause has a rate, a beginning and an end, and its evidence is the likelihood of these
+//!   them. A cause has a rate and one or more episodes, and its evidence is the likelihood of these
 //!   counts against that of a healthy mesh with the other causes.
 //!
 //! An incident opens when its cause has enough evidence against chance, and leads all its rivals.
@@ -159,7 +159,8 @@ impl Insight {
         }
         findings.extend(known);
         self.services.add(snapshot, &mut findings);
-        self.tracker.update(findings, snapshot.now, self.diagnosis.fate(&self.matrix, &found));
+        let turn = snapshot.pair_interval + limits::ATTEMPT;
+        self.tracker.update(findings, snapshot.now, turn, self.diagnosis.fate(&self.matrix));
         self.diagnosis.forget_explained(&mut self.matrix);
         let open = self.tracker.open();
         let counted = Counted::of(&self.matrix, self.diagnosis.ended(), &open);

@@ -5,6 +5,26 @@
 
 use std::time::Duration;
 
+/// A way in which pairs can be bad. Each layer is explained separately.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Layer {
+    /// Pairs that fail.
+    Failing,
+    /// Pairs in which small packets arrive and large ones do not.
+    Large,
+    /// Pairs in which some attempts lose packets or fail.
+    Lossy,
+    /// Pairs in which some attempts are slower than usual.
+    Slow,
+}
+
+impl Layer {
+    /// Whether its pairs fail each time, and not only now and then.
+    pub(crate) fn is_hard(self) -> bool {
+        matches!(self, Self::Failing | Self::Large)
+    }
+}
+
 /// The parameters of the test.
 #[derive(Debug)]
 pub(crate) struct Model {

@@ -9,7 +9,7 @@ use fixedbitset::FixedBitSet;
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, Layer};
 use crate::limits::{CAUSES_MAX, COMPARED_PAIRS_MAX, INCUMBENT_PRICE};
-use crate::search::block::Score;
+use crate::search::block::{Block, Score};
 use crate::search::cause::Cause;
 use crate::search::groups::Groups;
 
@@ -44,7 +44,7 @@ impl ScoredCause {
     }
 }
 
-/// The bad pairs that are explained: for each source, their positions in its list.
+/// The pairs that are explained: for each source, their targets.
 type Explained = Vec<FixedBitSet>;
 
 /// The search in one layer.
@@ -78,6 +78,13 @@ impl Search<'_> {
         }
         while found.len() < CAUSES_MAX {
             let Some(best) = self.best(&explained) else { break };
+            // If even all causes together could not explain the failures, they have no pattern.
+            let left = Block::across(&[], &self.evidence.all).weigh(self.evidence, &explained);
+            if best.score.gained * (CAUSES_MAX as f64) < left.gained
+                && left.bad > COMPARED_PAIRS_MAX
+            {
+                break;
+            }
             let parts = self.split(&best, &explained);
             let whole = self.with_best_nodes(best, &explained);
             let value =
@@ -139,10 +146,7 @@ impl Search<'_> {
     /// Whether two causes explain mostly the same pairs. Otherwise both may be true.
     fn overlap(&self, best: &ScoredCause, rival: &ScoredCause) -> bool {
         let by_best = self.explained_by([&best.cause]);
-        let others = rival
-            .cause
-            .block(self.evidence)
-            .weigh(self.evidence, |source, at| by_best[source].contains(at));
+        let others = rival.cause.block(self.evidence).weigh(self.evidence, &by_best);
         others.gained <= rival.score.gained / 2.0
     }
 
@@ -158,16 +162,14 @@ impl Search<'_> {
     }
 
     fn score(&self, cause: Cause, explained: &Explained) -> ScoredCause {
-        let mut score = cause
-            .block(self.evidence)
-            .weigh(self.evidence, |source, at| explained[source].contains(at));
+        let mut score = cause.block(self.evidence).weigh(self.evidence, explained);
         let share = if self.incumbents.contains(&cause) { INCUMBENT_PRICE } else { 1.0 };
         let price = share * cause.price(self.evidence, self.groups);
         score.value = score.gained - score.against - price;
         if let Cause::Block(block) = &cause
             && [&block.from, &block.to]
                 .into_iter()
-                .any(|side| self.evidence.failed_apart(side) && !self.groups.has_name(side))
+                .any(|side| self.evidence.failed_apart(side) && !self.groups.are_whole(side))
         {
             score.value = f64::NEG_INFINITY;
         }
@@ -188,8 +190,7 @@ impl Search<'_> {
     }
 
     fn is_reached_by_all(&self, node: Index) -> bool {
-        let mut rows = self.evidence.bad.iter();
-        rows.all(|row| row.binary_search_by_key(&node, |bad| bad.target).is_err())
+        self.evidence.streaks.iter().flatten().all(|(.., targets)| !targets.contains(node))
     }
 
     /// Whether a node reaches some others, and most nodes that it does not reach are dead. If most
@@ -222,8 +223,7 @@ impl Search<'_> {
     }
 
     fn explained_by<'c>(&self, causes: impl IntoIterator<Item = &'c Cause>) -> Explained {
-        let mut explained: Explained =
-            self.evidence.bad.iter().map(|bad| FixedBitSet::with_capacity(bad.len())).collect();
+        let mut explained = vec![FixedBitSet::new(); self.evidence.len()];
         causes.into_iter().for_each(|cause| mark(self.evidence, cause, &mut explained));
         explained
     }
@@ -232,11 +232,7 @@ impl Search<'_> {
 fn mark(evidence: &Evidence<'_>, cause: &Cause, explained: &mut Explained) {
     for (from, to) in cause.block(evidence).directions() {
         for source in from.intersection(&evidence.witnesses) {
-            for (at, bad) in evidence.bad[source].iter().enumerate() {
-                if to.contains(bad.target) {
-                    explained[source].set(at, true);
-                }
-            }
+            explained[source].union_with(to);
         }
     }
 }

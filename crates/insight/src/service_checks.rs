@@ -1,22 +1,26 @@
 //! Services outside the mesh, such as name servers. The hosts for which a service fails show where
 //! the fault is: at the service, on the way from a group of hosts, or on one host.
 
+mod results;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
     CheckKind, CheckResult, CheckState, CheckedBy, Failure, Labels, NodeName, Record, ServiceCheck,
-    Snapshot, Time,
+    Snapshot, Time, Wall,
 };
 
+use self::results::RecentResults;
 use crate::evidence::Layer;
 use crate::incident::finding::{Finding, wall};
-use crate::incident::{Culprit, Group, Kind, Pairs, Severity, Subkind};
+use crate::incident::{Confidence, Culprit, Group, Kind, Pairs, Severity, Subkind};
 use crate::limits::{
     CHECK_ATTEMPT, CHECKS_EXACT, CHECKS_MISSING_MAX, CHECKS_READ, CLOSE_AFTER_MAX, ENDED_KEPT,
     EXPIRY_CRITICAL, EXPIRY_WARNING, HOLD, SOON_HOLD,
 };
+use crate::model::MODEL;
 use crate::text::{Sentence, count, expires, list};
 
 /// All checks, with their results.
@@ -26,12 +30,34 @@ type Checks = BTreeMap<ServiceCheck, CheckedBy>;
 ///
 /// After a repair, the services of a host still seem to fail until it measures them again.
 #[derive(Debug, Default)]
-struct Repairs(BTreeMap<NodeName, Time>);
+struct Repairs {
+    hosts: BTreeMap<NodeName, Time>,
+    /// For each fault in which connections between bots fail: when it began, and was found last.
+    faults: BTreeMap<String, (Wall, Time)>,
+}
 
 impl Repairs {
+    fn read(&mut self, findings: &[Finding], now: Time) {
+        self.faults.retain(|_, (_, at)| now.since(*at) < MODEL.undecided_max);
+        for fault in findings {
+            let fails = matches!(fault.cause, Some((Layer::Failing, _)))
+                || fault.subkind == Some(Subkind::SomeConnectionsFail);
+            if let Some(since) = fault.since.filter(|_| fails && fault.is_due) {
+                self.faults.insert(fault.key.clone(), (since, now));
+            }
+        }
+    }
+
+    /// Whether such a fault began at about this time. A service may be behind it.
+    fn began_about(&self, at: Wall) -> bool {
+        self.faults
+            .values()
+            .any(|(began, _)| began.since(at).max(at.since(*began)) < CHECKS_MISSING_MAX)
+    }
+
     fn update(&mut self, cut_off: &[BTreeSet<NodeName>], now: Time) {
-        self.0.retain(|_, at| now.since(*at) < ENDED_KEPT);
-        self.0.extend(cut_off.iter().flatten().map(|host| (host.clone(), now)));
+        self.hosts.retain(|_, at| now.since(*at) < ENDED_KEPT);
+        self.hosts.extend(cut_off.iter().flatten().map(|host| (host.clone(), now)));
     }
 
     /// Whether a service failed for a host in an attempt that began after the latest repair of that
@@ -55,7 +81,7 @@ impl Repairs {
             // This bot may have started after the fault, or have been on the other side of it.
             let returned = snapshot.member(host).map(|member| member.since);
             let repairs = recovered.map(|result| result.since).chain(returned);
-            let repaired = repairs.chain(self.0.get(*host).copied()).max();
+            let repaired = repairs.chain(self.hosts.get(*host).copied()).max();
             let result = checks.get(failing.check).and_then(|by| result_of(host, by));
             result.is_some_and(|result| repaired.is_none_or(|at| result.at > at + CHECK_ATTEMPT))
         };
@@ -72,6 +98,7 @@ fn result_of<'a>(host: &NodeName, by: &'a CheckedBy) -> Option<&'a CheckResult> 
 #[derive(Debug, Default)]
 pub(crate) struct Services {
     repairs: Repairs,
+    results: RecentResults,
     /// When all results were read last, and the certificates that were about to expire then.
     expiring: Option<(Time, Vec<Finding>)>,
 }
@@ -82,10 +109,12 @@ impl Services {
         let now = snapshot.now.time;
         let cut_off: Vec<_> = findings.iter().filter_map(cut_off).collect();
         self.repairs.update(&cut_off, now);
+        self.repairs.read(findings, now);
         let is_read = self.expiring.as_ref().is_some_and(|(at, _)| now.since(*at) < CHECKS_READ);
-        if !is_read || snapshot.has_failed_check() {
+        if !is_read || !self.results.is_empty() || snapshot.has_failed_check() {
             let checks = snapshot.checks();
-            add_failing(&checks, &cut_off, &mut self.repairs, snapshot, findings);
+            self.results.read(&checks, now);
+            add_failing(&checks, &cut_off, &mut self.repairs, &self.results, snapshot, findings);
             let found = checks.iter().filter_map(|(check, by)| expiring(check, by, snapshot));
             self.expiring = Some((now, found.collect()));
         }
@@ -97,6 +126,7 @@ fn add_failing(
     checks: &Checks,
     cut_off: &[BTreeSet<NodeName>],
     repairs: &mut Repairs,
+    results: &RecentResults,
     snapshot: &Snapshot,
     findings: &mut Vec<Finding>,
 ) {
@@ -109,7 +139,9 @@ fn add_failing(
         checks.iter().filter_map(|(check, by)| Failing::of(check, by)).collect();
     failing.retain(|failing| !is_cut_off(failing));
     failing.retain(|failing| {
-        let Some(fault) = findings.iter_mut().find(|fault| failing.crosses(fault)) else {
+        let Some(fault) =
+            findings.iter_mut().find(|fault| failing.crosses(fault, snapshot.now.time))
+        else {
             return true;
         };
         fault.evidence.push(format!(
@@ -131,6 +163,19 @@ fn add_failing(
     for (key, all) in causes {
         let mut finding = finding(key, &all, checks, snapshot);
         finding.is_due &= all.iter().any(|one| repairs.fails_after_repair(one, checks, snapshot));
+        let evidence = |one: &&Failing<'_>| {
+            let is_of_hosts = !matches!(one.scope, Scope::Service | Scope::AtTimes);
+            results.evidence(one.check, is_of_hosts.then_some(&one.hosts))
+        };
+        // Checks that fail together are no independent evidence.
+        let evidence = all.iter().map(evidence).fold(0.0, f64::max);
+        finding.is_due &= evidence >= MODEL.opens_failing;
+        if evidence < MODEL.opens {
+            finding.doubt(Confidence::Medium, "only few measurements show it");
+        }
+        if finding.since.is_some_and(|since| repairs.began_about(since)) {
+            finding.doubt(Confidence::Medium, "a fault of the network began at the same time");
+        }
         findings.push(finding);
     }
 }
@@ -272,7 +317,7 @@ impl<'a> Failing<'a> {
 
     /// Whether a fault of the network explains it: it gets no answer, and only from one side of the
     /// fault. A fault that all paths share makes it fail here and there.
-    fn crosses(&self, fault: &Finding) -> bool {
+    fn crosses(&self, fault: &Finding, now: Time) -> bool {
         let Pairs { sources, targets, .. } = &fault.pairs;
         let is_within =
             |side: &[NodeName]| self.hosts.iter().all(|host| side.binary_search(host).is_ok());
@@ -281,16 +326,17 @@ impl<'a> Failing<'a> {
         let can_explain = match fault.cause {
             Some((Layer::Failing, _)) => true,
             // A mild loss never becomes an incident, so it must not hide one.
-            Some((Layer::Lossy, _)) => is_silent && fault.is_due,
+            Some((Layer::Lossy, _)) if fault.subkind.is_none() => is_silent && fault.is_due,
+            Some((Layer::Lossy, _)) => fault.is_due || now.since(self.since) < MODEL.undecided_max,
             _ => false,
         };
         can_explain
             && match &fault.culprit {
                 Culprit::Node(node) => {
-                    is_silent
-                        && fault.kind == Kind::NodeLossy
-                        && is_within(std::slice::from_ref(node))
+                    fault.kind == Kind::NodeLossy && is_within(std::slice::from_ref(node))
                 }
+                // The only path of a mesh stands for the links of both hosts.
+                Culprit::Path { .. } if self.measured + self.missing == 2 => self.hosts.len() == 1,
                 culprit if culprit.is_shared() => self.scope != Scope::Service,
                 Culprit::Groups { .. } => is_within(sources) || is_within(targets),
                 _ => false,

@@ -1,10 +1,12 @@
 //! Tests incidents about services outside the mesh.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::support::{Lab, name};
-use canary_core::{CheckResult, CheckState, Failure, HostChecks, JoinFailure, ServiceCheck, Wall};
+use canary_core::{
+    CheckResult, CheckState, Failure, HostChecks, JoinFailure, ServiceCheck, Wall, stable_hash,
+};
 use canary_insight::{Culprit, Incident, Insight, Kind, Report, Severity, Subkind};
 
 const WORKS: CheckState = CheckState::Ok(None);
@@ -328,4 +330,27 @@ fn a_check_that_crosses_a_lossy_link_is_evidence_of_it() {
         let report = outside.insight.observe(&outside.lab.second());
         assert!(report.open.iter().all(|open| open.kind == Kind::NodeLossy), "{}", report.verdict);
     }
+}
+
+#[test]
+fn a_service_that_fails_for_one_host_after_the_other_is_one_incident() {
+    let check = ["https://pay.example/"];
+    let mut outside = Outside::new(8, 2);
+    outside.seldom = Some("https");
+    outside.watch(20, &check, |_, _| WORKS);
+    let mut ids = BTreeSet::new();
+    for turn in 0..30_u64 {
+        let fails = |host: usize| {
+            (stable_hash([turn as u8, host as u8].into_iter()) >> 20).is_multiple_of(4)
+        };
+        let report = outside.watch(10, &check, |host, _| if fails(host) { TIMEOUT } else { WORKS });
+        ids.extend(
+            report
+                .events
+                .iter()
+                .map(|event| (event.incident.id, event.incident.culprit.to_string())),
+        );
+    }
+    let culprits: Vec<_> = ids.into_iter().map(|(_, culprit)| culprit).collect();
+    assert_eq!(culprits, check);
 }

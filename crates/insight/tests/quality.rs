@@ -2,7 +2,7 @@
 
 use crate::support::{Lab, watch};
 use canary_core::Delay;
-use canary_insight::{Change, Culprit, Insight, Kind, Report};
+use canary_insight::{Change, Culprit, Event, Insight, Kind, Report};
 
 fn kinds(report: &Report) -> Vec<Kind> {
     report.open.iter().map(|incident| incident.kind).collect()
@@ -190,4 +190,25 @@ fn a_delay_is_named_with_its_direction_only_if_the_pairs_agree() {
         let summary = slow_summary(pairs, known);
         assert!(!summary.contains("longer"), "{case}: {summary}");
     }
+}
+
+#[test]
+fn a_group_that_is_slow_now_and_then_is_one_incident() {
+    let (mut lab, mut insight) = (Lab::new(12, 3), Insight::new());
+    lab.published_every = 5;
+    watch(&mut lab, &mut insight, 60);
+    let mut report = None;
+    for _ in 0..6 {
+        lab.slow.extend(
+            (0..8).flat_map(|one| (8..12).flat_map(move |other| [(one, other), (other, one)])),
+        );
+        watch(&mut lab, &mut insight, 20);
+        lab.slow.clear();
+        report = Some(watch(&mut lab, &mut insight, 30));
+    }
+    let report = report.unwrap();
+    let is_of_zone = |event: &Event| event.incident.culprit.to_string() == "zone=2 <-> rest";
+    assert!(report.events.iter().all(is_of_zone), "{:#?}", report.events);
+    // It may close after the first episode, but then it is known to come back.
+    assert!(report.open.len() == 1 && report.events.len() <= 3, "{:#?}", report.events);
 }

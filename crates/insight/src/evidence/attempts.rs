@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::{Failure, Flaw, Lost, Time};
 
-use crate::model::MODEL;
+use crate::model::{Layer, MODEL};
 
 /// The time of one frame.
 #[derive(Clone, Copy, Debug)]
@@ -25,16 +25,22 @@ pub(crate) struct Flawed {
     /// When it ended.
     pub(crate) at: Time,
     pub(crate) target: u32,
-    pub(crate) flaw: Flaw,
+    /// `None` if only its large packets were lost.
+    pub(crate) flaw: Option<Flaw>,
 }
 
 impl Flawed {
     pub(crate) fn failure(&self) -> Option<Failure> {
-        if let Flaw::Failed(kind) = self.flaw { Some(kind) } else { None }
+        if let Some(Flaw::Failed(kind)) = self.flaw { Some(kind) } else { None }
     }
 
-    pub(crate) fn is_slow(&self) -> bool {
-        matches!(self.flaw, Flaw::Slow { .. })
+    /// The layer in which it counts.
+    pub(crate) fn layer(&self) -> Layer {
+        match self.flaw {
+            None => Layer::Large,
+            Some(Flaw::Slow { .. }) => Layer::Slow,
+            Some(Flaw::Failed(_) | Flaw::Retransmitted) => Layer::Lossy,
+        }
     }
 }
 

@@ -7,13 +7,14 @@ use fixedbitset::FixedBitSet;
 
 use crate::evidence::attempts::Flawed;
 use crate::evidence::matrix::Index;
-use crate::evidence::{Evidence, Layer, empty};
+use crate::evidence::{Evidence, empty};
 use crate::model::{MODEL, STEPS};
 
 /// A number for each step of the window, the oldest first.
 pub(crate) type Steps = [f32; STEPS];
 
-/// The attempts of all pairs in one layer: those that lost packets or failed, or the slow ones.
+/// The attempts of all pairs in one layer: those that lost packets or failed, those that lost
+/// large packets, or the slow ones.
 #[derive(Debug)]
 pub(crate) struct Counts<'a> {
     pub(crate) evidence: &'a Evidence<'a>,
@@ -35,6 +36,9 @@ impl<'a> Counts<'a> {
         evidence: &'a Evidence<'a>,
         broken: &[(&FixedBitSet, &FixedBitSet)],
     ) -> Option<Self> {
+        let is_of_layer = |flawed: &Flawed| flawed.layer() == evidence.layer;
+        let mut nodes = evidence.matrix.nodes();
+        nodes.find(|(_, node)| node.row_data.attempts.flawed.iter().any(is_of_layer))?;
         let (matrix, step) = (evidence.matrix, MODEL.step.as_micros() as u64);
         // Steps have fixed times, so that they have the same attempts in the next observation.
         let start = Time::from_micros((matrix.now().micros() / step + 1) * step).back(MODEL.window);
@@ -91,7 +95,7 @@ impl<'a> Counts<'a> {
             .flat_map(|node| &node.row_data.attempts.flawed);
         let counts = move |flawed: &&Flawed| {
             flawed.at > self.start
-                && flawed.is_slow() == (self.evidence.layer == Layer::Slow)
+                && flawed.layer() == self.evidence.layer
                 && self.measured[source].contains(flawed.target as usize)
         };
         // An attempt at the very end of a step belongs to it, as in the span of its frame.

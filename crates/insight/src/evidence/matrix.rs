@@ -149,6 +149,7 @@ impl Matrix {
                 snapshot.pair_interval.div_duration_f64(view.interval).min(1.0)
             }),
             is_old_bot: source.is_some(),
+            source: 0,
             valid_for: snapshot.success_valid_for(source, None),
             to_old_bot_valid_for: snapshot.success_valid_for(source, old_bot),
         };
@@ -160,7 +161,8 @@ impl Matrix {
             let Some(Some(node)) = self.nodes.get_mut(index) else { continue };
             node.row_data.fit(nodes);
             if let (Some(row), Some(positions)) = (row, positions) {
-                let pace = if can_gossip { pace } else { pace_of_old_bots };
+                let pace =
+                    Pace { source: index, ..if can_gossip { pace } else { pace_of_old_bots } };
                 node.row_data.read(row, record.succession(), &positions, &present, now, pace);
             }
             if node.record.instance != record.instance {

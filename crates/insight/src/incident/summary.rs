@@ -93,6 +93,7 @@ pub(crate) fn summarize_rates(
     counts: &Counts<'_>,
 ) -> FailureSummary {
     let (mut all, mut pairs, mut failing) = (Vec::new(), 0, 0);
+    let mut packet_bytes_max = None;
     for (from, to) in block.directions() {
         for source in from.intersection(&counts.evidence.witnesses) {
             let Some(node) = counts.evidence.matrix.node(source) else { continue };
@@ -102,9 +103,11 @@ pub(crate) fn summarize_rates(
                 .filter(|flawed| to.contains(flawed.target as usize));
             let mut targets = BTreeSet::new();
             for flawed in flawed {
-                let pair =
-                    node.row_data.failing.binary_search_by_key(&flawed.target, |pair| pair.target);
-                let pair = pair.ok().map(|position| &node.row_data.failing[position]);
+                let bad = node.row_data.bad(counts.evidence.layer);
+                let pair = bad.binary_search_by_key(&flawed.target, |pair| pair.target);
+                let pair = pair.ok().map(|position| &bad[position]);
+                packet_bytes_max =
+                    packet_bytes_max.max(pair.and_then(|pair| pair.detail?.packet_bytes_max()));
                 failing += usize::from(
                     pair.is_some_and(|pair| flawed.at >= pair.first && !pair.is_intermittent()),
                 );
@@ -117,7 +120,7 @@ pub(crate) fn summarize_rates(
     all.sort_unstable_by_key(|flawed| flawed.at);
     let at =
         |tenths: usize| all.get(all.len().saturating_sub(1) * tenths / 10).map(|flawed| flawed.at);
-    let slow = all.iter().filter_map(|flawed| match flawed.flaw {
+    let slow = all.iter().filter_map(|flawed| match flawed.flaw? {
         Flaw::Slow { total, usual } => Some((total, usual)),
         Flaw::Failed(_) | Flaw::Retransmitted => None,
     });
@@ -139,6 +142,7 @@ pub(crate) fn summarize_rates(
     };
     FailureSummary {
         kinds: by_frequency(failures()),
+        packet_bytes_max,
         since: at(0),
         pairs,
         rates,

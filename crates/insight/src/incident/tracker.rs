@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_core::limits::LARGE_EVERY_LOST;
 use canary_core::{Events, Now, Time, Wall};
 
 use crate::evidence::Layer;
@@ -93,17 +94,19 @@ impl Tracker {
         open.get(&Id::of(key)).copied()
     }
 
-    /// Processes the current findings. `fate` decides about those that are gone.
+    /// Processes the current findings. `fate` decides about those that are gone. In one `turn`,
+    /// every pair is measured.
     pub(crate) fn update(
         &mut self,
         mut findings: Vec<Finding>,
         now: Now,
+        turn: Duration,
         fate: impl Fn(&Finding) -> Fate,
     ) {
         self.join_outages(&mut findings, now.time);
         // If there is no room for all findings, keep the most severe.
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-        findings.retain(|finding| !self.is_fading(finding));
+        findings.retain(|finding| !self.is_fading(finding, now.time.back(turn * LARGE_EVERY_LOST)));
         let keys: BTreeSet<String> = findings.iter().map(|finding| finding.key.clone()).collect();
         for finding in findings {
             self.see(finding, now);
@@ -168,9 +171,9 @@ impl Tracker {
         findings.retain(|finding| keys.insert(finding.key.clone()));
     }
 
-    /// Whether a finding is the remainder of a larger incident that is still open. Rows report one
-    /// after the other that large packets arrive again.
-    fn is_fading(&self, finding: &Finding) -> bool {
+    /// Whether a finding is the remainder of a larger incident that is open, or was `recently`.
+    /// Rows report one after the other that large packets arrive again.
+    fn is_fading(&self, finding: &Finding, recently: Time) -> bool {
         let is_large = |finding: &Finding| matches!(finding.cause, Some((Layer::Large, _)));
         let is_stated = |tracked: &Tracked| tracked.incident.is_some();
         let is_part = |tracked: &Tracked| {
@@ -178,9 +181,16 @@ impl Tracker {
                 && is_large(&tracked.finding)
                 && tracked.finding.pairs.cover(&finding.pairs)
         };
+        let was_part = |(closed, key, incident): &(Time, String, Arc<Incident>)| {
+            *closed > recently
+                && *key != finding.key
+                && !incident.is_replaced
+                && incident.subkind == Some(Subkind::LargePacketsLost)
+                && incident.pairs.cover(&finding.pairs)
+        };
         is_large(finding)
             && !self.tracked.get(&finding.key).is_some_and(is_stated)
-            && self.tracked.values().any(is_part)
+            && (self.tracked.values().any(is_part) || self.closed.iter().any(was_part))
     }
 
     /// When the latest earlier fault of these pairs ended.
@@ -353,13 +363,12 @@ impl Tracker {
 
 /// How long an incident stays open without evidence. This grows each time it comes back.
 fn close_after(tracked: &Tracked) -> Duration {
-    let first = match tracked.finding.cause {
-        _ if tracked.incident.is_none() => return GAP,
-        // The counts have shown the end already.
-        Some((Layer::Lossy | Layer::Slow, _)) if tracked.reopened == 0 => HOLD,
-        _ => CLOSE_AFTER,
-    };
-    (first * 2u32.saturating_pow(tracked.reopened.min(8))).min(CLOSE_AFTER_MAX)
+    match tracked.finding.cause {
+        _ if tracked.incident.is_none() => GAP,
+        // The counts have shown the end already, and know the earlier pauses.
+        Some((Layer::Lossy | Layer::Slow, _)) => HOLD,
+        _ => (CLOSE_AFTER * 2u32.pow(tracked.reopened.min(8))).min(CLOSE_AFTER_MAX),
+    }
 }
 
 fn state(tracked: &Tracked, now: Now) -> Incident {

@@ -147,35 +147,20 @@ impl Block {
         of_it.get(of_it.len() / EARLY).copied()
     }
 
-    /// Sums up the evidence that the block covers. `is_explained(source, position)` says whether
-    /// another cause explains that bad pair of the source.
-    pub(crate) fn weigh(
-        &self,
-        evidence: &Evidence<'_>,
-        is_explained: impl Fn(Index, usize) -> bool,
-    ) -> Score {
+    /// Sums up the evidence that the block covers. `explained` has for each source the targets whose
+    /// pairs other causes explain. It may be empty.
+    pub(crate) fn weigh(&self, evidence: &Evidence<'_>, explained: &[FixedBitSet]) -> Score {
         let mut score = Score::default();
         let began = self.began(evidence);
         for (from, to) in self.directions() {
-            // A source has at most one pair with a single target: find it by binary search.
-            let only = to.ones().next().filter(|_| to.count_ones(..) == 1);
             for source in from.intersection(&evidence.witnesses) {
-                let bad = &evidence.bad[source];
-                let some = match only {
-                    Some(target) => match bad.binary_search_by_key(&target, |bad| bad.target) {
-                        Ok(position) => position..position + 1,
-                        Err(_) => 0..0,
-                    },
-                    None => 0..bad.len(),
-                };
-                for position in some {
-                    if to.contains(bad[position].target) {
-                        score.bad += 1;
-                        if !is_explained(source, position) {
-                            score.gained += bad[position].weight;
-                            score.failures += f64::from(bad[position].streak);
-                        }
-                    }
+                for (streak, weight, targets) in &evidence.streaks[source] {
+                    let bad = targets.intersection_count(to);
+                    let known = explained.get(source).filter(|_| bad > 0);
+                    let new = (bad - known.map_or(0, |known| in_all(targets, to, known))) as f64;
+                    score.bad += bad;
+                    score.gained += new * weight;
+                    score.failures += new * f64::from(*streak);
                 }
                 let good = evidence.contradicting(source, to, began);
                 score.good += good;
@@ -213,4 +198,10 @@ impl Block {
         names.sort_unstable();
         names
     }
+}
+
+/// The number of nodes that are in all three sets.
+fn in_all(a: &FixedBitSet, b: &FixedBitSet, c: &FixedBitSet) -> usize {
+    let words = a.as_slice().iter().zip(b.as_slice()).zip(c.as_slice());
+    words.map(|((a, b), c)| (a & b & c).count_ones() as usize).sum()
 }

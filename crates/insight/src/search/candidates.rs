@@ -81,29 +81,23 @@ impl Unexplained {
             from: vec![0.0; evidence.len()],
             pairs: Vec::new(),
         };
+        let mut lightest = least / 2.0;
         for source in evidence.witnesses.ones() {
-            for (_, bad) in evidence.bad[source]
-                .iter()
-                .enumerate()
-                .filter(|(at, _)| !explained[source].contains(*at))
+            for bad in
+                evidence.bad[source].iter().filter(|bad| !explained[source].contains(bad.target))
             {
                 unexplained.targets[source].set(bad.target, true);
                 unexplained.to[bad.target] += bad.weight;
                 unexplained.from[source] += bad.weight;
-                if bad.weight * 2.0 >= least {
+                if bad.weight > lightest {
                     unexplained.pairs.push((bad.weight, source, bad.target));
                 }
             }
-        }
-        // Keep only the heaviest pairs: there may be a hundred thousand.
-        let order = |(a, one, two): &(f64, Index, Index), (b, other, another): &_| {
-            f64::total_cmp(b, a).then((one, two).cmp(&(other, another)))
-        };
-        if unexplained.pairs.len() > CANDIDATES_MAX {
-            unexplained.pairs.select_nth_unstable_by(CANDIDATES_MAX, order);
+            // Keep only the heaviest pairs: there may be a hundred thousand.
+            unexplained.pairs.sort_by(|(a, ..), (b, ..)| b.total_cmp(a));
             unexplained.pairs.truncate(CANDIDATES_MAX);
+            lightest = unexplained.pairs.get(CANDIDATES_MAX - 1).map_or(lightest, |pair| pair.0);
         }
-        unexplained.pairs.sort_unstable_by(order);
         unexplained
     }
 
@@ -168,27 +162,25 @@ fn labelled(evidence: &Evidence<'_>, groups: &Groups, unexplained: &Unexplained)
 /// Nodes that most witnesses lost at the same moment, and that did not refuse connections: one cut
 /// is more likely than many deaths.
 fn together(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
-    let mut lost: Vec<(Time, Index)> = Vec::new();
-    for target in evidence.all.ones().filter(|target| unexplained.to[*target] > 0.0) {
-        let (mut firsts, mut refused) = (Vec::new(), 0);
-        for source in
-            evidence.witnesses.ones().filter(|source| unexplained.targets[*source].contains(target))
-        {
-            let Ok(at) = evidence.bad[source].binary_search_by_key(&target, |bad| bad.target)
-            else {
-                continue;
-            };
-            let bad = &evidence.bad[source][at];
-            firsts.push(bad.first);
-            refused += usize::from(bad.kind.is_some_and(Failure::is_refusal));
+    let mut failures = vec![(Vec::new(), 0); evidence.len()];
+    for (bad, targets) in evidence.bad.iter().zip(&unexplained.targets) {
+        for bad in bad.iter().filter(|bad| targets.contains(bad.target)) {
+            failures[bad.target].0.push(bad.first);
+            failures[bad.target].1 += usize::from(bad.kind.is_some_and(Failure::is_refusal));
         }
-        firsts.sort_unstable();
-        let Some(median) = firsts.get(firsts.len() / 2).copied() else { continue };
+    }
+    let mut lost: Vec<(Time, Index)> = Vec::new();
+    for (target, (mut firsts, refused)) in failures.into_iter().enumerate() {
+        let failed = firsts.len();
+        if refused * 2 >= failed {
+            continue;
+        }
+        let median = *firsts.select_nth_unstable(failed / 2).1;
         let reaches = |source: &Index| {
-            evidence.works(*source, Some(median)).is_some_and(|works| works.contains(target))
+            evidence.good[*source].contains(target)
+                && evidence.works(*source, Some(median)).is_some_and(|works| works.contains(target))
         };
-        let others = evidence.witnesses.ones().filter(reaches).count();
-        if firsts.len() > 3 * others && refused * 2 < firsts.len().max(1) {
+        if evidence.witnesses.ones().filter(reaches).nth((failed - 1) / 3).is_none() {
             lost.push((median, target));
         }
     }

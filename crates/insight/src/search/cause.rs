@@ -101,6 +101,11 @@ impl Cause {
         }
     }
 
+    /// Whether it is on all paths between groups that have no label.
+    pub(crate) fn is_between_unnamed_groups(&self) -> bool {
+        matches!(self, Self::Shared { label: None, parts } if !parts.is_empty())
+    }
+
     /// The node that it blames, if it is a single one.
     pub(crate) fn node(&self) -> Option<Index> {
         if let Self::To(node) | Self::From(node) | Self::Node(node) = self {
@@ -130,7 +135,11 @@ impl Cause {
             Self::Shared { parts, .. } => {
                 let all = evidence.all.count_ones(..) as f64;
                 let sizes = parts.iter().map(|part| part.count_ones(..) as f64);
-                name + 3.0 + sizes.map(|size| size * (all / size).ln()).sum::<f64>()
+                // A zone rarely has a single host, unless the mesh has hardly more hosts than zones.
+                let alone = if all > 3.0 * parts.len() as f64 { 2.0 * name } else { 0.0 };
+                let of_part =
+                    |size: f64| size * (all / size).ln() + if size > 1.0 { 0.0 } else { alone };
+                name + 3.0 + sizes.map(of_part).sum::<f64>()
             }
         }
     }

@@ -2,6 +2,7 @@
 //! other causes and chance explain?
 
 use std::ops::Range;
+use std::time::Duration;
 
 use fixedbitset::FixedBitSet;
 
@@ -44,8 +45,11 @@ pub(crate) struct Fit {
     /// The evidence for it, in nats.
     pub(crate) nats: f64,
     /// The evidence for health since its last sign, and in the longest of its earlier pauses.
-    pub(crate) health: f64,
-    pub(crate) health_in_pause: f64,
+    health: f64,
+    health_in_pause: f64,
+    /// Whether its last sign is at most one turn old. Sources count their attempts by frame, so a
+    /// shorter pause may be one without attempts.
+    is_recent: bool,
 }
 
 impl Fit {
@@ -66,9 +70,17 @@ impl Fit {
 
     /// Whether the cause has ended. A cause that comes and goes needs a pause that it never had.
     pub(crate) fn is_over(&self) -> bool {
-        let quiet = MODEL.step * (STEPS - self.steps().end) as u32;
-        let pause = if quiet < MODEL.pause_max { self.health_in_pause } else { 0.0 };
-        self.health > MODEL.closes.max(2.0 * pause)
+        let pause = if self.quiet() < MODEL.pause_max { self.health_in_pause } else { 0.0 };
+        !self.is_recent && self.health > MODEL.closes.max(2.0 * pause)
+    }
+
+    /// Whether it is active now, or comes and goes and has just been active.
+    pub(crate) fn goes_on(&self) -> bool {
+        self.health < MODEL.explains / 2.0 || self.is_recent && self.health < self.health_in_pause
+    }
+
+    fn quiet(&self) -> Duration {
+        MODEL.step * (STEPS - self.steps().end) as u32
     }
 }
 
@@ -183,7 +195,11 @@ impl Background {
             usual.max(seen).min(1.0)
         };
         let rates = (0..STEPS).map(rate_in).collect();
-        Fit { all: best.sum(&all), bad: best.sum(&bad), rates, ..best }
+        let is_recent = best.quiet() <= counts.evidence.matrix.pair_interval() + MODEL.step;
+        // On average, it began in the middle of its first step.
+        let first = best.steps().start;
+        let before = f64::from(all[first] - bad[first]).max(0.0) / 2.0;
+        Fit { all: best.sum(&all) - before, bad: best.sum(&bad), rates, is_recent, ..best }
     }
 }
 

@@ -126,6 +126,13 @@ impl Groups {
         self.name(side) != Named::Nodes
     }
 
+    /// Whether a label names these nodes, or all others.
+    pub(crate) fn are_whole(&self, side: &FixedBitSet) -> bool {
+        let rest: FixedBitSet = self.all.difference(side).collect();
+        let is_rest = |group: &Group| group.nodes.ones().eq(rest.ones());
+        self.has_name(side) || rest.count_ones(..) > 1 && self.by_label.iter().any(is_rest)
+    }
+
     /// Whether a block is equivalent to a single node, or to the path between two nodes.
     pub(crate) fn is_of_one(&self, block: &Block) -> bool {
         let (from, to) = (block.from.count_ones(..), block.to.count_ones(..));

@@ -5,7 +5,7 @@ use fixedbitset::FixedBitSet;
 
 use crate::evidence::counts::Counts;
 use crate::evidence::matrix::Index;
-use crate::evidence::{Evidence, empty};
+use crate::evidence::{Evidence, Layer, empty};
 use crate::limits::SHARED_PARTS_MAX;
 use crate::model::evidence;
 use crate::search::block::Block;
@@ -40,7 +40,7 @@ pub(super) fn improve(
     counts: &Counts<'_>,
     background: &Background,
 ) -> Vec<Partition> {
-    let (nodes, present) = (groups.len(), &counts.evidence.present);
+    let (nodes, present) = (groups.len(), &counts.evidence.all);
     let with = background.chance + fit.rate * (1.0 - background.chance);
     let [of_bad, of_good] =
         [1.0, 0.0].map(|bad| evidence(bad, 1.0, with, background.chance) as f32);
@@ -97,7 +97,9 @@ pub(super) fn improve(
 /// The cause that breaks the pairs between these groups. `None` if there are too few or too many.
 pub(super) fn cause(groups: &Partition, evidence: &Evidence<'_>) -> Option<Cause> {
     let mut parts = std::collections::BTreeMap::<usize, FixedBitSet>::new();
-    for node in evidence.present.ones() {
+    // The counts of an earlier time show the group of a node that is lost now.
+    let nodes = if evidence.layer == Layer::Failing { &evidence.present } else { &evidence.all };
+    for node in nodes.ones() {
         parts.entry(groups[node]).or_insert_with(|| empty(evidence.matrix)).insert(node);
     }
     let mut parts: Vec<_> = parts.into_values().collect();
@@ -123,7 +125,7 @@ pub(super) fn islands(evidence: &Evidence<'_>) -> Partition {
         let mut reached = vec![first];
         while let Some(node) = reached.pop() {
             groups[node] = first;
-            reached.extend(evidence.good[node].intersection(&left));
+            reached.extend(left.intersection(&evidence.good[node]));
             left.difference_with(&evidence.good[node]);
         }
     }

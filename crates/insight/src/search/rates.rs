@@ -27,6 +27,8 @@ pub(crate) struct RatedCause {
     /// By how many nats it is more probable than all its rivals together, and the best of them.
     pub(crate) lead: f64,
     pub(crate) rival: Option<Cause>,
+    /// Whether a cause with more evidence covers most of its pairs.
+    pub(crate) is_within_another: bool,
 }
 
 /// The search in one layer.
@@ -43,25 +45,13 @@ impl Search<'_> {
     /// The causes, the best first. `chance` is the share of attempts that go wrong without a cause.
     /// It is estimated again.
     pub(crate) fn explain(&self, chance: &mut f64) -> Vec<RatedCause> {
-        let background = |found: &[RatedCause]| {
-            Background::new(
-                self.counts,
-                *chance,
-                found.iter().chain(self.worse).map(|found| (&found.block, &found.fit)),
-            )
-        };
-        let mut found = Vec::new();
-        let going_on =
-            |found: &[RatedCause]| found.iter().filter(|found| !found.fit.is_over()).count();
-        while going_on(&found) < RATED_CAUSES_MAX
-            && found.len() < 2 * RATED_CAUSES_MAX
-            && let Some(best) = self.best(&background(&found), &found)
-        {
-            found.push(best);
-        }
-        for _ in 0..if found.len() > 1 { found.len() } else { 0 } {
-            found.remove(0);
-            found.extend(self.best(&background(&found), &found));
+        let mut found = self.search(*chance, true);
+        // A cause between several groups also fits the sum of a few causes, each of one group.
+        if found.iter().any(|found| found.cause.is_between_unnamed_groups()) {
+            let apart = self.search(*chance, false);
+            if self.value(&apart, *chance) > self.value(&found, *chance) {
+                found = apart;
+            }
         }
         // Attempts that a cause explains are no sample of chance, whenever they were made.
         let everywhere = Cause::EVERYWHERE.block(self.counts.evidence);
@@ -73,21 +63,83 @@ impl Search<'_> {
         );
         *chance = rest.observed_chance(self.counts, &everywhere);
         found.sort_by(|a, b| b.value.total_cmp(&a.value));
+        for position in 1..found.len() {
+            let (better, rest) = found.split_at_mut(position);
+            let covers = |wider: &RatedCause| {
+                wider.fit.steps().end > rest[0].fit.steps().start
+                    && wider.block.mostly_overlaps(&rest[0].block)
+            };
+            rest[0].is_within_another = better.iter().any(covers);
+        }
         found
     }
 
+    fn background(&self, found: &[RatedCause], chance: f64) -> Background {
+        let causes = found.iter().chain(self.worse).map(|found| (&found.block, &found.fit));
+        Background::new(self.counts, chance, causes)
+    }
+
+    /// Takes one cause after the other. Causes between groups without a label need `may_share`.
+    fn search(&self, chance: f64, may_share: bool) -> Vec<RatedCause> {
+        let mut found: Vec<RatedCause> = Vec::new();
+        let best =
+            |found: &[RatedCause]| self.best(&self.background(found, chance), found, may_share);
+        while found.iter().filter(|found| !found.fit.is_over()).count() < RATED_CAUSES_MAX
+            && found.len() < 2 * RATED_CAUSES_MAX
+            // The next one would be weaker still.
+            && found.last().is_none_or(|last| last.value >= MODEL.opens || self.bonus(&last.cause) > 0.0)
+            && let Some(best) = best(&found)
+        {
+            found.push(best);
+        }
+        for _ in 0..if found.len() > 1 { found.len() } else { 0 } {
+            found.remove(0);
+            found.extend(best(&found));
+        }
+        found
+    }
+
+    /// The evidence of these causes together, without their prices.
+    fn value(&self, found: &[RatedCause], chance: f64) -> f64 {
+        let of = |(position, one): (usize, &RatedCause)| {
+            let fit = self.background(&found[..position], chance).fit(self.counts, &one.block);
+            fit.nats - one.cause.price(self.counts.evidence, self.groups) + self.bonus(&one.cause)
+        };
+        found.iter().enumerate().map(of).sum()
+    }
+
+    /// The cause of an open incident stays until another one leads it.
+    fn bonus(&self, cause: &Cause) -> f64 {
+        if self.incumbents.contains(cause) { MODEL.lead } else { 0.0 }
+    }
+
     /// The cause that explains best what the background does not, if it is better than chance.
-    fn best(&self, background: &Background, taken: &[RatedCause]) -> Option<RatedCause> {
+    fn best(
+        &self,
+        background: &Background,
+        taken: &[RatedCause],
+        may_share: bool,
+    ) -> Option<RatedCause> {
         let evidence = self.counts.evidence;
         let mut rated = BTreeMap::new();
         let rate = |rated: &mut BTreeMap<Cause, RatedCause>, cause: Cause| {
-            if !rated.contains_key(&cause) && taken.iter().all(|taken| taken.cause != cause) {
+            let is_new =
+                !rated.contains_key(&cause) && taken.iter().all(|taken| taken.cause != cause);
+            if is_new && (may_share || !cause.is_between_unnamed_groups()) {
                 let block = cause.block(evidence);
                 let fit = background.fit(self.counts, &block);
                 let value = fit.nats - cause.price(evidence, self.groups);
                 rated.insert(
                     cause.clone(),
-                    RatedCause { cause, block, fit, value, lead: value, rival: None },
+                    RatedCause {
+                        cause,
+                        block,
+                        fit,
+                        value,
+                        lead: value,
+                        rival: None,
+                        is_within_another: false,
+                    },
                 );
             }
         };
@@ -123,10 +175,7 @@ impl Search<'_> {
                     .for_each(|cause| rate(&mut rated, cause));
             }
         }
-        // The cause of an open incident stays until another one leads it.
-        let rank = |rated: &RatedCause| {
-            rated.value + if self.incumbents.contains(&rated.cause) { MODEL.lead } else { 0.0 }
-        };
+        let rank = |rated: &RatedCause| rated.value + self.bonus(&rated.cause);
         let best = rated
             .values()
             .max_by(|a, b| rank(a).total_cmp(&rank(b)))
@@ -148,8 +197,7 @@ impl Search<'_> {
     /// How many of the attempts that one cause explains, another one explains as well.
     fn shared(&self, one: &RatedCause, other: &RatedCause) -> usize {
         let is_of = |rated: &RatedCause, source: Index, (target, step): (u32, u8)| {
-            rated.fit.has(step)
-                && rated.block.covers(source, target as usize)
+            rated.fit.has(step) && rated.block.covers(source, target as usize)
         };
         let by_source = self.counts.bad.iter().enumerate();
         let all = by_source.flat_map(|(source, bad)| bad.iter().map(move |bad| (source, *bad)));

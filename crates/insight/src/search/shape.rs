@@ -221,9 +221,9 @@ impl Search<'_> {
                 let works = evidence.contradicting(source, nodes, began) as f64;
                 broken[source][there] -= works * against * leaving[there];
             }
-            for (at, bad) in evidence.bad[source].iter().enumerate() {
+            for bad in &evidence.bad[source] {
                 let there = usize::from(side.contains(bad.target));
-                let weight = if explained[source].contains(at) { 0.0 } else { bad.weight };
+                let weight = if explained[source].contains(bad.target) { 0.0 } else { bad.weight };
                 broken[source][there] += weight * leaving[there];
                 broken[bad.target][here] += (weight + says) * arriving[here];
             }

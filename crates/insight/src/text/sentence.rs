@@ -167,6 +167,7 @@ impl Case<'_> {
             None => "Large packets".to_owned(),
         };
         let location = match culprit {
+            _ if self.summary.rates.bad > 0.0 => "each parallel link, as some connections work",
             Culprit::Node(_) => "its network interface and its uplink",
             _ if culprit.is_shared() => "what these paths share, such as a tunnel or an overlay",
             _ => "the links between them",

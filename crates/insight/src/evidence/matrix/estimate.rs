@@ -19,6 +19,8 @@ pub(super) struct Pace {
     pub(super) old_bot_weight: f64,
     /// Whether the source is an old bot.
     pub(super) is_old_bot: bool,
+    /// The index of the source.
+    pub(super) source: usize,
     /// The largest age of a valid success.
     pub(super) valid_for: Duration,
     /// The same for a pair to an old bot, which is measured less often.
@@ -66,7 +68,7 @@ impl Estimate {
             self.flawed.extend((0..count.round() as u32).map(|number| Flawed {
                 at: at(number),
                 target,
-                flaw,
+                flaw: Some(flaw),
             }));
         };
         match news.cell.state {
@@ -100,9 +102,11 @@ impl Estimate {
                         );
                     }
                     Some(usual) => {
-                        // Parts of an attempt add up over the frames.
-                        let turns =
-                            |at: Time| at.since(Time::ZERO).div_duration_f64(interval).floor();
+                        // Parts of an attempt add up over the frames, at another time for each pair.
+                        let phase = (self.pace.source + target as usize) as f64 * 0.618;
+                        let turns = |at: Time| {
+                            (at.since(Time::ZERO).div_duration_f64(interval) + phase).floor()
+                        };
                         let whole = if is_regular && attempts > 0.0 {
                             turns(to) - turns(from)
                         } else {

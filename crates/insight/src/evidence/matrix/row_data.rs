@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use canary_core::limits::LARGE_EVERY_LOST;
 use canary_core::{
     CellNews, Delay, FailingPorts, Failure, FailureDetail, Flaw, Incarnation, Instance, Lost,
     NodeName, PortShare, Row, State, Time, Unmeasured, Version, unmeasured,
@@ -12,7 +13,7 @@ use super::estimate::{Estimate, Pace};
 use super::{Index, UNKNOWN_NODE};
 use crate::evidence::attempts::{Flawed, RecentAttempts, Span};
 use crate::limits::{ENDED_KEPT, PROPAGATION, REPEATED_WITHIN};
-use crate::model::MODEL;
+use crate::model::{Layer, MODEL};
 
 /// If every third attempt fails, only one pair of 25 works for this many turns in a row.
 const FLICKER_TURNS: u32 = 8;
@@ -90,6 +91,9 @@ impl Failing {
     pub(crate) fn streak(&self, holds_at: Time, interval: Duration) -> u8 {
         let lasting = holds_at.since(self.published + PROPAGATION);
         let turns = lasting.as_secs_f64() / interval.as_secs_f64().max(0.001);
+        if self.detail.is_some_and(FailureDetail::is_large_lost) {
+            return ((turns / f64::from(LARGE_EVERY_LOST)) as u8).saturating_add(1);
+        }
         let repeated = u8::from(lasting >= REPEATED_WITHIN);
         (turns.min(100.0) as u8).saturating_add(1 + repeated)
     }
@@ -219,10 +223,10 @@ impl RowData {
                     Some(Flawed {
                         at: framed_at.back(age),
                         target: target(position as usize)?,
-                        flaw,
+                        flaw: Some(flaw),
                     })
                 };
-                self.unframed = counted.flaws.into_iter().filter_map(flawed).collect();
+                self.unframed.extend(counted.flaws.into_iter().filter_map(flawed));
                 (counted.span.min(MODEL.window), f64::from(counted.count), counted.wake_ups)
             }
             (None, estimate) => {
@@ -255,10 +259,15 @@ impl RowData {
                 self.attempts.flawed.push_back(Flawed {
                     at: framed_at,
                     target,
-                    flaw: Flaw::Failed(Failure::Timeout),
+                    flaw: Some(Flaw::Failed(Failure::Timeout)),
                 });
             }
         }
+    }
+
+    /// The pairs that are bad now in a layer.
+    pub(crate) fn bad(&self, layer: Layer) -> &[Failing] {
+        if layer == Layer::Large { &self.large_lost } else { &self.failing }
     }
 
     /// Whether it has no time to measure: its results are old, or it could not try a pair and often
@@ -311,7 +320,10 @@ impl RowData {
         };
         // Small packets arrive, so the node is reachable, whatever else is wrong.
         let is_large = |failing: &Failing| failing.detail.is_some_and(FailureDetail::is_large_lost);
-        follow(&mut self.large_lost, target, failing.filter(is_large));
+        let large_lost = failing.filter(is_large);
+        if !follow(&mut self.large_lost, target, large_lost) && large_lost.is_some() {
+            self.unframed.push(Flawed { at: attempted, target, flaw: None });
+        }
         let failing = failing.filter(|failing| !is_large(failing));
         let did_fail = follow(&mut self.failing, target, failing);
         if failing.is_some() {

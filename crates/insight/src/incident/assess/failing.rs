@@ -13,7 +13,7 @@ use crate::incident::finding::Finding;
 use crate::incident::kind::is_last_witness_of;
 use crate::incident::summary::summarize;
 use crate::incident::{Confidence, Kind};
-use crate::limits::{ATTEMPT, CONTRADICTED, HOLD, PROPAGATION, RESULTS_MISSING_MAX};
+use crate::limits::{ATTEMPT, CONTRADICTED, HOLD, PROPAGATION, RESULTS_MISSING_MAX, TOGETHER};
 use crate::model::MODEL;
 use crate::search::ScoredCause;
 use crate::search::block::Block;
@@ -57,7 +57,7 @@ impl Scene<'_> {
         let (evidence, cause) = (self.evidence, &found.cause);
         let summary = summarize(&cause.block(evidence), evidence);
         let (kind, culprit, block) = self.classify(cause, &summary)?;
-        let score = block.weigh(evidence, |_, _| false);
+        let score = block.weigh(evidence, &[]);
         let mut finding =
             self.finding(cause, (kind, culprit, &block), &summary, (score.bad, score.good));
         // Whether the failures alone show the cause, so that no other result can contradict it.
@@ -136,6 +136,11 @@ impl Scene<'_> {
                 "no results arrive from one side, so its nodes may be down instead",
             ),
             (
+                self.is_lost_with_another(cause, noise.found),
+                Confidence::Medium,
+                "another node was lost at the same time, so the way to both may be cut instead",
+            ),
+            (
                 is_refused,
                 Confidence::Medium,
                 "connections are refused, so all other nodes may be down instead",
@@ -146,6 +151,15 @@ impl Scene<'_> {
             }
         }
         Some(finding)
+    }
+
+    /// Whether a cause is a silent node, and another one fell silent with it.
+    fn is_lost_with_another(&self, cause: &Cause, all: &[ScoredCause]) -> bool {
+        let lost = |cause: &Cause| Some(self.evidence.lost[cause.node()?]?.0);
+        let Some(at) = lost(cause) else { return false };
+        let mut others =
+            all.iter().filter(|other| other.cause != *cause).filter_map(|other| lost(&other.cause));
+        others.any(|other| at.since(other).max(other.since(at)) <= TOGETHER)
     }
 
     /// How probably an attempt of a block fails without its cause: as often as attempts around it.
@@ -192,7 +206,10 @@ impl Scene<'_> {
         }
         let around = noise.lossy.iter().filter(|lossy| lossy.block.mostly_overlaps(block));
         let rates = around.map(|lossy| lossy.share);
+        // A large packet is not repeated at once, so one loss shows less.
+        let least =
+            if evidence.layer == Layer::Large { MODEL.healthy.0 } else { MODEL.fails_by_chance.0 };
         let shares = [everywhere, near].map(|(failed, all)| failed as f64 / all.max(1) as f64);
-        rates.chain(shares).fold(MODEL.fails_by_chance.0, f64::max).min(MODEL.fails_by_chance.1)
+        rates.chain(shares).fold(least, f64::max).min(MODEL.fails_by_chance.1)
     }
 }

@@ -29,7 +29,6 @@ impl Scene<'_> {
         let (mut kind, culprit, block) = self.classify(&seen, &summary)?;
         let is_slow = self.evidence.layer == Layer::Slow;
         // A host that wakes up late also answers late, whatever the network does.
-
         let is_starved = is_slow && late_share(found, counts) * 4.0 >= bad;
         let mut own_key = key(self.evidence.layer, &both_ways);
         if let (true, Culprit::Node(name)) = (is_starved, &culprit) {
@@ -45,7 +44,11 @@ impl Scene<'_> {
         let pairs = (summary.pairs, all.saturating_sub(summary.pairs));
         let mut finding = self.finding(cause, (kind, culprit, &block), &summary, pairs);
         finding.key = own_key;
-        let what = if is_slow { "were slow" } else { "lost a packet or failed" };
+        let what = match self.evidence.layer {
+            Layer::Slow => "were slow",
+            Layer::Large => "lost large packets after earlier ones had arrived",
+            Layer::Failing | Layer::Lossy => "lost a packet or failed",
+        };
         finding.evidence.push(format!("{} of {:.0} probes {what}", fit.bad, fit.all.max(fit.bad)));
         let exceeds = |share: f64, healthy: f64| {
             share > healthy
@@ -54,26 +57,27 @@ impl Scene<'_> {
         // A loss in one direction hits fewer packets of an attempt.
         let is_one_way = !is_slow && losing_side(&block, summary.since, self.evidence).is_some();
         let exposed = if is_one_way { MODEL.packets.1 / MODEL.packets.0 } else { 1.0 };
-        let matters = match is_slow {
-            true => {
+        let matters = match self.evidence.layer {
+            Layer::Large => true,
+            Layer::Slow => {
                 slow.saturating_sub(usual).mul_f64(bad) >= SLOW_MIN
                     && (!is_starved || kind == Kind::ObserverUnreliable)
             }
-            false => exceeds(bad, MODEL.healthy.1 * exposed) || exceeds(failed, MODEL.healthy.0),
+            _ => exceeds(bad, MODEL.healthy.1 * exposed) || exceeds(failed, MODEL.healthy.0),
         };
         // Pairs that have not worked since they began to fail are the subject of another layer.
-        let goes_on =
-            lasted >= MODEL.lasts && fit.health < MODEL.explains / 2.0 && 2.0 * failing < bad;
+        let goes_on = lasted >= MODEL.lasts && fit.goes_on() && (is_slow || 2.0 * failing < bad);
         // Only their own rows show whether hosts are starved, and to which group without a label
         // they belong.
         let has_no_label = match cause {
-            Cause::Shared { label, parts } => label.is_none() && !parts.is_empty(),
             Cause::Block(block) => !self.groups.has_name(block.sides().0),
-            _ => false,
+            _ => cause.is_between_unnamed_groups(),
         };
         let is_known = !is_slow && !has_no_label || is_reported(found, counts);
         let is_decided = found.lead >= MODEL.lead && is_known || lasted >= MODEL.undecided_max;
-        finding.is_due = found.value >= MODEL.opens && matters && goes_on && is_decided;
+        // The attempts of one source come in batches, so a wider fault hits some sources harder.
+        let opens = if found.is_within_another { 2.0 * MODEL.opens } else { MODEL.opens };
+        finding.is_due = found.value >= opens && matters && goes_on && is_decided;
         let rival = found.rival.as_ref().and_then(|rival| self.classify(rival, &summary));
         let rival = rival.map_or_else(|| "chance".to_owned(), |(_, culprit, _)| fault_of(&culprit));
         if found.lead < MODEL.lead {
@@ -81,6 +85,9 @@ impl Scene<'_> {
             finding.sentence.insert(&format!("it may be {rival} instead"));
         } else if found.lead < MODEL.lead_sure + MODEL.misfit * found.value {
             finding.doubt(Confidence::Medium, &format!("{rival} is possible, but less likely"));
+        }
+        if found.is_within_another {
+            finding.doubt(Confidence::Medium, "it may be a part of a wider fault");
         }
         if has_no_label && finding.culprit.is_shared() {
             finding.doubt(
@@ -112,9 +119,8 @@ fn one_way(
     let sums = block.directions().map(|(from, to)| {
         let (mut bad, mut all) = (0.0, 0.0);
         for source in from.ones() {
-            let is_of = |(target, step): &&(u32, u8)| {
-                to.contains(*target as usize) && fit.has(*step)
-            };
+            let is_of =
+                |(target, step): &&(u32, u8)| to.contains(*target as usize) && fit.has(*step);
             bad += counts.bad[source].iter().filter(is_of).count() as f64;
             let pairs = counts.pairs(to, &counts.measured[source]);
             all += fit.sum(&counts.per_pair[source]) * f64::from(pairs);
@@ -138,13 +144,14 @@ fn one_way(
     }
 }
 
-/// How often the hosts on the smaller side of a cause woke up late while it lasted.
+/// How often the hosts on the smaller side of a cause woke up late while it lasted: the median.
 fn late_share(found: &RatedCause, counts: &Counts<'_>) -> f64 {
     let time = counts.time(&found.fit.steps());
     let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
     let wake_ups = nodes.map(|node| node.row_data.attempts.wake_ups(&time));
-    let shares: Vec<_> = wake_ups.map(|(all, late)| (late / all.max(1.0)).min(1.0)).collect();
-    shares.iter().sum::<f64>() / shares.len().max(1) as f64
+    let mut shares: Vec<_> = wake_ups.map(|(all, late)| (late / all.max(1.0)).min(1.0)).collect();
+    shares.sort_by(f64::total_cmp);
+    shares.get(shares.len() / 2).copied().unwrap_or_default()
 }
 
 /// Whether the hosts on the smaller side of a cause have published what they saw of it.

@@ -1,0 +1,124 @@
+//! Searches the layers of counts, and keeps their result until the next step.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use canary_core::{Snapshot, Time};
+
+use crate::evidence::counts::Counts;
+use crate::evidence::matrix::Matrix;
+use crate::evidence::{Evidence, Layer};
+use crate::incident::assess::Scene;
+use crate::incident::assess::failing::Lossy;
+use crate::incident::finding::Finding;
+use crate::incident::summary::{Rates, summarize_rates};
+use crate::incident::tracker::{Fate, Tracker};
+use crate::model::MODEL;
+use crate::search::block::Block;
+use crate::search::cause::Cause;
+use crate::search::groups::Groups;
+use crate::search::rates::{RatedCause, Search};
+
+/// The result of the latest search.
+#[derive(Debug, Default)]
+pub(super) struct Counted {
+    /// When the next search is due, and the outages that this one left out.
+    holds: (Time, BTreeSet<Cause>),
+    /// The share of attempts that go wrong by chance, in each layer.
+    chance: BTreeMap<Layer, f64>,
+    causes: BTreeMap<Layer, Vec<RatedCause>>,
+    /// The pairs of the causes that go on.
+    lossy: BTreeMap<Layer, Vec<Lossy>>,
+    pub(super) findings: Vec<Finding>,
+}
+
+impl Counted {
+    /// Searches again if a step has passed, or the outages have changed. The pairs that are
+    /// `broken` need no explanation.
+    pub(super) fn update(
+        &mut self,
+        broken: &[Block],
+        matrix: &Matrix,
+        tracker: &Tracker,
+        snapshot: &Snapshot,
+    ) {
+        let outages = tracker.incumbents(Layer::Failing);
+        if snapshot.now.time < self.holds.0 && self.holds.1 == outages && !matrix.is_renumbered {
+            return;
+        }
+        self.holds = (snapshot.now.time + MODEL.step, outages);
+        let before = std::mem::take(&mut self.findings);
+        (self.causes, self.lossy) = Default::default();
+        let ways = broken.iter().flat_map(Block::directions);
+        let broken: Vec<_> = ways.flat_map(|(from, to)| [(from, to), (to, from)]).collect();
+        for layer in [Layer::Lossy, Layer::Large, Layer::Slow] {
+            let evidence = &Evidence::of_nodes(matrix, layer);
+            let Some(counts) = &Counts::of(evidence, &broken) else { continue };
+            let (groups, incumbents) = (&Groups::of(evidence), &mut tracker.incumbents(layer));
+            // Pairs that always lose large packets have an incident that ends when they arrive.
+            incumbents.retain(|cause| {
+                layer != Layer::Large || is_due(&before, layer, cause) == Some(true)
+            });
+            incumbents.retain(|cause| !matrix.is_renumbered || *cause == Cause::EVERYWHERE);
+            let chance = self.chance.entry(layer).or_insert(MODEL.healthy.1);
+            // A retransmission that the source did not see looks like a slow attempt.
+            let worse = self.causes.get(&Layer::Lossy).filter(|_| layer == Layer::Slow);
+            let worse = worse.map_or(&[][..], Vec::as_slice);
+            let causes = Search { counts, groups, incumbents, worse }.explain(chance);
+            for found in causes.iter().filter(|found| !found.fit.is_over()) {
+                let is_open = incumbents.contains(&found.cause);
+                self.add(found, is_open, Scene { evidence, groups, snapshot }, counts);
+            }
+            self.causes.insert(layer, causes);
+        }
+    }
+
+    /// Adds the finding of a cause that goes on.
+    fn add(&mut self, found: &RatedCause, is_open: bool, scene: Scene<'_>, counts: &Counts<'_>) {
+        let (layer, summary) = (scene.evidence.layer, summarize_rates(found, counts));
+        // Pairs that still fail do so by chance, too, if as many have recovered.
+        let (Rates { bad, failed, failing, .. }, pairs) = (&summary.rates, summary.pairs);
+        let share = match layer {
+            // Only few attempts have large packets.
+            Layer::Large => f64::from(2.0 * failing < *bad),
+            _ => failed.min(2.0 * (failed - failing)) * MODEL.unevenness,
+        };
+        // A long queue also loses packets, and that is the worse news.
+        let follows = !is_open && is_due(&self.findings, Layer::Lossy, &found.cause) == Some(true);
+        let finding = scene.rated(found, summary, counts).filter(|_| !follows);
+        let finding =
+            finding.map(|finding| Finding { is_due: finding.is_due || is_open, ..finding });
+        let is_open = finding.as_ref().is_some_and(|finding| finding.is_due);
+        let lossy = Lossy { block: found.block.clone(), pairs, share, is_open };
+        self.lossy.entry(layer).or_default().push(lossy);
+        self.findings.extend(finding.filter(|_| is_open || layer != Layer::Large));
+    }
+
+    /// The pairs that go wrong at times in the way of a layer of pairs that fail each time.
+    pub(super) fn lossy(&self, layer: Layer) -> &[Lossy] {
+        let counted = if layer == Layer::Failing { Layer::Lossy } else { layer };
+        self.lossy.get(&counted).map_or(&[], Vec::as_slice)
+    }
+
+    /// Decides what happens to an incident whose finding is gone, and whose pairs do not fail now.
+    pub(super) fn fate(&self, layer: Layer, cause: &Cause, matrix: &Matrix) -> Fate {
+        let causes = self.causes.get(&layer).map_or(&[][..], Vec::as_slice);
+        if causes.iter().any(|found| found.cause == *cause) {
+            return Fate::Over;
+        }
+        let block = cause.block(&Evidence::of_nodes(matrix, layer));
+        let successors = causes.iter().filter(|found| block.mostly_overlaps(&found.block));
+        match successors.filter_map(|found| is_due(&self.findings, layer, &found.cause)).max() {
+            Some(true) => Fate::Replaced,
+            Some(false) => Fate::Undecided,
+            None => Fate::Over,
+        }
+    }
+}
+
+/// Whether the finding of a cause is open or due. `None` if it has no finding.
+fn is_due(findings: &[Finding], layer: Layer, cause: &Cause) -> Option<bool> {
+    let is_of = |finding: &&Finding| {
+        finding.cause.as_ref().is_some_and(|(of, own)| (*of, own) == (layer, cause))
+    };
+    findings.iter().find(is_of).map(|finding| finding.is_due)
+}
