@@ -352,7 +352,7 @@ fn dashboard_queries(jobs: impl Fn(&Value) -> String, mesh: &str) -> Vec<(String
                 let mut expression = target["expr"].as_str().unwrap().to_owned();
                 for (variable, value) in [
                     ("$__rate_interval", "10s"),
-                    ("[2m]", "[4s]"),
+                    ("[3m]", "[4s]"),
                     ("[5m]", "[10s]"),
                     ("$job", &jobs),
                     ("$mesh", mesh),
@@ -369,6 +369,25 @@ fn dashboard_queries(jobs: impl Fn(&Value) -> String, mesh: &str) -> Vec<(String
         }
     }
     queries
+}
+
+#[test]
+fn panels_have_data_at_one_scrape_a_minute_and_none_when_the_scrapes_stop() {
+    for board in ["mesh", "pair", "node", "bots"] {
+        let text = read(&format!("charts/canary-bot/files/dashboards/{board}.json"));
+        let board: Value = serde_json::from_str(&text).unwrap();
+        for panel in board["panels"].as_array().unwrap() {
+            for target in panel["targets"].as_array().unwrap() {
+                let (title, expression) = (&panel["title"], target["expr"].as_str().unwrap());
+                // Grafana makes this range four times as long as the smallest step.
+                let has_rate = expression.contains("$__rate_interval");
+                assert!(!has_rate || target["interval"] == "1m", "{title}");
+                assert!(!expression.contains("[1m]") && !expression.contains("[2m]"), "{title}");
+                // A range would show its last value, however old that is.
+                assert!(panel["type"] == "timeseries" || target["instant"] == true, "{title}");
+            }
+        }
+    }
 }
 
 /// Returns the queries of the manual without their comparisons, so that they return data although
