@@ -1,219 +1,218 @@
-//! Sends alerts about incidents to an Alertmanager or to a webhook.
+//! Sends alerts about incidents to Alertmanagers, chat tools, pagers and webhooks.
 //!
 //! [`AlertPlanner`] decides which messages this bot has to send. A message that is not delivered
 //! stays due, so there is no queue here.
 
+mod chat;
 pub(crate) mod counts;
+mod delivery;
 mod message;
 pub(crate) mod receiver;
+mod share;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
-use canary_core::{MeshName, NodeName, SentAlerts, Wall};
-use canary_insight::{AlertMessage, AlertPlanner, MessageKind};
-use http::{HeaderValue, StatusCode, header};
+use canary_core::{SentAlerts, Snapshot};
+use canary_insight::{AlertMessage, AlertPlanner, Id, MessageKind, Report};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::push::request::{Connection, Delivered, FailureThrottle, Post, Problem};
+use crate::push::request::{FailureThrottle, Link};
 use crate::server::state::Api;
 use counts::AlertCounts;
+use message::{Place, Reporter};
 pub use receiver::{AlertProtocol, AlertReceiver};
+use share::Share;
 
 /// How often to look for messages. Incidents change once a second at most.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The timeout of one message. It is shorter than the turn of the next bot, which would otherwise
-/// send the same message.
-const TIMEOUT: Duration = Duration::from_secs(10);
 /// After this time, the bot publishes which messages it has sent before it sends more.
 const SENDING_MAX: Duration = Duration::from_secs(4);
 /// The first and the longest pause after a failure.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 /// The longest pause that a receiver may request.
 const PAUSE_ASKED_MAX: Duration = Duration::from_secs(300);
+/// How often the name of a receiver is resolved, so that its address is known when DNS fails.
+const LOOK_UP_INTERVAL: Duration = Duration::from_secs(60);
+/// How often, and after which pause, an end is sent to an Alertmanager again. A replica that missed
+/// it would notify people again.
+const ENDS_REPEATED: (u32, Duration) = (4, Duration::from_secs(10));
 
-/// The bot that sends a message.
-#[derive(Clone, Copy, Debug)]
-struct Reporter<'a> {
-    mesh: &'a MeshName,
-    node: &'a NodeName,
-}
-
-impl AlertReceiver {
-    async fn send(
-        &self,
-        message: &AlertMessage,
-        from: Reporter<'_>,
-        now: Wall,
-        version: &str,
-        connection: &mut Option<Connection>,
-    ) -> Result<Delivered, Problem> {
-        let body = match self.protocol {
-            AlertProtocol::Alertmanager => message::for_alertmanager(message, from, now),
-            AlertProtocol::Webhook => message::for_webhook(message, from),
-        };
-        let post = Post {
-            receiver: &self.url,
-            credentials: &self.credentials,
-            tls: &self.tls,
-            version,
-            body: Bytes::from(body.to_string()),
-        };
-        let json = HeaderValue::from_static("application/json");
-        let describe = |headers: &mut http::HeaderMap| {
-            headers.insert(header::CONTENT_TYPE, json);
-        };
-        let is_temporary = |status: StatusCode| {
-            status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS
-        };
-        let sending = post.send(describe, is_temporary, connection);
-        tokio::time::timeout(TIMEOUT, sending).await.unwrap_or_else(|_| {
-            let why = format!("no answer within {} s", TIMEOUT.as_secs());
-            Err(Problem::later("late", why))
-        })
-    }
-
-    /// Sends a test alert and its end in the name of a node, and returns what the receiver answered
-    /// to each message. The alert of an Alertmanager ends by itself after some minutes:
-    /// if it ended at once, no person would be notified.
-    ///
-    /// # Errors
-    ///
-    /// If the receiver does not accept a message. The text says why.
-    pub async fn test(
-        &self,
-        mesh: &MeshName,
-        node: &NodeName,
-        version: &str,
-    ) -> Result<Vec<String>, String> {
-        let kinds = match self.protocol {
-            AlertProtocol::Alertmanager => &[MessageKind::Opened][..],
-            AlertProtocol::Webhook => &[MessageKind::Opened, MessageKind::Ended],
-        };
-        let now = canary_net::clock::wall();
-        let mut answers = Vec::new();
-        for kind in kinds {
-            let message = message::test(*kind, node, now);
-            let from = Reporter { mesh, node };
-            let answer = self.send(&message, from, now, version, &mut None).await;
-            let answer = answer.map_err(|problem| match self.protocol {
-                AlertProtocol::Alertmanager if problem.kind.starts_with("404") => {
-                    let why = problem.why;
-                    format!("{why}; if it is no Alertmanager, write the URL with its path")
-                }
-                _ => problem.why,
-            });
-            answers.push(answer?.status.to_string());
-        }
-        Ok(answers)
-    }
-}
-
-/// Sends alerts until `stop`. Then the other bots take over.
+/// Sends alerts until `stop`. Then the other bots take over. `port` is the address of the API port.
 pub(crate) async fn run(
     api: Arc<Api>,
-    receiver: AlertReceiver,
+    receivers: AlertReceiver,
     counts: Arc<AlertCounts>,
+    port: Option<SocketAddr>,
     stop: CancellationToken,
 ) {
-    let forgets = receiver.protocol == AlertProtocol::Alertmanager;
-    let mut sender = AlertPlanner::new(receiver.id(), forgets);
-    let mut delivery = Delivery::new(&receiver, api.version, &counts);
-    let mut published: Option<SentAlerts> = None;
-    let mut alarm = canary_net::Alarm::default();
-    while !stop.is_cancelled() {
-        let (snapshot, report) = (api.source.snapshot(), api.source.report());
-        let due = sender.due(&snapshot, &report);
-        let begun = Instant::now();
-        for message in due {
-            // The other bots must learn what was sent before their turn.
-            if begun.elapsed() >= SENDING_MAX {
-                break;
-            }
-            // The time of the report would be old after a slow answer.
-            let now = || api.source.snapshot().now.time;
-            let from = Reporter { mesh: &snapshot.me.mesh, node: &snapshot.me.name };
-            let sending = delivery.send(&message, from, report.now.wall);
-            match stop.run_until_cancelled(sending).await {
-                Some(Sent::Accepted) => sender.sent(&message, now()),
-                Some(Sent::Refused) => sender.refused(&message, now()),
-                Some(Sent::Failed) => {
-                    sender.failed(&message, now());
-                    break;
-                }
-                Some(Sent::Later) | None => break,
-            }
-        }
-        // Alerts are rare. A firewall may forget a connection that is idle for a long time.
-        delivery.connection = None;
-        counts.waiting.store(sender.waiting() as u64, Relaxed);
-        counts.dropped.store(sender.dropped(), Relaxed);
-        let sent = sender.published(&snapshot);
-        let is_known = published.as_ref().is_some_and(|before| before.says_the_same(&sent));
-        if !is_known && api.source.publish_sent_alerts(sent.clone()) {
-            published = Some(sent);
-        }
-        stop.run_until_cancelled(alarm.after(POLL_INTERVAL)).await;
-    }
-}
-
-/// The result of an attempt.
-enum Sent {
-    Accepted,
-    /// The receiver works, and does not accept this message.
-    Refused,
-    /// The receiver did not answer, or it cannot accept messages now.
-    Failed,
-    /// There was no attempt, because the latest one failed a moment ago.
-    Later,
-}
-
-/// The connection to a receiver, and what happened on it.
-struct Delivery<'a> {
-    receiver: &'a AlertReceiver,
-    version: &'a str,
-    counts: &'a AlertCounts,
-    connection: Option<Connection>,
-    throttle: FailureThrottle,
-    is_failing: bool,
-    pause: Duration,
-    next: Instant,
-}
-
-impl<'a> Delivery<'a> {
-    fn new(receiver: &'a AlertReceiver, version: &'a str, counts: &'a AlertCounts) -> Self {
-        Self {
+    let lists = Mutex::default();
+    let senders = Share::all(&receivers).into_iter().map(|(receiver, share)| {
+        let sender = Sender {
+            api: &api,
             receiver,
-            version,
-            counts,
-            connection: None,
+            counts: &counts,
+            port,
+            link: Link::default(),
             throttle: FailureThrottle::default(),
             is_failing: false,
             pause: PAUSES.0,
             next: Instant::now(),
+            places: BTreeMap::new(),
+            ends: Vec::new(),
+        };
+        sender.run(share, &lists)
+    });
+    stop.run_until_cancelled(futures_util::future::join_all(senders)).await;
+}
+
+/// The alerts that all receivers have: as they are, and as they were published last.
+type Lists = Mutex<(SentAlerts, Option<SentAlerts>)>;
+
+/// The result of an attempt.
+#[derive(Clone, Copy)]
+enum Sent {
+    Accepted,
+    /// The receiver works, and does not accept this message.
+    Refused,
+    /// The receiver cannot get messages now. The next attempt is after this time.
+    Paused(Duration),
+}
+
+/// Sends the messages of one receiver.
+struct Sender<'a> {
+    api: &'a Api,
+    receiver: &'a AlertReceiver,
+    counts: &'a AlertCounts,
+    port: Option<SocketAddr>,
+    link: Link,
+    throttle: FailureThrottle,
+    is_failing: bool,
+    pause: Duration,
+    next: Instant,
+    /// What each incident blamed when it opened. With other labels, it would be another alert.
+    places: BTreeMap<Id, Place>,
+    /// Ends to repeat, and when.
+    ends: Vec<(Instant, AlertMessage)>,
+}
+
+impl Sender<'_> {
+    async fn run(mut self, share: Share, lists: &Lists) {
+        let (source, counts) = (&self.api.source, self.counts);
+        let forgets = self.receiver.protocol == AlertProtocol::Alertmanager;
+        let mut planner = AlertPlanner::new(share.group, forgets);
+        let (mut waiting, mut dropped) = (0, 0);
+        let mut look_up = Instant::now();
+        let mut alarm = canary_net::Alarm::default();
+        loop {
+            let (snapshot, report) = (source.snapshot(), source.report());
+            self.follow(&report, &snapshot);
+            let begun = Instant::now();
+            for planned in planner.due(&snapshot, &share.report(&report)) {
+                // The other bots must learn what was sent before their turn.
+                if begun.elapsed() >= SENDING_MAX {
+                    break;
+                }
+                let mut known = report.open.iter().chain(&report.closed);
+                let found = known.find(|known| share.id(known.id) == planned.incident.id);
+                let Some(incident) = found.cloned() else { continue };
+                let message = AlertMessage { incident, ..planned.clone() };
+                let sent = self.send(&message, &snapshot).await;
+                // The time of the report would be old after a slow answer.
+                let now = source.snapshot().now.time;
+                match sent {
+                    Sent::Accepted => planner.sent(&planned, now),
+                    Sent::Refused => planner.refused(&planned, now),
+                    // The turns of the bots begin after the pause, which may end for all at once.
+                    Sent::Paused(pause) => planner.failed(&planned, now + pause),
+                }
+                if forgets && matches!((sent, message.kind), (Sent::Accepted, MessageKind::Ended)) {
+                    let times = (1..=ENDS_REPEATED.0).map(|times| begun + ENDS_REPEATED.1 * times);
+                    self.ends.extend(times.map(|at| (at, message.clone())));
+                }
+            }
+            self.publish(share, planner.published(&snapshot), lists);
+            // All receivers count together.
+            let before = std::mem::replace(&mut waiting, planner.waiting() as u64);
+            counts.waiting.fetch_add(waiting.wrapping_sub(before), Relaxed);
+            let before = std::mem::replace(&mut dropped, planner.dropped());
+            counts.dropped.fetch_add(dropped - before, Relaxed);
+            while let Some(index) = self.ends.iter().position(|(at, _)| *at <= begun)
+                && begun.elapsed() < SENDING_MAX
+            {
+                let (_, end) = self.ends.swap_remove(index);
+                self.send(&end, &snapshot).await;
+            }
+            // Alerts are rare. A firewall may forget a connection that is idle for a long time.
+            self.link.close();
+            if begun >= look_up {
+                self.link.prepare(&self.receiver.url).await;
+                look_up = begun + LOOK_UP_INTERVAL;
+            }
+            alarm.after(POLL_INTERVAL).await;
         }
     }
 
-    async fn send(&mut self, message: &AlertMessage, from: Reporter<'_>, now: Wall) -> Sent {
-        if Instant::now() < self.next {
-            return Sent::Later;
+    /// Keeps only what belongs to the present incidents.
+    fn follow(&mut self, report: &Report, snapshot: &Snapshot) {
+        let mut before = std::mem::take(&mut self.places);
+        for incident in report.open.iter().chain(&report.closed) {
+            let place = || message::place(&incident.culprit, snapshot);
+            let known = before.remove(&incident.id);
+            self.places.entry(incident.id).or_insert_with(|| known.unwrap_or_else(place));
         }
-        let Self { receiver, version, counts, .. } = *self;
-        let sent = receiver.send(message, from, now, version, &mut self.connection).await;
-        let Err(problem) = sent else {
-            counts.sent.fetch_add(1, Relaxed);
-            self.pause = PAUSES.0;
-            if std::mem::take(&mut self.is_failing) {
-                tracing::info!(receiver = %receiver.url, "the receiver of alerts accepts them again");
-            }
-            return Sent::Accepted;
+        self.ends.retain(|(_, end)| report.open.iter().all(|open| open.id != end.incident.id));
+    }
+
+    fn publish(&self, share: Share, planned: SentAlerts, lists: &Lists) {
+        let (list, published) = &mut *canary_net::lock(lists);
+        share.update(list, planned);
+        let is_known = published.as_ref().is_some_and(|before| before.says_the_same(list));
+        if !is_known && self.api.source.publish_sent_alerts(list.clone()) {
+            *published = Some(list.clone());
+        }
+    }
+
+    /// The URL of the page of this bot, at the host at which other bots reach it.
+    fn own_page(&self, snapshot: &Snapshot) -> Option<String> {
+        let port = self.port.filter(|_| self.api.has_page)?.port();
+        let scheme = if self.api.guard.tls.get().api.is_some() { "https" } else { "http" };
+        let target = canary_core::Target::new(snapshot.me.target.host(), port).ok()?;
+        Some(format!("{scheme}://{target}/"))
+    }
+
+    async fn send(&mut self, message: &AlertMessage, snapshot: &Snapshot) -> Sent {
+        if Instant::now() < self.next {
+            return Sent::Paused(self.next - Instant::now());
+        }
+        let Self { receiver, counts, .. } = *self;
+        let page = receiver.page().or_else(|| self.own_page(snapshot));
+        let from = Reporter {
+            checks: snapshot.checks().into_keys().collect(),
+            place: self.places.get(&message.incident.id).cloned().unwrap_or_default(),
+            ..Reporter::new(&snapshot.me.mesh, &snapshot.me.name, page)
         };
-        self.connection = None;
+        let problem = match receiver.send(message, &from, self.api.version, &mut self.link).await {
+            Ok(answer) => {
+                counts.sent.fetch_add(1, Relaxed);
+                self.pause = PAUSES.0;
+                if std::mem::take(&mut self.is_failing) {
+                    tracing::info!(receiver = %receiver.url, "the receiver of alerts accepts them again");
+                }
+                if !answer.missed.is_empty() && self.throttle.allows("replica").is_some() {
+                    let why = answer.missed.join("; ");
+                    tracing::warn!(receiver = %receiver.url, why, "an address of the Alertmanager did not accept an alert; check that replica");
+                }
+                return Sent::Accepted;
+            }
+            Err(problem) => problem,
+        };
         self.is_failing = true;
         counts.failed.fetch_add(1, Relaxed);
         if let Some(left_out) = self.throttle.allows(&problem.kind) {
@@ -229,8 +228,8 @@ impl<'a> Delivery<'a> {
             return Sent::Refused;
         }
         let asked = problem.wait.map(|asked| asked.min(PAUSE_ASKED_MAX)).unwrap_or_default();
-        self.next = Instant::now() + self.pause.mul_f64(0.5 + fastrand::f64()).max(asked);
-        self.pause = (self.pause * 2).min(PAUSES.1);
-        Sent::Failed
+        let pause = self.pause.mul_f64(0.5 + fastrand::f64()).max(asked);
+        (self.next, self.pause) = (Instant::now() + pause, (self.pause * 2).min(PAUSES.1));
+        Sent::Paused(pause)
     }
 }

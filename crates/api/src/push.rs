@@ -32,7 +32,7 @@ use otlp::Otlp;
 use queue::{Batch, Queue};
 pub use receiver::Push;
 use remote_write::RemoteWrite;
-use request::{Connection, FailureThrottle, Post, Problem, words};
+use request::{FailureThrottle, Link, Post, Problem, words};
 
 /// The job name of these metrics, which a scrape would take from its configuration.
 const JOB: &str = "canary-bot";
@@ -201,21 +201,17 @@ fn give_up(push: &Push, outbox: &Outbox, lost: u64) {
 async fn deliver(push: &Push, version: &str, outbox: &Outbox) {
     let counts = &outbox.counts;
     let (mut is_failing, mut throttle, mut pause) = (false, FailureThrottle::default(), PAUSES.0);
-    let mut connection = None;
+    let mut link = Link::default();
     loop {
         let Some(batch) = outbox.change(|queue| queue.take()) else {
-            connection = None;
+            link.close();
             outbox.under_way.store(0, Relaxed);
             outbox.emptied.notify_one();
             outbox.news.notified().await;
             continue;
         };
         outbox.under_way.store(batch.samples, Relaxed);
-        let sent =
-            tokio::time::timeout(TIMEOUT, send(push, version, &batch, &mut connection)).await;
-        let problem = match sent.unwrap_or_else(|_| {
-            Err(Problem::later("late", format!("no answer within {} s", TIMEOUT.as_secs())))
-        }) {
+        let problem = match send(push, version, &batch, &mut link).await {
             Ok(refused) => {
                 counts.sent.fetch_add(batch.samples.saturating_sub(refused), Relaxed);
                 counts.refused.fetch_add(refused, Relaxed);
@@ -232,7 +228,6 @@ async fn deliver(push: &Push, version: &str, outbox: &Outbox) {
             }
             Err(problem) => problem,
         };
-        connection = None;
         counts.failures.fetch_add(1, Relaxed);
         if let Some(left_out) = throttle.allows(&problem.kind) {
             tracing::warn!(receiver = %push.receiver, why = problem.why, tried_again = problem.is_temporary, left_out, "the receiver of metrics does not take them");
@@ -261,16 +256,21 @@ async fn deliver(push: &Push, version: &str, outbox: &Outbox) {
 
 /// Sends a batch, and reuses the previous connection if it is still open. Returns how many samples
 /// the receiver rejected although it accepted the request.
-async fn send(
-    push: &Push,
-    version: &str,
-    batch: &Batch,
-    connection: &mut Option<Connection>,
-) -> Result<u64, Problem> {
+async fn send(push: &Push, version: &str, batch: &Batch, link: &mut Link) -> Result<u64, Problem> {
     let Push { receiver, credentials, tls, protocol, .. } = push;
-    let post = Post { receiver, credentials, tls, version, body: batch.body.clone() };
-    let describe = |headers: &mut _| protocol.describe(headers);
-    let answer = post.send(describe, |status| protocol.is_temporary(status), connection).await?;
+    let mut post = Post {
+        receiver,
+        credentials: &credentials.get(),
+        tls,
+        version,
+        headers: http::HeaderMap::new(),
+        body: batch.body.clone(),
+        timeout: TIMEOUT,
+        is_temporary: &|status| protocol.is_temporary(status),
+        is_for_all: false,
+    };
+    protocol.describe(&mut post.headers);
+    let answer = post.send(link).await?;
     let refused = if *protocol == PushProtocol::Otlp { otlp::refused(&answer.body) } else { None };
     let Some((refused, why)) = refused else {
         return Ok(0);

@@ -465,21 +465,23 @@ fn alert_test(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         return Ok(refuse(&[Problem(words.to_owned())]));
     };
     let (mesh, name) = (&settings.config.mesh_name, &settings.name);
-    let answers = drive(async { Ok(receiver.test(mesh, name, crate::VERSION).await) })?;
-    let url = receiver.url();
-    match answers {
-        Ok(answers) => {
-            for (message, answer) in ["the test alert", "its end"].iter().zip(answers) {
-                writeln!(io::stdout(), "{url} accepted {message}: {answer}")
-                    .map_err(RunError::Stdout)?;
+    let mut code = ExitCode::SUCCESS;
+    for receiver in receiver.all() {
+        let url = receiver.url();
+        match drive(async { Ok(receiver.test(mesh, name, crate::VERSION).await) })? {
+            Ok(answers) => {
+                for (message, answer) in ["the test alert", "its end"].iter().zip(answers) {
+                    writeln!(io::stdout(), "{url} accepted {message}: {answer}")
+                        .map_err(RunError::Stdout)?;
+                }
             }
-            Ok(ExitCode::SUCCESS)
-        }
-        Err(why) => {
-            log::say(format!("canary-bot: {url} did not accept the test alert: {why}"));
-            Ok(ExitCode::from(FAILED))
+            Err(why) => {
+                log::say(format!("canary-bot: {url} did not accept the test alert: {why}"));
+                code = ExitCode::from(FAILED);
+            }
         }
     }
+    Ok(code)
 }
 
 fn run_demo(matches: &ArgMatches) -> Result<ExitCode, RunError> {

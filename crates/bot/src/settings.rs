@@ -202,7 +202,7 @@ impl Settings {
         }
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
             || checks.iter().any(Check::is_secure)
-            || alerts.as_ref().is_some_and(|(receiver, _)| receiver.url().is_secure());
+            || alerts.iter().flat_map(|(first, _)| first.all()).any(|one| one.url().is_secure());
         let push_trust = parser.push_trust(is_secure);
         let protocol = parser.choice("mesh-protocol", |value| value.parse().ok());
         let log = parser.log();

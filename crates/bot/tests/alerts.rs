@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::support::lab::{Lab, inside};
+use crate::support::lab::{Lab, NameServer, ResolverFile, inside, ip};
 use crate::support::pki::{Authority, Directory, GOOD};
 use crate::support::tools::{Running, program, said, skip};
 use crate::support::web::secured;
@@ -32,7 +32,11 @@ impl Webhook {
     }
 
     fn start_at(address: IpAddr, tls: Option<Arc<rustls::ServerConfig>>) -> Self {
-        let listener = TcpListener::bind((address, 0)).unwrap();
+        Self::listen(SocketAddr::new(address, 0), tls)
+    }
+
+    fn listen(address: SocketAddr, tls: Option<Arc<rustls::ServerConfig>>) -> Self {
+        let listener = TcpListener::bind(address).unwrap();
         let address = listener.local_addr().unwrap();
         let got = Arc::<Mutex<Vec<Value>>>::default();
         let store = Arc::clone(&got);
@@ -62,7 +66,8 @@ impl Webhook {
 /// of the connection.
 fn receive(stream: &mut (impl Read + Write), store: &Mutex<Vec<Value>>) -> Option<()> {
     let mut reader = BufReader::new(stream);
-    let (mut length, mut credentials) = (0, None);
+    let (mut length, mut credentials, mut first) = (0, None, String::new());
+    reader.read_line(&mut first).ok()?;
     loop {
         let mut line = String::new();
         if reader.read_line(&mut line).ok()? == 0 {
@@ -81,7 +86,10 @@ fn receive(stream: &mut (impl Read + Write), store: &Mutex<Vec<Value>>) -> Optio
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
     let mut message: Value = serde_json::from_slice(&body).ok()?;
-    message["credentials"] = credentials.into();
+    if message.is_object() {
+        message["credentials"] = credentials.into();
+        message["request"] = first.trim().into();
+    }
     store.lock().unwrap().push(message);
     reader.get_mut().write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").ok()
 }
@@ -235,6 +243,63 @@ fn an_alert_is_sent_with_a_token_and_only_to_a_receiver_that_is_trusted() {
     let (works, text) = test(&authority);
     assert!(works, "{text}");
     assert_eq!(webhook.got.lock().unwrap()[0]["credentials"], "bearer a-token-for-alerts");
+}
+
+#[test]
+fn an_alert_goes_through_the_proxy_or_directly_if_that_fails() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(1) else { return };
+    let _resolver = ResolverFile::write(&lab, &lab.hosts[0], "");
+    let [proxy, webhook] = [(); 2].map(|()| Webhook::start_at(lab.address(254), None));
+    let (url, dead) = (format!("http://{}/hook", webhook.address), free_port_at(lab.address(254)));
+    let test = |proxy: SocketAddr, exempt: &str| {
+        let mut command = lab.command(1);
+        command.env("http_proxy", format!("http://{proxy}")).env("no_proxy", exempt);
+        let (works, text) =
+            said(command.args(["alert", "test", "--name=owl", "--alert-url", &url]));
+        assert!(works, "{text}");
+    };
+    let counts = || (proxy.texts().len(), webhook.texts().len());
+    test(proxy.address, "example.net");
+    assert_eq!(counts(), (2, 0));
+    assert_eq!(proxy.got.lock().unwrap()[0]["request"], format!("POST {url} HTTP/1.1"));
+    test(proxy.address, &format!("{}/24", lab.address(0)));
+    assert_eq!(counts(), (2, 2));
+    test(dead, "example.net");
+    assert_eq!(counts(), (2, 4));
+}
+
+#[test]
+fn each_replica_and_each_receiver_gets_the_alert_while_dns_and_another_receiver_are_down() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(1) else { return };
+    let (near, far) = (lab.address(254), lab.address(253));
+    let bridge = lab.hosts[0].strip_suffix("h1").unwrap();
+    assert!(ip(&format!("addr add {far}/24 dev {bridge}")));
+    let _resolver = ResolverFile::write(&lab, &lab.hosts[0], "");
+    let name_server =
+        NameServer::start(
+            &lab,
+            |name| if name == "am.example" { vec![253, 254] } else { vec![254] },
+        );
+    let (chat, first) = (Webhook::start_at(near, None), Webhook::start_at(near, None));
+    let second = Webhook::listen(SocketAddr::new(far, first.address.port()), None);
+    let dead = free_port_at(near);
+    let urls = format!(
+        "--alert-url=http://{dead}/hook http://am.example:{},http://chat.example:{}/a?b=1,2#format=mattermost",
+        first.address.port(),
+        chat.address.port()
+    );
+    let bot = lab.start_with(1, &[urls, format!("--check=tcp:{dead}")]);
+    // This takes some seconds, and the first alert ten.
+    eventually!(patience(MINUTE), || !bot.incidents().is_empty());
+    name_server.fall_silent();
+    let all_got = || [&chat, &first, &second].iter().all(|receiver| !receiver.texts().is_empty());
+    eventually!(patience(MINUTE), all_got, "{}", bot.logged());
+    let text = &chat.texts()[0];
+    assert!(text.starts_with(&format!("**Warning: A check fails: tcp:{dead}**\n")), "{text}");
+    assert!(text.contains(&format!("[Open the page](http://{}/?incident=", bot.api())), "{text}");
+    assert_eq!(chat.got.lock().unwrap()[0]["request"], "POST /a?b=1,2 HTTP/1.1");
 }
 
 /// Starts the bots of a lab. The first `zone_a` hosts are in zone a, the others in zone b.

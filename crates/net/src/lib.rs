@@ -8,6 +8,7 @@
 //! * [`HttpStream`]: collects short writes, and sends them together.
 //! * [`Live`]: a value that can be replaced while it is in use.
 //! * [`origin`]: an HTTP server that is given by its URL.
+//! * [`outbound`]: the proxy and the credentials for requests to servers outside the mesh.
 //! * [`tls`]: the certificates that a bot presents and trusts, replaced together.
 //! * [`token`]: bearer tokens, compared in constant time.
 
@@ -16,6 +17,7 @@ mod alarm;
 pub mod arrival;
 mod calls;
 pub mod clock;
+pub mod connect;
 mod failures;
 pub mod files;
 mod http_stream;
@@ -24,6 +26,7 @@ mod live;
 mod lock;
 mod log_throttle;
 pub mod origin;
+pub mod outbound;
 mod quota;
 mod rates;
 mod refused_clients;

@@ -5,26 +5,23 @@ use std::io;
 use std::net::SocketAddr;
 use std::str::FromStr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use http::Uri;
 use http_body_util::Full;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
+use percent_encoding::percent_decode_str;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::Stream;
+use crate::connect::connect_first;
 use crate::tls::Facts;
 
-/// Most addresses of a name that are tried, and the time limit for each.
-const ADDRESSES_MAX: usize = 8;
-const ADDRESS_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// `http://HOST[:PORT][/PATH]`, or the same with `https`.
+/// `http://HOST[:PORT][/PATH][#OPTIONS]`, or the same with `https`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
     uri: Uri,
@@ -35,6 +32,8 @@ pub struct Origin {
     address: Option<SocketAddr>,
     /// Whether the path is a secret, as in the webhooks of chat tools.
     hides_path: bool,
+    /// The names and values in the fragment.
+    options: Vec<(String, String)>,
 }
 
 /// Why a text is not a valid [`Origin`].
@@ -64,7 +63,15 @@ impl FromStr for Origin {
     type Err = OriginError;
 
     fn from_str(text: &str) -> Result<Self, OriginError> {
-        let uri: Uri = text.parse().map_err(|_| OriginError::Form)?;
+        let (text, fragment) = text.split_once('#').unwrap_or((text, ""));
+        let uri: Uri = match text.split_once('?') {
+            // A request needs a path before its query.
+            Some((start, query)) if start.matches('/').count() == 2 => {
+                format!("{start}/?{query}").parse()
+            }
+            _ => text.parse(),
+        }
+        .map_err(|_| OriginError::Form)?;
         let authority = uri.authority().ok_or(OriginError::Form)?;
         if authority.as_str().contains('@') {
             return Err(OriginError::UserInfo);
@@ -86,7 +93,12 @@ impl FromStr for Origin {
             None if rest.is_empty() => 80,
             None => return Err(OriginError::Form),
         };
-        Ok(Self { is_secure, host, port, uri, address: None, hides_path: false })
+        let options = fragment.split('&').filter(|option| !option.is_empty()).map(|option| {
+            let (name, value) = option.split_once('=').unwrap_or((option, ""));
+            (name.to_owned(), percent_decode_str(value).decode_utf8_lossy().into_owned())
+        });
+        let options = options.collect();
+        Ok(Self { is_secure, host, port, uri, address: None, hides_path: false, options })
     }
 }
 
@@ -123,6 +135,21 @@ impl Origin {
     /// The path with the query, as in the first line of a request.
     pub fn path(&self) -> &str {
         self.uri.path_and_query().map_or("/", |path| path.as_str())
+    }
+
+    /// The names and values in the fragment, as in `#status=401&timeout=10s`. They are never sent.
+    pub fn options(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.options.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// The last value of an option.
+    pub fn option(&self, name: &str) -> Option<&str> {
+        self.options().filter(|(given, _)| *given == name).last().map(|(_, value)| value)
+    }
+
+    /// The address that [`Self::at`] has set.
+    pub fn address(&self) -> Option<SocketAddr> {
+        self.address
     }
 
     /// The same URL, but its text omits the path.
@@ -187,23 +214,12 @@ impl Origin {
         Ok((self.speak(Box::new(stream)).await?, facts))
     }
 
-    /// Tries the addresses one after the other, each with a time limit, so that an unreachable
-    /// address does not hide a working one.
     async fn connect(&self) -> io::Result<TcpStream> {
-        if let Some(address) = self.address {
-            return tokio::time::timeout(ADDRESS_TIMEOUT, TcpStream::connect(address)).await?;
-        }
-        let mut problem = io::Error::other("the name has no address");
-        for address in
-            tokio::net::lookup_host((self.host.as_str(), self.port)).await?.take(ADDRESSES_MAX)
-        {
-            match tokio::time::timeout(ADDRESS_TIMEOUT, TcpStream::connect(address)).await {
-                Ok(Ok(stream)) => return Ok(stream),
-                Ok(Err(error)) => problem = error,
-                Err(_) => problem = io::ErrorKind::TimedOut.into(),
-            }
-        }
-        Err(problem)
+        let addresses = match self.address {
+            Some(address) => vec![address],
+            None => tokio::net::lookup_host((self.host.as_str(), self.port)).await?.collect(),
+        };
+        connect_first(&addresses).await
     }
 
     async fn speak(&self, stream: Box<dyn Stream>) -> Result<SendRequest<Full<Bytes>>, DialError> {
@@ -224,6 +240,7 @@ mod tests {
         for (text, host, port, path) in [
             ("http://a", "a", 80, "/"),
             ("https://a.b/", "a.b", 443, "/"),
+            ("http://a?x=/1#y=2", "a", 80, "/?x=/1"),
             ("http://[::1]:9090/api/v1/write?x=1", "::1", 9090, "/api/v1/write?x=1"),
         ] {
             let origin: Origin = text.parse().unwrap();

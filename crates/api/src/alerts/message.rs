@@ -1,56 +1,156 @@
-//! The messages to receivers of alerts.
+//! The messages to an Alertmanager and to a plain webhook, and what all messages have in common.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use canary_core::{NodeName, Wall, rounded_time};
+use canary_core::{MeshName, NodeName, ServiceCheck, Snapshot, Wall, rounded_time};
 use canary_insight::{
-    AlertMessage, Confidence, Culprit, Id, Incident, Kind, MessageKind, Pairs, Severity,
+    AlertMessage, Confidence, Culprit, Group, Id, Incident, Kind, MessageKind, Pairs, Severity,
 };
 use serde_json::{Value, json};
 
-use super::Reporter;
 use crate::v2::time;
 
-/// How long an alert stays open at an Alertmanager if it is not repeated. Some repetitions may fail
-/// before that.
-const OPEN_FOR: Duration = Duration::from_secs(300);
-const RUNBOOK: &str =
+pub(super) const RUNBOOK: &str =
     "https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#kinds-of-incidents";
+/// The id of the test alert.
+pub(super) const TEST: Id = Id(0);
 
-/// The alert for the API v2 of Alertmanager. Alertmanager merges alerts with the same labels, so
-/// each bot has to give the same ones. The kind and the culprit of an incident may change, so they
-/// are no labels.
-pub(super) fn for_alertmanager(message: &AlertMessage, from: Reporter<'_>, now: Wall) -> Value {
-    let incident = &message.incident;
-    let starts = incident.since.min(now);
-    let ends = match message.kind {
-        MessageKind::Opened | MessageKind::Repeated => {
-            Wall::from_unix_millis(now.unix_millis() + OPEN_FOR.as_millis() as u64)
-        }
-        MessageKind::Ended => incident.closed.unwrap_or(now).clamp(starts, now),
+/// The labels `node` and `zone` of an alert, if it has them.
+pub(super) type Place = Vec<(&'static str, String)>;
+
+/// The bot that sends a message, and what it knows beyond the incident.
+#[derive(Clone, Debug)]
+pub(super) struct Reporter<'a> {
+    pub(super) mesh: &'a MeshName,
+    pub(super) node: &'a NodeName,
+    /// The URL of the page.
+    pub(super) page: Option<String>,
+    pub(super) checks: Vec<ServiceCheck>,
+    pub(super) place: Place,
+}
+
+impl<'a> Reporter<'a> {
+    pub(super) fn new(mesh: &'a MeshName, node: &'a NodeName, page: Option<String>) -> Self {
+        Self { mesh, node, page, checks: Vec::new(), place: Vec::new() }
+    }
+
+    pub(super) fn location(&self) -> String {
+        let mesh = self.mesh.as_str();
+        if mesh.is_empty() { String::new() } else { format!(" in {mesh}") }
+    }
+
+    /// The link to an incident on the page.
+    pub(super) fn link(&self, incident: &Incident) -> Option<String> {
+        let page = self.page.as_ref()?;
+        Some(if incident.id == TEST {
+            page.clone()
+        } else {
+            format!("{page}?incident={}", incident.id)
+        })
+    }
+
+    /// Makes a text harmless, because hosts choose their names and labels. Characters with which chat
+    /// tools notify people or write links become similar ones, and only the URLs of checks stay URLs.
+    pub(super) fn plain(&self, text: &str) -> String {
+        let is_check = |colon: usize| {
+            let start = text[..colon].trim_end_matches(|c: char| c.is_ascii_alphabetic()).len();
+            self.checks.iter().any(|check| text[start..].starts_with(check.as_str()))
+        };
+        let is_www = |dot: usize| {
+            let before = text[..dot].to_ascii_lowercase();
+            before.ends_with("www") && !before.ends_with("://www")
+        };
+        let plain = |(at, c)| match c {
+            '<' => '‹',
+            '>' => '›',
+            '@' => '＠',
+            '[' => '［',
+            ']' => '］',
+            '&' => '＆',
+            '~' => '～',
+            ':' if text[at..].starts_with("://") && !is_check(at) => '：',
+            '.' if is_www(at) => '․',
+            c => c,
+        };
+        text.char_indices().map(plain).collect()
+    }
+}
+
+/// Shortens a text to a number of bytes.
+pub(super) fn cut(mut text: String, bytes_max: usize) -> String {
+    if text.len() > bytes_max {
+        let end = (0..=bytes_max - '…'.len_utf8()).rfind(|at| text.is_char_boundary(*at));
+        text.replace_range(end.unwrap_or_default().., "…");
+    }
+    text
+}
+
+/// The nodes and zones that an incident blames.
+pub(super) fn place(culprit: &Culprit, snapshot: &Snapshot) -> Place {
+    let (nodes, groups): (Vec<&NodeName>, Vec<&Group>) = match culprit {
+        Culprit::Node(node) => (vec![node], vec![]),
+        Culprit::Path { source, target, .. } => (vec![source, target], vec![]),
+        Culprit::Nodes(group) => (vec![], vec![group]),
+        Culprit::Groups { from, to, .. } => (vec![], vec![from, to]),
+        Culprit::Target(_) => (vec![], vec![]),
     };
-    let alert = |severity: Severity, summary: &str, ends: Wall| {
-        let mut labels = json!({
-            "alertname": "CanaryIncident",
-            "severity": severity.as_str(),
-            "incident": incident.id.to_string(),
-        });
-        if !from.mesh.as_str().is_empty() {
-            labels["mesh"] = json!(from.mesh.as_str());
-        }
-        json!({
-            "labels": labels,
+    let of_nodes = nodes.iter().filter_map(|node| match snapshot.member(node) {
+        _ if **node == snapshot.me.name => snapshot.me.labels.value("zone"),
+        member => member?.record.labels.value("zone"),
+    });
+    let of_groups = groups.iter().filter_map(|group| group.label.as_ref()?.strip_prefix("zone="));
+    let zones: BTreeSet<_> = of_nodes.chain(of_groups).filter(|zone| *zone != "*").collect();
+    let nodes: BTreeSet<_> = nodes.iter().map(|node| node.as_str()).collect();
+    let labels = [("node", nodes), ("zone", zones)].into_iter().filter(|(_, all)| !all.is_empty());
+    labels.map(|(name, all)| (name, Vec::from_iter(all).join(","))).collect()
+}
+
+/// The alert for the API v2 of Alertmanager, whose clock is `ahead_millis` ahead of this one.
+/// Alertmanager merges alerts with the same labels, so each bot has to give the same ones.
+pub(super) fn for_alertmanager(
+    message: &AlertMessage,
+    from: &Reporter<'_>,
+    now: Wall,
+    ahead_millis: i64,
+) -> Value {
+    let incident = &message.incident;
+    let there = |at: Wall| {
+        time(Wall::from_unix_millis(at.unix_millis().saturating_add_signed(ahead_millis)))
+    };
+    let starts = incident.since.min(now);
+    // An alert without an end lasts for the `resolve_timeout` of Alertmanager, by its own clock.
+    let ends = (message.kind == MessageKind::Ended)
+        .then(|| incident.closed.unwrap_or(now).clamp(starts, now));
+    let alert = |severity: Severity, summary: &str, ends: Option<Wall>| {
+        let mut alert = json!({
+            "labels": {
+                "alertname": "CanaryIncident",
+                "severity": severity.as_str(),
+                "incident": incident.id.to_string(),
+            },
             "annotations": {
-                "summary": summary,
-                "description": incident.evidence.join("; "),
+                "summary": from.plain(summary),
+                "description": from.plain(&incident.evidence.join("; ")),
                 "kind": incident.kind_name(),
-                "culprit": incident.culprit.to_string(),
+                "culprit": from.plain(&incident.culprit.to_string()),
                 "runbook_url": RUNBOOK,
             },
-            "startsAt": time(starts),
-            "endsAt": time(ends),
-        })
+            "startsAt": there(starts),
+        });
+        if !from.mesh.as_str().is_empty() {
+            alert["labels"]["mesh"] = json!(from.mesh.as_str());
+        }
+        for (name, value) in &from.place {
+            alert["labels"][name] = json!(from.plain(value));
+        }
+        if let Some(ends) = ends {
+            alert["endsAt"] = json!(there(ends));
+        }
+        if let Some(link) = from.link(incident) {
+            alert["generatorURL"] = json!(link);
+        }
+        alert
     };
     let mut alerts = vec![alert(message.severity, &incident.summary, ends)];
     // Another severity makes another alert, so that the routes for this severity apply. The former
@@ -58,35 +158,35 @@ pub(super) fn for_alertmanager(message: &AlertMessage, from: Reporter<'_>, now: 
     if let Some(before) = message.severity_before {
         let severity = message.severity.as_str();
         let summary = format!("Not over, but {severity} now: {}", incident.summary);
-        alerts.push(alert(before, &summary, now));
+        alerts.push(alert(before, &summary, Some(now)));
     }
     json!(alerts)
 }
 
-/// The object for a webhook. Chat tools show its `text`.
-pub(super) fn for_webhook(message: &AlertMessage, from: Reporter<'_>) -> Value {
+/// The object for a webhook of an unknown kind. Many chat tools show its `text`.
+pub(super) fn for_webhook(message: &AlertMessage, from: &Reporter<'_>) -> Value {
     let incident = &message.incident;
-    let mesh = from.mesh.as_str();
-    let location = if mesh.is_empty() { String::new() } else { format!(" in {mesh}") };
+    let (location, summary) = (from.location(), &incident.summary);
     let (event, state) = match (message.kind, message.severity) {
         (MessageKind::Ended, _) => ("incident_closed", "Over"),
         (_, Severity::Critical) => ("incident_opened", "Critical"),
         (_, Severity::Warning) => ("incident_opened", "Warning"),
     };
-    // Chat tools read `<!channel>` as an order to notify everyone, and hosts choose their names.
-    let summary = incident.summary.replace('<', "‹").replace('>', "›");
+    let text = match incident.closed.filter(|closed| *closed > incident.since) {
+        Some(closed) => {
+            let lasted = rounded_time(closed.since(incident.since));
+            format!("{state}{location} after {lasted}. It was: {summary}")
+        }
+        None => format!("{state}{location}: {summary}"),
+    };
     json!({
-        "text": match incident.closed.filter(|closed| *closed > incident.since) {
-            Some(closed) => {
-                let lasted = rounded_time(closed.since(incident.since));
-                format!("{state}{location} after {lasted}. It was: {summary}")
-            }
-            None => format!("{state}{location}: {summary}"),
-        },
+        "text": from.plain(&text),
         "event": event,
-        "mesh": mesh,
+        "mesh": from.mesh.as_str(),
         "node": from.node.as_str(),
         "incident": crate::json::Incident::of(incident),
+        "page_url": from.link(incident),
+        "runbook_url": RUNBOOK,
     })
 }
 
@@ -97,7 +197,7 @@ pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> AlertMessag
         _ => format!("This is a test alert of canary-bot on {node}. Nothing is wrong."),
     };
     let incident = Incident {
-        id: Id(0),
+        id: TEST,
         kind: Kind::TargetUnanswered,
         subkind: None,
         culprit: Culprit::Target("test".to_owned()),

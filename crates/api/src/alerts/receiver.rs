@@ -1,12 +1,14 @@
-//! The settings of the receiver of alerts.
+//! The settings of the receivers of alerts.
 
 use canary_core::stable_hash;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
-use canary_net::{Live, Tokens};
+use canary_net::{Live, Tokens, outbound};
 
 /// The path of the API that accepts alerts.
 const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
+/// Most receivers of one bot. They share the entries of its row.
+pub(super) const RECEIVERS_MAX: usize = 16;
 
 /// The kind of a receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,45 +16,129 @@ const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
 pub enum AlertProtocol {
     /// The API v2 of Alertmanager.
     Alertmanager,
-    /// JSON with a text that chat tools show.
+    /// JSON with the whole incident, and a text that many chat tools show.
     Webhook,
+    /// An incoming webhook of Slack.
+    Slack,
+    /// An incoming webhook of Mattermost.
+    Mattermost,
+    /// A workflow of Microsoft Teams.
+    Teams,
+    /// A webhook of Discord.
+    Discord,
+    /// An incoming webhook of Google Chat.
+    GoogleChat,
+    /// The Events API v2 of PagerDuty.
+    PagerDuty,
+    /// A topic of ntfy.
+    Ntfy,
 }
 
-/// A receiver of alerts.
+/// The values of the option `format`.
+const FORMATS: [(&str, AlertProtocol); 9] = [
+    ("alertmanager", AlertProtocol::Alertmanager),
+    ("json", AlertProtocol::Webhook),
+    ("slack", AlertProtocol::Slack),
+    ("mattermost", AlertProtocol::Mattermost),
+    ("teams", AlertProtocol::Teams),
+    ("discord", AlertProtocol::Discord),
+    ("google-chat", AlertProtocol::GoogleChat),
+    ("pagerduty", AlertProtocol::PagerDuty),
+    ("ntfy", AlertProtocol::Ntfy),
+];
+
+impl AlertProtocol {
+    fn named(name: &str) -> Option<Self> {
+        FORMATS.iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, kind)| *kind)
+    }
+
+    /// The kind that the host or the path of a URL shows.
+    fn of(url: &Origin) -> Self {
+        let host = format!(".{}", url.host().trim_end_matches('.').to_ascii_lowercase());
+        let is_in = |domains: &[&str]| domains.iter().any(|domain| host.ends_with(domain));
+        let path = url.path().split('?').next().unwrap_or_default().trim_end_matches('/');
+        let is_key = |key: &str| {
+            key.len() == 26 && key.bytes().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit())
+        };
+        let teams = [".logic.azure.com", ".logic.azure.us", ".powerplatform.com", ".office.com"];
+        match path {
+            _ if url.path() == "/" || path.ends_with(ALERTMANAGER_PATH) => Self::Alertmanager,
+            // The workflows of Slack have other paths, and take any fields.
+            _ if is_in(&[".slack.com", ".slack-gov.com"]) && path.starts_with("/services/") => {
+                Self::Slack
+            }
+            _ if is_in(&[".discord.com", ".discordapp.com"]) => {
+                if path.ends_with("/slack") {
+                    Self::Slack
+                } else {
+                    Self::Discord
+                }
+            }
+            _ if is_in(&teams) => Self::Teams,
+            _ if is_in(&[".chat.googleapis.com"]) => Self::GoogleChat,
+            "/v2/enqueue" if is_in(&[".pagerduty.com"]) => Self::PagerDuty,
+            _ if host.starts_with(".ntfy.") => Self::Ntfy,
+            _ if path.rsplit_once("/hooks/").is_some_and(|(_, key)| is_key(key)) => {
+                Self::Mattermost
+            }
+            _ => Self::Webhook,
+        }
+    }
+}
+
+/// A receiver of alerts, or several of them.
 #[derive(Clone, Debug)]
 pub struct AlertReceiver {
     pub(super) url: Origin,
     pub(super) protocol: AlertProtocol,
-    pub(super) credentials: Live<Tokens>,
+    credentials: Live<Tokens>,
     pub(super) tls: Live<Set>,
+    others: Vec<Self>,
 }
 
 impl AlertReceiver {
     /// Reads a URL. If it has no path, or the path of Alertmanager's API, the receiver is an
-    /// Alertmanager. Otherwise it is a webhook, whose path counts as a secret.
+    /// Alertmanager. Otherwise it is a webhook, whose path counts as a secret. The fragment has
+    /// options, as in `#format=slack&token-file=PATH&page=URL`.
     ///
     /// # Errors
     ///
     /// If the text is no URL of an HTTP server.
     pub fn new(url: &str) -> Result<Self, OriginError> {
         let origin: Origin = url.parse()?;
-        let path = origin.path().split('?').next().unwrap_or_default().trim_end_matches('/');
-        let (url, protocol) = if origin.path() == "/" {
-            // A URL that is copied from a browser may also have a fragment.
-            let scheme = if origin.is_secure() { "https" } else { "http" };
-            let whole = format!("{scheme}://{}{ALERTMANAGER_PATH}", origin.authority());
-            (whole.parse()?, AlertProtocol::Alertmanager)
-        } else if path.ends_with(ALERTMANAGER_PATH) {
-            (origin, AlertProtocol::Alertmanager)
-        } else {
-            (origin.with_secret_path(), AlertProtocol::Webhook)
+        let named = origin.option("format").and_then(AlertProtocol::named);
+        let protocol = named.unwrap_or_else(|| AlertProtocol::of(&origin));
+        let url = match protocol {
+            AlertProtocol::Alertmanager if origin.path() == "/" => {
+                let scheme = if origin.is_secure() { "https" } else { "http" };
+                let options = url.split_once('#').map_or("", |(_, options)| options);
+                format!("{scheme}://{}{ALERTMANAGER_PATH}#{options}", origin.authority()).parse()?
+            }
+            AlertProtocol::Alertmanager if origin.path().contains(ALERTMANAGER_PATH) => origin,
+            _ => origin.with_secret_path(),
         };
-        Ok(Self { url, protocol, credentials: Live::default(), tls: Live::default() })
+        let (credentials, tls) = (Live::default(), Live::default());
+        Ok(Self { url, protocol, credentials, tls, others: Vec::new() })
     }
 
-    /// Adds credentials, of which the first is sent, and the settings for `https`.
+    /// Adds another receiver, which gets the same alerts. Only the first 16 are used.
     #[must_use]
-    pub fn secured(self, credentials: Live<Tokens>, tls: Live<Set>) -> Self {
+    pub fn and(mut self, mut other: Self) -> Self {
+        let more = std::mem::take(&mut other.others);
+        self.others.extend([other].into_iter().chain(more));
+        self
+    }
+
+    /// This receiver, and those that were added to it.
+    pub fn all(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.others)
+    }
+
+    /// Adds credentials, of which the first is sent, and the settings for `https`. Receivers that
+    /// were added get only the settings for `https`: they must not see the secret of another one.
+    #[must_use]
+    pub fn secured(mut self, credentials: Live<Tokens>, tls: Live<Set>) -> Self {
+        self.others.iter_mut().for_each(|other| other.tls = tls.clone());
         Self { credentials, tls, ..self }
     }
 
@@ -64,6 +150,48 @@ impl AlertReceiver {
     /// Its kind.
     pub fn protocol(&self) -> AlertProtocol {
         self.protocol
+    }
+
+    /// Verifies the options of all receivers, and returns warnings. `has_credentials` says whether
+    /// [`Self::secured`] will add any.
+    ///
+    /// # Errors
+    ///
+    /// If an option cannot work. The text says why.
+    pub fn review(&self, has_credentials: bool) -> Result<Vec<String>, String> {
+        if self.others.len() >= RECEIVERS_MAX {
+            return Err(format!("a bot has at most {RECEIVERS_MAX} receivers; remove some"));
+        }
+        let mut warnings = Vec::new();
+        for (index, receiver) in self.all().enumerate() {
+            let url = &receiver.url;
+            warnings.extend(outbound::warnings(url, &["format", "page", "token-file"]));
+            if url.option("format").is_some_and(|name| AlertProtocol::named(name).is_none()) {
+                let names = FORMATS.map(|(name, _)| name).join(", ");
+                return Err(format!("{url}: there is no such format; choose one of {names}"));
+            }
+            if url.option("page").is_some() && receiver.page().is_none() {
+                return Err(format!("{url}: page is no URL; write page=https://HOST/"));
+            }
+            let has_token = outbound::token(url)?.is_some() || has_credentials && index == 0;
+            if receiver.protocol == AlertProtocol::PagerDuty && !has_token {
+                return Err(format!(
+                    "{url} needs the integration key; put it into a file, and add #token-file=PATH to the URL"
+                ));
+            }
+        }
+        Ok(warnings)
+    }
+
+    /// The address of the page that the option `page` gives.
+    pub(super) fn page(&self) -> Option<String> {
+        Some(self.url.option("page")?.parse::<Origin>().ok()?.to_string())
+    }
+
+    /// The credentials as they are now.
+    pub(super) fn tokens(&self) -> Result<Tokens, String> {
+        let own = outbound::token(&self.url)?.map(|token| Tokens::new([token]));
+        Ok(own.unwrap_or_else(|| Tokens::clone(&self.credentials.get())))
     }
 
     /// Identifies it among the bots. They do not publish the URL, which may be a secret.

@@ -1,7 +1,9 @@
-//! Tests of the messages and of the URLs of receivers.
+//! Tests of the messages, of their delivery and of the URLs of receivers.
 #![allow(clippy::unwrap_used)]
 
-use serde_json::json;
+use canary_core::{MeshName, NodeName, SentAlert, Time, Wall};
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
 use super::*;
 
@@ -33,8 +35,9 @@ fn two_bots_give_an_alert_the_same_labels_and_its_end_follows_its_start() {
     let message = message::test(MessageKind::Ended, &"owl".parse().unwrap(), now);
     let mesh: MeshName = "prod".parse().unwrap();
     let alert = |node: &str, now| {
-        let from = Reporter { mesh: &mesh, node: &node.parse().unwrap() };
-        message::for_alertmanager(&message, from, now)[0].clone()
+        let node = node.parse().unwrap();
+        let from = Reporter::new(&mesh, &node, None);
+        message::for_alertmanager(&message, &from, now, 0)[0].clone()
     };
     let labels = json!({
         "alertname": "CanaryIncident", "severity": "warning",
@@ -56,13 +59,14 @@ fn an_alert_that_becomes_critical_replaces_the_warning() {
         severity_before: Some(canary_insight::Severity::Warning),
         ..test
     };
-    let from = Reporter { mesh: &MeshName::default(), node: &owl };
-    let sent = message::for_alertmanager(&message, from, now);
+    let mesh = MeshName::default();
+    let from = Reporter::new(&mesh, &owl, None);
+    let sent = message::for_alertmanager(&message, &from, now, 0);
     let alerts = sent.as_array().unwrap().iter();
     let alerts: Vec<_> =
         alerts.map(|alert| (&alert["labels"]["severity"], &alert["endsAt"])).collect();
-    let (later, now) = (json!("2023-11-14T22:18:20.000Z"), json!("2023-11-14T22:13:20.000Z"));
-    assert_eq!(alerts, [(&json!("critical"), &later), (&json!("warning"), &now)]);
+    let (never, now) = (Value::Null, json!("2023-11-14T22:13:20.000Z"));
+    assert_eq!(alerts, [(&json!("critical"), &never), (&json!("warning"), &now)]);
     let summary = sent[1]["annotations"]["summary"].as_str().unwrap();
     assert!(summary.starts_with("Not over, but critical now: "), "{summary}");
 }
@@ -72,7 +76,7 @@ fn a_webhook_gets_a_text_that_chat_tools_do_not_interpret() {
     let name = "<!channel>".parse().unwrap();
     let message = message::test(MessageKind::Opened, &name, Wall::default());
     let mesh = "prod".parse().unwrap();
-    let sent = message::for_webhook(&message, Reporter { mesh: &mesh, node: &name });
+    let sent = message::for_webhook(&message, &Reporter::new(&mesh, &name, None));
     assert_eq!(
         sent["text"],
         "Warning in prod: This is a test alert of canary-bot on ‹!channel›. Nothing is wrong."
@@ -81,4 +85,262 @@ fn a_webhook_gets_a_text_that_chat_tools_do_not_interpret() {
         (&sent["event"], &sent["incident"]["state"]),
         (&json!("incident_opened"), &json!("open"))
     );
+}
+
+#[test]
+fn the_url_or_its_option_selects_the_format() {
+    use AlertProtocol::*;
+    for (url, protocol) in [
+        ("https://hooks.slack.com/services/T0/B0/x", Slack),
+        ("https://hooks.slack.com/triggers/T0/1/x", Webhook),
+        ("https://chat.example/team/hooks/u2x8rkfugj8zbqby9pw3huqnyc", Mattermost),
+        ("https://prod-1.westeurope.logic.azure.com:443/workflows/1?sig=x", Teams),
+        ("https://a.1.environment.api.powerplatform.com/powerautomate/x", Teams),
+        ("https://DISCORD.com./api/webhooks/1/x?thread_id=2", Discord),
+        ("https://discord.com/api/webhooks/1/x/slack", Slack),
+        ("https://notdiscord.com/api/webhooks/1/x", Webhook),
+        ("https://chat.googleapis.com/v1/spaces/a/messages?key=x", GoogleChat),
+        ("https://events.eu.pagerduty.com/v2/enqueue", PagerDuty),
+        ("https://ntfy.sh/topic", Ntfy),
+        ("https://push.example/topic#format=NTFY", Ntfy),
+        ("https://ntfy.sh/topic#format=json", Webhook),
+        ("https://hook.example#format=json", Webhook),
+        ("https://hook.example?key=x", Webhook),
+        ("http://am:9093/#/alerts", Alertmanager),
+    ] {
+        assert_eq!(AlertReceiver::new(url).unwrap().protocol, protocol, "{url}");
+    }
+}
+
+#[test]
+fn options_that_cannot_work_are_refused_and_unknown_ones_are_warned_of() {
+    let review = |url: &str| AlertReceiver::new(url).unwrap().review(false);
+    for (url, why) in [
+        ("https://a/secret#format=irc", "choose one of alertmanager, json, slack"),
+        ("https://a/secret#page=canary", "write page=https://HOST/"),
+        ("https://a/secret#token-file=/no/secret", "cannot use the file of token-file"),
+        ("https://a/secret#token-file=/dev/zero", "no regular file"),
+        ("https://a/secret#format=pagerduty", "needs the integration key"),
+    ] {
+        let error = review(url).unwrap_err();
+        assert!(error.contains(why) && !error.contains("secret"), "{url}: {error}");
+    }
+    assert!(review("https://a/b#fromat=slack").unwrap()[0].contains("options are format"));
+}
+
+/// A request that a mock has got.
+#[derive(Debug)]
+struct Got {
+    headers: BTreeMap<String, String>,
+    body: String,
+}
+
+impl Got {
+    fn json(&self) -> Value {
+        assert_eq!(self.headers["content-type"], "application/json");
+        serde_json::from_str(&self.body).unwrap()
+    }
+}
+
+/// Starts a server. `answer` returns the status and further headers.
+async fn mock(
+    answer: impl Fn(&Got) -> String + Send + 'static,
+) -> (SocketAddr, Arc<Mutex<Vec<Got>>>) {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, all) = (listener.local_addr().unwrap(), Arc::<Mutex<Vec<Got>>>::default());
+    let store = Arc::clone(&all);
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let (mut lines, mut headers) = (BufReader::new(stream).lines(), BTreeMap::new());
+            while let Some(line) = lines.next_line().await.unwrap().filter(|line| !line.is_empty())
+            {
+                headers.extend(
+                    line.split_once(": ").map(|(name, value)| (name.to_owned(), value.to_owned())),
+                );
+            }
+            let mut stream = lines.into_inner();
+            let mut body = vec![0; headers["content-length"].parse().unwrap()];
+            stream.read_exact(&mut body).await.unwrap();
+            let got = Got { headers, body: String::from_utf8(body).unwrap() };
+            let head = format!(
+                "HTTP/1.1 {}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
+                answer(&got)
+            );
+            store.lock().unwrap().push(got);
+            stream.write_all(head.as_bytes()).await.unwrap();
+        }
+    });
+    (address, all)
+}
+
+fn with_token(url: &str) -> AlertReceiver {
+    let tokens = canary_net::Tokens::new([canary_net::Token::new("the-key").unwrap()]);
+    AlertReceiver::new(url)
+        .unwrap()
+        .secured(canary_net::Live::new(tokens), canary_net::Live::default())
+}
+
+/// What a tool shows of a request, with its links. It panics if the request breaks a rule of the
+/// page that docs/alerts.md names for the tool.
+fn shown(format: &str, got: &Got) -> String {
+    let text = |value: &Value, chars_max: usize| {
+        let text = value.as_str().unwrap().to_owned();
+        assert!((1..=chars_max).contains(&text.chars().count()), "{format}: {text}");
+        text
+    };
+    let only = |keys: &[&str]| {
+        let body = got.json();
+        assert!(body.as_object().unwrap().keys().all(|key| keys.contains(&&**key)), "{body}");
+        body
+    };
+    match format {
+        "slack" => {
+            let body = only(&["text", "blocks"]);
+            let blocks = body["blocks"].as_array().unwrap().iter().map(|block| {
+                text(&block["text"]["text"], if block["type"] == "header" { 150 } else { 3000 })
+            });
+            blocks.collect::<Vec<_>>().join("\n") + &text(&body["text"], 4000)
+        }
+        "mattermost" => text(&only(&["text"])["text"], 16383),
+        "google-chat" => text(&only(&["text"])["text"], 4096),
+        "discord" => {
+            let body = only(&["content", "allowed_mentions", "flags"]);
+            assert_eq!(body["allowed_mentions"], json!({ "parse": [] }));
+            text(&body["content"], 2000)
+        }
+        "teams" => {
+            let body = only(&["type", "attachments"]);
+            let (attachment, card) = (&body["attachments"][0], &body["attachments"][0]["content"]);
+            assert_eq!(attachment["contentType"], "application/vnd.microsoft.card.adaptive");
+            assert!(
+                body["type"] == "message"
+                    && card["type"] == "AdaptiveCard"
+                    && got.body.len() < 28_000
+            );
+            let actions = card["actions"].as_array().unwrap();
+            assert!(actions.iter().all(|action| action["type"] == "Action.OpenUrl"));
+            let texts = card["body"].as_array().unwrap().iter().map(|block| &block["text"]);
+            texts
+                .chain(actions.iter().map(|action| &action["url"]))
+                .map(|one| text(one, 9999))
+                .collect()
+        }
+        "pagerduty" => {
+            let body = only(&["routing_key", "event_action", "dedup_key", "payload", "links"]);
+            assert!(body["routing_key"] == "the-key" && !got.headers.contains_key("authorization"));
+            let (payload, summary) = (&body["payload"], text(&body["payload"]["summary"], 1024));
+            let action = if summary.starts_with("Resolved") { "resolve" } else { "trigger" };
+            assert!(body["event_action"] == action && payload["severity"] == "warning");
+            assert_eq!(text(&body["dedup_key"], 255), "canary-bot/prod/0000000000000000");
+            text(&payload["source"], 255);
+            let links =
+                body["links"].as_array().unwrap().iter().map(|link| text(&link["href"], 999));
+            summary + &links.collect::<String>()
+        }
+        _ => {
+            assert!(
+                got.body.len() <= 4096 && got.headers["content-type"].starts_with("text/plain")
+            );
+            assert!(("1"..="5").contains(&&*got.headers["priority"]));
+            assert_eq!(got.headers["authorization"], "Bearer the-key");
+            format!("{}\n{}", got.headers["title"], got.body)
+        }
+    }
+}
+
+#[tokio::test]
+async fn each_tool_gets_its_format_with_the_state_first_and_without_the_markup_of_names() {
+    let name = "@all <!here> [a](https://b.example) www.c.example &#64;d";
+    let (mesh, node): (MeshName, NodeName) = ("prod".parse().unwrap(), name.parse().unwrap());
+    for format in ["slack", "mattermost", "teams", "discord", "google-chat", "pagerduty", "ntfy"] {
+        let (address, got) = mock(|_| "200 OK".to_owned()).await;
+        let receiver =
+            with_token(&format!("http://{address}/x#format={format}&page=https://canary.example"));
+        receiver.test(&mesh, &node, "1").await.unwrap();
+        let mut long = message::test(MessageKind::Opened, &node, Wall::default());
+        Arc::make_mut(&mut long.incident).summary = "ü@".repeat(9000);
+        let from = Reporter::new(&mesh, &node, receiver.page());
+        receiver.send(&long, &from, "1", &mut Link::default()).await.unwrap();
+        let got = got.lock().unwrap();
+        assert_eq!(got.len(), 3);
+        for (got, state) in got.iter().zip(["Warning", "Resolved", "Warning"]) {
+            let text = shown(format, got);
+            assert!(
+                text.trim_start_matches('*').starts_with(&format!("{state} in prod: test alert")),
+                "{text}"
+            );
+            assert!(
+                text.contains("https://canary.example/") && text.contains(message::RUNBOOK),
+                "{text}"
+            );
+            for markup in ["@", "<!", "[a]", "://b.", "www.", "&"] {
+                assert!(!text.contains(markup), "{format}, {markup}: {text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn only_the_url_of_a_check_stays_a_url() {
+    let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
+    let checks = vec!["https://www.pay.example/".parse().unwrap()];
+    let from = Reporter { checks, ..Reporter::new(&mesh, &node, None) };
+    let text = from.plain("https://www.pay.example/ fails for https://odd.example/");
+    assert_eq!(text, "https://www.pay.example/ fails for https：//odd.example/");
+}
+
+#[tokio::test]
+async fn an_alert_fires_and_ends_by_the_clock_of_the_alertmanager() {
+    let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
+    let (ten_minutes, now) = (Duration::from_secs(600), std::time::SystemTime::now());
+    for there in [now - ten_minutes, now, now + ten_minutes] {
+        for kind in [MessageKind::Opened, MessageKind::Ended] {
+            let date = httpdate::fmt_http_date(there);
+            let (address, got) = mock(move |_| format!("200 OK\r\nDate: {date}")).await;
+            let message = message::test(kind, &node, canary_net::clock::wall());
+            let place = vec![("node", "swan".to_owned()), ("zone", "b".to_owned())];
+            let from = Reporter { place, ..Reporter::new(&mesh, &node, None) };
+            let receiver = AlertReceiver::new(&format!("http://{address}")).unwrap();
+            receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
+            let alert = got.lock().unwrap().last().unwrap().json()[0].clone();
+            let is_now = |at: &Value| {
+                let at = humantime::parse_rfc3339(at.as_str().unwrap()).unwrap();
+                (there - ten_minutes / 10..there + ten_minutes / 10).contains(&at)
+            };
+            assert!(is_now(&alert["startsAt"]), "{alert}");
+            assert_eq!(
+                alert.get("endsAt").map(is_now),
+                (kind == MessageKind::Ended).then_some(true)
+            );
+            assert!(alert["labels"]["node"] == "swan" && alert["labels"]["zone"] == "b");
+        }
+    }
+}
+
+#[test]
+fn receivers_share_the_list_in_any_order_and_keep_their_secrets() {
+    let [one, other] = ["https://a/x", "https://b/x"].map(|url| AlertReceiver::new(url).unwrap());
+    // Released bots with the same single receiver use these ids.
+    let (_, alone) = Share::all(&one)[0];
+    assert_eq!((alone.group, alone.id(Id(77))), (one.id(), Id(77)));
+    let list = |receivers: AlertReceiver| {
+        let mut list = SentAlerts::default();
+        for (receiver, share) in Share::all(&receivers) {
+            let is_open = receiver.url.host() == "a";
+            // A planner also learns the entries of other receivers.
+            let alert = |incident| SentAlert { incident, at: Time::ZERO, is_open, is_seen: true };
+            share.update(
+                &mut list,
+                SentAlerts { receiver: 0, alerts: (64..80).map(alert).collect() },
+            );
+        }
+        list
+    };
+    let both = list(one.clone().and(other.clone()));
+    assert!(both.alerts.len() == 2 && both.alerts[0].is_open != both.alerts[1].is_open);
+    assert_eq!(list(other.clone().and(one)), both);
+    let all = with_token("https://a/x").and(other);
+    let has_token: Vec<_> =
+        all.all().map(|receiver| !receiver.tokens().unwrap().is_empty()).collect();
+    assert_eq!(has_token, [true, false]);
 }

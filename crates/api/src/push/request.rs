@@ -1,18 +1,26 @@
 //! One request to a receiver of metrics or alerts, and why it failed.
 
-use std::time::{Duration, SystemTime};
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
+use canary_net::connect::{ADDRESSES_MAX, connect_first};
 use canary_net::origin::{DialError, Origin};
+use canary_net::outbound::{self, Proxy};
 use canary_net::tls::Set;
 use canary_net::{Live, LogThrottle, Tokens};
 use http::{HeaderMap, HeaderValue, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, Limited};
+use tokio::time::timeout_at;
 
 /// The maximum number of bytes to read from a response body, and the time to wait for the body
 /// after the status was received.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long to wait for DNS if earlier addresses are known, and if no request waits for them.
+const LOOK_UP_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(6));
 
 /// Limits log lines about failures. A new kind of failure is logged immediately, and the same kind
 /// once per minute.
@@ -41,11 +49,13 @@ pub(crate) struct Problem {
     pub(crate) is_temporary: bool,
     /// The delay that the receiver requested.
     pub(crate) wait: Option<Duration>,
+    /// Whether the request may not have reached the receiver.
+    may_be_the_way: bool,
 }
 
 impl Problem {
     pub(crate) fn later(kind: &str, why: String) -> Self {
-        Self { kind: kind.to_owned(), why, is_temporary: true, wait: None }
+        Self { kind: kind.to_owned(), why, is_temporary: true, wait: None, may_be_the_way: true }
     }
 }
 
@@ -55,17 +65,65 @@ impl From<DialError> for Problem {
     }
 }
 
-pub(crate) type Connection = hyper::client::conn::http1::SendRequest<Full<Bytes>>;
+type Connection = hyper::client::conn::http1::SendRequest<Full<Bytes>>;
+
+/// What a bot remembers of the way to one receiver.
+#[derive(Default)]
+pub(crate) struct Link {
+    connection: Option<Connection>,
+    /// Whether the proxy failed, and a direct connection worked.
+    avoids_proxy: bool,
+    /// The last known addresses of the receiver and of its proxy.
+    addresses: BTreeMap<String, Vec<SocketAddr>>,
+    /// The `Date` of the latest answer, and when it came.
+    pub(crate) date: Option<(SystemTime, Instant)>,
+}
+
+impl Link {
+    pub(crate) fn close(&mut self) {
+        self.connection = None;
+    }
+
+    /// Resolves the name that the next request will need.
+    pub(crate) async fn prepare(&mut self, receiver: &Origin) {
+        let proxy = Proxy::of(receiver).filter(|_| !self.avoids_proxy);
+        let server = proxy.as_ref().map_or(receiver, Proxy::server);
+        // The request reports a failure.
+        let _ = tokio::time::timeout(LOOK_UP_TIMEOUTS.1, self.look_up(server)).await;
+    }
+
+    /// The addresses of a server. If DNS fails or hangs, these are the last known ones.
+    async fn look_up(&mut self, server: &Origin) -> io::Result<Vec<SocketAddr>> {
+        if let Some(address) = server.address() {
+            return Ok(vec![address]);
+        }
+        let known = self.addresses.entry(server.authority().to_owned()).or_default();
+        let wait = if known.is_empty() { Duration::MAX } else { LOOK_UP_TIMEOUTS.0 };
+        let looking = tokio::net::lookup_host((server.host(), server.port()));
+        match tokio::time::timeout(wait, looking).await {
+            Ok(Ok(found)) => *known = found.take(ADDRESSES_MAX).collect(),
+            Ok(Err(error)) if known.is_empty() => return Err(error),
+            _ => {}
+        }
+        Ok(known.clone())
+    }
+}
 
 /// A request with a body.
 pub(crate) struct Post<'a> {
     pub(crate) receiver: &'a Origin,
     /// The first token is sent to the receiver.
-    pub(crate) credentials: &'a Live<Tokens>,
+    pub(crate) credentials: &'a Tokens,
     pub(crate) tls: &'a Live<Set>,
     /// The version of this program.
     pub(crate) version: &'a str,
+    pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
+    pub(crate) timeout: Duration,
+    /// Whether a request that got this status may be retried.
+    pub(crate) is_temporary: &'a (dyn Fn(StatusCode) -> bool + Sync),
+    /// Whether each address of the receiver is a replica that needs the request.
+    pub(crate) is_for_all: bool,
 }
 
 /// The answer of a receiver that accepted a request.
@@ -73,19 +131,86 @@ pub(crate) struct Post<'a> {
 pub(crate) struct Delivered {
     pub(crate) status: StatusCode,
     pub(crate) body: Bytes,
+    /// Why other replicas did not accept it.
+    pub(crate) missed: Vec<String>,
 }
 
 impl Post<'_> {
-    /// Sends the request, and reuses the previous connection if it is still open. `describe` adds
-    /// headers. `is_temporary` returns whether a request that got this status may be retried.
-    pub(crate) async fn send(
-        self,
-        describe: impl FnOnce(&mut HeaderMap),
-        is_temporary: impl FnOnce(StatusCode) -> bool,
-        connection: &mut Option<Connection>,
+    /// Sends the request through the proxy of this host, or directly if that fails. The way that
+    /// worked last is tried first.
+    pub(crate) async fn send(&self, link: &mut Link) -> Result<Delivered, Problem> {
+        let Some(proxy) = Proxy::of(self.receiver) else {
+            return self.send_by(None, self.timeout, link).await;
+        };
+        let mut problems = Vec::new();
+        for _ in 0..2 {
+            let way = (!link.avoids_proxy).then_some(&proxy);
+            match self.send_by(way, self.timeout / 2, link).await {
+                Err(mut problem) if problem.may_be_the_way => {
+                    let way =
+                        way.map(|proxy| format!("by the proxy {}", proxy.server().authority()));
+                    problem.why =
+                        format!("{}: {}", way.as_deref().unwrap_or("directly"), problem.why);
+                    problems.push(problem);
+                }
+                answered => return answered,
+            }
+            link.avoids_proxy = !link.avoids_proxy;
+        }
+        let why = format!("{}; {}", problems[0].why, problems[1].why);
+        Err(Problem { why, ..problems.swap_remove(0) })
+    }
+
+    /// Reuses the previous connection if it is still open.
+    async fn send_by(
+        &self,
+        proxy: Option<&Proxy>,
+        timeout: Duration,
+        link: &mut Link,
     ) -> Result<Delivered, Problem> {
-        let Self { receiver, credentials: tokens, tls, version, body } = self;
-        let mut warm = connection.take();
+        let deadline = tokio::time::Instant::now() + timeout;
+        let late = || Problem::later("late", format!("no answer within {} s", timeout.as_secs()));
+        let server = proxy.map_or(self.receiver, Proxy::server);
+        let mut warm = link.connection.take().filter(|sender| !sender.is_closed());
+        let addresses = timeout_at(deadline, link.look_up(server)).await.map_err(|_| late())?;
+        let addresses = addresses.map_err(|source| self.not_connected(source))?;
+        let is_for_all = self.is_for_all && proxy.is_none() && addresses.len() > 1;
+        let replicas = addresses.chunks(if is_for_all { 1 } else { ADDRESSES_MAX });
+        let attempts = replicas.map(|addresses| {
+            let mut own =
+                Link { connection: warm.take().filter(|_| !is_for_all), ..Link::default() };
+            async move {
+                let answer = timeout_at(deadline, self.exchange(addresses, proxy, &mut own)).await;
+                (addresses[0], answer.unwrap_or_else(|_| Err(late())), own)
+            }
+        });
+        let (mut best, mut missed) =
+            (Err(Problem::later("dial", "no address".to_owned())), Vec::new());
+        for (address, answer, own) in futures_util::future::join_all(attempts).await {
+            missed.extend(
+                answer.as_ref().err().map(|problem| format!("at {address}: {}", problem.why)),
+            );
+            link.date = own.date.or(link.date);
+            if best.is_err() {
+                link.connection = own.connection.filter(|_| answer.is_ok());
+                best = answer;
+            }
+        }
+        best.map(|delivered| Delivered { missed, ..delivered })
+    }
+
+    fn not_connected(&self, source: io::Error) -> Problem {
+        DialError::Connect { origin: self.receiver.to_string(), source }.into()
+    }
+
+    async fn exchange(
+        &self,
+        addresses: &[SocketAddr],
+        proxy: Option<&Proxy>,
+        link: &mut Link,
+    ) -> Result<Delivered, Problem> {
+        let receiver = self.receiver;
+        let mut warm = link.connection.take();
         if let Some(sender) = &mut warm
             && sender.ready().await.is_err()
         {
@@ -93,20 +218,32 @@ impl Post<'_> {
         }
         let mut sender = match warm {
             Some(sender) => sender,
-            None => receiver.dial(tls.get().client.clone()).await?,
+            None => {
+                let connected = connect_first(addresses).await;
+                let mut stream = connected.map_err(|error| self.not_connected(error))?;
+                if let Some(proxy) = proxy {
+                    let opened = proxy.tunnel(&mut stream, receiver).await;
+                    opened.map_err(|error| self.not_connected(error))?;
+                }
+                receiver.speak_over(stream, self.tls.get().client.clone()).await?.0
+            }
         };
-        let mut request = Request::post(receiver.path()).header(header::HOST, receiver.authority());
+        let (target, login) = outbound::request_target(receiver, proxy);
+        let mut request = Request::post(target).header(header::HOST, receiver.authority());
         if let Some(headers) = request.headers_mut() {
-            describe(headers);
-            headers.extend(credentials(&tokens.get()).map(|value| (header::AUTHORIZATION, value)));
-            let agent = HeaderValue::try_from(format!("canary-bot/{version}"));
+            headers.extend(self.headers.clone());
+            headers.extend(login.map(|value| (header::PROXY_AUTHORIZATION, value)));
+            let login = outbound::authorization(self.credentials);
+            headers.extend(login.map(|value| (header::AUTHORIZATION, value)));
+            let agent = HeaderValue::try_from(format!("canary-bot/{}", self.version));
             headers.extend(agent.map(|agent| (header::USER_AGENT, agent)));
         }
         let broken = |error: &dyn std::error::Error| {
             Problem::later("broken", canary_net::with_causes(error))
         };
-        let request = request.body(Full::new(body)).map_err(|error| broken(&error))?;
+        let request = request.body(Full::new(self.body.clone())).map_err(|error| broken(&error))?;
         let response = sender.send_request(request).await.map_err(|error| broken(&error))?;
+        link.date = date(response.headers(), header::DATE).map(|date| (date, Instant::now()));
         let status = response.status();
         let wait = retry_after(response.headers());
         let moved = moved_to(receiver, response.headers()).filter(|_| status.is_redirection());
@@ -114,13 +251,13 @@ impl Post<'_> {
         let reading = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect();
         let body = match tokio::time::timeout(ANSWER_TIMEOUT, reading).await {
             Ok(Ok(body)) => {
-                *connection = Some(sender);
+                link.connection = Some(sender);
                 body.to_bytes()
             }
             _ => Bytes::new(),
         };
         if status.is_success() {
-            return Ok(Delivered { status, body });
+            return Ok(Delivered { status, body, missed: Vec::new() });
         }
         let why = match (moved, String::from_utf8(body.to_vec())) {
             (Some(moved), _) => format!(
@@ -132,7 +269,12 @@ impl Post<'_> {
             }
             _ => status.to_string(),
         };
-        Err(Problem { kind: status.to_string(), why, is_temporary: is_temporary(status), wait })
+        // Without a tunnel, the proxy itself may have answered.
+        let may_be_the_way = proxy.is_some()
+            && !receiver.is_secure()
+            && (status.is_server_error() || matches!(status.as_u16(), 403 | 407));
+        let is_temporary = (self.is_temporary)(status);
+        Err(Problem { kind: status.to_string(), why, is_temporary, wait, may_be_the_way })
     }
 }
 
@@ -152,14 +294,16 @@ fn without_secret(receiver: &Origin, text: String) -> String {
 /// Returns the delay that a receiver requests: a number of seconds or a date (RFC 9110 section
 /// 10.2.3). A date is compared with the `Date` header of the response, if there is one.
 pub(super) fn retry_after(headers: &HeaderMap) -> Option<Duration> {
-    let text = |name| headers.get(name)?.to_str().ok();
-    let date = |text| httpdate::parse_http_date(text).ok();
-    let wait = text(header::RETRY_AFTER)?;
-    if let Ok(seconds) = wait.trim().parse() {
-        return Some(Duration::from_secs(seconds));
+    // Some chat tools give fractions of a second.
+    if let Ok(seconds) = headers.get(header::RETRY_AFTER)?.to_str().ok()?.trim().parse() {
+        return Duration::try_from_secs_f64(seconds).ok();
     }
-    let now = text(header::DATE).and_then(date).unwrap_or_else(SystemTime::now);
-    Some(date(wait)?.duration_since(now).unwrap_or_default())
+    let now = date(headers, header::DATE).unwrap_or_else(SystemTime::now);
+    Some(date(headers, header::RETRY_AFTER)?.duration_since(now).unwrap_or_default())
+}
+
+fn date(headers: &HeaderMap, name: header::HeaderName) -> Option<SystemTime> {
+    httpdate::parse_http_date(headers.get(name)?.to_str().ok()?).ok()
 }
 
 /// Returns the target of a redirect (RFC 9110 section 10.2.2).
@@ -180,10 +324,4 @@ pub(super) fn moved_to(receiver: &Origin, headers: &HeaderMap) -> Option<Origin>
 /// Returns the first 200 characters of a response on one line.
 pub(crate) fn words(text: &str) -> String {
     text.trim().chars().take(200).map(|c| if c.is_control() { ' ' } else { c }).collect()
-}
-
-/// Sends `USER:PASSWORD` as basic authentication, and anything else as a bearer token. Bearer
-/// tokens have no colon (RFC 6750).
-fn credentials(tokens: &Tokens) -> Option<HeaderValue> {
-    tokens.basic().or_else(|| tokens.header())
 }

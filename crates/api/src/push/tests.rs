@@ -312,7 +312,7 @@ fn a_receiver_may_give_the_retry_time_in_seconds_or_as_a_date() {
 async fn a_redirect_is_reported_and_not_followed() {
     let (push, _got) = receiver(&["308 moved"]).await;
     let batch = Batch { body: Bytes::from_static(b"first"), samples: 1 };
-    let problem = send(&push, "1.2.3", &batch, &mut None).await.err().unwrap();
+    let problem = send(&push, "1.2.3", &batch, &mut Link::default()).await.err().unwrap();
     assert_eq!(
         problem.why,
         "308 Permanent Redirect: redirects are not followed; if https://other.example/write is the receiver, write that URL"

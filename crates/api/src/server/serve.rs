@@ -87,8 +87,13 @@ pub async fn serve(
         pushing.spawn(push);
     }
     if let Some((receiver, counts)) = alerts.zip(api.alerts.clone()) {
-        let alerts: Boxed<_> =
-            Box::pin(alerts::run(Arc::clone(&api), receiver, counts, stop.clone()));
+        let alerts: Boxed<_> = Box::pin(alerts::run(
+            Arc::clone(&api),
+            receiver,
+            counts,
+            listener.local_addr().ok(),
+            stop.clone(),
+        ));
         pushing.spawn(alerts);
     }
     let router = router(api);

@@ -216,18 +216,19 @@ pub(crate) const FLAGS: &[Flag] = &[
         "the system's authorities",
         "PEM file with the certificate authorities to trust at an https URL to which metrics or alerts are sent, or which is checked",
     ),
-    one(
+    many(
         "alert-url",
         "URL",
         "none",
-        "URL to send incidents to. An Alertmanager, such as http://alertmanager:9093, or any other URL with a path as a webhook, such as that of a \
-         chat. One bot sends each incident. The URL of a webhook is a secret: prefer the variable or the file",
+        "URL to send incidents to: an Alertmanager, such as http://alertmanager:9093, or a webhook. Slack, Mattermost, Teams, Discord, Google Chat, \
+         PagerDuty and ntfy get their own formats. Options follow a #, as in #format=ntfy&token-file=PATH&page=URL. The URL of a webhook is a \
+         secret: prefer the variable or the file",
     ),
     one(
         "alert-token-file",
         "PATH",
         "none",
-        "File with the credentials for --alert-url: a bearer token, or USER:PASSWORD",
+        "File with the credentials for the first --alert-url: a bearer token, or USER:PASSWORD",
     ),
     one(
         "tls",
@@ -421,13 +422,16 @@ impl Flag {
     /// An example value in the syntax of the file.
     pub(crate) fn example(&self) -> String {
         match (self.takes, self.has_default_value()) {
-            (FlagValues::Many, _) => format!("[\"{}\"]", self.value_name),
+            // Most bots have one receiver, and released bots do not read a list there.
+            (FlagValues::Many, _) if self.value_name != "URL" => {
+                format!("[\"{}\"]", self.value_name)
+            }
             (FlagValues::Switch, _) => self.default.to_owned(),
             (FlagValues::One, true) if self.default.parse::<f64>().is_ok() => {
                 self.default.to_owned()
             }
             (FlagValues::One, true) => format!("\"{}\"", self.default),
-            (FlagValues::One, false) => format!("\"{}\"", self.value_name),
+            (FlagValues::One | FlagValues::Many, _) => format!("\"{}\"", self.value_name),
         }
     }
 

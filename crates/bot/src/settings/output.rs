@@ -106,21 +106,21 @@ impl Parser<'_> {
         destinations
     }
 
-    /// The receiver of alerts, with the credentials for it.
+    /// The receivers of alerts, with the credentials for the first one.
     pub(super) fn alerts(&mut self) -> Option<(AlertReceiver, TokenSource)> {
         const FILE: &str = "alert-token-file";
         let credentials = self.receiver_credentials("alert-url", FILE);
-        let (given, value) = self.given("alert-url")?;
-        match AlertReceiver::new(&value) {
-            Ok(receiver) => {
-                self.warn_of_plain_text(FILE, &credentials, receiver.url());
-                Some((receiver, credentials))
-            }
-            Err(error) => {
-                self.no_url(&given, &value, &error, FILE);
-                None
-            }
+        let given = self.sources.get("alert-url")?.clone();
+        let read = |value: &String| {
+            AlertReceiver::new(value).map_err(|error| self.no_url(&given, value, &error, FILE)).ok()
+        };
+        let receiver = given.values.iter().filter_map(read).reduce(AlertReceiver::and)?;
+        self.warn_of_plain_text(FILE, &credentials, receiver.url());
+        match receiver.review(credentials.file.is_some()) {
+            Ok(warnings) => self.warnings.extend(warnings),
+            Err(why) => self.problem(&given, why),
         }
+        Some((receiver, credentials))
     }
 
     /// The credentials in `file` for the server at the setting `url`.

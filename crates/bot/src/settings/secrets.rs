@@ -219,6 +219,12 @@ impl Secrets {
         }
         if let Some((receiver, credentials)) = &settings.alerts {
             let tokens = secrets.add_tokens("tokens for the receiver of alerts", credentials)?;
+            // An authority for an internal server must not stop alerts to a public chat tool.
+            let (what, trust) = ("authorities for receivers of alerts", &settings.push_trust);
+            let trusted = match trust.ca.is_empty() {
+                true => trusted,
+                false => secrets.add_set(what, trust, Materials::load_with_system)?,
+            };
             receivers.alerts = Some(receiver.clone().secured(tokens, trusted));
         }
         Ok((secrets, guards, receivers))

@@ -45,8 +45,10 @@ pub(crate) fn entries(kind: &str, text: &str, source: SourceKind) -> Vec<String>
     let without = if kind == "TOKEN" { trimmed } else { unquoted };
     let text = if source == SourceKind::Variable { unquoted(text) } else { without(text) };
     let parts: Vec<&str> = match source {
-        SourceKind::Flag | SourceKind::Variable => text.split(',').collect(),
-        SourceKind::File | SourceKind::FileEntry => vec![text],
+        SourceKind::Flag | SourceKind::Variable if !matches!(kind, "URL" | "CHECK") => {
+            text.split(',').collect()
+        }
+        _ => vec![text],
     };
     // This is a single entry already. The value of a label may contain any character.
     let is_whole = source == SourceKind::FileEntry && matches!(kind, "KEY=VALUE" | "PATH");
@@ -100,6 +102,12 @@ fn is_next(kind: &str, entry: &str, rest: &str) -> bool {
     match kind {
         "KEY=VALUE" => has_key(entry) && has_key(rest),
         "SOURCE/TARGET" => entry.contains('/') && next.contains('/'),
+        // A URL may contain commas and semicolons.
+        "URL" | "CHECK" if entry.contains("://") => {
+            let next = next.trim_matches(['"', '\'']).to_ascii_lowercase();
+            let starts = ["http://", "https://", "dns:", "tcp:", "closed:"];
+            next == "host" || starts.iter().any(|start| next.starts_with(start))
+        }
         // A path may contain white space and commas.
         "PATH" => {
             let is_certificate = |path: &str| {
@@ -189,6 +197,8 @@ mod tests {
             ("HOST:PORT", "['[::1]:1',\n'b:2',]", &["[::1]:1", "b:2"]),
             ("HOST:PORT", "[::1]:1,[::2]:2", &["[::1]:1", "[::2]:2"]),
             ("KEY=VALUE", "[\"city=Bonn, Germany\"]", &["city=Bonn, Germany"]),
+            ("URL", "http://a/?b=1,2;3, https://c", &["http://a/?b=1,2;3", "https://c"]),
+            ("CHECK", "host,http://a/?b=1,2,dns:c", &["host", "http://a/?b=1,2", "dns:c"]),
             ("TOKEN", "first\nsecond", &["first", "second"]),
             ("TOKEN", "first;second", &["first;second"]),
         ];

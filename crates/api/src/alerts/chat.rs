@@ -1,0 +1,164 @@
+//! The messages to chat tools and pagers, each in the format that the tool documents.
+
+use base64::Engine as _;
+use canary_core::rounded_time;
+use canary_insight::{AlertMessage, MessageKind, Severity};
+use serde_json::{Value, json};
+
+use super::message::{RUNBOOK, Reporter, TEST, cut};
+
+/// The longest title and summary, in bytes. With the links, they fit the shortest limit of all
+/// tools: the 2,000 characters of Discord.
+const TITLE_BYTES_MAX: usize = 200;
+const SUMMARY_BYTES_MAX: usize = 1300;
+/// The longest summary that PagerDuty accepts.
+const PAGERDUTY_BYTES_MAX: usize = 1024;
+/// The flag of Discord that turns off previews of links.
+const SUPPRESS_EMBEDS: u32 = 4;
+
+/// What a person reads: state and subject, then the whole sentence, then links.
+pub(super) struct Notice<'a> {
+    message: &'a AlertMessage,
+    from: &'a Reporter<'a>,
+    title: String,
+    summary: String,
+    /// Each has a text and a URL.
+    links: Vec<(&'static str, String)>,
+}
+
+impl<'a> Notice<'a> {
+    pub(super) fn of(message: &'a AlertMessage, from: &'a Reporter<'a>) -> Self {
+        let incident = &message.incident;
+        let state = match (message.kind, message.severity) {
+            (MessageKind::Ended, _) => "Resolved",
+            // The receiver could not be reached while the incident was open.
+            _ if !incident.is_open() => "Missed",
+            (_, Severity::Critical) => "Critical",
+            (_, Severity::Warning) => "Warning",
+        };
+        let subject = match incident.id {
+            TEST => "test alert".to_owned(),
+            _ => crate::json::Incident::of(incident).headline,
+        };
+        let summary = match incident.closed.filter(|closed| *closed > incident.since) {
+            Some(closed) => {
+                let lasted = rounded_time(closed.since(incident.since));
+                format!("It lasted {lasted}. It was: {}", incident.summary)
+            }
+            None => incident.summary.clone(),
+        };
+        let page = from.link(incident).map(|link| ("Open the page", link));
+        Self {
+            message,
+            from,
+            title: cut(
+                from.plain(&format!("{state}{}: {subject}", from.location())),
+                TITLE_BYTES_MAX,
+            ),
+            summary: cut(from.plain(&summary), SUMMARY_BYTES_MAX),
+            links: page.into_iter().chain([("Runbook", RUNBOOK.to_owned())]).collect(),
+        }
+    }
+
+    fn links(&self, link: impl Fn(&str, &str) -> String) -> String {
+        self.links.iter().map(|(text, url)| link(text, url)).collect::<Vec<_>>().join(" · ")
+    }
+
+    fn text(&self, bold: &str, links: &str) -> String {
+        format!("{bold}{}{bold}\n{}\n{links}", self.title, self.summary)
+    }
+
+    /// Slack shows the blocks, in which names cannot become links. Notifications show `text`.
+    pub(super) fn for_slack(&self) -> Value {
+        let links = self.links(|text, url| format!("<{url}|{text}>"));
+        let plain = |text: &str| json!({ "type": "plain_text", "text": text, "emoji": false });
+        json!({
+            "text": self.text("", &links),
+            "blocks": [
+                { "type": "header", "text": plain(&cut(self.title.clone(), 150)) },
+                { "type": "section", "text": plain(&self.summary) },
+                { "type": "section", "text": { "type": "mrkdwn", "text": links } },
+            ],
+        })
+    }
+
+    pub(super) fn for_mattermost(&self) -> Value {
+        json!({ "text": self.text("**", &self.links(|text, url| format!("[{text}]({url})"))) })
+    }
+
+    /// Google Chat refuses fields that it does not know.
+    pub(super) fn for_google_chat(&self) -> Value {
+        json!({ "text": self.text("*", &self.links(|text, url| format!("<{url}|{text}>"))) })
+    }
+
+    pub(super) fn for_discord(&self) -> Value {
+        json!({
+            "content": self.text("**", &self.links(|text, url| format!("[{text}]({url})"))),
+            "allowed_mentions": { "parse": [] },
+            "flags": SUPPRESS_EMBEDS,
+        })
+    }
+
+    /// A workflow accepts any JSON, and shows only Adaptive Cards.
+    pub(super) fn for_teams(&self) -> Value {
+        let open =
+            |(text, url): &(_, _)| json!({ "type": "Action.OpenUrl", "title": text, "url": url });
+        let card = json!({
+            "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
+            "type": "AdaptiveCard",
+            "version": "1.2",
+            "body": [
+                { "type": "TextBlock", "text": self.title, "weight": "bolder", "wrap": true },
+                { "type": "TextBlock", "text": self.summary, "wrap": true },
+            ],
+            "actions": self.links.iter().map(open).collect::<Vec<_>>(),
+        });
+        let kind = "application/vnd.microsoft.card.adaptive";
+        let attachment = json!({ "contentType": kind, "contentUrl": null, "content": card });
+        json!({ "type": "message", "attachments": [attachment] })
+    }
+
+    pub(super) fn for_pagerduty(&self, key: &str) -> Value {
+        let Self { message, from, title, summary, links } = self;
+        let incident = &message.incident;
+        let link = |(text, url): &(_, _)| json!({ "href": url, "text": text });
+        json!({
+            "routing_key": key,
+            "event_action": if message.kind == MessageKind::Ended { "resolve" } else { "trigger" },
+            "dedup_key": format!("canary-bot/{}/{}", from.mesh.as_str(), incident.id),
+            "payload": {
+                "summary": cut(format!("{title}. {summary}"), PAGERDUTY_BYTES_MAX),
+                "source": cut(from.plain(&incident.culprit.to_string()), TITLE_BYTES_MAX),
+                "severity": message.severity.as_str(),
+                "class": incident.kind_name(),
+                "custom_details": { "evidence": from.plain(&incident.evidence.join("; ")) },
+            },
+            "links": links.iter().map(link).collect::<Vec<_>>(),
+        })
+    }
+
+    /// The headers and the body. The body is plain text.
+    pub(super) fn for_ntfy(&self) -> (Vec<(&'static str, String)>, String) {
+        let (priority, tag) = match (self.message.kind, self.message.severity) {
+            (MessageKind::Ended, _) => ("2", "white_check_mark"),
+            (_, Severity::Critical) => ("5", "rotating_light"),
+            (_, Severity::Warning) => ("3", "warning"),
+        };
+        let title = match self.title.is_ascii() && !self.title.contains("=?") {
+            true => self.title.clone(),
+            // RFC 2047
+            false => {
+                format!("=?UTF-8?B?{}?=", base64::prelude::BASE64_STANDARD.encode(&self.title))
+            }
+        };
+        let headers = vec![
+            ("content-type", "text/plain; charset=utf-8".to_owned()),
+            ("title", title),
+            ("priority", priority.to_owned()),
+            ("tags", tag.to_owned()),
+            ("click", self.links[0].1.clone()),
+        ];
+        let links = self.links(|text, url| format!("{text}: {url}"));
+        (headers, format!("{}\n{links}", self.summary))
+    }
+}

@@ -1,0 +1,67 @@
+//! Lets several receivers share the one list of sent alerts that a row has.
+//!
+//! Each receiver has a planner of its own, so that one that fails neither delays the others nor
+//! makes them get a message twice. The last bits of an incident's id in the list name the receiver.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use canary_core::limits::SENT_ALERTS_MAX;
+use canary_core::{SentAlerts, stable_hash};
+use canary_insight::{Id, Incident, Report};
+
+use super::receiver::{AlertReceiver, RECEIVERS_MAX};
+
+/// The bits that name the receiver.
+const BITS: u64 = RECEIVERS_MAX as u64 - 1;
+
+/// The part of the list that belongs to one receiver.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Share {
+    /// Identifies all receivers together.
+    pub(super) group: u64,
+    /// `None` for a single receiver. It keeps its ids, which released bots also use.
+    number: Option<u64>,
+}
+
+impl Share {
+    /// The share of each receiver. It does not depend on the order of the settings.
+    pub(super) fn all(receivers: &AlertReceiver) -> Vec<(&AlertReceiver, Self)> {
+        let mut all: Vec<_> = receivers.all().take(RECEIVERS_MAX).collect();
+        if let [only] = all[..] {
+            return vec![(only, Self { group: only.id(), number: None })];
+        }
+        all.sort_by_key(|receiver| (receiver.id(), receiver.url.option("token-file")));
+        let group = stable_hash(all.iter().flat_map(|receiver| receiver.id().to_le_bytes()));
+        all.into_iter().zip((0..).map(|number| Self { group, number: Some(number) })).collect()
+    }
+
+    /// The id that an incident has in the list.
+    pub(super) fn id(self, id: Id) -> Id {
+        self.number.map_or(id, |number| Id(id.0 & !BITS | number))
+    }
+
+    /// The report for the planner of this receiver.
+    pub(super) fn report(self, report: &Arc<Report>) -> Arc<Report> {
+        if self.number.is_none() {
+            return Arc::clone(report);
+        }
+        let mut report = Report::clone(report);
+        for incident in report.open.iter_mut().chain(&mut report.closed) {
+            *incident =
+                Arc::new(Incident { id: self.id(incident.id), ..Incident::clone(incident) });
+        }
+        Arc::new(report)
+    }
+
+    /// Replaces the entries of this receiver in `list` by those of its planner.
+    pub(super) fn update(self, list: &mut SentAlerts, planned: SentAlerts) {
+        let is_own = |incident: u64| self.id(Id(incident)).0 == incident;
+        list.receiver = self.group;
+        list.alerts.retain(|alert| !is_own(alert.incident));
+        list.alerts.extend(planned.alerts.into_iter().filter(|alert| is_own(alert.incident)));
+        list.alerts.sort_unstable_by_key(|alert| Reverse((alert.is_open, alert.at)));
+        list.alerts.truncate(SENT_ALERTS_MAX);
+        list.alerts.sort_unstable_by_key(|alert| alert.incident);
+    }
+}
