@@ -200,6 +200,12 @@ impl Settings {
         if let Err(error) = Check::verify_all(&checks) {
             parser.problem_of("check", error);
         }
+        for check in &checks {
+            match check.review() {
+                Ok(warnings) => parser.warnings.extend(warnings),
+                Err(why) => parser.problem_of("check", why),
+            }
+        }
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
             || checks.iter().any(Check::is_secure)
             || alerts.iter().flat_map(|(first, _)| first.all()).any(|one| one.url().is_secure());

@@ -154,6 +154,27 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     only(&bots, &[format!("the gateway {gateway} has failed for all 3 hosts")]);
 }
 
+#[test]
+fn each_next_hop_is_checked_also_for_ipv6() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    let (host, one, other) = (&lab.hosts[0], lab.address(2), lab.address(3));
+    let link = |number: u8| format!("{}i{number}", host.strip_suffix("h1").unwrap());
+    let _resolver = ResolverFile::write(&lab, host, "");
+    assert!(ip(&format!("-n {host} route add default nexthop via {one} nexthop via {other}")));
+    assert!(ip(&format!("-n {host} route add blackhole default metric 900")));
+    let mut expected = vec![format!("gateway:{one}"), format!("gateway:{other}")];
+    if ip(&format!("-n {} addr add fe80::2/64 dev {} nodad", lab.hosts[1], link(2))) {
+        assert!(ip(&format!("-n {host} addr add fe80::1/64 dev {} nodad", link(1))));
+        assert!(ip(&format!("-n {host} -6 route add default via fe80::2 dev {}", link(1))));
+        expected.push("gateway:fe80::2".to_owned());
+    }
+    let bot = lab.start_with(1, &["--check=host".to_owned()]);
+    let expected: BTreeMap<_, _> =
+        expected.into_iter().map(|one| (one, "ok 1".to_owned())).collect();
+    eventually!(patience(MINUTE), || states(&bot) == expected, "{:#?}", states(&bot));
+}
+
 /// The hosts that have a recent result of a check.
 fn measuring(bot: &Bot, check: &str) -> Vec<String> {
     let answer = get_json(bot.api(), "/api/v2/checks").unwrap_or_default();
@@ -223,7 +244,7 @@ fn a_certificate_that_expires_soon_and_one_that_has_expired_are_reported() {
         serve(at, Some(secured(&certificate)), &Arc::new(AtomicU16::new(200)));
         format!("https://{at}/")
     };
-    let (expiring, expired) = (page((-1, 5)), page((-9, -1)));
+    let (expiring, expired) = (page((-85, 5)), page((-9, -1)));
     let ca = directory.write("ca.pem", &authority.pem());
     let plans =
         plans_with(2, &["--check", &expiring, "--check", &expired, "--push-ca-cert-path", &ca]);

@@ -213,9 +213,15 @@ pub struct Set {
     pub authorities: Vec<Facts>,
     /// Parts of the bundles that cannot be used, with the reason. The rest is in use.
     pub left_out: Vec<String>,
+    verifier: Option<Arc<dyn ServerCertVerifier>>,
 }
 
 impl Set {
+    /// Verifies the certificates of servers as `client` does. Only the mode `Edge` has it.
+    pub fn verifier(&self) -> Option<&dyn ServerCertVerifier> {
+        self.verifier.as_deref()
+    }
+
     /// The settings for a target that is dialled often. If both sides still have the last TLS
     /// session, it is resumed. `None` for plain text.
     ///
@@ -302,7 +308,8 @@ impl Materials {
         else {
             let client = Some(Arc::new(dialling(clients.with_no_client_auth())));
             let Trusted { facts: authorities, left_out, .. } = trusted;
-            return Ok(Set { client, authorities, left_out, ..Set::default() });
+            let verifier = Some(servers);
+            return Ok(Set { client, authorities, left_out, verifier, ..Set::default() });
         };
         let own = Own::read(certificate, key)?;
         let verifier = self.client_verifier(&trusted, &provider)?;

@@ -7,34 +7,37 @@
 pub(crate) mod address_policy;
 mod dns;
 mod host;
+mod netlink;
+mod problem;
+mod url;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use canary_core::limits::SERVICE_CHECKS_MAX;
-use canary_core::{CheckReport, Failure, PlannedCheck, ServiceCheck, Target, TargetError, Wall};
-use canary_net::origin::{DialError, Origin, OriginError};
+use canary_core::{CheckReport, Failure, PlannedCheck, ServiceCheck, Target, TargetError};
+use canary_net::origin::{Origin, OriginError};
+use canary_net::outbound::{self, Proxy};
 use canary_net::tls::Set;
 use canary_net::{Live, LogThrottle};
-use http::{Request, StatusCode, header};
-use http_body_util::Full;
-use tokio::net::UdpSocket;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::{TcpStream, UdpSocket};
 use tokio::sync::mpsc;
 
 use crate::connect::connect_any;
-use crate::connect::failure::{ErrorSource, connect_error_source, error_source};
+use crate::connect::failure::{ErrorSource, connect_error_source};
 use crate::connect::resolve::Resolver;
 use crate::driver::channels::Command;
-use address_policy::{DNS_PORT, Forbidden, Purpose, allow};
-use dns::{DnsAnswer, Record};
-use host::{HostConfig, NAME_SERVERS_MAX, ResolverConfig};
+use address_policy::{Forbidden, Purpose, allow};
+use host::{Gateway, HostConfig, NAME_SERVERS_MAX, ResolverConfig};
+use problem::{Problem, addresses, allowed, works};
+use url::Request;
 
-/// How long a measurement may take.
+/// How long a connection to a port may take.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long its look-up may take. It ends first, so that a silent name server does not look like a
 /// silent service.
@@ -43,18 +46,23 @@ const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(4);
 const HOST_INTERVAL: Duration = Duration::from_secs(30);
 /// If something is missing in it, it is read again after this time. Another program may be writing it.
 const HOST_REPEAT: Duration = Duration::from_secs(1);
-/// Most checks of one host that `host` adds: a gateway, an API server and the name servers.
+/// The places that `host` takes: for a gateway, an API server and the name servers. Further gateways
+/// take places that are free.
 const HOST_CHECKS_MAX: usize = 2 + NAME_SERVERS_MAX;
 /// A packet to this port of a gateway makes the kernel ask for its hardware address. The port is
 /// reserved for packets without an answer (RFC 863).
 const DISCARD_PORT: u16 = 9;
 /// How long to wait for an error after this packet.
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(1);
+/// The port of MySQL, and how long to wait for its greeting at another port.
+const MYSQL_PORT: u16 = 3306;
+const GREETING_TIMEOUT: Duration = Duration::from_millis(200);
+const MYSQL_WARNING: &str = "MySQL and MariaDB count each measurement as a broken login, and block this host after max_connect_errors of them; set host_cache_size=0 on the server, or check another port";
 
 /// A setting that adds checks of services outside the mesh.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Check {
-    /// The name servers and the default gateway of this host and, in Kubernetes, the API server.
+    /// The name servers and the default gateways of this host and, in Kubernetes, the API server.
     Host,
     /// A name that the name servers of this host must know.
     Dns(String),
@@ -62,7 +70,8 @@ pub enum Check {
     Tcp(Target),
     /// A port that must not accept connections.
     Closed(Target),
-    /// A URL that must be answered with a status from 200 to 399.
+    /// A URL that must be answered with a status from 200 to 399. Its fragment has options, as in
+    /// `#status=401&timeout=10s&token-file=PATH&header-file=PATH`.
     Http(Box<Origin>),
 }
 
@@ -103,7 +112,9 @@ pub enum ChecksError {
         count: usize,
     },
     /// Two URLs have the same text, because it has no query.
-    #[error("two URLs differ only in their query, and both are shown as {0}; use another path")]
+    #[error(
+        "two URLs differ only in their query or options, and both are shown as {0}; use another path"
+    )]
     Alike(String),
 }
 
@@ -114,11 +125,12 @@ impl FromStr for Check {
         if text.eq_ignore_ascii_case("host") {
             return Ok(Self::Host);
         }
-        text.parse::<ServiceCheck>()?;
+        // Options are not published, so their length does not count.
+        text.split('#').next().unwrap_or(text).parse::<ServiceCheck>()?;
         let (scheme, rest) = text.split_once(':').ok_or(CheckError::Form)?;
         let target = || rest.parse::<Target>().map_err(CheckError::Target);
         let (check, host) = match scheme.to_ascii_lowercase().as_str() {
-            "dns" if dns::is_name(rest) => (Self::Dns(rest.to_ascii_lowercase()), String::new()),
+            "dns" if host::is_name(rest) => (Self::Dns(rest.to_ascii_lowercase()), String::new()),
             "dns" => return Err(CheckError::Name),
             "tcp" => (Self::Tcp(target()?), target()?.host().to_owned()),
             "closed" => (Self::Closed(target()?), target()?.host().to_owned()),
@@ -142,6 +154,21 @@ impl Check {
         matches!(self, Self::Http(origin) if origin.is_secure())
     }
 
+    /// Verifies its options and the files that they name, and returns warnings.
+    ///
+    /// # Errors
+    ///
+    /// If an option cannot work. The text says why.
+    pub fn review(&self) -> Result<Vec<String>, String> {
+        match self {
+            Self::Http(url) => Request::of(url).map(|_| outbound::warnings(url, &url::OPTIONS)),
+            Self::Tcp(target) if target.port() == MYSQL_PORT => {
+                Ok(vec![format!("tcp:{target}: {MYSQL_WARNING}")])
+            }
+            _ => Ok(Vec::new()),
+        }
+    }
+
     /// Verifies that a bot can have all of these checks.
     pub fn verify_all(checks: &[Self]) -> Result<(), ChecksError> {
         let mut texts = BTreeMap::new();
@@ -160,8 +187,8 @@ impl Check {
 /// A service to measure.
 #[derive(Clone, Debug)]
 enum Service {
-    Gateway(Ipv4Addr),
-    NameServer(IpAddr),
+    Gateway(Gateway),
+    NameServer(SocketAddr),
     ApiServer(SocketAddr),
     Given(Check),
 }
@@ -170,8 +197,8 @@ impl Service {
     /// The text by which all bots know it. It has no query, which may contain a key.
     fn text(&self) -> String {
         match self {
-            Self::Gateway(address) => format!("gateway:{address}"),
-            Self::NameServer(address) => format!("name-server:{address}"),
+            Self::Gateway(gateway) => format!("gateway:{}", gateway.address),
+            Self::NameServer(address) => format!("name-server:{}", address.ip()),
             Self::ApiServer(address) => format!("api-server:{address}"),
             Self::Given(Check::Host) => "host".to_owned(),
             Self::Given(Check::Dns(name)) => format!("dns:{name}"),
@@ -184,41 +211,11 @@ impl Service {
     /// Whether this host had it, and now has no such service at all.
     fn is_lost(&self, host: &HostConfig) -> bool {
         match self {
-            Self::Gateway(_) => !host.has_default_route,
-            Self::NameServer(_) => !host.resolver.has_servers,
+            Self::Gateway(gateway) => !host.has_route(gateway.is_for_v6),
+            Self::NameServer(server) => {
+                !host.resolver.has_servers && !host.resolver.servers.contains(server)
+            }
             Self::ApiServer(_) | Self::Given(_) => false,
-        }
-    }
-}
-
-/// Why there is no result.
-#[derive(Debug)]
-enum Problem {
-    /// The service does not work.
-    Failed(Failure),
-    /// This host could not try, or the service has too many clients to answer this one.
-    NotTried,
-    /// The address is not allowed.
-    Forbidden(Forbidden),
-}
-
-impl Problem {
-    fn of_connect(error: &io::Error) -> Self {
-        match connect_error_source(error) {
-            ErrorSource::Network(failure) => Self::Failed(failure),
-            ErrorSource::ThisHost => Self::NotTried,
-        }
-    }
-
-    fn of_dial(error: &DialError) -> Self {
-        match error {
-            DialError::Connect { source, .. } => Self::of_connect(source),
-            // The peer may also close the connection.
-            DialError::Tls { source, .. } => match error_source(source) {
-                ErrorSource::Network(Failure::Reset) => Self::Failed(Failure::Reset),
-                _ => Self::Failed(Failure::Tls),
-            },
-            DialError::Http { .. } => Self::Failed(Failure::Protocol),
         }
     }
 }
@@ -231,7 +228,10 @@ pub(crate) struct Checker {
     /// The authorities to trust at `https`.
     trust: Live<Set>,
     known: Mutex<Known>,
-    refused: LogThrottle,
+    /// The gateways that have answered a packet, and the ports that have greeted as MySQL.
+    answering: Mutex<BTreeSet<ServiceCheck>>,
+    /// Limits the warnings about each check.
+    warned: Mutex<BTreeMap<ServiceCheck, LogThrottle>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -244,18 +244,22 @@ impl Checker {
     pub(crate) fn new(given: Vec<Check>, trust: Live<Set>) -> Self {
         // Names of checks do not influence what this bot reports about its own look-ups.
         let resolver = Resolver::for_checks();
-        Self { given, resolver, trust, known: Mutex::default(), refused: LogThrottle::new() }
+        let (known, answering, warned) = Default::default();
+        Self { given, resolver, trust, known, answering, warned }
     }
 
     /// Sends the checks to the driver whenever they change. Never returns.
     pub(crate) async fn follow_host(&self, commands: mpsc::Sender<Command>) {
         let mut sent = Vec::new();
         let mut alarm = canary_net::Alarm::default();
+        // A router may have a million routes.
+        let read = async || tokio::task::spawn_blocking(HostConfig::read).await.unwrap_or_default();
         loop {
-            let mut host = HostConfig::read();
-            if !host.has_default_route || !host.resolver.has_servers {
+            let mut host = read().await;
+            let is_lost = |service: &Service| service.is_lost(&host);
+            if canary_net::lock(&self.known).services.values().any(is_lost) {
                 alarm.after(HOST_REPEAT).await;
-                host = HostConfig::read();
+                host = read().await;
             }
             let planned = self.plan(host);
             if planned != sent {
@@ -273,12 +277,9 @@ impl Checker {
         let mut services: Vec<_> =
             named.map(|check| (Service::Given(check.clone()), false)).collect();
         if self.given.contains(&Check::Host) {
-            // Some networks of containers have a link-local gateway on the host itself.
-            let gateway = host.gateway.filter(|address| !address.is_link_local());
-            let servers = host.resolver.servers.iter();
-            let implied = gateway.map(Service::Gateway).into_iter();
-            let implied = implied.chain(servers.map(|address| Service::NameServer(*address)));
-            let implied = implied.chain(host.api_server.map(Service::ApiServer));
+            let servers = host.resolver.servers.iter().copied().map(Service::NameServer);
+            let implied = servers.chain(host.api_server.map(Service::ApiServer));
+            let implied = implied.chain(host.gateways().into_iter().map(Service::Gateway));
             // If nothing replaces a service, the host has lost it. That is a fault.
             let before = canary_net::lock(&self.known).services.clone();
             let lost = before.into_values().filter(|service| service.is_lost(&host));
@@ -289,9 +290,13 @@ impl Checker {
         for (service, is_implied) in services {
             // The parser of the settings has checked the text.
             let Ok(check) = service.text().parse::<ServiceCheck>() else { continue };
-            known.services.insert(check.clone(), service);
-            planned.push(PlannedCheck { check, is_implied });
+            if known.services.len() < SERVICE_CHECKS_MAX && !known.services.contains_key(&check) {
+                known.services.insert(check.clone(), service);
+                planned.push(PlannedCheck { check, is_implied });
+            }
         }
+        canary_net::lock(&self.warned).retain(|check, _| known.services.contains_key(check));
+        canary_net::lock(&self.answering).retain(|check| known.services.contains_key(check));
         *canary_net::lock(&self.known) = known;
         planned
     }
@@ -303,135 +308,122 @@ impl Checker {
         let measured = if service.is_lost(&known.host) {
             Err(Problem::Failed(Failure::Unreachable))
         } else {
-            self.measure_service(service, &known.host.resolver).await
+            self.ask(check, service, &known.host.resolver).await
         };
+        let failed = |failure| CheckReport { outcome: Err(failure), status: None, expires: None };
         match measured {
             Ok(report) => Some(report),
-            Err(Problem::Failed(failure)) => {
-                Some(CheckReport { outcome: Err(failure), status: None, expires: None })
+            Err(Problem::Failed(failure)) => Some(failed(failure)),
+            Err(Problem::Explained(failure, why)) => {
+                self.warn(check, "a check fails", why);
+                Some(failed(failure))
             }
             Err(Problem::NotTried) => None,
-            Err(Problem::Forbidden(why)) => {
-                if let Some(left_out) = self.refused.allows() {
-                    tracing::warn!(%check, %why, left_out, "a check is not measured; correct --check");
-                }
+            Err(Problem::Misconfigured(why)) => {
+                self.warn(check, "a check is not measured; correct --check", why);
                 None
             }
         }
     }
 
-    async fn measure_service(
-        &self,
-        service: &Service,
-        resolver: &ResolverConfig,
-    ) -> Result<CheckReport, Problem> {
-        if let Service::Given(Check::Closed(target)) = service {
-            let addresses = match self.addresses(target).await {
-                // Without an address, no connection was tried.
-                Err(Problem::Failed(_)) => return Err(Problem::NotTried),
-                found => found?,
-            };
-            return is_closed(&addresses, target.host()).await;
+    /// Logs a warning about a check, at most once a minute.
+    fn warn(&self, check: &ServiceCheck, what: &str, why: String) {
+        if canary_net::lock(&self.warned).entry(check.clone()).or_default().allows().is_some() {
+            tracing::warn!(%check, why, "{what}");
         }
-        let answering = self.ask(service, resolver);
-        let answered = tokio::time::timeout(TIMEOUT, answering).await;
-        answered.unwrap_or(Err(Problem::Failed(Failure::Timeout)))
     }
 
-    /// Measures a service that must answer.
     async fn ask(
         &self,
+        check: &ServiceCheck,
         service: &Service,
         resolver: &ResolverConfig,
     ) -> Result<CheckReport, Problem> {
         match service {
-            Service::Gateway(address) => gateway(*address).await,
-            Service::NameServer(server) => {
-                let domain = resolver.domain.as_deref().unwrap_or(".");
-                let begun = Instant::now();
-                let answer = query(*server, domain, Record::Soa, resolver).await?;
-                match answer.code {
-                    DnsAnswer::SERVER_FAILED => Err(Problem::Failed(Failure::Dns)),
-                    _ => Ok(works(Some(begun.elapsed()))),
-                }
+            Service::Gateway(gateway) => self.gateway(check, *gateway).await,
+            Service::NameServer(server) => dns::serves(*server, resolver).await,
+            Service::ApiServer(address) => {
+                let target = address.to_string().parse().map_err(|_| Problem::NotTried)?;
+                Ok(works(Some(self.connect(&target).await?.1)))
             }
-            Service::ApiServer(address) => connects(&[*address], &address.ip().to_string()).await,
-            Service::Given(Check::Dns(name)) => resolves(name, resolver).await,
+            Service::Given(Check::Dns(name)) => dns::resolves(name, resolver).await,
             Service::Given(Check::Tcp(target)) => {
-                connects(&self.addresses(target).await?, target.host()).await
+                let (stream, took) = self.connect(target).await?;
+                if is_mysql(stream).await && canary_net::lock(&self.answering).insert(check.clone())
+                {
+                    self.warn(check, "a check may lock this host out", MYSQL_WARNING.to_owned());
+                }
+                Ok(works(Some(took)))
             }
-            Service::Given(Check::Http(origin)) => self.responds(origin).await,
-            Service::Given(Check::Host | Check::Closed(_)) => Err(Problem::NotTried),
+            Service::Given(Check::Closed(target)) => {
+                // Without an address, no connection is tried.
+                let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await;
+                is_closed(&found.map_err(|_| Problem::NotTried)?, target.host()).await
+            }
+            Service::Given(Check::Http(url)) => {
+                let request = Request::of(url).map_err(Problem::Misconfigured)?;
+                request.measure(Proxy::of(url), &self.resolver, &self.trust.get()).await
+            }
+            Service::Given(Check::Host) => Err(Problem::NotTried),
         }
     }
 
-    async fn addresses(&self, target: &Target) -> Result<Vec<SocketAddr>, Problem> {
-        let resolved = self.resolver.resolve(target, LOOK_UP_TIMEOUT).await;
-        resolved.map_err(|error| match error.is_own_fault() {
-            true => Problem::NotTried,
-            false => Problem::Failed(Failure::Dns),
-        })
-    }
-
-    /// Requests a URL. Redirects count as an answer, and are not followed.
-    async fn responds(&self, origin: &Origin) -> Result<CheckReport, Problem> {
-        let target = Target::new(origin.host(), origin.port()).map_err(|_| Problem::NotTried)?;
-        let addresses = allowed(&self.addresses(&target).await?, origin.host())?;
-        let begun = Instant::now();
-        let (stream, _) =
-            connect_any(&addresses).await.map_err(|error| Problem::of_connect(&error))?;
-        let (mut sender, certificate) = origin
-            .speak_over(stream, self.trust.get().client.clone())
-            .await
-            .map_err(|error| Problem::of_dial(&error))?;
-        let request = Request::get(origin.path())
-            .header(header::HOST, origin.authority())
-            .header(header::USER_AGENT, concat!("canary-bot/", env!("CARGO_PKG_VERSION")))
-            .header(header::CONNECTION, "close")
-            .body(Full::new(Bytes::new()))
-            .map_err(|_| Problem::NotTried)?;
-        let response = sender.send_request(request).await;
-        let failure = |error: hyper::Error| match error.is_parse() {
-            true => Failure::Protocol,
-            false => Failure::Reset,
+    async fn connect(&self, target: &Target) -> Result<(TcpStream, Duration), Problem> {
+        let connecting = async {
+            let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
+            let connected = connect_any(&allowed(&found, target.host())?).await;
+            connected.map_err(|error| Problem::of_connect(&error))
         };
-        let status = response.map_err(|error| Problem::Failed(failure(error)))?.status();
-        if status == StatusCode::TOO_MANY_REQUESTS {
-            return Err(Problem::NotTried);
+        let connected = tokio::time::timeout(TIMEOUT, connecting).await;
+        connected.unwrap_or(Err(Problem::Failed(Failure::Timeout)))
+    }
+
+    /// Checks that a gateway is there. Many gateways answer no connection, but each must answer
+    /// requests for its hardware address.
+    async fn gateway(
+        &self,
+        check: &ServiceCheck,
+        gateway: Gateway,
+    ) -> Result<CheckReport, Problem> {
+        let Gateway { address, interface, .. } = gateway;
+        let to = host::on_link(address, DISCARD_PORT, interface);
+        allow(to, Purpose::Gateway)?;
+        let begun = Instant::now();
+        let sent = async {
+            let socket = match to {
+                SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?,
+                SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).await?,
+            };
+            socket.connect(to).await?;
+            socket.send(&[]).await?;
+            socket.recv(&mut [0]).await
+        };
+        // It may say that nothing listens at this port. Any other error comes from a firewall, here
+        // or at the gateway.
+        let answer = tokio::time::timeout(GATEWAY_TIMEOUT, sent).await;
+        if let Ok(Ok(_) | Err(io::ErrorKind::ConnectionRefused)) =
+            answer.map(|sent| sent.map_err(|error| error.kind()))
+        {
+            canary_net::lock(&self.answering).insert(check.clone());
+            return Ok(works(Some(begun.elapsed())));
         }
-        let is_well = status.is_success() || status.is_redirection();
-        Ok(CheckReport {
-            outcome: if is_well { Ok(Some(begun.elapsed())) } else { Err(Failure::Protocol) },
-            status: Some(status.as_u16()),
-            expires: certificate
-                .map(|facts| Wall::from_unix_millis(facts.expires_unix().saturating_mul(1000))),
-        })
-    }
-}
-
-fn works(took: Option<Duration>) -> CheckReport {
-    CheckReport { outcome: Ok(took), status: None, expires: None }
-}
-
-/// The addresses of a service that checks may connect to.
-fn allowed(addresses: &[SocketAddr], host: &str) -> Result<Vec<SocketAddr>, Problem> {
-    let (mut allowed, mut forbidden) = (Vec::new(), None);
-    for address in addresses {
-        match allow(*address, Purpose::Service { host }) {
-            Ok(()) => allowed.push(*address),
-            Err(why) => forbidden = Some(why),
+        match netlink::neighbour_answers(address, interface) {
+            Some(true) => Ok(works(None)),
+            Some(false) => Err(Problem::Failed(Failure::Unreachable)),
+            // The kernel does not ask it, so silence only shows something if it has answered before.
+            None if canary_net::lock(&self.answering).contains(check) => {
+                Err(Problem::Failed(Failure::Timeout))
+            }
+            None => Err(Problem::NotTried),
         }
     }
-    match forbidden {
-        Some(why) if allowed.is_empty() => Err(Problem::Forbidden(why)),
-        _ => Ok(allowed),
-    }
 }
 
-async fn connects(addresses: &[SocketAddr], host: &str) -> Result<CheckReport, Problem> {
-    let connected = connect_any(&allowed(addresses, host)?).await;
-    let (_, took) = connected.map_err(|error| Problem::of_connect(&error))?;
-    Ok(works(Some(took)))
+/// Whether a server sends the first packet of MySQL: a short length, the number 0 and the version 10.
+async fn is_mysql(mut stream: TcpStream) -> bool {
+    let mut head = [0; 5];
+    let read = tokio::time::timeout(GREETING_TIMEOUT, stream.read_exact(&mut head)).await;
+    matches!((read, head), (Ok(Ok(_)), [_, 0, 0, 0, 10]))
 }
 
 /// Checks that a port accepts no connection. Most firewalls do not answer.
@@ -450,77 +442,11 @@ async fn is_closed(addresses: &[SocketAddr], host: &str) -> Result<CheckReport, 
     }
 }
 
-/// Sends a question to a name server of this host.
-async fn query(
-    server: IpAddr,
-    name: &str,
-    record: Record,
-    resolver: &ResolverConfig,
-) -> Result<DnsAnswer, Problem> {
-    let address = SocketAddr::new(server, DNS_PORT);
-    allow(address, Purpose::Dns { servers: &resolver.servers }).map_err(Problem::Forbidden)?;
-    dns::ask(address, name, record).await.map_err(|error| Problem::of_connect(&error))
-}
-
-/// Looks a name up. Like the system, it asks the next name server if one does not answer or fails.
-async fn resolves(name: &str, resolver: &ResolverConfig) -> Result<CheckReport, Problem> {
-    let mut problem = Problem::NotTried;
-    let begun = Instant::now();
-    for server in &resolver.servers {
-        for record in [Record::A, Record::Aaaa] {
-            match query(*server, name, record, resolver).await {
-                Ok(DnsAnswer { code: 0, has_records: true }) => {
-                    return Ok(works(Some(begun.elapsed())));
-                }
-                // The name may only have addresses of the other family.
-                Ok(DnsAnswer { code: 0, .. }) if record == Record::A => {}
-                Ok(answer) if answer.is_unknown() => {
-                    problem = Problem::Failed(Failure::Dns);
-                    break;
-                }
-                Ok(_) => return Err(Problem::Failed(Failure::Dns)),
-                Err(error) => {
-                    problem = error;
-                    break;
-                }
-            }
-        }
-    }
-    Err(problem)
-}
-
-/// Checks that a gateway is there. Many gateways answer no connection, but each must answer requests
-/// for its hardware address.
-async fn gateway(address: Ipv4Addr) -> Result<CheckReport, Problem> {
-    let to = SocketAddr::from((address, DISCARD_PORT));
-    allow(to, Purpose::Service { host: "" }).map_err(Problem::Forbidden)?;
-    let begun = Instant::now();
-    let sent = async {
-        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
-        socket.connect(to).await?;
-        socket.send(&[]).await?;
-        socket.recv(&mut [0]).await
-    };
-    match tokio::time::timeout(GATEWAY_TIMEOUT, sent).await {
-        Ok(Ok(_)) => Ok(works(Some(begun.elapsed()))),
-        // It says that nothing listens at this port.
-        Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
-            Ok(works(Some(begun.elapsed())))
-        }
-        // Any other error comes from a firewall, here or at the gateway.
-        Ok(Err(_)) | Err(_) => match host::neighbour_answers(address) {
-            Some(true) => Ok(works(None)),
-            Some(false) => Err(Problem::Failed(Failure::Unreachable)),
-            None => Err(Problem::NotTried),
-        },
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::io::AsyncWriteExt as _;
 
     #[test]
     fn a_check_is_read_and_its_text_has_no_secrets() {
@@ -584,17 +510,21 @@ mod tests {
     async fn a_host_that_loses_its_gateway_and_name_servers_reports_them_as_failed() {
         let checker = Checker::new(vec![Check::Host], Live::default());
         let plan = |gateway: Option<Ipv4Addr>, server: Option<&str>| {
-            let servers: Vec<IpAddr> = server.iter().map(|ip| ip.parse().unwrap()).collect();
-            let has_servers = server.is_some();
-            let resolver = ResolverConfig { servers, has_servers, domain: None };
-            let has_default_route = gateway.is_some();
-            let host = HostConfig { resolver, has_default_route, gateway, api_server: None };
+            let resolver =
+                ResolverConfig::parse(&format!("nameserver {}", server.unwrap_or_default()));
+            let route = |gateway: Ipv4Addr| {
+                let next_hops = vec![(gateway.into(), 2)];
+                netlink::Route { is_v6: false, metric: 0, delivers: true, next_hops }
+            };
+            let routes = gateway.map(route).into_iter().collect();
+            let host = HostConfig { resolver, routes, api_server: None };
             let planned = checker.plan(host).into_iter();
             planned.map(|planned| planned.check.to_string()).collect::<Vec<_>>()
         };
-        let both = ["gateway:10.0.0.1", "name-server:10.0.0.2"];
+        let both = ["name-server:10.0.0.2", "gateway:10.0.0.1"];
         assert_eq!(plan(Some(Ipv4Addr::new(10, 0, 0, 1)), Some("10.0.0.2")), both);
-        assert_eq!(plan(None, None), both);
+        // Without a name server, the system asks this host.
+        assert_eq!(plan(None, None), ["name-server:127.0.0.1", both[1], both[0]]);
         for check in both {
             let report = checker.measure(&check.parse().unwrap()).await.unwrap();
             assert_eq!(report.outcome, Err(Failure::Unreachable), "{check}");
@@ -621,6 +551,21 @@ mod tests {
             checker.plan(HostConfig::default());
             let report = checker.measure(&text.parse().unwrap()).await;
             assert_eq!(report.map(|report| report.outcome.is_ok()), expected, "{status}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_check_of_mysql_is_warned_of_by_its_port_or_by_its_greeting() {
+        let warnings = |text: &str| text.parse::<Check>().unwrap().review().unwrap().concat();
+        assert!(warnings("tcp:db:3306").contains("max_connect_errors"));
+        assert_eq!(warnings("tcp:db:5432"), "");
+        for (greeting, expected) in
+            [(&b"\x09\0\0\0\x0a10.11.0\0"[..], true), (b"SSH-2.0-x\r\n", false), (b"", false)]
+        {
+            let server = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let client = TcpStream::connect(server.local_addr().unwrap()).await.unwrap();
+            server.accept().await.unwrap().0.write_all(greeting).await.unwrap();
+            assert_eq!(is_mysql(client).await, expected);
         }
     }
 

@@ -182,8 +182,9 @@ pub(crate) const FLAGS: &[Flag] = &[
         "check",
         "CHECK",
         "none",
-        "Service outside the mesh to measure: host (the name servers and the default gateway of this host and, in Kubernetes, the API server), \
-         dns:NAME, tcp:HOST:PORT, a URL with http or https, or closed:HOST:PORT for a port that must not accept connections",
+        "Service outside the mesh to measure: host (the name servers and the default gateways of this host and, in Kubernetes, the API server), \
+         dns:NAME, tcp:HOST:PORT, a URL with http or https, or closed:HOST:PORT for a port that must not accept connections. Options of a URL \
+         follow a #, as in #status=401&timeout=10s&token-file=PATH&header-file=PATH",
     ),
     one(
         "remote-write-url",

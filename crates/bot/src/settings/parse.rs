@@ -136,7 +136,7 @@ pub(super) fn seed(text: &str) -> Result<Seed, String> {
 /// Parses a check of a service outside the mesh.
 pub(super) fn check(text: &str) -> Result<Check, String> {
     if has_login(text) {
-        return Err("it has a user or a password; remove them, a check sends none".to_owned());
+        return Err("it has a user or a password; put them into a file, and add #token-file=PATH to the URL".to_owned());
     }
     let check = text.parse::<Check>().map_err(|error| error.to_string())?;
     match &check {

@@ -20,6 +20,8 @@ pub(crate) const DNS_PORT: u16 = 53;
 pub(crate) enum Purpose<'a> {
     /// A DNS query to a name server of this host. `servers` are those in its `resolv.conf`.
     Dns { servers: &'a [IpAddr] },
+    /// An empty packet to a next hop of this host. For IPv6 that is usually a link-local address.
+    Gateway,
     /// Any other connection. `host` is the name or address that the setting has.
     Service { host: &'a str },
 }
@@ -50,11 +52,12 @@ pub(crate) fn allow(address: SocketAddr, purpose: Purpose<'_>) -> Result<(), For
         return Ok(());
     }
     let names_loopback = match purpose {
-        Purpose::Dns { .. } => false,
+        Purpose::Dns { .. } | Purpose::Gateway => false,
         Purpose::Service { host } => is_loopback_name(host),
     };
     match ip {
         ip if is_no_host(ip) => Err(Forbidden::NoHost),
+        IpAddr::V6(_) if is_link_local(ip) && matches!(purpose, Purpose::Gateway) => Ok(()),
         ip if is_link_local(ip) || is_metadata(ip) => Err(Forbidden::Metadata),
         ip if ip.is_loopback() && !names_loopback => Err(Forbidden::Loopback),
         _ => Ok(()),
@@ -93,6 +96,13 @@ fn meant(ip: IpAddr) -> IpAddr {
 fn is_metadata(ip: IpAddr) -> bool {
     let is_aws = matches!(ip, IpAddr::V6(v6) if v6.segments()[..2] == [0xfd00, 0xec2]);
     is_aws || METADATA.contains(&ip)
+}
+
+/// Whether clouds give this name to such a server. A proxy may know it, even if this host does not.
+pub(crate) fn is_metadata_name(host: &str) -> bool {
+    let name = host.trim_end_matches('.').to_ascii_lowercase();
+    matches!(&*name, "metadata" | "metadata.goog" | "metadata.google.internal")
+        || name.split('.').next() == Some("instance-data")
 }
 
 fn is_link_local(ip: IpAddr) -> bool {

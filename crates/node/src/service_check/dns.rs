@@ -1,111 +1,195 @@
-//! One question to one name server (RFC 1035). The resolver of the system does not tell which server
-//! answered.
+//! Asks the name servers of this host as its resolver does (resolv.conf(5)). The resolver of the
+//! system does not tell which server answered.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use tokio::net::UdpSocket;
+use canary_core::{CheckReport, Failure};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesOrdered;
+use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpStream, UdpSocket};
 
-/// How often the question is sent, and how long each time waits for an answer. One packet may be
-/// lost.
-const ATTEMPTS: usize = 3;
-const TIMEOUT: Duration = Duration::from_secs(1);
-/// The longest answer without extensions (RFC 1035 section 2.3.4).
-const ANSWER_BYTES_MAX: usize = 512;
+use super::address_policy::{Purpose, allow};
+use super::host::ResolverConfig;
+use super::problem::{Problem, works};
 
-/// The type of a question.
+/// A question is sent again after this time, and at most this often. One packet may be lost.
+const REPEAT: Duration = Duration::from_secs(1);
+const ATTEMPTS: u32 = 3;
+/// The longest answer by UDP that is read. Some servers exceed the 512 bytes of RFC 1035.
+const ANSWER_BYTES_MAX: usize = 4096;
+/// For this long, all hosts ask their name servers for the same new name. So a shared cache passes on
+/// one question in this time, and not one for each host.
+const NAME_MILLIS: u64 = 10_000;
+/// The domain of that name on a host without a search domain (RFC 2606). Caches answer names without
+/// a dot and those under `.test` or `.invalid` by themselves.
+const SPARE_DOMAIN: &str = "example.com";
+
+/// What a name server says about a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Record {
-    A = 1,
-    Soa = 6,
-    Aaaa = 28,
+enum Answer {
+    /// There is a record of the type in question, perhaps behind an alias.
+    Found,
+    /// The name exists, but has no such record.
+    Empty,
+    NoName,
+    /// The server could not find out.
+    Failed,
+    /// The server does not serve this host or this name.
+    Refused,
+    /// The answer does not fit into a packet.
+    Truncated,
 }
 
-/// The answer of a name server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct DnsAnswer {
-    /// The response code: 0 no error, 2 the server failed, 3 there is no such name.
-    pub(super) code: u8,
-    /// Whether there are records, in this answer or in a longer one.
-    pub(super) has_records: bool,
+/// Whether a name server resolves names. It is asked for one that no cache has.
+pub(super) async fn serves(
+    server: SocketAddr,
+    config: &ResolverConfig,
+) -> Result<CheckReport, Problem> {
+    let number = canary_net::clock::wall().unix_millis() / NAME_MILLIS;
+    let name = format!("canary-bot-{number}.{}", config.domain.as_deref().unwrap_or(SPARE_DOMAIN));
+    let begun = Instant::now();
+    ask(server, &name, TYPE::A, config).await?;
+    Ok(works(Some(begun.elapsed())))
 }
 
-impl DnsAnswer {
-    /// The server could not find out the answer.
-    pub(super) const SERVER_FAILED: u8 = 2;
-    /// It does not support the question, or does not serve this host.
-    const NOT_IMPLEMENTED: u8 = 4;
-    const REFUSED: u8 = 5;
-
-    /// Whether it shows nothing about the name. The system then asks its next name server.
-    pub(super) fn is_unknown(self) -> bool {
-        matches!(self.code, Self::SERVER_FAILED | Self::NOT_IMPLEMENTED | Self::REFUSED)
+/// Whether a program gets an address for a name. The first server that knows an answer decides. All
+/// are asked at once, so that the check takes no longer than one of them.
+pub(super) async fn resolves(name: &str, config: &ResolverConfig) -> Result<CheckReport, Problem> {
+    let has_address = async |server: SocketAddr| match ask(server, name, TYPE::A, config).await? {
+        Answer::Empty => Ok(ask(server, name, TYPE::AAAA, config).await? == Answer::Found),
+        answer => Ok(answer == Answer::Found),
+    };
+    let begun = Instant::now();
+    let mut answers = FuturesOrdered::new();
+    for server in &config.servers {
+        answers.push_back(has_address(*server));
     }
-}
-
-/// The bytes of a question. `None` if the name is no domain name.
-fn question(id: u16, name: &str, record: Record) -> Option<Vec<u8>> {
-    // The question asks the server to ask others, and there is one question.
-    let mut packet = [&id.to_be_bytes()[..], &[1, 0, 0, 1, 0, 0, 0, 0, 0, 0]].concat();
-    let labels = name.strip_suffix('.').unwrap_or(name).split('.').filter(|_| name != ".");
-    for label in labels {
-        let len = u8::try_from(label.len()).ok().filter(|len| (1..64).contains(len))?;
-        packet.push(len);
-        packet.extend(label.bytes());
+    let mut problem = Problem::NotTried;
+    while let Some(answer) = answers.next().await {
+        match answer {
+            Ok(true) => return Ok(works(Some(begun.elapsed()))),
+            Ok(false) => return Err(Problem::Failed(Failure::Dns)),
+            Err(error) => problem = error,
+        }
     }
-    packet.push(0);
-    packet.extend([0, record as u8, 0, 1]);
-    // The name has at most 255 bytes.
-    (packet.len() <= 12 + 255 + 4).then_some(packet)
+    Err(problem)
 }
 
-/// Whether a text is a domain name.
-pub(super) fn is_name(text: &str) -> bool {
-    let is_plain = |c: u8| c.is_ascii_alphanumeric() || b"-_.".contains(&c);
-    text != "." && text.bytes().all(is_plain) && question(0, text, Record::A).is_some()
+/// Asks one server. An error is an answer after which the system asks its next server.
+async fn ask(
+    server: SocketAddr,
+    name: &str,
+    kind: TYPE,
+    config: &ResolverConfig,
+) -> Result<Answer, Problem> {
+    let servers: Vec<_> = config.servers.iter().map(SocketAddr::ip).collect();
+    allow(server, Purpose::Dns { servers: &servers })?;
+    // The port is random, and so is the number, so that no other host can forge the answer easily.
+    let id = getrandom::u32().map_err(|_| Problem::NotTried)? as u16;
+    let mut question = Packet::new_query(id);
+    question.set_flags(PacketFlag::RECURSION_DESIRED);
+    question.questions.push(Question::new(
+        Name::new_unchecked(name),
+        kind.into(),
+        CLASS::IN.into(),
+        false,
+    ));
+    let asking = async {
+        let bytes = question.build_bytes_vec().map_err(io::Error::other)?;
+        let read = |packet: &[u8]| answer(&question, packet);
+        match config.uses_tcp {
+            true => by_tcp(server, &bytes, read).await,
+            false => match by_udp(server, &bytes, read).await? {
+                Answer::Truncated => by_tcp(server, &bytes, read).await,
+                answer => Ok(answer),
+            },
+        }
+    };
+    match tokio::time::timeout(config.timeout(), asking).await {
+        Err(_) => Err(Problem::Failed(Failure::Timeout)),
+        Ok(Err(error)) => Err(Problem::of_connect(&error)),
+        Ok(Ok(Answer::Failed | Answer::Truncated)) => Err(Problem::Failed(Failure::Dns)),
+        Ok(Ok(Answer::Refused)) => Err(Problem::Explained(
+            Failure::Protocol,
+            format!("{} refuses the question", server.ip()),
+        )),
+        Ok(Ok(answer)) => Ok(answer),
+    }
 }
 
 /// Reads an answer. `None` if it belongs to another question.
-fn answer(question: &[u8], packet: &[u8]) -> Option<DnsAnswer> {
-    let (head, rest) = packet.split_at_checked(12)?;
-    let (is_answer, is_cut) = (head[2] & 0x80 != 0, head[2] & 2 != 0);
+fn answer(question: &Packet<'_>, bytes: &[u8]) -> Option<Answer> {
+    let has = |flag| header_buffer::has_flags(bytes, flag).unwrap_or(false);
+    if header_buffer::id(bytes).ok()? != question.id() || !has(PacketFlag::RESPONSE) {
+        return None;
+    }
+    // Such a packet may end in the middle of a record.
+    if has(PacketFlag::TRUNCATION) {
+        return Some(Answer::Truncated);
+    }
+    let Ok(packet) = Packet::parse(bytes) else { return Some(Answer::Failed) };
+    let asked = question.questions.first()?;
     // Servers may change the case of the name. An error may come without the question.
-    let is_same = rest.len() < question.len() - 12
-        || rest[..question.len() - 12].eq_ignore_ascii_case(&question[12..]);
-    let count = u16::from_be_bytes([head[6], head[7]]);
-    (is_answer && head[..2] == question[..2] && is_same)
-        .then_some(DnsAnswer { code: head[3] & 0xf, has_records: count > 0 || is_cut })
+    let is_same = |other: &Question<'_>| {
+        other.qtype == asked.qtype
+            && other.qname.to_string().eq_ignore_ascii_case(&asked.qname.to_string())
+    };
+    let is_found =
+        packet.answers.iter().any(|record| asked.qtype == record.rdata.type_code().into());
+    let knows = has(PacketFlag::AUTHORITATIVE_ANSWER) || has(PacketFlag::RECURSION_AVAILABLE);
+    packet.questions.iter().all(is_same).then_some(match packet.rcode() {
+        RCODE::NoError if is_found => Answer::Found,
+        RCODE::NoError if knows || !packet.answers.is_empty() => Answer::Empty,
+        RCODE::NameError => Answer::NoName,
+        RCODE::NoError | RCODE::Refused | RCODE::NotImplemented => Answer::Refused,
+        _ => Answer::Failed,
+    })
 }
 
-/// Sends a question to a name server, and returns its answer.
-pub(super) async fn ask(server: SocketAddr, name: &str, record: Record) -> io::Result<DnsAnswer> {
+async fn by_udp(
+    server: SocketAddr,
+    question: &[u8],
+    read: impl Fn(&[u8]) -> Option<Answer>,
+) -> io::Result<Answer> {
     let any = match server {
         SocketAddr::V4(_) => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
         SocketAddr::V6(_) => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
     };
-    // The port is random, and so is the number, so that no other host can forge the answer easily.
-    let id = getrandom::u32().map_err(io::Error::other)? as u16;
-    let question = question(id, name, record)
-        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "no domain name"))?;
     let socket = UdpSocket::bind(any).await?;
     socket.connect(server).await?;
-    let mut packet = [0; ANSWER_BYTES_MAX];
-    for _ in 0..ATTEMPTS {
-        socket.send(&question).await?;
+    let mut packet = vec![0; ANSWER_BYTES_MAX];
+    for attempt in 1..=ATTEMPTS {
+        socket.send(question).await?;
         let answered = async {
             loop {
                 let len = socket.recv(&mut packet).await?;
-                if let Some(answer) = answer(&question, &packet[..len]) {
+                if let Some(answer) = read(&packet[..len]) {
                     return Ok(answer);
                 }
             }
         };
-        if let Ok(answered) = tokio::time::timeout(TIMEOUT, answered).await {
+        let wait = if attempt < ATTEMPTS { REPEAT } else { Duration::MAX };
+        if let Ok(answered) = tokio::time::timeout(wait, answered).await {
             return answered;
         }
     }
     Err(io::ErrorKind::TimedOut.into())
+}
+
+async fn by_tcp(
+    server: SocketAddr,
+    question: &[u8],
+    read: impl Fn(&[u8]) -> Option<Answer>,
+) -> io::Result<Answer> {
+    let mut stream = TcpStream::connect(server).await?;
+    stream.write_all(&[&(question.len() as u16).to_be_bytes(), question].concat()).await?;
+    let mut packet = vec![0; stream.read_u16().await?.into()];
+    stream.read_exact(&mut packet).await?;
+    Ok(read(&packet).unwrap_or(Answer::Failed))
 }
 
 #[cfg(test)]
@@ -113,40 +197,54 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    #[test]
-    fn a_question_has_the_form_of_rfc_1035() {
-        let packet = question(0x1234, "db.example.", Record::Aaaa).unwrap();
-        assert_eq!(packet[..12], [0x12, 0x34, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
-        assert_eq!(packet[12..], *b"\x02db\x07example\x00\x00\x1c\x00\x01");
-        assert_eq!(question(0, ".", Record::Soa).unwrap()[12..], [0, 0, 6, 0, 1]);
-        for name in ["", "a..b", ".a", &"a".repeat(64), &"abc.".repeat(64)] {
-            assert!(!is_name(name), "{name:?}");
-        }
-        for name in [".", "a b", "süd.example", "a:53"] {
-            assert!(!is_name(name), "{name:?}");
-        }
-        assert!(is_name("_http._tcp.db-1.example"));
+    const A: &[u8] = b"\xc0\x0c\0\x01\0\x01\0\0\0\x05\0\x04\x0a\0\0\x01";
+    const ALIAS: &[u8] = b"\xc0\x0c\0\x05\0\x01\0\0\0\x05\0\x05\x03old\0";
+
+    /// The answer to a question, with the flags and the code of RFC 1035 section 4.1.1.
+    fn reply(question: &[u8], flags: u16, records: &[&[u8]]) -> Vec<u8> {
+        let counts = [0, 1, 0, records.len() as u8, 0, 0, 0, 0];
+        [&question[..2], &flags.to_be_bytes(), &counts, &question[12..], &records.concat()].concat()
     }
 
     #[test]
-    fn only_the_answer_to_the_question_is_read() {
-        let asked = question(7, "db.example", Record::A).unwrap();
-        let mut packet = asked.clone();
-        assert_eq!(answer(&asked, &packet), None, "it is a question");
-        (packet[2], packet[3], packet[7]) = (0x81, 0x83, 0);
-        assert_eq!(answer(&asked, &packet), Some(DnsAnswer { code: 3, has_records: false }));
-        (packet[3], packet[7]) = (0x80, 2);
-        assert_eq!(answer(&asked, &packet), Some(DnsAnswer { code: 0, has_records: true }));
-        // A long answer is cut, and another server fails without repeating the question.
-        (packet[2], packet[7]) = (0x83, 0);
-        assert!(answer(&asked, &packet).unwrap().has_records);
-        assert_eq!(answer(&asked, &[0, 7, 0x80, 2, 0, 0, 0, 0, 0, 0, 0, 0]).unwrap().code, 2);
-        for (code, is_unknown) in [(0, false), (2, true), (3, false), (4, true), (5, true)] {
-            assert_eq!(DnsAnswer { code, has_records: false }.is_unknown(), is_unknown, "{code}");
+    fn an_answer_is_read_as_the_resolver_of_the_system_reads_it() {
+        let mut question = Packet::new_query(7);
+        let name = Name::new_unchecked("db.example.");
+        question.questions.push(Question::new(name, TYPE::A.into(), CLASS::IN.into(), false));
+        let bytes = question.build_bytes_vec().unwrap();
+        assert_eq!(bytes[12..], *b"\x02db\x07example\0\0\x01\0\x01");
+        for (flags, records, expected) in [
+            (0x8180, &[A][..], Some(Answer::Found)),
+            (0x8180, &[ALIAS, A], Some(Answer::Found)),
+            (0x8180, &[ALIAS], Some(Answer::Empty)),
+            (0x8180, &[], Some(Answer::Empty)),
+            (0x8400, &[], Some(Answer::Empty)),
+            (0x8183, &[ALIAS], Some(Answer::NoName)),
+            (0x8182, &[], Some(Answer::Failed)),
+            (0x8184, &[], Some(Answer::Refused)),
+            (0x8185, &[], Some(Answer::Refused)),
+            // The server has no authority, and does not ask others.
+            (0x8100, &[], Some(Answer::Refused)),
+            (0x8380, &[&A[..5]], Some(Answer::Truncated)),
+            (0x8180, &[&A[..5]], Some(Answer::Failed)),
+            (0x0100, &[], None),
+        ] {
+            assert_eq!(answer(&question, &reply(&bytes, flags, records)), expected, "{flags:x}");
         }
-        packet[14] ^= 1;
-        assert_eq!(answer(&asked, &packet), None, "another name");
-        assert_eq!(answer(&asked, &[0, 8, 0x80, 2, 0, 0, 0, 0, 0, 0, 0, 0]), None);
-        assert_eq!(answer(&asked, &[0, 7]), None);
+        let changed = |at: usize, bit: u8| {
+            let mut packet = reply(&bytes, 0x8180, &[A]);
+            packet[at] ^= bit;
+            answer(&question, &packet)
+        };
+        assert_eq!(
+            [changed(1, 1), changed(13, 1), changed(13, 32)],
+            [None, None, Some(Answer::Found)]
+        );
+        let bare = [0, 7, 0x80, 2, 0, 0, 0, 0, 0, 0, 0, 0];
+        assert_eq!(answer(&question, &bare), Some(Answer::Failed));
+        let whole = reply(&bytes, 0x8180, &[ALIAS, A]);
+        assert!(
+            (0..whole.len()).all(|end| answer(&question, &whole[..end]) != Some(Answer::Found))
+        );
     }
 }

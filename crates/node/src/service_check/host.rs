@@ -1,108 +1,157 @@
-//! The services on which this host relies: its name servers, its default gateway and, in a container of
-//! Kubernetes, the API server.
+//! The services on which this host relies: its name servers, its default gateways and, in a container
+//! of Kubernetes, the API server.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV6};
+use std::time::Duration;
+
+use super::address_policy::DNS_PORT;
+use super::netlink::{self, Route};
 
 /// More name servers are not used by the system either (resolv.conf(5)).
 pub(super) const NAME_SERVERS_MAX: usize = 3;
-/// The flags of a route that is in use, that leads to a gateway, and that refuses packets (`RTF_UP`,
-/// `RTF_GATEWAY`, `RTF_REJECT`).
-const UP: u32 = 1;
-const GATEWAY: u32 = 2;
-const REJECT: u32 = 0x200;
-/// The flag of a neighbour whose hardware address is known (`ATF_COM`).
-const COMPLETE: u32 = 2;
+/// The seconds that the system waits for a name server, and how often it asks, without options.
+const TIMEOUT_SECONDS: u64 = 5;
+const ATTEMPTS: u64 = 2;
+/// The longest wait for a name server. The next result must come before the last one is too old.
+const TIMEOUT_SECONDS_MAX: u64 = 10;
 
 /// The services on which this host relies, by its own settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct HostConfig {
     pub(super) resolver: ResolverConfig,
-    /// Whether packets to other networks leave this host, by a gateway or by a tunnel.
-    pub(super) has_default_route: bool,
-    /// The default gateway for IPv4. For IPv6 it is a link-local address, which is not checked.
-    pub(super) gateway: Option<Ipv4Addr>,
+    /// The default routes that the kernel may use, the best first.
+    pub(super) routes: Vec<Route>,
     pub(super) api_server: Option<SocketAddr>,
 }
 
+/// A next hop of a default route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Gateway {
+    pub(super) address: IpAddr,
+    pub(super) interface: u32,
+    /// Whether its route is for IPv6.
+    pub(super) is_for_v6: bool,
+}
+
 impl HostConfig {
+    /// Reads the configuration of this host. This blocks.
     pub(super) fn read() -> Self {
-        let routes = std::fs::read_to_string("/proc/net/route").unwrap_or_default();
-        let (has_default_route, gateway) = default_route(&routes);
-        let resolver = ResolverConfig::read();
-        Self { resolver, has_default_route, gateway, api_server: api_server() }
+        let text = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
+        let options = std::env::var("RES_OPTIONS").unwrap_or_default();
+        let resolver = ResolverConfig::parse(&format!("{text}\noptions {options}"));
+        let routes = usable(netlink::default_routes().unwrap_or_default());
+        Self { resolver, routes, api_server: api_server() }
+    }
+
+    /// Whether packets to other networks leave this host, by a gateway or by a tunnel.
+    pub(super) fn has_route(&self, is_v6: bool) -> bool {
+        self.routes.iter().any(|route| route.is_v6 == is_v6)
+    }
+
+    /// The next hops of the best routes that have any. A better route without one is a tunnel, whose
+    /// packets need them.
+    pub(super) fn gateways(&self) -> Vec<Gateway> {
+        let routes = || self.routes.iter().filter(|route| !route.next_hops.is_empty());
+        let is_best = |route: &&Route| {
+            routes().all(|other| other.is_v6 != route.is_v6 || other.metric >= route.metric)
+        };
+        let of_route = |route: &Route| {
+            let is_for_v6 = route.is_v6;
+            let hops = route.next_hops.clone().into_iter();
+            hops.map(move |(address, interface)| Gateway { address, interface, is_for_v6 })
+        };
+        // Some networks of containers have a link-local IPv4 gateway on the host itself.
+        let is_outside =
+            |gateway: &Gateway| !matches!(gateway.address, IpAddr::V4(v4) if v4.is_link_local());
+        routes().filter(is_best).flat_map(of_route).filter(is_outside).collect()
     }
 }
 
-/// The name servers and the search domain of this host.
+/// Leaves out the routes that drop packets, and those that they hide.
+fn usable(mut routes: Vec<Route>) -> Vec<Route> {
+    let drops: Vec<_> = routes.iter().filter(|route| !route.delivers).cloned().collect();
+    routes.retain(|route| {
+        route.delivers
+            && drops.iter().all(|drop| drop.is_v6 != route.is_v6 || drop.metric >= route.metric)
+    });
+    routes
+}
+
+/// An address on a link of this host. Only a link-local IPv6 address needs the interface.
+pub(super) fn on_link(address: IpAddr, port: u16, interface: u32) -> SocketAddr {
+    match address {
+        IpAddr::V6(v6) if v6.is_unicast_link_local() => {
+            SocketAddrV6::new(v6, port, 0, interface).into()
+        }
+        _ => SocketAddr::new(address, port),
+    }
+}
+
+/// The name servers of this host, its search domain and its options.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ResolverConfig {
-    pub(super) servers: Vec<IpAddr>,
-    /// Whether there is any name server, even if its address is left out.
+    pub(super) servers: Vec<SocketAddr>,
+    /// Whether any name server is named. If not, the system asks this host itself.
     pub(super) has_servers: bool,
     /// The first domain in which the host searches for short names. Its name servers know it.
     pub(super) domain: Option<String>,
+    pub(super) uses_tcp: bool,
+    timeout_seconds: Option<u64>,
+    attempts: Option<u64>,
 }
 
 impl ResolverConfig {
-    /// Reads the configuration of this host. It is empty if there is none.
-    pub(super) fn read() -> Self {
-        Self::parse(&std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default())
-    }
-
-    fn parse(text: &str) -> Self {
+    pub(super) fn parse(text: &str) -> Self {
         let mut config = Self::default();
         for line in text.lines() {
-            let mut words = line.split_whitespace();
-            match (words.next(), words.next()) {
-                // An address with a zone, such as fe80::1%eth0, is left out.
-                (Some("nameserver"), Some(server)) => {
-                    config.has_servers = true;
-                    let server = server.parse().ok();
-                    let is_new = |server: &IpAddr| !config.servers.contains(server);
-                    config.servers.extend(server.filter(is_new));
+            let mut words = line.split(['#', ';']).next().unwrap_or_default().split_whitespace();
+            match words.next() {
+                Some("nameserver") => config.servers.extend(words.next().and_then(name_server)),
+                Some("search" | "domain") => {
+                    config.domain = words.next().filter(|name| is_name(name)).map(str::to_owned);
                 }
-                (Some("search" | "domain"), Some(domain)) => {
-                    config.domain =
-                        Some(domain.to_owned()).filter(|name| super::dns::is_name(name));
-                }
+                Some("options") => words.for_each(|word| match word.split_once(':') {
+                    Some(("timeout", seconds)) => config.timeout_seconds = seconds.parse().ok(),
+                    Some(("attempts", attempts)) => config.attempts = attempts.parse().ok(),
+                    _ => config.uses_tcp |= word == "use-vc",
+                }),
                 _ => {}
             }
         }
+        config.has_servers = !config.servers.is_empty();
+        config.servers.extend(
+            (!config.has_servers).then_some(SocketAddr::from((Ipv4Addr::LOCALHOST, DNS_PORT))),
+        );
+        // A server that is named twice takes two of the places.
         config.servers.truncate(NAME_SERVERS_MAX);
+        config.servers.dedup();
         config
+    }
+
+    /// How long to wait for one server: as long as the system, but for its later attempts only up to
+    /// the usual timeout.
+    pub(super) fn timeout(&self) -> Duration {
+        let once = self.timeout_seconds.unwrap_or(TIMEOUT_SECONDS).clamp(1, TIMEOUT_SECONDS_MAX);
+        let in_all = once.saturating_mul(self.attempts.unwrap_or(ATTEMPTS));
+        Duration::from_secs(in_all.min(TIMEOUT_SECONDS).max(once))
     }
 }
 
-/// Whether a table of routes has a default route, and its gateway: the route with the lowest metric
-/// counts.
-fn default_route(routes: &str) -> (bool, Option<Ipv4Addr>) {
-    let default = |line: &str| {
-        let columns: Vec<_> = line.split_whitespace().collect();
-        let hex = |at: usize| u32::from_str_radix(columns.get(at)?, 16).ok();
-        let flags = hex(3)?;
-        let is_default = hex(1)? == 0 && hex(7)? == 0 && flags & (UP | REJECT) == UP;
-        let metric: u32 = columns.get(6)?.parse().ok()?;
-        // The kernel prints the bytes of the address in the order of the host.
-        let gateway = Ipv4Addr::from(hex(2)?.to_ne_bytes());
-        is_default.then_some((metric, (flags & GATEWAY != 0).then_some(gateway)))
-    };
-    let defaults = || routes.lines().skip(1).filter_map(default);
-    let gateways = defaults().filter_map(|(metric, gateway)| Some((metric, gateway?)));
-    (defaults().next().is_some(), gateways.min().map(|(_, gateway)| gateway))
+/// Reads an address, perhaps with an interface as in `fe80::1%eth0`.
+fn name_server(text: &str) -> Option<SocketAddr> {
+    let (address, zone) = text.split_once('%').unwrap_or((text, "0"));
+    let interface = zone.parse().ok();
+    #[cfg(target_os = "linux")]
+    let interface = interface.or_else(|| nix::net::if_::if_nametoindex(zone).ok());
+    Some(on_link(address.parse().ok()?, DNS_PORT, interface.unwrap_or(0)))
 }
 
-/// Whether a neighbour in the same network answers requests for its hardware address. `None` if the
-/// kernel has not asked it, or does not tell.
-pub(super) fn neighbour_answers(address: Ipv4Addr) -> Option<bool> {
-    neighbour_in(&std::fs::read_to_string("/proc/net/arp").ok()?, address)
-}
-
-fn neighbour_in(table: &str, address: Ipv4Addr) -> Option<bool> {
-    let mut lines = table.lines().skip(1).map(|line| line.split_whitespace());
-    let mut columns = lines
-        .find_map(|mut columns| (columns.next()?.parse() == Ok(address)).then_some(columns))?;
-    let flags = columns.nth(1)?.trim_start_matches("0x");
-    Some(u32::from_str_radix(flags, 16).ok()? & COMPLETE != 0)
+/// Whether a text is a domain name (RFC 1035 section 2.3.4).
+pub(super) fn is_name(text: &str) -> bool {
+    let is_plain = |c: u8| c.is_ascii_alphanumeric() || b"-_".contains(&c);
+    let is_label = |label: &str| (1..64).contains(&label.len()) && label.bytes().all(is_plain);
+    let name = text.strip_suffix('.').unwrap_or(text);
+    name.len() <= 253 && name.split('.').all(is_label)
 }
 
 /// The API server that Kubernetes names to each container.
@@ -114,47 +163,85 @@ fn api_server() -> Option<SocketAddr> {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]
-    fn name_servers_and_the_first_domain_are_read() {
-        let text = "# made by hand\nnameserver 10.0.0.2\nsearch canary.svc.cluster.local svc\n\
-                    nameserver 10.0.0.2\n nameserver\tfd00::2 # second\noptions ndots:5\n\
-                    nameserver fe80::1%eth0\nnameserver 127.0.0.53\nnameserver 10.0.0.4\n";
-        let servers = ["10.0.0.2", "fd00::2", "127.0.0.53"].map(|ip| ip.parse().unwrap()).into();
-        let has_servers = true;
-        let domain = Some("canary.svc.cluster.local".to_owned());
-        assert_eq!(ResolverConfig::parse(text), ResolverConfig { servers, has_servers, domain });
-        assert_eq!(ResolverConfig::parse("search .\n"), ResolverConfig::default());
+    fn the_name_servers_are_those_that_the_system_asks() {
+        for (text, servers) in [
+            (
+                "# by hand\nnameserver 10.0.0.2\n nameserver\tfd00::2 # second",
+                "10.0.0.2:53 [fd00::2]:53",
+            ),
+            ("nameserver fe80::1%7", "[fe80::1%7]:53"),
+            ("nameserver ::1\nnameserver ::1\nnameserver ::2\nnameserver ::3", "[::1]:53 [::2]:53"),
+            ("nameserver db.example\nnameserver 10.0.0.2;old", "10.0.0.2:53"),
+            ("search example.net", "127.0.0.1:53"),
+        ] {
+            let read = ResolverConfig::parse(text).servers.into_iter().map(|at| at.to_string());
+            assert_eq!(read.collect::<Vec<_>>().join(" "), servers, "{text}");
+        }
     }
 
     #[test]
-    fn the_default_route_and_its_gateway_are_read() {
-        let hex = |a, b, c, d| format!("{:08X}", u32::from_ne_bytes([a, b, c, d]));
-        let (none, lan) = (hex(0, 0, 0, 0), hex(10, 0, 0, 0));
-        let (one, other) = (hex(10, 0, 0, 1), hex(10, 0, 0, 254));
-        let routes = format!(
-            "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT\n\
-             eth0 {lan} {other} 0003 0 0 0 {} 0 0 0\n\
-             eth0 {none} {other} 0003 0 0 600 {none} 0 0 0\n\
-             wlan0 {none} {one} 0003 0 0 100 {none} 0 0 0\n\
-             tun0 {none} {none} 0001 0 0 50 {none} 0 0 0\n",
-            hex(255, 255, 255, 0)
-        );
-        assert_eq!(default_route(&routes), (true, Some(Ipv4Addr::new(10, 0, 0, 1))));
-        let tunnel = format!("Iface\ntun0 {none} {none} 0001 0 0 50 {none} 0 0 0\n");
-        assert_eq!(default_route(&tunnel), (true, None));
-        let refused = format!("Iface\n* {none} {none} 0201 0 0 50 {none} 0 0 0\n");
-        assert_eq!(default_route(&refused), (false, None));
-        assert_eq!(default_route("Iface Destination Gateway\n"), (false, None));
+    fn the_first_domain_and_the_options_are_read() {
+        let domain = |text| ResolverConfig::parse(text).domain;
+        assert_eq!(domain("search canary.svc svc\n").as_deref(), Some("canary.svc"));
+        assert_eq!(domain("search .\n"), None);
+        for (options, uses_tcp, seconds) in [
+            ("ndots:5", false, 5),
+            ("edns0 use-vc", true, 5),
+            ("timeout:1", false, 2),
+            ("timeout:1 attempts:1", false, 1),
+            ("timeout:8", false, 8),
+            ("timeout:99 attempts:0", false, 10),
+        ] {
+            let config = ResolverConfig::parse(&format!("options {options}"));
+            assert_eq!(
+                (config.uses_tcp, config.timeout().as_secs()),
+                (uses_tcp, seconds),
+                "{options}"
+            );
+        }
     }
 
     #[test]
-    fn a_neighbour_without_a_hardware_address_does_not_answer() {
-        let table = "IP address  HW type  Flags  HW address  Mask  Device\n\
-                     10.0.0.1  0x1  0x2  02:42:0a:00:00:01  *  eth0\n\
-                     10.0.0.9  0x1  0x0  00:00:00:00:00:00  *  eth0\n";
-        let answers = |last| neighbour_in(table, Ipv4Addr::new(10, 0, 0, last));
-        assert_eq!([1, 9, 7].map(answers), [Some(true), Some(false), None]);
+    fn only_domain_names_are_names() {
+        for name in [
+            "",
+            "a..b",
+            ".a",
+            &"a".repeat(64),
+            &"abc.".repeat(64),
+            ".",
+            "a b",
+            "süd.example",
+            "a:53",
+        ] {
+            assert!(!is_name(name), "{name:?}");
+        }
+        assert!(is_name("_http._tcp.db-1.example."));
+    }
+
+    #[test]
+    fn the_gateways_are_the_next_hops_that_the_kernel_uses() {
+        let route = |is_v6, metric, delivers, hops: &[&str]| {
+            let next_hops = hops.iter().map(|hop| (hop.parse().unwrap(), 2)).collect();
+            Route { is_v6, metric, delivers, next_hops }
+        };
+        let two = route(false, 100, true, &["10.0.0.1", "10.0.0.2"]);
+        for (other, has_route, gateways) in [
+            (route(false, 600, true, &["10.0.0.9"]), true, "10.0.0.1 10.0.0.2"),
+            (route(false, 50, true, &[]), true, "10.0.0.1 10.0.0.2"),
+            (route(false, 900, false, &[]), true, "10.0.0.1 10.0.0.2"),
+            (route(false, 50, false, &[]), false, ""),
+            (route(false, 50, true, &["169.254.1.1"]), true, ""),
+            (route(true, 1024, true, &["fe80::1"]), true, "10.0.0.1 10.0.0.2 fe80::1"),
+        ] {
+            let host =
+                HostConfig { routes: usable(vec![two.clone(), other]), ..HostConfig::default() };
+            let found: Vec<_> = host.gateways().iter().map(|one| one.address.to_string()).collect();
+            assert_eq!((host.has_route(false), &*found.join(" ")), (has_route, gateways));
+        }
     }
 }

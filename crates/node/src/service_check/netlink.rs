@@ -1,0 +1,139 @@
+//! Reads the default routes and the neighbours of this host from the kernel (rtnetlink(7)). The files
+//! in `/proc/net` have only the first next hop, and neither the type of a route nor the state of a
+//! neighbour.
+
+use std::io::{self, Read as _};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use socket2::{Domain, Socket, Type};
+
+// The numbers of linux/netlink.h, linux/rtnetlink.h and linux/neighbour.h.
+const AF_NETLINK: i32 = 16;
+const AF_INET: u8 = 2;
+const AF_INET6: u8 = 10;
+const NLM_F_REQUEST_DUMP: u16 = 0x301;
+const NLMSG_ERROR: u16 = 2;
+const NLMSG_DONE: u16 = 3;
+const RTM_GETROUTE: u16 = 26;
+const RTM_GETNEIGH: u16 = 30;
+const RT_TABLE_MAIN: u8 = 254;
+const RTN_UNICAST: u8 = 1;
+const RTA_OIF: u16 = 4;
+const RTA_GATEWAY: u16 = 5;
+const RTA_PRIORITY: u16 = 6;
+const RTA_MULTIPATH: u16 = 9;
+const RTA_VIA: u16 = 18;
+const NDA_DST: u16 = 1;
+const NUD_INCOMPLETE_FAILED: u16 = 0x21;
+const NUD_REACHABLE_STALE_DELAY_PROBE: u16 = 0x1e;
+
+/// The kernel answers at once, in parts of at most this size.
+const TIMEOUT: Duration = Duration::from_secs(1);
+const PART_BYTES_MAX: usize = 32 * 1024;
+
+/// A default route of the main table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Route {
+    pub(super) is_v6: bool,
+    pub(super) metric: u32,
+    /// Whether it passes packets on, unlike `blackhole` or `unreachable`.
+    pub(super) delivers: bool,
+    /// Each gateway, with the index of its interface.
+    pub(super) next_hops: Vec<(IpAddr, u32)>,
+}
+
+/// This blocks while the kernel lists all its routes.
+pub(super) fn default_routes() -> io::Result<Vec<Route>> {
+    dump(RTM_GETROUTE, route)
+}
+
+/// Whether a neighbour answers requests for its hardware address. `None` if the kernel does not ask
+/// it, as with a static entry or a tunnel.
+pub(super) fn neighbour_answers(address: IpAddr, interface: u32) -> Option<bool> {
+    let answers = |message: &[u8]| {
+        let is_it = u32::from_ne_bytes(bytes(message, 4)?) == interface
+            && attribute(message.get(12..)?, NDA_DST).and_then(ip) == Some(address);
+        let state = u16::from_ne_bytes(bytes(message, 8)?);
+        let is_asked = state & (NUD_INCOMPLETE_FAILED | NUD_REACHABLE_STALE_DELAY_PROBE) != 0;
+        (is_it && is_asked).then_some(state & NUD_INCOMPLETE_FAILED == 0)
+    };
+    dump(RTM_GETNEIGH, answers).ok()?.pop()
+}
+
+fn route(message: &[u8]) -> Option<Route> {
+    let [family @ (AF_INET | AF_INET6), 0, 0, _, RT_TABLE_MAIN, _, _, kind] = bytes(message, 0)?
+    else {
+        return None;
+    };
+    let attributes = message.get(12..)?;
+    let number = |kind| Some(u32::from_ne_bytes(bytes(attribute(attributes, kind)?, 0)?));
+    // An IPv4 route may lead over an IPv6 address, which follows the number of its family.
+    let gateway = |attributes: &[u8]| {
+        ip(attribute(attributes, RTA_GATEWAY)
+            .or_else(|| attribute(attributes, RTA_VIA)?.get(2..))?)
+    };
+    let several = records(attribute(attributes, RTA_MULTIPATH).unwrap_or_default(), short_len);
+    let several = several
+        .filter_map(|hop| Some((gateway(hop.get(8..)?)?, u32::from_ne_bytes(bytes(hop, 4)?))));
+    Some(Route {
+        is_v6: family == AF_INET6,
+        metric: number(RTA_PRIORITY).unwrap_or(0),
+        delivers: kind == RTN_UNICAST,
+        next_hops: gateway(attributes).zip(number(RTA_OIF)).into_iter().chain(several).collect(),
+    })
+}
+
+/// Requests a whole table, and keeps what `read` finds in its entries.
+fn dump<T>(request: u16, read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
+    if !cfg!(target_os = "linux") {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
+    let mut socket = Socket::new(Domain::from(AF_NETLINK), Type::DGRAM, None)?;
+    socket.set_read_timeout(Some(TIMEOUT))?;
+    let (len, flags) = (28_u32.to_ne_bytes(), NLM_F_REQUEST_DUMP.to_ne_bytes());
+    socket.send(&[&len[..], &request.to_ne_bytes(), &flags, &[0; 20]].concat())?;
+    let (mut part, mut found) = (vec![0; PART_BYTES_MAX], Vec::new());
+    loop {
+        let len = socket.read(&mut part)?;
+        for message in
+            records(&part[..len], |rest| Some(u32::from_ne_bytes(bytes(rest, 0)?) as usize))
+        {
+            match bytes(message, 4).map(u16::from_ne_bytes) {
+                Some(NLMSG_DONE) => return Ok(found),
+                Some(NLMSG_ERROR) => {
+                    return Err(io::Error::other("the kernel refuses the request"));
+                }
+                _ => found.extend(message.get(16..).and_then(&read)),
+            }
+        }
+    }
+}
+
+/// Splits messages, attributes or next hops. Each begins with its length, at a multiple of four bytes.
+fn records(mut rest: &[u8], len: fn(&[u8]) -> Option<usize>) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let record = rest.get(..len(rest).filter(|len| *len >= 4)?)?;
+        rest = rest.get(record.len().next_multiple_of(4)..).unwrap_or_default();
+        Some(record)
+    })
+}
+
+fn short_len(record: &[u8]) -> Option<usize> {
+    Some(u16::from_ne_bytes(bytes(record, 0)?).into())
+}
+
+fn attribute(attributes: &[u8], kind: u16) -> Option<&[u8]> {
+    records(attributes, short_len).find(|record| record[2..4] == kind.to_ne_bytes())?.get(4..)
+}
+
+fn bytes<const N: usize>(all: &[u8], at: usize) -> Option<[u8; N]> {
+    all.get(at..)?.first_chunk().copied()
+}
+
+fn ip(bytes: &[u8]) -> Option<IpAddr> {
+    <[u8; 4]>::try_from(bytes)
+        .map(IpAddr::from)
+        .or(<[u8; 16]>::try_from(bytes).map(IpAddr::from))
+        .ok()
+}

@@ -1,0 +1,70 @@
+//! How a measurement ends, and how it finds the addresses of a service.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use canary_core::{CheckReport, Failure, Target};
+
+use super::address_policy::{Forbidden, Purpose, allow};
+use crate::connect::failure::{ErrorSource, connect_error_source};
+use crate::connect::resolve::Resolver;
+
+/// Why there is no result.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Problem {
+    /// The service does not work.
+    Failed(Failure),
+    /// It does not work, for a reason that the kind of failure does not show.
+    Explained(Failure, String),
+    /// This host could not try, or the service has too many clients to answer this one.
+    NotTried,
+    /// The address is not allowed, or a file of the check cannot be read.
+    Misconfigured(String),
+}
+
+impl Problem {
+    pub(super) fn of_connect(error: &io::Error) -> Self {
+        match connect_error_source(error) {
+            ErrorSource::Network(failure) => Self::Failed(failure),
+            ErrorSource::ThisHost => Self::NotTried,
+        }
+    }
+}
+
+impl From<Forbidden> for Problem {
+    fn from(why: Forbidden) -> Self {
+        Self::Misconfigured(why.to_string())
+    }
+}
+
+pub(super) fn works(took: Option<Duration>) -> CheckReport {
+    CheckReport { outcome: Ok(took), status: None, expires: None }
+}
+
+/// The addresses of a service that checks may connect to.
+pub(super) fn allowed(addresses: &[SocketAddr], host: &str) -> Result<Vec<SocketAddr>, Problem> {
+    let (mut allowed, mut forbidden) = (Vec::new(), None);
+    for address in addresses {
+        match allow(*address, Purpose::Service { host }) {
+            Ok(()) => allowed.push(*address),
+            Err(why) => forbidden = Some(why),
+        }
+    }
+    match forbidden {
+        Some(why) if allowed.is_empty() => Err(why.into()),
+        _ => Ok(allowed),
+    }
+}
+
+/// Resolves a name as programs do.
+pub(super) async fn addresses(
+    resolver: &Resolver,
+    target: &Target,
+    timeout: Duration,
+) -> Result<Vec<SocketAddr>, Problem> {
+    resolver.resolve(target, timeout).await.map_err(|error| match error.is_own_fault() {
+        true => Problem::NotTried,
+        false => Problem::Failed(Failure::Dns),
+    })
+}

@@ -1,0 +1,226 @@
+//! Tests of checks of URLs, with servers and proxies on loopback.
+#![allow(clippy::unwrap_used)]
+
+use std::net::SocketAddr;
+
+use canary_net::tls::{Material, Materials, Mode};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use tokio::io::AsyncReadExt as _;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinHandle;
+
+use super::*;
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+const OK: &str = "HTTP/1.1 200 OK\r\n\r\n";
+
+type Certificate = CertifiedIssuer<'static, KeyPair>;
+
+async fn listen() -> (TcpListener, SocketAddr) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    (listener, address)
+}
+
+async fn answer(stream: &mut dyn Stream, answer: &str) -> String {
+    let mut request = vec![0; 4096];
+    let len = stream.read(&mut request).await.unwrap_or(0);
+    let _ = stream.write_all(answer.as_bytes()).await;
+    String::from_utf8_lossy(&request[..len]).into_owned()
+}
+
+/// A server that answers one request, and returns it.
+async fn serve(text: &str) -> (SocketAddr, JoinHandle<String>) {
+    let ((listener, address), text) = (listen().await, text.to_owned());
+    (
+        address,
+        tokio::spawn(async move { answer(&mut listener.accept().await.unwrap().0, &text).await }),
+    )
+}
+
+async fn measure(url: &str, proxy: Option<String>, trust: &Set) -> Result<CheckReport, Problem> {
+    let any: Origin = "http://a.example".parse().unwrap();
+    let proxy = Proxy::chosen(&any, |name| proxy.clone().filter(|_| name == "http_proxy")).unwrap();
+    let url = url.parse().unwrap();
+    Request::of(&url).unwrap().measure(proxy, &Resolver::for_checks(), trust).await
+}
+
+#[tokio::test]
+async fn every_answer_that_curl_reads_is_read() {
+    let many = format!("HTTP/1.1 200 OK\r\n{}\r\n", "A: b\r\n".repeat(500));
+    for (text, options, expected) in [
+        ("HTTP/1.1 200 OK\r\nA: b;\r\n c\r\n\r\n", "", Some(true)),
+        ("HTTP/1.1 200 OK\r\nSet-Cookie: \x01\r\nno colon\r\n\r\n", "", Some(true)),
+        ("HTTP/1.0 204\n\n", "", Some(true)),
+        (&many, "", Some(true)),
+        ("HTTP/1.1 103 Hints\r\nA: b\r\n\r\nHTTP/1.1 503 No\r\n\r\n", "", Some(false)),
+        ("HTTP/1.1 401 No\r\n\r\n", "#status=401", Some(true)),
+        ("HTTP/1.1 429 No\r\n\r\n", "#status=200-299&status=429", Some(true)),
+        (OK, "#status=401", Some(false)),
+        ("HTTP/1.1 200 OK\r\nA: b", "", None),
+        ("SSH-2.0-x\r\n", "", None),
+    ] {
+        let (address, _) = serve(text).await;
+        let report = measure(&format!("http://{address}/{options}"), None, &Set::default()).await;
+        assert_eq!(report.ok().map(|report| report.outcome.is_ok()), expected, "{text:.40}");
+    }
+    let (_silent, address) = listen().await;
+    let late = measure(&format!("http://{address}#timeout=50ms"), None, &Set::default()).await;
+    assert_eq!(late, Err(Problem::Failed(Failure::Timeout)));
+}
+
+#[tokio::test]
+async fn a_request_has_the_usual_headers_and_those_of_its_files() {
+    let path =
+        |name: &str| std::env::temp_dir().join(format!("canary-{}-{name}", std::process::id()));
+    let (token, headers) = (path("token"), path("headers"));
+    std::fs::write(&token, "# of the shop\nme:secret\r\n").unwrap();
+    std::fs::write(&headers, "X-Key: a:b\nhost: shop.example\n").unwrap();
+    let (address, request) = serve(OK).await;
+    let url = format!(
+        "http://{address}?probe=1#token-file={}&header-file={}",
+        token.display(),
+        headers.display()
+    );
+    measure(&url, None, &Set::default()).await.unwrap();
+    let request = request.await.unwrap();
+    for line in [
+        "GET /?probe=1 HTTP/1.1",
+        "accept: */*",
+        "authorization: Basic bWU6c2VjcmV0",
+        "x-key: a:b",
+        "host: shop.example",
+    ] {
+        assert!(request.lines().any(|sent| sent == line), "{line}: {request}");
+    }
+    assert_eq!(request.matches("host:").count(), 1);
+    std::fs::write(&headers, "a secret without a name").unwrap();
+    let error = Request::of(&url.parse().unwrap()).unwrap_err();
+    assert!(error.contains("NAME: VALUE") && !error.contains("secret"), "{error}");
+    for path in [token, headers] {
+        std::fs::remove_file(path).unwrap();
+    }
+    for option in [
+        "status=ok",
+        "status=300-200",
+        "status=",
+        "timeout=5",
+        "timeout=1m",
+        "timeout=0s",
+        "token-file=/",
+    ] {
+        assert!(Request::of(&format!("http://a/#{option}").parse().unwrap()).is_err(), "{option}");
+    }
+}
+
+/// A certificate for 127.0.0.1 or an authority, valid between two days that are counted from today.
+fn issue(name: &str, issuer: Option<&Certificate>, days: (i32, i32)) -> Certificate {
+    let is_server = name.parse::<std::net::IpAddr>().is_ok();
+    let mut params = CertificateParams::new([name.to_owned()]).unwrap();
+    params.distinguished_name.push(DnType::CommonName, name);
+    params.is_ca = if is_server { IsCa::NoCa } else { IsCa::Ca(BasicConstraints::Unconstrained) };
+    let day = |day: i32| {
+        let (now, distance) = (SystemTime::now(), DAY * day.unsigned_abs());
+        if day < 0 { now - distance } else { now + distance }
+    };
+    (params.not_before, params.not_after) = (day(days.0).into(), day(days.1).into());
+    let key = KeyPair::generate().unwrap();
+    match issuer {
+        Some(issuer) => CertifiedIssuer::signed_by(params, key, issuer).unwrap(),
+        None => CertifiedIssuer::self_signed(params, key).unwrap(),
+    }
+}
+
+fn trusting(root: &Certificate) -> Set {
+    let ca = vec![Material::Inline { name: "root".to_owned(), pem: root.pem().into_bytes() }];
+    Materials { mode: Mode::Edge, ca, ..Materials::default() }.load().unwrap()
+}
+
+async fn serve_tls(chain: &[&Certificate]) -> SocketAddr {
+    let key = rustls::pki_types::PrivatePkcs8KeyDer::from(chain[0].key().serialize_der());
+    let chain = chain.iter().map(|certificate| certificate.der().clone()).collect();
+    let config =
+        rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key.into());
+    let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config.unwrap()));
+    let (listener, address) = listen().await;
+    tokio::spawn(async move {
+        if let Ok(mut stream) = acceptor.accept(listener.accept().await.unwrap().0).await {
+            answer(&mut stream, OK).await;
+        }
+    });
+    address
+}
+
+#[tokio::test]
+async fn a_failure_of_tls_has_its_reason_and_only_a_bad_certificate_is_blamed() {
+    let root = issue("root", None, (-900, 900));
+    let middle = issue("middle", Some(&root), (-900, 900));
+    let server = async |name, issuer, days| serve_tls(&[&issue(name, Some(issuer), days)]).await;
+    for (address, kind, reason) in [
+        (server("127.0.0.1", &root, (-9, -1)).await, Failure::Tls, "has expired"),
+        (server("127.0.0.1", &root, (1, 9)).await, Failure::Tls, "not valid yet"),
+        (server("127.0.0.2", &root, (-1, 9)).await, Failure::Tls, "another name"),
+        (server("127.0.0.1", &middle, (-1, 9)).await, Failure::Tls, "intermediate"),
+        (serve("HTTP/1.1 400 No\r\n\r\n").await.0, Failure::Protocol, "does not use TLS"),
+    ] {
+        let result = measure(&format!("https://{address}/"), None, &trusting(&root)).await;
+        let is_so = matches!(&result, Err(Problem::Explained(failure, why)) if *failure == kind && why.contains(reason));
+        assert!(is_so, "{reason}: {result:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_expiry_is_that_of_the_needed_chain_and_scales_with_the_lifetime() {
+    let root = issue("root", None, (-900, 900));
+    for (own, of_middle, of_spare, days_left) in [
+        ((-1, 300), (-900, 800), (-900, 800), Some(300)),
+        ((-1, 300), (-900, 3), (-900, 800), Some(3)),
+        ((-1, 300), (-900, 800), (-900, 2), Some(300)),
+        ((-1, 300), (-900, 800), (-900, -2), Some(300)),
+        ((-80, 10), (-900, 800), (-900, 800), Some(10)),
+        ((-1, 5), (-900, 800), (-900, 800), None),
+        ((-1, 5), (-900, 3), (-900, 800), Some(3)),
+        ((-5, 1), (-900, 800), (-900, 800), Some(1)),
+    ] {
+        let middle = issue("middle", Some(&root), of_middle);
+        let chain = [
+            &issue("127.0.0.1", Some(&middle), own),
+            &middle,
+            &issue("spare", Some(&root), of_spare),
+        ];
+        let url = format!("https://{}/", serve_tls(&chain).await);
+        let expires = measure(&url, None, &trusting(&root)).await.unwrap().expires;
+        let left = expires
+            .map(|at| (at.since(canary_net::clock::wall()) + DAY / 2).as_secs() / DAY.as_secs());
+        assert_eq!(left, days_left, "{own:?} {of_middle:?} {of_spare:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_url_is_requested_through_the_proxy_or_directly_if_that_fails() {
+    let root = issue("root", None, (-900, 900));
+    let (server, trust) =
+        (serve_tls(&[&issue("127.0.0.1", Some(&root), (-1, 90))]).await, trusting(&root));
+    let (listener, proxy) = listen().await;
+    let tunnel = tokio::spawn(async move {
+        let (mut near, _) = listener.accept().await.unwrap();
+        let request = answer(&mut near, OK).await;
+        let _ = tokio::io::copy_bidirectional(
+            &mut near,
+            &mut TcpStream::connect(server).await.unwrap(),
+        )
+        .await;
+        request
+    });
+    let login = Some(format!("http://me:se%63ret@{proxy}"));
+    assert!(measure(&format!("https://{server}/"), login, &trust).await.unwrap().outcome.is_ok());
+    let expected = format!(
+        "CONNECT {server} HTTP/1.1\r\nHost: {server}\r\nProxy-Authorization: Basic bWU6c2VjcmV0\r\n\r\n"
+    );
+    assert_eq!(tunnel.await.unwrap(), expected);
+
+    let ((server, _), (proxy, request)) = (serve(OK).await, serve("HTTP/1.1 403 No\r\n\r\n").await);
+    let report = measure(&format!("http://{server}/a"), Some(proxy.to_string()), &trust).await;
+    assert_eq!(report.unwrap().status, Some(200));
+    assert!(request.await.unwrap().starts_with(&format!("GET http://{server}/a HTTP/1.1\r\n")));
+}
