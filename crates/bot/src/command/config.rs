@@ -108,7 +108,8 @@ mod tests {
         assert_eq!(table.len() + 2, FLAGS.len());
         for (name, value) in table {
             let flag = FLAGS.iter().find(|flag| flag.name == name).unwrap();
-            assert_eq!(value.is_array(), flag.takes == FlagValues::Many, "{name}");
+            let is_list = flag.takes == FlagValues::Many && name != "alert-url";
+            assert_eq!(value.is_array(), is_list, "{name}");
         }
     }
 
