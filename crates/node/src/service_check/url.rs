@@ -30,8 +30,6 @@ const PROXY_HEAD_START: Duration = Duration::from_secs(2);
 /// How long to wait for the addresses of a name that the proxy resolves. Behind a proxy, many hosts
 /// have no name server for such names.
 const GUARD_TIMEOUT: Duration = Duration::from_secs(1);
-/// All releases warn this long before the end of a certificate that a result has.
-const EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
 /// Most certificates of a server whose ends are tested. No valid chain is longer.
 const CHAIN_MAX: usize = 10;
 const TOO_MANY_REQUESTS: u16 = 429;
@@ -229,7 +227,7 @@ fn problem(error: io::Error) -> Problem {
 }
 
 /// When the chain of a server stops being valid. A certificate that the chain does not need does not
-/// count. Nor does one with a short life before its last quarter, because that is no reason to warn.
+/// count.
 fn expiry(chain: &[CertificateDer<'_>], name: &ServerName<'_>, trust: &Set) -> Option<Wall> {
     let (own, others) = chain.split_first()?;
     let verifier = trust.verifier()?;
@@ -243,11 +241,7 @@ fn expiry(chain: &[CertificateDer<'_>], name: &ServerName<'_>, trust: &Set) -> O
         facts.not_after == own_end
             || verifier.verify_server_cert(own, others, name, &[], after).is_err()
     };
-    let is_fresh = |facts: &&Facts| {
-        let since = |start| facts.not_after.duration_since(start).unwrap_or_default();
-        since(now) <= EXPIRY_WARNING && since(now) > since(facts.not_before) / 4
-    };
-    let first = all.iter().filter(is_needed).find(|facts| !is_fresh(facts))?;
+    let first = all.iter().find(is_needed)?;
     Some(Wall::from_unix_millis(first.expires_unix().saturating_mul(1000)))
 }
 

@@ -170,7 +170,7 @@ async fn a_failure_of_tls_has_its_reason_and_only_a_bad_certificate_is_blamed() 
 }
 
 #[tokio::test]
-async fn the_expiry_is_that_of_the_needed_chain_and_scales_with_the_lifetime() {
+async fn the_expiry_is_that_of_the_needed_chain() {
     let root = issue("root", None, (-900, 900));
     for (own, of_middle, of_spare, days_left) in [
         ((-1, 300), (-900, 800), (-900, 800), Some(300)),
@@ -178,7 +178,7 @@ async fn the_expiry_is_that_of_the_needed_chain_and_scales_with_the_lifetime() {
         ((-1, 300), (-900, 800), (-900, 2), Some(300)),
         ((-1, 300), (-900, 800), (-900, -2), Some(300)),
         ((-80, 10), (-900, 800), (-900, 800), Some(10)),
-        ((-1, 5), (-900, 800), (-900, 800), None),
+        ((-1, 5), (-900, 800), (-900, 800), Some(5)),
         ((-1, 5), (-900, 3), (-900, 800), Some(3)),
         ((-5, 1), (-900, 800), (-900, 800), Some(1)),
     ] {
