@@ -9,6 +9,7 @@ use fixedbitset::FixedBitSet;
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, Layer};
 use crate::limits::{CAUSES_MAX, COMPARED_PAIRS_MAX, INCUMBENT_PRICE};
+use crate::model::MODEL;
 use crate::search::block::{Block, Score};
 use crate::search::cause::Cause;
 use crate::search::groups::Groups;
@@ -62,7 +63,7 @@ impl Search<'_> {
     pub(crate) fn explain(&self) -> Vec<ScoredCause> {
         let mut explained = self.explained_by(self.worse);
         let mut found: Vec<ScoredCause> = Vec::new();
-        // A stated cause stays as long as it explains something.
+        // A stated cause stays as long as it explains something, and no rival is far better.
         for incumbent in self.incumbents {
             let stated = self.extended(self.score(incumbent.clone(), &explained), &explained);
             let is_known = found.iter().any(|found| found.cause == stated.cause);
@@ -72,6 +73,11 @@ impl Search<'_> {
                 && stated.score.good > 0;
             if stated.is_accepted() && !is_known && !is_path_by_now {
                 let stated = self.compared(stated, &explained);
+                // The first results may have shown other sides than all results do.
+                if matches!(stated.cause, Cause::Block(_)) && stated.margin < -2.0 * MODEL.lead_sure
+                {
+                    continue;
+                }
                 mark(self.evidence, &stated.cause, &mut explained);
                 found.push(stated);
             }

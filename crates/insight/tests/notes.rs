@@ -143,3 +143,18 @@ fn a_path_that_accepts_connections_is_not_blamed_before_large_packets_are_tried(
     let [event] = &report.events[..] else { panic!("{:#?}", report.events) };
     assert_eq!(event.incident.subkind, Some(Subkind::LargePacketsLost));
 }
+
+#[test]
+fn a_cut_that_turns_out_to_be_narrower_is_replaced() {
+    let (mut lab, mut insight) = (Lab::new(12, 3), Insight::new());
+    watch(&mut lab, &mut insight, 5);
+    lose_large(&mut lab, 0..4, 4..12);
+    lose_large(&mut lab, 4..12, 0..4);
+    assert_eq!(watch(&mut lab, &mut insight, 30).open[0].culprit.to_string(), "zone=0 <-> rest");
+    let stays = |source: usize, target: usize| !(4..8).contains(&source.max(target));
+    lab.failing.retain(|(source, target, _)| stays(*source, *target));
+    lab.notes.retain(|(source, target), _| stays(*source, *target));
+    let report = watch(&mut lab, &mut insight, 60);
+    let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
+    assert_eq!(incident.culprit.to_string(), "zone=0 <-> zone=2");
+}
