@@ -11,6 +11,7 @@ use crate::support::{
     Bot, Plan, beside_others, eventually, get_json, mesh, mesh_of, patience, plans, secs, settle,
     wait,
 };
+use canary_history::{Minute, Record, Row, Sample, packed};
 use serde_json::Value;
 
 /// Records are written once a minute.
@@ -82,6 +83,30 @@ fn a_bot_that_started_while_it_was_cut_off_gets_the_marks_later() {
     assert!(has("deploy 122").is_some());
     cut_off.signal("CONT");
     assert!(has("deploy 121").is_some());
+}
+
+#[test]
+fn a_rolling_restart_without_files_keeps_the_history() {
+    let _turn = beside_others();
+    let (directory, mut plans) = (Directory::new(), plans(2));
+    let (source, target) = (plans[0].name.parse().unwrap(), plans[1].name.parse().unwrap());
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64;
+    let minute = Minute::of(canary_core::Wall::from_unix_millis(now)).plus(-12);
+    let samples = vec![(target, Sample { attempts: 20, ..Sample::default() })];
+    let stored = packed(&[Record::Row(Row { source, minute, samples })], usize::MAX);
+    let file = format!("{:014}.canary-history", minute.start().unix_millis());
+    std::fs::write(directory.path(&file), stored).unwrap();
+    plans[0].more = vec!["--data-dir".to_owned(), directory.path("")];
+    let mut bots = mesh_of(&plans);
+    plans[0].more.clear();
+    for next in [1, 0] {
+        bots[next].signal("TERM");
+        bots[next].ended(patience(secs(10))).unwrap();
+        bots[next] = plans[next].start();
+        eventually!(patience(secs(20)), || bots[next].logged().contains("fetched missing records"));
+    }
+    let found = states(&history(&bots[0], &plans[0].name, &plans[1].name));
+    assert_eq!(time_of(&found[0].0), SystemTime::UNIX_EPOCH + secs(u64::from(minute.0) * 60));
 }
 
 fn text_of(at: SystemTime) -> String {

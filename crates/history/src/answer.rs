@@ -74,8 +74,12 @@ pub fn answer(
         Question { source: target, target: source, usual: back.usual(minutes), ..question.clone() };
     let ways = [(question, there, back), (&turned, back, there)];
     let failures = ways.map(|(asked, own, other)| breaks::fault(asked, own, other, incidents));
-    let counted =
-        ways.map(|(asked, own, _)| [counts::losses(asked, own), counts::slowness(asked, own)]);
+    // A round trip takes both ways, so a slow network shows in the probes of both nodes.
+    let slow_back = counts::slowness(&turned, back).filter(|fault| fault.cause == Answer::Network);
+    let counted = [
+        [counts::losses(question, there), counts::slowness(question, there)],
+        [counts::losses(&turned, back), slow_back],
+    ];
     let incidents: Vec<_> = incidents.iter().filter(|known| known.overlaps(period)).collect();
     let mut faults: Vec<_> =
         failures.into_iter().chain(counted.into_iter().flatten()).flatten().collect();
@@ -122,7 +126,7 @@ struct Case<'a> {
     question: &'a Question<'a>,
     there: &'a History,
     back: &'a History,
-    /// The incidents of the period, the most severe first.
+    /// The incidents of the period, the most important first.
     incidents: Vec<&'a Incident>,
     gaps: &'a [Range<Wall>],
     /// The fault of the pair that weighs most against the network.
@@ -134,7 +138,7 @@ impl Case<'_> {
         self.incidents.iter().copied().find(|incident| kinds.contains(&incident.kind))
     }
 
-    /// The sentence if it was the network. `is_degraded` is true if any probe of the period failed,
+    /// The sentence if it was the network. `is_degraded` is true if any probe of the period
     /// lost a packet or was slow.
     fn blame(&self, is_degraded: bool) -> Option<String> {
         use IncidentKind::*;
@@ -222,7 +226,9 @@ impl Case<'_> {
             Some(noticeable) => format!("Breaks under {} s", noticeable.break_of.as_secs()),
             None => "Short breaks".to_owned(),
         };
-        let untested = format!("{breaks}, other ports and throughput were not tested.");
+        let has_back = self.back.samples.range(seconds::minutes(&self.question.period)).next();
+        let back = if has_back.is_some() { "" } else { " the opposite direction," };
+        let untested = format!("{breaks},{back} other ports and throughput were not tested.");
         match self.other_cause() {
             Some(cause) => format!("Not the network: {cause} The test was {tested}. {untested}"),
             None => format!("Not the network, as far as it was tested: {tested}. {untested}"),
@@ -235,7 +241,8 @@ fn unmeasured(question: &Question<'_>, there: &History, gaps: &[Range<Wall>]) ->
     let Question { source, target, .. } = question;
     let stop_before = |gap: &Range<Wall>| {
         // A gap begins with the last probe, which is before the stop.
-        let before = there.stops.partition_point(|at| at.back(STOP_WITHIN) <= gap.start);
+        let before =
+            there.stops.partition_point(|at| at.back(STOP_WITHIN) <= gap.start && *at < gap.end);
         let stop = there.stops[..before].last()?;
         let minutes = there.samples.range(Minute::of(*stop).min(Minute::of(gap.start))..);
         let parts = minutes.flat_map(|(minute, _)| there.measured(*minute));

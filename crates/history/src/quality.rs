@@ -53,13 +53,20 @@ pub struct Figures {
 }
 
 impl Figures {
-    /// The packets that were lost on one way, and their share. `None` without an answered probe.
+    /// The packets that were lost on one way, and their share. `None` without an answered probe,
+    /// and if no loss has a direction, as in the records of earlier releases.
     /// The probes of both sides use each way, one for requests and the other for answers.
     pub fn lost(&self, way: usize) -> (u64, Option<f64>) {
         let lost = self.ways[way].lost[0] + self.ways[1 - way].lost[1];
         let answered: u64 =
             self.ways.iter().map(|of| of.attempts.saturating_sub(of.failures)).sum();
-        (lost, (answered > 0).then(|| lost as f64 / (answered as f64 * PACKETS + lost as f64)))
+        let is_known = self.ways.iter().all(|of| of.losses == 0)
+            || self.ways.iter().any(|of| of.lost != [0; 2]);
+        (
+            lost,
+            (answered > 0 && is_known)
+                .then(|| lost as f64 / (answered as f64 * PACKETS + lost as f64)),
+        )
     }
 }
 

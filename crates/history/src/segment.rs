@@ -576,6 +576,8 @@ impl Decoder<'_> {
         }
         if is_in_time && (is_of_minutes || !samples.is_empty()) {
             samples.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+            // The month of one pair has many rows with one sample.
+            samples.shrink_to_fit();
             visit(Record::Row(Row { source, minute, samples }));
         }
         Ok(())

@@ -386,21 +386,34 @@ impl Store {
         self.disk.iter().flat_map(|disk| disk.sizes.keys().cloned()).collect()
     }
 
-    /// Reads a whole file on disk.
+    /// Reads a whole file on disk. Returns its first minute and that of its last measurement, if it
+    /// has any.
     ///
     /// # Errors
     ///
     /// If a part of it cannot be read.
-    pub fn check(&self, name: &str) -> Result<(), ReadError> {
+    pub fn check(&self, name: &str) -> Result<Option<RangeInclusive<Minute>>, ReadError> {
+        let Some(disk) = self.disk.as_ref().filter(|disk| disk.sizes.contains_key(name)) else {
+            return Ok(None);
+        };
         let none = Wanted { nodes: false, ..Wanted::all(Minute(0)..=Minute(0)) };
-        let disk = self.disk.as_ref().filter(|disk| disk.sizes.contains_key(name));
-        disk.map_or(Ok(()), |disk| disk.read(name, &none, &mut drop))
+        disk.read(name, &none, &mut drop)?;
+        let (_, last) = segment::members_and_last_row(&disk.files.read(name)?)?;
+        // A file is created at the end of its first minute.
+        Ok(begun(name).map(|begun| begun.plus(-1)..=last).filter(|minutes| !minutes.is_empty()))
     }
 
-    /// Ends a damaged file, because no reader would get to later records. Returns the minutes that
-    /// it may have had.
-    pub fn give_up(&mut self, name: &str) -> Option<RangeInclusive<Minute>> {
-        self.disk.as_mut()?.open.take_if(|open| open.name == name);
+    /// Ends a damaged file before its damage, because no reader gets to later records. Returns the
+    /// minutes that it may have had.
+    pub fn give_up(&mut self, name: &str, error: &ReadError) -> Option<RangeInclusive<Minute>> {
+        let disk = self.disk.as_mut()?;
+        disk.open.take_if(|open| open.name == name);
+        if let (ReadError::Damaged { lost, all }, Ok(bytes)) = (error, disk.files.read(name))
+            && let Some(whole) = bytes.get(..all - lost)
+            && disk.remove(name).and_then(|()| disk.files.create(name, whole)).is_ok()
+        {
+            disk.sizes.insert(name.to_owned(), whole.len() as u64);
+        }
         begun(name).map(|begun| begun.plus(-LATE_MINUTES)..=begun.plus(FILE_MINUTES.into()))
     }
 

@@ -48,6 +48,7 @@ pub enum TimeError {
 /// If an end without a day is on the day after the begin, the period has at most this length.
 /// Otherwise the two are swapped.
 const NIGHT_MAX: i64 = 18 * HOUR;
+const HALF_YEAR: i64 = 183 * 24 * HOUR;
 
 fn millis(at: Wall) -> i64 {
     i64::try_from(at.unix_millis()).unwrap_or(i64::MAX)
@@ -63,10 +64,7 @@ fn shown(text: &str) -> String {
 
 /// Reads a time, or a range of two.
 fn written(text: &str) -> Result<(Written, Option<Written>), TimeError> {
-    match read::read(text).ok_or_else(|| TimeError::Form(shown(text)))? {
-        (first, _) if first.is_ambiguous => Err(TimeError::Ambiguous(shown(text))),
-        read => Ok(read),
-    }
+    read::read(text).ok_or_else(|| TimeError::Form(shown(text)))
 }
 
 fn single(text: &str) -> Result<Written, TimeError> {
@@ -107,7 +105,10 @@ pub fn parse_period(
     let refused =
         || TimeError::Form(shown([from, to].map(Option::unwrap_or_default).join(" ").trim()));
     let (mut first, mut last) = match (from, to) {
-        (Some(from), None) => written(from).map(|(first, last)| (Some(first), last))?,
+        (Some(from), None) => match written(from)? {
+            (first, _) if first.is_ambiguous => return Err(TimeError::Ambiguous(shown(from))),
+            (first, last) => (Some(first), last),
+        },
         _ => (from.map(single).transpose()?, to.map(single).transpose()?),
     };
     if let Some((first, last)) = first.as_mut().zip(last.as_mut()) {
@@ -136,7 +137,9 @@ fn ends(
     now: i64,
 ) -> Option<(i64, i64)> {
     let end = match last {
-        Some(last) => last.soon(now).map_or(last.span(now)?, |soon| soon..soon),
+        // The nearest such time, which may be in the future.
+        Some(last) if last.is_time_of_day() => last.span(now + 12 * HOUR)?,
+        Some(last) => last.span(now)?,
         None => now..now,
     };
     let Some(first) = first else {
@@ -145,23 +148,30 @@ fn ends(
     };
     let begin = first.span(now)?;
     let Some(last) = last else { return Some((begin.start, now)) };
-    if last.is_time_of_day() {
+    if last.is_time_of_day() && !matches!(first.day, Day::Ago(..)) {
         // The latest such time that is not after the begin, and the one that follows.
         let before = last.span(begin.start)?.start;
         let next = last.span(before + 25 * HOUR)?.start;
-        let is_far = matches!(first.day, Day::Ago(..)) || !begin.is_empty();
-        let end = match first.is_time_of_day() {
-            false if is_far && end.end > begin.start => end.end,
-            _ if before == begin.start => before,
-            _ if next - begin.start <= NIGHT_MAX || last.is_same_day(begin.start, next) => next,
-            _ => before,
-        };
-        return Some((begin.start, end));
+        let is_same_day = last.is_same_day(begin.start, next - 1);
+        return Some(match next - begin.start {
+            _ if before == begin.start && !last.is_end_of_day() => (before, before),
+            _ if is_same_day => (begin.start, next),
+            length if length > NIGHT_MAX => (begin.start, before),
+            // The night that has just begun is not meant, but the last one.
+            _ if first.is_time_of_day() && next > now + HOUR => (first.span(before)?.start, before),
+            _ => (begin.start, next),
+        });
     }
     if !first.is_time_of_day() {
-        return Some((begin.start, end.end));
+        // An end without a year may be in the future.
+        let is_ahead = end.end < begin.start && matches!(last.day, Day::Date(None, ..));
+        return Some((
+            begin.start,
+            if is_ahead { last.span(now + HALF_YEAR)?.end } else { end.end },
+        ));
     }
-    let before = first.span(end.end.min(now) - i64::from(!end.is_empty()))?.start;
+    let is_day = !end.is_empty() && end.start <= now;
+    let before = first.span(if is_day { end.end - 1 } else { end.end.min(now) })?.start;
     let is_near = end.end - before <= NIGHT_MAX || first.is_same_day(before, end.end - 1);
     let is_kept = is_near || end.end >= now;
     Some((if is_kept { before } else { first.span(before + 25 * HOUR)?.start }, end.end))

@@ -195,8 +195,8 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     // An answer contradicts neither an incident nor its own figures.
     let sentence = "Unknown: the probes between payments-7 and db-1 show no fault, but zone=a and zone=b do not reach each other. It ended at 02:46:02.";
     check(good(), good(), &[partition], sentence);
-    let sentence = "Unknown: payments-7 → db-1 was slower than usual for 1 min, but no incident names the cause. A busy host looks the same.";
-    check(slow(1), good(), &[], sentence);
+    check(slow(1), good(), &[], ACQUITTED);
+    assert_eq!(judge_period(at(0)..at(60), &slow(1), &good(), &[]).cause, Answer::Unknown);
     let sentence = "It was the network: payments-7 → db-1 was slower than usual for 4 min.";
     check(slow(4), good(), &[], sentence);
     check(lossy(2), good(), &[], ACQUITTED);
@@ -424,6 +424,15 @@ fn a_firewall_that_refuses_connections_is_the_network() {
 }
 
 #[test]
+fn a_restart_does_not_explain_refusals_that_last_much_longer() {
+    let mut there = History { starts: vec![at(400)], ..good() };
+    there.changes = vec![change(100, Some(Failure::Refused)), change(800, None)];
+    let failing = there.samples.range_mut(BEGIN.plus(1)..BEGIN.plus(13));
+    failing.for_each(|(_, sample)| sample.failure = Some(Failure::Refused));
+    assert_eq!(ask(&there, &restarted(), &[]).cause, Answer::Network);
+}
+
+#[test]
 fn a_failure_of_one_pair_is_the_network_if_all_others_reach_its_target() {
     let (source, target) = (&name("payments-7"), &name("db-1"));
     let question = Question {
@@ -460,6 +469,8 @@ fn the_incidents_of_that_time_decide_what_the_probes_of_one_pair_cannot() {
         (broken(Failure::Tls), broken(Failure::Reset), Host, Answer::NotNetwork),
         (broken(Failure::Timeout), broken(Failure::Local), NodeFailing, Answer::NotNetwork),
         (broken(Failure::Dns), good(), PathsFailing, Answer::Unknown),
+        (broken(Failure::Timeout), good(), Host, Answer::Network),
+        (broken(Failure::Refused), restarted(), NodeFailing, Answer::Unknown),
         (with(healthy(80_000)), good(), Busy, Answer::Unknown),
     ] {
         let Finding { cause: found, sentence, .. } =

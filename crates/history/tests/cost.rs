@@ -6,7 +6,10 @@
 #[path = "../../insight/tests/support/mod.rs"]
 mod support;
 
-use canary_history::{Minute, Record, Recorder, Store, Wanted, packed};
+use std::time::Instant;
+
+use canary_core::NodeName;
+use canary_history::{Minute, Quality, Record, Recorder, Store, Summary, Tally, Wanted, packed};
 use support::{Lab, name};
 
 /// The default of `--history-size` without a directory.
@@ -63,4 +66,31 @@ fn a_full_history_of_200_hosts_needs_10_megabytes_and_its_answers_are_short() {
     let (row, day) = (answer(2, None), answer(24 * 60, Some(199)));
     println!("a row of an earlier matrix has {row} bytes, and a day of a pair {day}");
     assert!((1_000..10_000).contains(&row) && (10_000..40_000).contains(&day), "{row} {day}");
+    report(&store, rows.iter().find_map(Record::source).unwrap(), last);
+}
+
+/// Makes a report about two zones. Each source sums up its own days, so one stands for all here.
+/// `CANARY_TEST_DAYS=30` makes it a month.
+fn report(store: &Store, source: &NodeName, last: Minute) {
+    let days = std::env::var("CANARY_TEST_DAYS").map_or(1, |days| days.parse().unwrap());
+    let (day, begun) = (last.plus(-1_439)..=last, Instant::now());
+    let mut tally = Tally::new(&day);
+    store.read(&Wanted::for_summary(source, None, &day), &mut |record| tally.add(record));
+    let (summary, summed) = (tally.finish().pack(), begun.elapsed());
+    let zones = [0..100, 100..200].map(|zone| zone.map(name).collect());
+    let mut quality = Quality::new(zones, last.plus(-days * 1_440).start()..last.start());
+    let (before, mut most, begun) = (memory("Anonymous:").unwrap(), 0, Instant::now());
+    for _ in quality.days() {
+        for (number, (source, _)) in quality.sources().iter().enumerate() {
+            quality.add(source, Summary::unpack(&summary).unwrap());
+            // Most pairs wait for their other direction after the first zone.
+            most = most.max(if number == 99 { memory("Anonymous:").unwrap() } else { 0 });
+        }
+        quality.end_day();
+    }
+    let (bytes, needed) = (summary.len(), most.saturating_sub(before));
+    println!("a source sums up a day in {summed:?}, as {bytes} bytes");
+    println!("a report of {days} days takes {:?} and {needed} more bytes", begun.elapsed());
+    assert!(bytes < 30_000 && quality.figures().up > 0);
+    assert!(needed < 20 << 20, "{needed}");
 }

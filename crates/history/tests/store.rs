@@ -614,11 +614,11 @@ fn damage_is_reported_and_later_records_go_into_another_file() {
     let middle = bytes.len() * 2 / 3;
     bytes[middle] ^= 4;
     disk.remove(file).and_then(|()| disk.create(file, &bytes)).unwrap();
-    assert!(matches!(store.check(file), Err(ReadError::Damaged { .. })));
-    assert!(store.give_up(file).unwrap().contains(&BEGIN.plus(4)));
+    let error = store.check(file).unwrap_err();
+    assert!(matches!(error, ReadError::Damaged { .. }));
+    assert!(store.give_up(file, &error).unwrap().contains(&BEGIN.plus(4)));
     write_minutes(&mut store, 5, &written[5..]);
-    let mut found = Vec::new();
-    assert_eq!(store.read(&all(), &mut |record| found.push(record)).len(), 1);
+    let found = stored(&store, &all());
     assert!(found.len() < 8 && found.ends_with(&written[5..].concat()), "{}", found.len());
 }
 

@@ -8,7 +8,7 @@ import { PairRecord } from "./record.js";
 import { PairRoute } from "./route.js";
 import { clock, date, duration, lasted, moment, percent, state, time, value } from "./words.js";
 
-/** The panel lists so many changes of the state. */
+/** The panel lists so many changes of the state, and so many other incidents. */
 const CHANGES_MAX = 6;
 
 /** A value of a direction. An old one is in brackets. */
@@ -114,6 +114,15 @@ export class PairPanel extends Panel {
     const { answer } = this.#record;
     if (!answer) return null;
     const { cause, from, to, measured, usual_seconds: usual, noticeable } = answer;
+    const now = Date.parse(this.page.shown.at ?? to);
+    const isOpen = ({ since, closed_at: until }) =>
+      Date.parse(since) <= now && (until === null || Date.parse(until) > now);
+    const open = answer.incidents.find(isOpen);
+    const others = answer.incidents.filter((incident) => incident !== open);
+    others.sort((a, b) => Date.parse(b.since) - Date.parse(a.since));
+    const other = ({ since, headline }) => element("li", {}, time(since), ` ${headline}`);
+    // At an earlier time, the answer is also about the incidents before and after it.
+    const isAboutOther = cause === "network" && open && !answer.answer.includes(open.summary);
     const isOneDay = date(from) === date(to);
     const end = isOneDay ? clock(to).slice(0, 5) : `${date(to)} ${clock(to).slice(0, 5)}`;
     const facts = [
@@ -128,8 +137,14 @@ export class PairPanel extends Panel {
         "Was it the network? ",
         element("span", { class: "small" }, time(from, `${clock(from).slice(0, 5)} to ${end} UTC`)),
       ),
-      element("p", { class: cause === "network" ? "bad" : "", text: answer.answer }),
+      isAboutOther && element("p", { class: "bad", text: open.summary }),
+      element("p", {
+        class: isAboutOther ? "small" : cause === "network" ? "bad" : "",
+        text: answer.answer,
+      }),
       element("p", { class: "small", text: `${facts.filter(Boolean).join("; ")}.` }),
+      others.length > 0 &&
+        element("ul", { class: "entries small" }, ...others.slice(0, CHANGES_MAX).map(other)),
     ];
   }
 

@@ -148,7 +148,10 @@ export class ReportView {
       fact("Measured", `${share(report.measured_ratio, 1)} of the period`),
       fact("Latency", `${duration(report.median_seconds)} median, ${duration(report.worst_seconds)} worst`),
       ...report.directions.map(({ source, target, lost_packets: lost, loss_ratio: ratio }) =>
-        fact("Lost", `${source} → ${target}: ${count(lost, "packet")} (${share(ratio ?? 0, 3)})`),
+        fact("Lost", [
+          `${source} → ${target}: `,
+          ratio === null ? "not known" : `${count(lost, "packet")} (${share(ratio, 3)})`,
+        ]),
       ),
       fact("Incidents", String(incidents.length)),
     ];

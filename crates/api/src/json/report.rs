@@ -53,7 +53,7 @@ pub struct ReportDirection {
     pub retransmissions: u64,
     /// Packets of answered probes that are known to have been lost in this direction.
     pub lost_packets: u64,
-    /// Their share, from 0 to 1. Null if no probe was answered.
+    /// Their share, from 0 to 1. Null if no probe was answered, or no loss has a known direction.
     pub loss_ratio: Option<f64>,
 }
 
@@ -112,8 +112,12 @@ impl NetworkReport {
 fn text_cell(name: &str) -> String {
     let name: String = name.chars().filter(|c| !canary_core::is_invisible(*c)).collect();
     let lower = name.to_ascii_lowercase();
+    let (word, rest) = lower.split_at(lower.find(|c: char| !c.is_alphabetic()).unwrap_or_default());
     let is_plain = name.starts_with(char::is_alphabetic)
         && !["true", "false"].contains(&&*lower)
-        && !canary_history::when::is_time(&lower.replace(['-', '.', '/'], " "));
+        && !canary_history::when::is_time(&format!(
+            "{word} {}",
+            rest.trim_start_matches(['-', '.', '/', ' '])
+        ));
     format!("\"{}{}\"", if is_plain { "" } else { "'" }, name.replace('"', "\"\""))
 }

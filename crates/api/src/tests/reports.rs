@@ -96,7 +96,7 @@ async fn a_report_has_the_same_figures_in_all_its_forms() {
     assert_eq!((data("report"), data("csv")), (report.clone(), json!(csv)));
     assert_eq!(data("progress"), json!({ "done": 2, "all": 2 }));
     let mut report: crate::json::NetworkReport = serde_json::from_value(report).unwrap();
-    for name in ["=1+1", "@x", "007", "1e5", "mar-1", "TRUE"] {
+    for name in ["=1+1", "@x", "007", "1e5", "mar-1", "dec1", "TRUE"] {
         report.directions[0].source = name.to_owned();
         assert!(report.csv().contains(&format!("\n\"'{name}\",")), "{name}");
     }
@@ -150,4 +150,24 @@ async fn a_slow_question_delays_no_health_check_and_too_many_are_refused() {
     api.refuses(month, 429, "ask again").await;
     drop(release);
     assert_eq!(slow.await["cause"], "unknown");
+}
+
+#[tokio::test]
+async fn an_incident_of_several_days_is_found_in_its_middle_with_its_end() {
+    const DAY: u64 = 86_400;
+    let (api, time) = (api(), |days| crate::v2::time(ago(days * DAY)));
+    let event = |closed: Option<String>| {
+        let incident =
+            json!({ "kind": "large_packets_lost", "since": time(6), "closed_at": closed });
+        json!({ "sequence": 1, "kind": "incident_changed", "incident": stored_incident(incident) })
+    };
+    *api.mesh.past.lock().unwrap() =
+        vec![stored(ago(6 * DAY), event(None)), stored(ago(DAY), event(Some(time(1))))];
+    let history = api.get("/api/v2/history?source=duck&target=goose&from=-4d&to=-95h").await;
+    assert_eq!(
+        (&history["cause"], &history["incidents"][0]["closed_at"]),
+        (&json!("network"), &json!(time(1)))
+    );
+    let html = text(&api, "/api/v2/incidents/00000000000000aa/export?at=-5d", "text/html").await;
+    assert!(html.contains("120 h"), "{html}");
 }

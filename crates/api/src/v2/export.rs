@@ -14,10 +14,10 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::Problem;
-use super::episodes::{Episode, Note, episodes, events};
+use super::episodes::{Episode, Note, events};
 use super::history::{Asked, node};
 use super::notes::example;
-use super::past::{events_of, time_of};
+use super::past::{events_of, followed, time_of};
 use crate::json::{NodeRoute, PairHistory, Point, RouteTrace};
 use crate::server::state::Api;
 
@@ -72,7 +72,7 @@ pub(super) async fn export(
     let mut records = events_of(&api, &snapshot.me.name, (at, at), FOUND_WITHIN).await;
     // People see times without their fractions.
     let is_it = |of: &Episode| of.incident.id == id && of.since.back(Duration::from_secs(1)) <= at;
-    let found = episodes(&records, &api.source.report(), now, None).into_iter().filter(is_it);
+    let found = followed(&api, &mut records, at, None, is_it).await.into_iter();
     let episode = found.max_by_key(|episode| episode.since).ok_or_else(|| {
         Problem::not_found(format!(
             "this bot has no incident {id:?} in the 31 days before {} UTC; canary-bot report lists incidents with their ids",
@@ -207,6 +207,8 @@ fn document(
     html += &format!("<p>{}</p>\n", text(summary));
     for (source, trace) in found {
         let phase = match wall(&trace.at) {
+            // Such a trace is of an earlier fault.
+            at if at < *since && trace.end != "reached" => continue,
             at if at < *since => "Before",
             at if until.is_none_or(|until| at <= until) => "During",
             _ => "After",
@@ -283,11 +285,12 @@ fn chart(history: &PairHistory, points: &[Point], incident: std::ops::Range<Wall
     for (line, colour) in lines.iter().zip(["#999", "#1f62c4"]) {
         svg += &format!("<path d=\"{line}\" stroke=\"{colour}\" stroke-width=\"2\"/>");
     }
+    let decimals = if top < 0.01 { 2 } else { 0 };
     let [first, last] = [from, to].map(when::date_time);
     svg + &format!(
         "<path d=\"M{left} 0V{height}h{width}V0\" fill=\"none\" stroke=\"#777\"/><text x=\"{left}\" y=\"146\">{first}</text>\
          <text x=\"835\" y=\"4\">100 %</text><g text-anchor=\"end\"><text x=\"830\" y=\"146\">{last}</text>\
-         <text x=\"65\" y=\"4\">{:.2} ms</text><text x=\"65\" y=\"{height}\">0</text></g></svg>",
+         <text x=\"65\" y=\"4\">{:.decimals$} ms</text><text x=\"65\" y=\"{height}\">0</text></g></svg>",
         top * 1e3
     )
 }

@@ -20,8 +20,8 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::Problem;
-use super::episodes::{Episode, episodes};
-use super::past::{FOLLOWED_FOR, Past, minutes, period_of};
+use super::episodes::Episode;
+use super::past::{FOLLOWED_FOR, OPEN_BEFORE, Past, followed, minutes, period_of};
 use super::response::answer;
 use super::stored_events;
 use super::views::{time, word};
@@ -38,6 +38,9 @@ const USUAL_PERIOD: Duration = Duration::from_secs(3600);
 const POINTS: u32 = 720;
 /// Two marks with one text are the same if their times differ by less than this.
 const SAME_MARK: Duration = Duration::from_secs(5);
+/// Up to so many minutes, an answer has the incidents as both nodes saw them. In a longer period,
+/// those of the target would take much memory and add little.
+const BOTH_VIEWS_MAX: u32 = 7 * 24 * 60;
 /// The most points that a request may ask for.
 const POINTS_MAX: u32 = 10_000;
 
@@ -134,16 +137,16 @@ impl Asked {
         let snapshot = api.source.snapshot();
         let (now, span) = (snapshot.now.wall, minutes(period));
         let last = span.end().plus(FOLLOWED_FOR).min(Minute::of(now));
-        let wanted = |source: &NodeName, target: &NodeName| Wanted {
+        let wanted = |source: &NodeName, target: &NodeName, events| Wanted {
             minutes: span.start().plus(-USUAL_MINUTES)..=last,
             source: Some(source.clone()),
             target: Some(target.clone()),
-            events: true,
+            events,
             nodes: false,
         };
         let (mut there, mut back) = tokio::join!(
-            api.source.recall(wanted(&source, &target)),
-            api.source.recall(wanted(&target, &source)),
+            api.source.recall(wanted(&source, &target, true)),
+            api.source.recall(wanted(&target, &source, count(period) <= BOTH_VIEWS_MAX)),
         );
         let mut records = std::mem::take(&mut there.records);
         records.append(&mut back.records);
@@ -163,7 +166,16 @@ impl Asked {
         let first = first_record(&histories.0, &histories.1);
         let first = first.filter(|first| !is_whole && period.0 < *first && *first <= middle);
         let period = (first.unwrap_or(period.0), period.1);
-        let mut incidents = episodes(&records, &api.source.report(), now, None);
+        // Earlier releases record nothing while an incident stays as it is.
+        if last < Minute::of(now) {
+            let earlier = span.start().plus(-OPEN_BEFORE)..=span.start().plus(-USUAL_MINUTES - 1);
+            records.append(
+                &mut api.source.recall(Wanted::events_of(&snapshot.me.name, earlier)).await.records,
+            );
+        }
+        let kind = |episode: &Episode| kind_for(episode, [&source, &target], &snapshot);
+        let is_wanted = |episode: &Episode| episode.overlaps(period) && kind(episode).is_some();
+        let incidents = followed(api, &mut records, period.1, None, is_wanted).await;
         records.retain(|record| matches!(record, Record::Event(_)));
         records.shrink_to_fit();
         let marks = read_events(
@@ -171,13 +183,13 @@ impl Asked {
             period,
             [(&target, &mut histories.0), (&source, &mut histories.1)],
         );
-        let kind = |episode: &Episode| kind_for(episode, [&source, &target], &snapshot);
-        incidents.retain(|episode| episode.overlaps(period) && kind(episode).is_some());
         let known = |episode @ Episode { since, until, incident }: &Episode| {
             let summary = incident.summary.clone();
             Some(Known { kind: kind(episode)?, since: *since, until: *until, summary })
         };
-        let known: Vec<_> = incidents.iter().filter_map(known).collect();
+        let mut known: Vec<_> = incidents.iter().filter_map(known).collect();
+        // An open incident matters more than an earlier one.
+        known.sort_by_key(|incident| incident.until.is_some());
         let span = minutes(period);
         let mut question = Question {
             usual: histories.0.usual(&span),
@@ -227,7 +239,7 @@ impl Asked {
             // Earlier records are only needed for the usual latency.
             unanswered: match finding.gaps.is_empty() {
                 true => Vec::new(),
-                false => unanswered(there, back),
+                false => unanswered(there),
             },
         };
         Ok((view, records))
@@ -386,10 +398,9 @@ fn points(history: &History, span: &std::ops::RangeInclusive<Minute>, step: u32)
     steps.into_iter().map(point).collect()
 }
 
-fn unanswered(there: Recalled, back: Recalled) -> Vec<Unanswered> {
-    let both: BTreeMap<_, _> = there.unanswered.into_iter().chain(back.unanswered).collect();
+fn unanswered(there: Recalled) -> Vec<Unanswered> {
     let each = |(node, why): (NodeName, String)| Unanswered { node: node.to_string(), why };
-    both.into_iter().map(each).collect()
+    there.unanswered.into_iter().map(each).collect()
 }
 
 impl PastMeasured {

@@ -17,6 +17,8 @@ use crate::json::{Incident, NodeRoute};
 /// that one whose extent changes all the time has few notes.
 const PAUSE_MIN: Duration = Duration::from_secs(3);
 const PAUSE_SHARE: u32 = 16;
+/// An answer reads a day before its period, so it finds a note of each incident that is open.
+const PAUSE_MAX: Duration = Duration::from_secs(6 * 3600);
 /// The extent has changed if it differs by more than this share.
 const CHANGE_SHARE: usize = 16;
 /// The route is recorded so long after an incident was opened. The bots have made their own traces
@@ -57,7 +59,10 @@ impl Notes {
                 || Noted { opened: now, at: now, state: Arc::clone(open), has_route: false };
             let noted = self.0.entry(open.id).or_insert_with(first);
             let age = now.since(noted.opened);
-            if now.since(noted.at) >= PAUSE_MIN + age / PAUSE_SHARE && differ(&noted.state, open) {
+            let pause = now.since(noted.at);
+            if pause >= PAUSE_MAX
+                || pause >= PAUSE_MIN + age / PAUSE_SHARE && differ(&noted.state, open)
+            {
                 (noted.at, noted.state) = (now, Arc::clone(open));
                 remember(&**source, open, None);
             }

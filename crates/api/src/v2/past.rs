@@ -24,7 +24,7 @@ use crate::server::state::Api;
 /// clocks are set back in it.
 const PERIOD_MAX: Duration = Duration::from_secs((31 * 24 + 1) * 3600);
 /// Incidents that were opened up to this time before a period may still have been open in it.
-const OPEN_BEFORE: i64 = 7 * 24 * 60;
+pub(super) const OPEN_BEFORE: i64 = 7 * 24 * 60;
 /// An incident is opened some minutes after it began, and most are closed within an hour.
 pub(super) const FOLLOWED_FOR: i64 = 60;
 /// How many other bots are asked for the incidents of a time at which this bot did not run.
@@ -366,14 +366,41 @@ pub(super) async fn events_of(
     api.source.recall(Wanted::events_of(bot, minutes)).await.records
 }
 
+/// The wanted incidents in records that reach [`FOLLOWED_FOR`] beyond `end`. If one of them ended
+/// later, this adds later records of this bot.
+pub(super) async fn followed(
+    api: &Api,
+    records: &mut Vec<Record>,
+    end: Wall,
+    at: Option<Wall>,
+    is_wanted: impl Fn(&Episode) -> bool,
+) -> Vec<Episode> {
+    let (snapshot, report) = (api.source.snapshot(), api.source.report());
+    let (now, mut last) = (snapshot.now.wall, Minute::of(end).plus(FOLLOWED_FOR));
+    let mut days = [1, 6, 24].into_iter();
+    loop {
+        let mut found = episodes(records, &report, now, at);
+        found.retain(&is_wanted);
+        let is_open = |of: &Episode| report.open.iter().any(|open| open.since == of.since);
+        let lacks_end = found.iter().any(|episode| episode.until.is_none() && !is_open(episode));
+        let Some(days) = days.next().filter(|_| lacks_end && last < Minute::of(now)) else {
+            return found;
+        };
+        let later = last.plus(1)..=last.plus(days * 24 * 60).min(Minute::of(now));
+        last = *later.end();
+        records.append(
+            &mut api.source.recall(Wanted::events_of(&snapshot.me.name, later)).await.records,
+        );
+    }
+}
+
 /// The incidents that were open during a part of a period, and the parts of it in which this bot
 /// recorded no measurements.
 pub(super) async fn incidents_of(api: &Api, period: (Wall, Wall)) -> (Vec<Episode>, Vec<Gap>) {
     let snapshot = api.source.snapshot();
     let now = snapshot.now.wall;
-    let records = events_of(api, &snapshot.me.name, period, OPEN_BEFORE).await;
-    let mut episodes = episodes(&records, &api.source.report(), now, None);
-    episodes.retain(|episode| episode.overlaps(period));
+    let mut records = events_of(api, &snapshot.me.name, period, OPEN_BEFORE).await;
+    let episodes = followed(api, &mut records, period.1, None, |of| of.overlaps(period)).await;
     (episodes, gaps(&records, period, now))
 }
 
@@ -406,9 +433,7 @@ async fn reported_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
             (records, missing) = (theirs, Vec::new());
         }
     }
-    let mut episodes = episodes(&records, &api.source.report(), now, Some(at));
-    episodes.retain(|episode| episode.was_open(at));
-    (episodes, missing)
+    (followed(api, &mut records, at, Some(at), |episode| episode.was_open(at)).await, missing)
 }
 
 fn gaps(records: &[Record], (from, to): (Wall, Wall), now: Wall) -> Vec<Gap> {

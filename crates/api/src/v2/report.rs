@@ -88,7 +88,7 @@ pub(super) async fn report(
     let period = period_of(from, to, USUAL_PERIOD, api.source.snapshot().now.wall)?;
     let sides = [side(&api, source, period).await?, side(&api, target, period).await?];
     if sides[0].nodes.union(&sides[1].nodes).count() < 2 {
-        return Err(Problem::bad_request("there is no pair, because both sides are the same node"));
+        return Err(Problem::bad_request("there is no pair: both sides have only the same node"));
     }
     let (progress, latest) = watch::channel(String::new());
     let kind = preferred(&headers, &[CSV, EVENT_STREAM]);

@@ -120,12 +120,11 @@ impl Report {
             ));
         }
         for way @ ReportDirection { source, target, lost_packets, .. } in &report.directions {
-            let share = way
-                .loss_ratio
-                .map(|ratio| format!(" ({:.3} %)", ratio * 100.0))
-                .unwrap_or_default();
+            let lost =
+                way.loss_ratio.map(|ratio| format!("{lost_packets} lost ({:.3} %)", ratio * 100.0));
+            let lost = lost.as_deref().unwrap_or("loss not known");
             lines.push(format!(
-                "packets     {source} → {target}: {lost_packets} lost{share}; {} probes, {} failed, {} sent again",
+                "packets     {source} → {target}: {lost}; {} probes, {} failed, {} sent again",
                 way.attempts, way.failures, way.retransmissions
             ));
         }

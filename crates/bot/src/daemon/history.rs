@@ -256,7 +256,7 @@ impl Archive {
             };
             best = std::cmp::max_by_key(summary.unwrap_or_default(), best, Summary::minutes);
             // The minutes around a restart are missing everywhere.
-            if best.minutes() >= count - count / 100 {
+            if best.minutes() >= count.saturating_sub(2) {
                 break;
             }
         }

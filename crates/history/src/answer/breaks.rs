@@ -18,6 +18,8 @@ use crate::when::length;
 const OTHERS_WITHIN: Duration = Duration::from_secs(15);
 /// Whether a bot ran during a break is read from at most so many minutes after the period.
 const AFTER_MINUTES: i64 = 2;
+/// No result stays valid for this long after its bot has ended.
+const RAN_MIN: Duration = Duration::from_secs(60);
 
 /// How a pair failed. Without a `failure`, the kind is not in the record.
 #[derive(Clone, Copy, Debug, Default)]
@@ -176,10 +178,11 @@ struct Witnesses<'a> {
     question: &'a Question<'a>,
     history: &'a History,
     back: &'a History,
-    /// The times of incidents of paths, of one node's connections, and of hosts.
+    /// The times of incidents of paths, of one node's connections, of hosts, and of busy hosts.
     paths: Spans,
     nodes: Spans,
     hosts: Spans,
+    busy: Spans,
     /// When the source, and when the target could not measure.
     lacking: [Spans; 2],
     /// Whether the usual loss of the pair explains its timeouts.
@@ -220,30 +223,38 @@ impl<'a> Witnesses<'a> {
             back,
             paths: Spans::of(incidents, &[PathsFailing, Degraded, LargeLost], Duration::ZERO),
             nodes: Spans::of(incidents, &[NodeFailing], Duration::ZERO),
-            hosts: Spans::of(incidents, &[Host, Busy], 2 * OTHERS_WITHIN),
+            hosts: Spans::of(incidents, &[Host], 2 * OTHERS_WITHIN),
+            busy: Spans::of(incidents, &[Busy], 2 * OTHERS_WITHIN),
             lacking,
             is_chance: failed > 0.0 && fail_by_chance(failed, all, lost / f64::max(calm, 1.0)),
         }
     }
 
-    /// Whether the bot of the target ran during all of a break. `None` if it has no record.
+    /// Whether the bot of the target ran during all of a time, or a long part of it. `None` if it has no record.
     fn has_run(&self, span: &Range<Wall>) -> Option<bool> {
         let was_noticed = |times: &[Wall]| {
             let next = times.partition_point(|at| *at < span.start.back(OTHERS_WITHIN / 3));
             times.get(next).is_some_and(|at| *at <= later(span.end, OTHERS_WITHIN / 3))
         };
+        let unmeasured = self.back.gaps(span).into_iter().map(|gap| gap.end.since(gap.start));
+        let unmeasured: Duration = unmeasured.sum();
+        if span.end.since(span.start) >= unmeasured + RAN_MIN {
+            return Some(true);
+        }
         if was_noticed(&self.history.stops) || was_noticed(&self.history.starts) {
             return Some(false);
         }
         let (first, last) = minutes(span).into_inner();
         let near = self.back.samples.range(first.plus(-1)..=last.plus(1)).next();
-        near.map(|_| self.back.gaps(span).is_empty())
+        near.map(|_| unmeasured.is_zero())
     }
 
     /// The cause of one way of failing, and the words that stand before its time.
-    fn judge(&self, known: &Break, how: How) -> (Answer, String) {
+    fn judge(&self, known: &Break, way: usize) -> (Answer, String) {
         let Question { source, target, reached, .. } = self.question;
-        let span = &known.span(self.history);
+        let ((begun, how), whole) = (known.ways[way], known.span(self.history));
+        let next = known.ways.get(way + 1).and_then(|(begun, _)| *begun);
+        let span = &period(begun.unwrap_or(whole.start), next.unwrap_or(whole.end));
         let network =
             |why: &str| (Answer::Network, format!("{source} did not reach {target}{why}"));
         let of_target = |cause, words: &str| (cause, format!("{target} {words},"));
@@ -255,6 +266,8 @@ impl<'a> Witnesses<'a> {
         let word =
             how.failure.map(|failure| format!(" ({})", failure.as_str())).unwrap_or_default();
         let lacking = self.lacking.iter().zip([source, target]).find(|(when, _)| when.cover(span));
+        let is_silent = !how.is_accepted
+            && matches!(how.failure, Some(Failure::Timeout | Failure::Unreachable));
         let hangs = "accepted connections, but its bot did not answer";
         match (how.failure, lacking) {
             (Some(Failure::Local), _) => (Answer::NotNetwork, format!("{source} {lacks},")),
@@ -267,7 +280,11 @@ impl<'a> Witnesses<'a> {
             (Some(Failure::Identity), _) => of_target(Answer::NotNetwork, "was another node"),
             _ if is_of_path => network(&word),
             (_, Some((_, node))) => (Answer::NotNetwork, format!("{node} {lacks},")),
-            _ if self.hosts.cover(span) => of_target(Answer::NotNetwork, "did not answer"),
+            // A fault of a host does not explain that its kernel is silent.
+            _ if self.hosts.cover(span) && !is_silent && how.failure != Some(Failure::Refused) => {
+                of_target(Answer::NotNetwork, "did not answer")
+            }
+            _ if self.busy.cover(span) => of_target(Answer::Unknown, "did not answer"),
             // The kernel accepts connections for a bot that hangs, and so does a filter that only
             // drops data.
             _ if how.is_accepted => match has_run {
@@ -280,6 +297,9 @@ impl<'a> Witnesses<'a> {
             // A bot that runs refuses no connection. A firewall does.
             (Some(Failure::Refused), _) => match has_run.unwrap_or(is_reached || is_of_node) {
                 true => network(" (refused, although its bot ran)"),
+                false if is_of_node && span.end.since(span.start) >= OTHERS_WITHIN => {
+                    of_target(Answer::Unknown, "refused connections, and its bot may have run")
+                }
                 false => {
                     of_target(Answer::NotNetwork, "refused the connection: its bot did not run")
                 }
@@ -322,9 +342,9 @@ pub(super) fn fault(
     let breaks = breaks(period, history);
     let witnesses = Witnesses::new(question, history, back, incidents);
     // A host that starts again refuses connections only for a part of the time.
-    let ways = breaks.iter().flat_map(|known| known.ways.iter().map(move |way| (known, way)));
+    let ways = breaks.iter().flat_map(|known| (0..known.ways.len()).map(move |way| (known, way)));
     let ways: Vec<_> =
-        ways.map(|(known, (begun, how))| (*begun, known, witnesses.judge(known, *how))).collect();
+        ways.map(|(known, way)| (known.ways[way].0, known, witnesses.judge(known, way))).collect();
     let with = |cause: Answer| {
         let mut found: Vec<_> = ways.iter().filter(|(.., (of, _))| *of == cause).collect();
         found.dedup_by(|(_, next, _), (_, known, _)| std::ptr::eq(*next, *known));

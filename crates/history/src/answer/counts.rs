@@ -157,14 +157,16 @@ pub(super) fn slowness(question: &Question<'_>, history: &History) -> Option<Fau
     let slow = |sample: &Sample| if is_slower(sample) { sample.attempts / 2 } else { 0 };
     let is_fault =
         worst(minutes, history, 0.0, slow).is_some_and(|part| part.weight == Weight::Fault);
+    let samples = history.samples.range(minutes.clone()).map(|(_, sample)| sample);
+    let slower: Vec<_> = samples.filter(|sample| is_slower(sample)).collect();
+    // A busy host can make a whole minute slow.
+    let is_fault = is_fault && slower.len() > 1;
     if !is_fault && !history.median(minutes).is_some_and(|median| exceeds(median.decode())) {
         return None;
     }
-    let samples = history.samples.range(minutes.clone()).map(|(_, sample)| sample);
-    let slower: Vec<_> = samples.filter(|sample| is_slower(sample)).collect();
     let words = format!("{source} → {target} was slower than usual for {} min", slower.len());
     // If the source knew that it was slow, the diagnosis has judged these probes, and it also knew
-    // whether a host was busy. A busy host can make a whole minute slow.
+    // whether a host was busy.
     let is_unjudged = |sample: &&&Sample| {
         sample.usual.is_none() && sample.latency.is_some_and(|now| is_slow(now.median, usual))
     };
@@ -179,13 +181,14 @@ pub(super) fn slowness(question: &Question<'_>, history: &History) -> Option<Fau
     })
 }
 
-/// Whether any probe of the period failed, lost a packet or was slow.
+/// Whether any probe of the period lost a packet or was slow. Minutes with a break do not count,
+/// because the break has its own times and its own cause.
 pub(super) fn has_flaw(question: &Question<'_>, history: &History) -> bool {
     let usual = normal(question, history).map(|(usual, _)| usual.decode());
-    history.samples.range(minutes(&question.period)).any(|(_, sample)| {
+    let samples = history.samples.range(minutes(&question.period)).map(|(_, sample)| sample);
+    samples.filter(|sample| sample.failures == 0).any(|sample| {
         let worst = sample.latency.map(|latency| latency.worst.decode());
-        sample.failures > 0
-            || sample.losses > 0
+        sample.losses > 0
             || sample.usual.is_some()
             || worst
                 .zip(usual)

@@ -11,6 +11,9 @@ const MINUTE: i64 = 60 * SECOND;
 pub(super) const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
 
+/// A time with an offset looks like a range across midnight if that has at most this length.
+const NIGHT_RANGE_MAX: i64 = 8 * HOUR;
+
 const MONTHS: &str =
     "january february march april may june july august september october november december";
 const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday";
@@ -72,6 +75,10 @@ impl Written {
         self.day == Day::Any
     }
 
+    pub(super) fn is_end_of_day(&self) -> bool {
+        self.time == Some(DAY)
+    }
+
     /// Gives the named time zone of one end of a period to the other one, if that has none.
     pub(super) fn share_zone(&mut self, other: &mut Self) {
         let shared = [&*self, &*other].into_iter().find(|end| end.is_zone_shared);
@@ -119,6 +126,7 @@ impl Written {
             _ => whole(date.checked_sub(step).ok()?, 1.day()),
         };
         match self.day {
+            Day::Any if self.is_end_of_day() => point(self.on(today()?, 0)?),
             Day::Any => latest(today()?, 1.day()),
             Day::Unix(at) => point(at),
             Day::Back(days) => whole(today()?.checked_sub(days.days()).ok()?, 1.day()),
@@ -155,6 +163,11 @@ impl Written {
 pub(super) fn read(text: &str) -> Option<(Written, Option<Written>)> {
     let text = Some(text.trim().trim_matches(['"', '[', ']'])).filter(|text| text.len() <= 200)?;
     let range = |first: &str, last: &str| {
+        // In `2:15-3:15pm`, the first time may be in either half of the day.
+        let halves = [first, last].map(str::to_ascii_lowercase);
+        if halves[1].contains("pm") && !["am", "pm"].iter().any(|half| halves[0].contains(half)) {
+            return None;
+        }
         let (mut first, mut last) = (one(first)?, one(last)?);
         (first.is_zone_shared, last.is_zone_shared) = (first.zone.is_some(), last.zone.is_some());
         first.share_zone(&mut last);
@@ -225,8 +238,11 @@ fn one(text: &str) -> Option<Written> {
                     return None;
                 }
                 let is_apart = joined.is_empty() && word.starts_with('-');
-                written.is_ambiguous =
-                    may_be_end && !is_apart && time.len() <= 5 && minutes.abs() * MINUTE > of_day;
+                let length = minutes.abs() * MINUTE - of_day;
+                let is_range = length > 0 || length + DAY <= NIGHT_RANGE_MAX;
+                // Programs write a date, seconds and an offset.
+                let is_typed = time.len() <= 5 || words.is_empty();
+                written.is_ambiguous = may_be_end && !is_apart && is_typed && is_range;
                 written.zone =
                     Some(TimeZone::fixed(Offset::from_seconds(minutes as i32 * 60).ok()?));
                 written.is_zone_shared = false;
@@ -255,6 +271,9 @@ fn relative(text: &str) -> Option<Day> {
         Some((ago, unit)) => (ago.trim(), Some(unit.parse().ok()?)),
         None => (rest.trim(), None),
     };
+    if let Some(ahead) = ago.strip_prefix('+') {
+        return Some(Day::Ago(0, -duration(ahead)?, unit));
+    }
     let ago = if ago.is_empty() { "0s" } else { ago.strip_prefix('-')? };
     Some(match ago.strip_suffix('M') {
         Some(months) => Day::Ago(months.parse::<u8>().ok()?.into(), 0, unit),

@@ -76,6 +76,8 @@ pub(super) struct Keeper {
     /// The files of earlier runs that were not checked yet, and those that are damaged.
     unchecked: Vec<String>,
     damaged: BTreeSet<String>,
+    /// The first minute of the files that were checked.
+    checked_from: Option<Minute>,
 }
 
 /// The wall-clock time at which the monotonic clock began. It changes if the wall clock is set.
@@ -113,6 +115,7 @@ impl Keeper {
             waiting,
             unchecked,
             damaged,
+            checked_from: None,
         }
     }
 
@@ -198,11 +201,19 @@ impl Keeper {
         shared.is_open = true;
     }
 
-    /// Looks for damage in some more files, the latest first.
+    /// Looks for damage in some more files, the latest first, and for missing times between them.
     fn check_files(&mut self) {
         for file in self.unchecked.split_off(self.unchecked.len().saturating_sub(CHECKED_AT_ONCE)) {
-            if let Err(error) = self.store.check(&file) {
-                self.unreadable(file, &error);
+            match self.store.check(&file) {
+                Ok(Some(minutes)) => {
+                    let later = self.checked_from.replace(*minutes.start());
+                    let hole = later.map(|later| minutes.end().plus(1).start()..later.start());
+                    canary_net::lock(&self.shared)
+                        .lost
+                        .extend(hole.filter(|hole| !hole.is_empty()));
+                }
+                Ok(None) => {}
+                Err(error) => self.unreadable(file, &error),
             }
         }
     }
@@ -215,7 +226,7 @@ impl Keeper {
             }
         } else if self.damaged.insert(file.clone()) {
             warn!(file, %error, "a file of the history is damaged; its records are fetched from other bots, check the disk");
-            let lost = self.store.give_up(&file).map(|minutes| {
+            let lost = self.store.give_up(&file, error).map(|minutes| {
                 let ends = [minutes.start().start(), minutes.end().start().min(self.now())];
                 shifted(ends[0], -self.behind)..shifted(ends[1], -self.behind)
             });

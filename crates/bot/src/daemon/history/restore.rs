@@ -6,7 +6,7 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{MemberView, NodeName, Snapshot, Wall};
+use canary_core::{MemberView, NodeName, Snapshot, Wall, rendezvous};
 use canary_history::{Minute, Record, Wanted, add, candidates, is_keeper, minutes, missing, zone};
 use canary_node::RecallError;
 use tracing::{info, warn};
@@ -73,8 +73,11 @@ impl Archive {
         if witnesses.is_empty() {
             return;
         }
-        // The bots that have run for the longest time most probably have the record.
+        // The bots that have run for the longest time most probably have the record. In a large
+        // mesh many bots start at once, so they ask different ones.
         witnesses.sort_by_key(|member| member.record.incarnation);
+        witnesses.truncate(WITNESSES.max(witnesses.len() / 4));
+        witnesses.sort_by_key(|member| rendezvous(&snapshot.me.name, &member.record.name));
         witnesses.truncate(WITNESSES);
         lost.extend(canary_net::lock(&self.shared).lost.drain(..).map(|period| (period, 0)));
         for (period, tries) in std::mem::take(lost) {
