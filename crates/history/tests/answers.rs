@@ -468,6 +468,13 @@ fn the_incidents_of_that_time_decide_what_the_probes_of_one_pair_cannot() {
         (broken(Failure::Tls), good(), PathsFailing, Answer::Network),
         (broken(Failure::Tls), broken(Failure::Reset), Host, Answer::NotNetwork),
         (broken(Failure::Timeout), broken(Failure::Local), NodeFailing, Answer::NotNetwork),
+        (
+            broken(Failure::Timeout),
+            with_breaks(&[(300, 359, Failure::Local)]),
+            NodeFailing,
+            Answer::NotNetwork,
+        ),
+        (broken(Failure::Timeout), broken(Failure::Local), PathsFailing, Answer::Unknown),
         (broken(Failure::Dns), good(), PathsFailing, Answer::Unknown),
         (broken(Failure::Timeout), good(), Host, Answer::Network),
         (broken(Failure::Refused), restarted(), NodeFailing, Answer::Unknown),

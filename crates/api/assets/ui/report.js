@@ -6,7 +6,8 @@ import { count, date, duration, lasted, moment } from "./words.js";
 /**
  * @typedef {import("./bot.js").Bot} Bot
  * @typedef {{ id: string, since: string, closed_at: ?string, headline: string }} Incident
- * @typedef {{ source: string, target: string, lost_packets: number, loss_ratio: ?number }} Direction
+ * @typedef {{ lost_packets: number, loss_ratio: ?number }} Loss
+ * @typedef {Loss & { source: string, target: string }} Direction
  * @typedef {object} Report
  * @property {string} from
  * @property {string} to
@@ -102,7 +103,8 @@ export class ReportView {
     const nodes = this.#page.follower.known.matrix?.nodes ?? [];
     const labels = nodes.flatMap((node) => Object.entries(node.labels).map((of) => of.join("=")));
     const sides = new Set([...labels.toSorted(), ...nodes.map(({ name }) => name)]);
-    field("report-sides").replaceChildren(...[...sides].map((value) => element("option", { value })));
+    const options = [...sides].map((value) => element("option", { value }));
+    field("report-sides").replaceChildren(...options);
   }
 
   async #ask() {
@@ -122,7 +124,8 @@ export class ReportView {
       if (step) note.textContent = `Reading the history: ${share(+step[1] / +step[2], 0)}`;
     };
     try {
-      const events = await this.#page.bot.text(`report?${query}`, "text/event-stream", signal, arrived);
+      const path = `report?${query}`;
+      const events = await this.#page.bot.text(path, "text/event-stream", signal, arrived);
       /** @param {string} kind */
       const data = (kind) => JSON.parse(events.split(`event: ${kind}\ndata: `)[1].split("\n")[0]);
       this.#show(data("report"), data("csv"));
@@ -141,12 +144,13 @@ export class ReportView {
     if (available === null)
       return this.#card.show(element("p", { text: "There is no record of this period." }));
     const any = ` for each of ${pairs} pairs; at least one for ${lasted(report.any_down_seconds)}`;
+    const [median, worst] = [report.median_seconds, report.worst_seconds].map(duration);
     const facts = [
       fact("Period", [moment(report.from), " to ", moment(report.to)]),
       fact("Available", share(available, 3)),
       fact("Down", `${(report.down_seconds / 60).toFixed(1)} min${pairs > 1 ? any : ""}`),
       fact("Measured", `${share(report.measured_ratio, 1)} of the period`),
-      fact("Latency", `${duration(report.median_seconds)} median, ${duration(report.worst_seconds)} worst`),
+      fact("Latency", `${median} median, ${worst} worst`),
       ...report.directions.map(({ source, target, lost_packets: lost, loss_ratio: ratio }) =>
         fact("Lost", [
           `${source} → ${target}: `,

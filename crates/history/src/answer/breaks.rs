@@ -18,6 +18,8 @@ use crate::when::length;
 const OTHERS_WITHIN: Duration = Duration::from_secs(15);
 /// Whether a bot ran during a break is read from at most so many minutes after the period.
 const AFTER_MINUTES: i64 = 2;
+/// A bot reports a lack only after several probes in a row, which may take this long.
+const LACK_LATE: Duration = Duration::from_secs(60);
 /// No result stays valid for this long after its bot has ended.
 const RAN_MIN: Duration = Duration::from_secs(60);
 
@@ -199,11 +201,11 @@ impl<'a> Witnesses<'a> {
         use IncidentKind::{Busy, Degraded, Host, LargeLost, NodeFailing, PathsFailing};
         let asked = &question.period;
         let around = asked.start.back(4 * OTHERS_WITHIN)..later(asked.end, 4 * OTHERS_WITHIN);
-        // A bot reports a lack only after several probes in a row.
         let lacking = [history, back].map(|own| {
             let is_local = |known: &Break| known.has(Failure::Local);
             let local = breaks(&around, own).into_iter().filter(is_local);
-            Spans::new(local.map(|known| known.span(own)), 2 * OTHERS_WITHIN)
+            let spans = local.map(|known| known.span(own));
+            Spans::new(spans.map(|span| span.start.back(LACK_LATE)..span.end), 2 * OTHERS_WITHIN)
         });
         let is_calm = |(minute, _): &(&Minute, &Sample)| {
             let mut near = history.samples.range(minute.plus(-1)..=minute.plus(1));
@@ -278,6 +280,8 @@ impl<'a> Witnesses<'a> {
                 of_target(Answer::NotNetwork, "did not accept the credentials")
             }
             (Some(Failure::Identity), _) => of_target(Answer::NotNetwork, "was another node"),
+            // Until the lack is known, the diagnosis may blame the paths.
+            (_, Some((_, node))) if is_of_path => (Answer::Unknown, format!("{node} {lacks},")),
             _ if is_of_path => network(&word),
             (_, Some((_, node))) => (Answer::NotNetwork, format!("{node} {lacks},")),
             // A fault of a host does not explain that its kernel is silent.
