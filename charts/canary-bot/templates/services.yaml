@@ -29,7 +29,7 @@ spec:
       port: {{ $service.port }}
       targetPort: {{ default (printf "%sport" $which) $service.targetPort }}
       protocol: TCP
-      {{- if not (include "canary-bot.servesTls" $root) }}
+      {{- if not (or (include "canary-bot.servesTls" $root) (and (eq $which "mesh") (eq (get $root.Values.mesh "MESH_TLS") "shared"))) }}
       appProtocol: {{ ternary "http" "kubernetes.io/h2c" (eq $which "api") }}
       {{- end }}
   selector:

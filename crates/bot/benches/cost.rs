@@ -1,13 +1,13 @@
 //! Measures the cost of probes and of an idle mesh: forty real bots on one machine, compared with
 //! another version of the program and with bare TCP exchanges in the same run.
 //!
-//! `cargo bench -p canary-bot --bench cost -- [PATH] [plain|alone|tls|sizes|checks]`, where PATH is a
+//! `cargo bench -p canary-bot --bench cost -- [PATH] [plain|alone|tls|shared|sizes|checks]`, where PATH is a
 //! canary-bot to compare with, and a word selects one part. Two paths are compared with each other.
 //! Packets and bytes are counted for the whole network namespace, so nothing else should use it.
 //!
 //! The part `sizes` separates the cost of a probe from that of the mesh, with up to 150 bots. It
 //! runs only if it is selected. So does the part `checks`, which measures ten checks of services
-//! outside the mesh, and needs root.
+//! outside the mesh, and needs root, and the part `shared`, which measures `--tls shared`.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
@@ -61,7 +61,7 @@ struct Part {
     tls: bool,
 }
 
-const PARTS: [Part; 3] = [
+const PARTS: [Part; 4] = [
     Part { name: "plain", title: "every pair each 3 s", probe_interval: "3s", tls: false },
     Part {
         name: "alone",
@@ -70,6 +70,12 @@ const PARTS: [Part; 3] = [
         tls: false,
     },
     Part { name: "tls", title: "every pair each 3 s, mutual TLS", probe_interval: "3s", tls: true },
+    Part {
+        name: "shared",
+        title: "every pair each 3 s, shared TLS",
+        probe_interval: "3s",
+        tls: false,
+    },
 ];
 
 fn main() {
@@ -92,7 +98,9 @@ fn main() {
         programs.iter().for_each(|program| sizes::look(program));
     }
     let is_chosen = |part: &Part| {
-        chosen.is_empty() && !has_sizes || chosen.iter().any(|name| name == part.name)
+        // A released program to compare with may not have shared TLS.
+        chosen.is_empty() && !has_sizes && part.name != "shared"
+            || chosen.iter().any(|name| name == part.name)
     };
     for part in PARTS.into_iter().filter(is_chosen) {
         println!("{}", part.title);
@@ -113,6 +121,14 @@ fn look(program: &Path, part: Part) {
     };
     for plan in &mut plans {
         plan.more.extend(["--probe-interval", part.probe_interval].map(str::to_owned));
+        if part.name == "shared" {
+            plan.add(&[
+                "--tls",
+                "shared",
+                "--mesh-token",
+                "the-token-of-the-mesh-in-this-benchmark",
+            ]);
+        }
     }
     let bots: Vec<_> = plans.iter().map(|plan| plan.start_by(Command::new(program))).collect();
     assert!(wait(90 * SECOND, || full_matrix(&bots)).is_some(), "forty bots did not settle");

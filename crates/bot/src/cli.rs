@@ -59,6 +59,10 @@ pub fn main() -> ExitCode {
             return ExitCode::from(USAGE);
         }
     };
+    if let Err(error) = setup::refuse_invitation(&arguments) {
+        report(&error);
+        return ExitCode::from(USAGE);
+    }
     if arguments.len() == 2 && arguments[1] == "-h" {
         let _ = io::stdout().write_all(manual::short_help(command).as_bytes());
         return ExitCode::SUCCESS;

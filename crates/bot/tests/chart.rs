@@ -472,6 +472,10 @@ fn the_pods_of_a_daemon_set_find_each_other_by_the_headless_service_and_measure(
         .find(|service| service["spec"]["clusterIP"] == "None")
         .unwrap();
     assert_eq!(headless["spec"]["publishNotReadyAddresses"], true);
+    assert!(
+        !format!("{manifests:?}").contains("h2c"),
+        "a Service says that the mesh port is plain"
+    );
     // The name server of the cluster resolves the headless Service only by its full name.
     let _server = NameServer::start(&lab, |name| {
         if name == "canary-canary-bot-peers.probes.svc.cluster.local" {

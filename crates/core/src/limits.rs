@@ -336,6 +336,8 @@ pub const SELF_SEED_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Timeout of a call that proves an address.
 pub const IDENTIFY_TIMEOUT: Duration = Duration::from_millis(1500);
+/// The name with which a host answers if it only tests whether it is reached, and does not join.
+pub const WAY_BACK_NAME: &str = "canary-bot-doctor";
 /// Timeout of a join. In that time the other side identifies up to two nodes, one after the other.
 pub const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a join after one that timed out, and the longest pause after a target answered that

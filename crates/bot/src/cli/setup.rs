@@ -1,12 +1,14 @@
 //! The commands that set up a host: their arguments, input and output.
 
+use std::ffi::OsString;
 use std::fmt::Write as _;
-use std::io::{self, BufRead as _, IsTerminal as _, Read, Write as _};
+use std::io::{self, IsTerminal as _, Read, Write as _};
 use std::process::ExitCode;
 
 use canary_core::Target;
 use clap::{Arg, ArgMatches, Command};
-use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
 use crate::cli::error::RunError;
 use crate::cli::invocation::{chosen, drive, print, room};
@@ -14,7 +16,7 @@ use crate::cli::shared_args::{option, switch};
 use crate::client::local_bot::{CONFIG, TOKEN};
 use crate::command::doctor::own_target;
 use crate::command::setup::invitation::{Invitation, InvitationError, PREFIX};
-use crate::command::setup::{self, Done, SetupError, VARIABLE};
+use crate::command::setup::{self, Done, MESH_TOKEN, SetupError, VARIABLE};
 use crate::daemon::log;
 use crate::settings::flags::{self, FLAGS, Flag};
 use crate::settings::sources::{Given, Origin, Problem, of_command_line};
@@ -31,7 +33,8 @@ const SETTINGS: [&str; 8] = [
     "api-port",
 ];
 /// Most bytes that are searched for an invitation.
-const INPUT_BYTES_MAX: u64 = 64 * 1024;
+const INPUT_BYTES_MAX: usize = 64 * 1024;
+const CTRL_C: u8 = 3;
 const AFTER_HELP: &str = "The command writes tokens and config.auto.toml to /etc/canary-bot, and starts the \
     systemd service. Without systemd it prints the command that runs the bot. Run it again to change a setting: \
     the others stay. If it fails, it undoes its changes.\n\n\
@@ -50,7 +53,7 @@ pub(super) fn commands() -> [Command; 2] {
     let hosts = Arg::new("host").required(true).num_args(1..).value_name("HOST[:PORT]");
     [
         command("init", "Set up the first host of a mesh with TLS, and show the invitation for all others").arg(
-            switch("print-invitation", "Write only the invitation to stdout, also if that is no terminal. It is a secret"),
+            switch("print-invitation", "Write only the invitation to stdout, also if that is no terminal. It is a secret. On a host of a mesh, this changes nothing"),
         ),
         command("join", "Set up this host as a member of a mesh, with the invitation that init shows")
             .arg(hosts.help("Hosts of the mesh. One of them must answer"))
@@ -63,11 +66,24 @@ pub(super) fn commands() -> [Command; 2] {
 }
 
 pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let done = drive(setup::run(given(matches)?, &[], None))?;
+    let flags = given(matches)?;
+    let only_prints = matches.get_flag("print-invitation") && flags.is_empty();
+    if let Some(invitation) = only_prints.then(setup::current_invitation).flatten() {
+        print(|out| writeln!(out, "{}", invitation.reveal()))?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let done = drive(setup::run(flags, &[], None))?;
     let mut text = report(&done);
+    if done.written.iter().any(|path| path == MESH_TOKEN) {
+        text += "\nThis is the first host of a new mesh.";
+    }
+    let mesh = match done.settings.config.mesh_name.as_str() {
+        "" => String::new(),
+        name => format!(" --mesh-name '{}'", name.replace('\'', r"'\''")),
+    };
     let own = own_target(&done.settings).to_string();
     let host = own.strip_suffix(&format!(":{}", flags::default("listen-port"))).unwrap_or(&own);
-    let _ = write!(text, "\nOn every other host, run:\n\n  sudo canary-bot join {host}\n\n");
+    let _ = write!(text, "\nOn every other host, run:\n\n  sudo canary-bot join {host}{mesh}\n\n");
     let invitation = done.invitation.reveal();
     if matches.get_flag("print-invitation") {
         log::say(text.trim_end().to_owned());
@@ -90,7 +106,7 @@ pub(super) fn join(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let hosts = hosts.map(|host| target(host)).collect::<Result<Vec<_>, _>>()?;
     let values = hosts.iter().map(ToString::to_string).collect();
     flags.push(("target", Given { values, origin: Origin::Flag("target") }));
-    let invitation = match Invitation::find(&input(matches).map_err(SetupError::Unread)?) {
+    let invitation = match Invitation::find(&input(matches)?) {
         // A host that has joined needs none.
         Err(InvitationError::Missing) if setup::is_set_up() => None,
         found => Some(found.map_err(SetupError::from)?),
@@ -100,11 +116,15 @@ pub(super) fn join(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// Refuses an invitation among the arguments, before the parser can repeat it in a message.
+pub(super) fn refuse_invitation(arguments: &[OsString]) -> Result<(), RunError> {
+    let is_setup = arguments.get(1).is_some_and(|name| name == "init" || name == "join");
+    let has_one = arguments.iter().any(|argument| argument.to_string_lossy().contains(PREFIX));
+    if is_setup && has_one { Err(SetupError::InvitationInArguments.into()) } else { Ok(()) }
+}
+
 /// The settings on the command line, if the command may run.
 fn given(matches: &ArgMatches) -> Result<Vec<(&'static str, Given)>, SetupError> {
-    if std::env::args_os().any(|argument| argument.to_string_lossy().contains(PREFIX)) {
-        return Err(SetupError::InvitationInArguments);
-    }
     if !rustix::process::geteuid().is_root() {
         return Err(SetupError::NotRoot);
     }
@@ -124,35 +144,66 @@ fn target(host: &str) -> Result<Target, SetupError> {
 }
 
 /// The text that has the invitation.
-fn input(matches: &ArgMatches) -> io::Result<String> {
-    let variable = std::env::var(VARIABLE).unwrap_or_default();
-    let source: Box<dyn Read> = match chosen(matches, "invitation-file") {
-        Some("-") | None if !io::stdin().is_terminal() && variable.is_empty() => {
-            Box::new(io::stdin())
+fn input(matches: &ArgMatches) -> Result<String, SetupError> {
+    let (variable, stdin) = (std::env::var(VARIABLE).unwrap_or_default(), io::stdin());
+    let path = chosen(matches, "invitation-file");
+    let read = match path {
+        None if !variable.is_empty() => Ok(variable),
+        // A host that has joined needs none, so it does not wait for one.
+        None if setup::is_set_up() && (stdin.is_terminal() || !has_input()) => Ok(String::new()),
+        Some("-") | None if stdin.is_terminal() => ask(),
+        Some("-") | None => {
+            if !has_input() {
+                log::say("canary-bot: waiting for the invitation on standard input".to_owned());
+            }
+            read(stdin, false)
         }
-        Some("-") | None if !variable.is_empty() => return Ok(variable),
-        None if setup::is_set_up() => return Ok(String::new()),
-        Some("-") | None => return ask(),
-        Some(path) => Box::new(std::fs::File::open(path)?),
+        Some(path) => std::fs::File::open(path).and_then(|file| read(file, false)),
     };
-    let mut bytes = Vec::new();
-    source.take(INPUT_BYTES_MAX).read_to_end(&mut bytes)?;
-    Ok(canary_net::files::text(&bytes).map_err(io::Error::other)?.into_owned())
+    read.map_err(|error| SetupError::Unread(path.unwrap_or("standard input").to_owned(), error))
+}
+
+/// Whether standard input has data, or ends, within two seconds.
+fn has_input() -> bool {
+    let (stdin, time) = (io::stdin(), Timespec { tv_sec: 2, tv_nsec: 0 });
+    poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&time)) != Ok(0)
+}
+
+/// Reads until there is an invitation or the input ends. On a terminal it also ends if no further
+/// line of a paste follows.
+fn read(mut source: impl Read, is_terminal: bool) -> io::Result<String> {
+    let (mut bytes, mut part) = (Vec::new(), [0; 4096]);
+    loop {
+        let count = source.read(&mut part)?;
+        bytes.extend(&part[..count]);
+        let text =
+            canary_net::files::text(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes));
+        if is_terminal && bytes.contains(&CTRL_C) {
+            return Err(io::ErrorKind::Interrupted.into());
+        }
+        let has_ended =
+            count == 0 || bytes.len() > INPUT_BYTES_MAX || Invitation::find(&text).is_ok();
+        if has_ended || is_terminal && !text.trim().is_empty() && !has_input() {
+            return Ok(text.into_owned());
+        }
+    }
 }
 
 /// Reads the invitation from the terminal without showing it.
 fn ask() -> io::Result<String> {
-    let (stdin, mut line) = (io::stdin(), String::new());
+    let stdin = io::stdin();
     let before = tcgetattr(&stdin)?;
     let mut hidden = before.clone();
-    hidden.local_modes.remove(LocalModes::ECHO);
-    hidden.local_modes.insert(LocalModes::ECHONL);
+    // Ctrl-C ends the line instead of the process, so that the terminal is restored.
+    hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
+    hidden.special_codes[SpecialCodeIndex::VEOL] = CTRL_C;
     tcsetattr(&stdin, OptionalActions::Now, &hidden)?;
     let _ = write!(io::stderr(), "Paste the invitation, and press Enter. It is not shown: ");
-    let read = stdin.lock().take(INPUT_BYTES_MAX).read_line(&mut line);
+    let text = read(&stdin, true);
+    let _ = writeln!(io::stderr());
     // Discard further pasted lines, which the shell would run.
     tcsetattr(&stdin, OptionalActions::Flush, &before)?;
-    read.map(|_| line)
+    text
 }
 
 /// Describes the changes and the state of the mesh.
@@ -168,7 +219,9 @@ fn report(Done { settings, written, status, .. }: &Done) -> String {
         let program = std::env::current_exe().unwrap_or_else(|_| "canary-bot".into());
         let run =
             format!("{} run --config {CONFIG} --data-dir /var/lib/canary-bot", program.display());
-        return format!("{text}\nsystemd does not run here. Start the bot with:\n\n  sudo {run}\n");
+        return format!(
+            "{text}\nsystemd does not run here. Start the bot with this command, or restart it if a file has changed:\n\n  sudo {run}\n"
+        );
     };
     let page =
         crate::settings::api_address::Api::of(settings).url(match settings.api_listen.ip() {

@@ -18,8 +18,8 @@ use canary_net::tls::{ClientAuth, Mode};
 use canary_node::{Once, Prober, Protocol, Seed, Unmeasured};
 use serde_json::json;
 
-use self::seen::{LARGE_LOST, Runs, Way, is_own_target, joined, local, offsets};
-pub(crate) use self::seen::{own_target, remedy, resolved};
+use self::seen::{LARGE_LOST, Runs, Way, is_own_target, joined, offsets};
+pub(crate) use self::seen::{local, own_target, remedy, resolved};
 use crate::cli::error::RunError;
 use crate::client::AskError;
 use crate::client::local_bot;

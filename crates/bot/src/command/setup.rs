@@ -9,6 +9,7 @@ pub(crate) mod invitation;
 mod plan;
 mod service;
 
+use std::io;
 use std::net::TcpListener;
 use std::time::Duration;
 
@@ -16,27 +17,31 @@ use canary_core::{Failure, Target};
 use canary_net::Guard;
 use canary_node::{Prober, Unmeasured, WayBack};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use self::changes::Changes;
 pub(crate) use self::error::SetupError;
 use self::invitation::Invitation;
 use self::plan::Plan;
-pub(crate) use self::plan::is_set_up;
+pub(crate) use self::plan::{MESH_TOKEN, is_set_up};
 use self::service::Service;
 use crate::cli::error::RunError;
-use crate::client::local_bot;
-use crate::command::doctor::{own_target, remedy, resolved};
+use crate::client::local_bot::{self, Access};
+use crate::command::doctor::{local, own_target, remedy, resolved};
 use crate::command::status::Status;
-use crate::daemon::described;
+use crate::daemon::{described, log};
+use crate::render::text::printable;
 use crate::settings::Settings;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::Given;
+use crate::settings::tokens::{Purpose, TokenSource};
 
 /// The variable that may hold the invitation.
 pub(crate) const VARIABLE: &str = "CANARY_INVITATION";
 /// How long a host may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a host that restarts or is busy is tried again.
+const RETRY_TIME: Duration = Duration::from_secs(8);
 /// How long to wait until the new bot has results of all pairs, and how often to ask it.
 const VERDICT_TIMEOUT: Duration = Duration::from_secs(20);
 const VERDICT_INTERVAL: Duration = Duration::from_millis(250);
@@ -52,6 +57,15 @@ pub(crate) struct Done {
     pub(crate) status: Option<Status>,
 }
 
+/// The invitation of the mesh of this host, if its bot has shared TLS.
+pub(crate) fn current_invitation() -> Option<Invitation> {
+    let settings = local_bot::with_kept_token(local_bot::settings().ok()?);
+    settings.shared?;
+    let api_tokens = TokenSource { purpose: Purpose::Mesh, ..settings.api_tokens };
+    let mesh_token = settings.mesh_tokens.load().ok()?.into_iter().next()?;
+    Some(Invitation { mesh_token, api_token: api_tokens.load().ok()?.pop()? })
+}
+
 /// Sets up this host. Without `hosts` it is the first one of its mesh, or keeps its join targets.
 pub(crate) async fn run(
     flags: Vec<(&'static str, Given)>,
@@ -60,21 +74,29 @@ pub(crate) async fn run(
 ) -> Result<Done, RunError> {
     let service = Service::find();
     let is_active = service.as_ref().is_some_and(|service| service.was_active);
+    let before = match is_active || service.is_none() && is_set_up() {
+        true => local_bot::server(Access::Read).verdict(None).await.ok().map(|reply| reply.shape),
+        false => None,
+    };
     if is_active && !is_set_up() {
         return Err(SetupError::Runs.into());
     }
     let mut peers = Vec::new();
     for host in hosts {
-        peers.extend(resolved(host.host(), host.port()).await.unwrap_or_default());
+        match resolved(host.host(), host.port()).await {
+            Ok(addresses) => peers.extend(addresses),
+            Err(why) => log::say(format!("canary-bot: warning: {} {why}", host.host())),
+        }
     }
     let Plan { settings, invitation, files } =
         Plan::new(flags, invitation, &peers, service.is_some())?;
-    // Without systemd, the bot of an earlier run may have the ports.
-    let is_running = match free_ports(&settings) {
-        Err(_) if is_active || service.is_none() && is_set_up() => true,
-        checked => checked.map(|()| is_active)?,
-    };
-    let has_peer = check_hosts(&settings, hosts, is_running).await?;
+    let running = before.as_ref().map(|verdict| verdict.node.as_str());
+    let running = running.or(is_active.then_some(settings.name.as_str()));
+    check_ports(&settings, running.is_some())?;
+    let guard = Secrets::load(&settings)?.1.mesh;
+    // A change must not cut a member off.
+    let has_peer = check_hosts(&settings, &guard, hosts, running).await?
+        || before.as_ref().is_some_and(|verdict| verdict.pairs.ok > 0);
 
     let listen = |kind| signal(kind).map_err(RunError::Signal);
     let (mut interrupt, mut terminate, mut hangup) = (
@@ -93,6 +115,7 @@ pub(crate) async fn run(
         let Some(service) = &service else { return Ok(None) };
         is_started = true;
         service.start(!changes.files().is_empty()).map_err(SetupError::Service)?;
+        check_own_port(&settings, &guard).await?;
         verdict(&settings, has_peer).await.map(Some)
     };
     let applied = tokio::select! {
@@ -118,29 +141,52 @@ pub(crate) async fn run(
     .into())
 }
 
-fn free_ports(settings: &Settings) -> Result<(), SetupError> {
-    for (address, flag) in [(settings.listen, "listen-port"), (settings.api_listen, "api-port")] {
-        TcpListener::bind(address).map_err(|error| SetupError::Listen { address, flag, error })?;
+fn check_ports(settings: &Settings, is_running: bool) -> Result<(), SetupError> {
+    for (address, flags) in [
+        (settings.listen, "--listen-address and --listen-port"),
+        (settings.api_listen, "--api-address and --api-port"),
+    ] {
+        let error = match TcpListener::bind(address) {
+            Ok(_) if address.port() == 0 => io::Error::other("a service needs a fixed port"),
+            Err(error) if !is_running || error.kind() != io::ErrorKind::AddrInUse => error,
+            _ => continue,
+        };
+        return Err(SetupError::Listen { address, flags, error });
     }
     Ok(())
 }
 
+/// Why a host cannot be joined, and whether that may pass: hosts are often set up at the same time.
+struct Obstacle(String, bool);
+
 /// Checks that this host and one of `hosts` reach each other. Returns whether that is another host.
+/// `running` is the name of the bot that runs here.
 async fn check_hosts(
     settings: &Settings,
+    guard: &Guard,
     hosts: &[Target],
-    is_running: bool,
-) -> Result<bool, RunError> {
-    let (_, guards, _) = Secrets::load(settings)?;
-    let (mut failed, mut is_among_them) = (None, false);
-    for host in hosts {
-        match check_host(settings, &guards.mesh, host, is_running).await {
-            Ok(true) => return Ok(true),
-            Ok(false) => is_among_them = true,
-            Err(why) => _ = failed.get_or_insert(SetupError::Join { host: host.to_string(), why }),
+    running: Option<&str>,
+) -> Result<bool, SetupError> {
+    let due = Instant::now() + RETRY_TIME;
+    loop {
+        let (mut failed, mut is_among_them) = (Vec::new(), false);
+        for host in hosts {
+            match check_host(settings, guard, host, running).await {
+                Ok(true) => return Ok(true),
+                Ok(false) => is_among_them = true,
+                Err(obstacle) => failed.push((host, obstacle)),
+            }
+        }
+        // An obstacle that stays says most.
+        match failed.into_iter().min_by_key(|(_, Obstacle(_, may_pass))| *may_pass) {
+            _ if is_among_them => return Ok(false),
+            None => return Ok(false),
+            Some((_, Obstacle(_, true))) if Instant::now() < due => sleep(RETRY_TIME / 8).await,
+            Some((host, Obstacle(why, _))) => {
+                return Err(SetupError::Join { host: host.to_string(), why });
+            }
         }
     }
-    failed.filter(|_| !is_among_them).map_or(Ok(false), |error| Err(error.into()))
 }
 
 /// Returns false if `host` is the bot that runs here.
@@ -148,35 +194,60 @@ async fn check_host(
     settings: &Settings,
     guard: &Guard,
     host: &Target,
-    is_running: bool,
-) -> Result<bool, String> {
+    running: Option<&str>,
+) -> Result<bool, Obstacle> {
     let answer = Prober::new(ANSWER_TIMEOUT, guard.clone()).measure(host).await;
-    let answer = answer.map_err(|Unmeasured { kind, detail, failure_detail }| match kind {
-        Failure::Tls | Failure::Reset => {
-            format!("{detail}. Is that the mesh port of a bot with --tls shared, and the invitation of its mesh?")
-        }
-        _ => format!("{detail}; {}", remedy(kind, failure_detail)),
+    let answer = answer.map_err(|Unmeasured { kind, detail, failure_detail }| {
+        let remedy = match kind {
+            Failure::Tls => {
+                "this must be the mesh port of a bot, and the invitation a current one of its mesh"
+            }
+            _ => remedy(kind, failure_detail),
+        };
+        let may_pass = matches!(kind, Failure::Refused | Failure::Reset | Failure::Timeout);
+        Obstacle(format!("{detail}\n  -> {remedy}"), may_pass)
     })?;
-    // The test of the way back needs the mesh port. A running bot has passed it before.
-    if is_running {
-        return Ok(answer.name != settings.name);
-    }
-    let ways = described(settings, guard.clone()).ways_back(std::slice::from_ref(host), 1).await;
-    match ways.map_err(|error| canary_net::with_causes(&error))?.pop() {
-        Some(WayBack::Works) | None => Ok(true),
-        Some(WayBack::Fails(why)) => Err(format!(
-            "it does not reach this host at {}: {why}; open that port to the other hosts, or give --join-address",
-            own_target(settings)
-        )),
-        Some(WayBack::Refused(why)) => Err(format!("it does not admit this host: {why}")),
-        Some(WayBack::OtherMesh(mesh)) => {
-            Err(format!("its mesh has the name {:?}; give the same --mesh-name", mesh.as_str()))
+    let way = match running {
+        Some(name) if answer.name.as_str() == name => return Ok(false),
+        Some(_) if answer.name == settings.name => Some(WayBack::NameTaken(host.clone())),
+        // The test of the way back needs the mesh port. The restart takes its place.
+        Some(_) => None,
+        None => {
+            let builder = described(settings, guard.clone());
+            let ways = builder.ways_back(std::slice::from_ref(host), 1).await;
+            ways.map_err(|error| Obstacle(canary_net::with_causes(&error), false))?.pop()
         }
-        Some(WayBack::NameTaken(holder)) => Err(format!(
-            "the node at {holder} is also named {}; give another --name",
-            settings.name
-        )),
-    }
+    };
+    let why = match way {
+        Some(WayBack::Works) | None => return Ok(true),
+        Some(WayBack::Refused(why)) => {
+            return Err(Obstacle(format!("it does not admit this host: {why}"), true));
+        }
+        Some(WayBack::Fails(why)) => format!(
+            "it does not reach this host at {}: {why}; open that port to the other hosts, or correct --listen-address or --join-address",
+            own_target(settings)
+        ),
+        Some(WayBack::OtherMesh(mesh)) => match mesh.as_str() {
+            "" => "its mesh has no name; leave --mesh-name out".to_owned(),
+            name => format!("its mesh has the name {name:?}; give the same --mesh-name"),
+        },
+        Some(WayBack::NameTaken(holder)) => {
+            format!("the node at {holder} is also named {}; give another --name", settings.name)
+        }
+    };
+    Err(Obstacle(why, false))
+}
+
+/// Checks that the service has the planned secret and TLS. Its variables may say otherwise.
+async fn check_own_port(settings: &Settings, guard: &Guard) -> Result<(), SetupError> {
+    let address = local(settings.listen.ip()).to_string();
+    let Ok(own) = Target::new(&address, settings.listen.port()) else { return Ok(()) };
+    let answer = Prober::new(ANSWER_TIMEOUT, guard.clone()).measure(&own).await;
+    answer.map(drop).map_err(|Unmeasured { detail, .. }| {
+        SetupError::Service(format!(
+            "the bot does not answer at {own} with shared TLS ({detail}); look for other settings in systemctl cat canary-bot and /etc/canary-bot/environment"
+        ))
+    })
 }
 
 /// Waits until the bot of this host has results of all pairs. Faults elsewhere in the mesh are no
@@ -189,20 +260,23 @@ async fn verdict(settings: &Settings, has_peer: bool) -> Result<Status, SetupErr
     loop {
         let is_late = Instant::now() >= due;
         let asked = async {
-            let pairs = server.verdict(None).await?.shape.pairs;
-            Status::of(&server, None).await.map(|status| (pairs, status))
+            let verdict = server.verdict(None).await?.shape;
+            Status::of(&server, None).await.map(|status| (verdict, status))
         };
         let why = match asked.await {
-            Ok((pairs, _)) if has_peer && pairs.ok == 0 => {
-                "the bot measures no other host".to_owned()
+            Ok((verdict, _)) if has_peer && verdict.pairs.ok == 0 => {
+                format!(
+                    "the bot measures no other host: {}",
+                    printable(verdict.verdict.trim_end_matches('.'))
+                )
             }
-            Ok((pairs, status)) if is_late || pairs.unknown == 0 => return Ok(status),
+            Ok((verdict, status)) if is_late || verdict.pairs.unknown == 0 => return Ok(status),
             Ok(_) => String::new(),
             Err(error) => canary_net::with_causes(&error),
         };
         if is_late {
             return Err(SetupError::Service(why));
         }
-        tokio::time::sleep(VERDICT_INTERVAL).await;
+        sleep(VERDICT_INTERVAL).await;
     }
 }

@@ -19,8 +19,13 @@ ssh canary-1 canary-bot init --print-invitation >invitation
 
 fails canary-2 'no invitation is given' "$join" </dev/null
 fails canary-2 'an argument is an invitation' "canary-bot join canary-1 $(cat invitation)"
+fails canary-2 'an argument is an invitation' "canary-bot init $(cat invitation)"
 if grep canary1_ said; then exit 1; fi
-fails canary-2 'Connection refused' 'canary-bot join canary-3.example.net' <invitation
+# Variables of the service must not turn TLS off unnoticed.
+ssh canary-2 'echo MESH_TLS=none >/run/variables'
+fails canary-2 'with shared TLS' "$join" <invitation
+ssh canary-2 rm /run/variables
+fails canary-2 'must be the mesh port' 'canary-bot join canary-1.example.net:8080' <invitation
 fails canary-2 'does not reach this host' "canary-bot join $NETWORK.1 --join-address $NETWORK.3" <invitation
 fails canary-2 'also named canary-1' "canary-bot join $NETWORK.1 --name canary-1" <invitation
 ssh canary-2 touch /run/does-not-start
@@ -28,11 +33,16 @@ fails canary-2 'All changes were undone' "$join" <invitation
 ssh canary-2 rm /run/does-not-start
 
 own_token=$(ssh canary-2 cat /etc/canary-bot/api-token)
-ssh canary-2 "$join" <invitation >said
+# The input does not end, as with ssh.
+ssh canary-2 "$join" < <(cat invitation && exec sleep 30 >&1 2>&-) >said
+kill $!
 grep -x 'All 2 nodes reach each other.' said
 CANARY_INVITATION=$(cat invitation) ssh canary-3 "$join" </dev/null
 check_mesh
 
+if ssh canary-1 grep "'asks to join'" /run/log | grep -F "$NETWORK.2"; then exit 1; fi
+
+fails canary-2 'also named canary-1' "canary-bot join $NETWORK.1 --name canary-1" </dev/null
 # A repetition changes nothing, and does not restart the bot.
 before=$(files canary-2 && ssh canary-2 cat /run/pid)
 ssh canary-2 "$join" <invitation

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use canary_core::limits::JOIN_TIMEOUT;
+use canary_core::limits::{JOIN_TIMEOUT, WAY_BACK_NAME};
 use canary_core::{JoinAnswer, MeshName, Record, Request, Response, Target};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -17,9 +17,6 @@ use crate::driver::channels::Identity;
 use crate::driver::clock;
 use crate::transport::traffic::{Direction, Kind, Traffic};
 use crate::transport::{Links, MeshService, serve};
-
-/// The name with which the mesh port answers. The log of the other node shows it.
-const NAME: &str = "canary-bot-doctor";
 
 /// The answer of a node that reached the claimed target and found another name there. Bots of all
 /// releases send this text.
@@ -61,7 +58,7 @@ impl Builder {
             Arc::clone(&traffic),
             snapshot.clone(),
         );
-        let name = NAME.parse().expect("the name is valid");
+        let name = WAY_BACK_NAME.parse().expect("the name is valid");
         let other = Arc::new(Record { name, ..Record::clone(core.record()) });
         let me = watch::channel(Identity { me: Arc::clone(&other), introduction: other }).1;
         let (requests_in, mut requests) = mpsc::channel(1);

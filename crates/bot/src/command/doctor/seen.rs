@@ -51,7 +51,7 @@ pub(super) async fn is_own_target(target: &Target, settings: &Settings) -> bool 
 }
 
 /// The address to which this host connects to reach its own port that listens on `address`.
-pub(super) fn local(address: IpAddr) -> IpAddr {
+pub(crate) fn local(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(v4) if v4.is_unspecified() => IpAddr::from([127, 0, 0, 1]),
         IpAddr::V6(v6) if v6.is_unspecified() => IpAddr::from([0, 0, 0, 0, 0, 0, 0, 1]),

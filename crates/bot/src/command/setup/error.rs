@@ -18,14 +18,14 @@ pub(crate) enum SetupError {
     InvitationInArguments,
     #[error(transparent)]
     Invitation(#[from] InvitationError),
-    #[error("cannot read the invitation")]
-    Unread(#[source] io::Error),
+    #[error("cannot read the invitation from {0}: {1}")]
+    Unread(String, io::Error),
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\ncanary-bot: "))]
     Settings(Vec<Problem>),
     #[error("{0} was not written by init or join, so it is not replaced; move it away")]
     Foreign(PathBuf),
     #[error(
-        "this host has another mesh token than the invitation; to move it to the mesh of the invitation, stop its bot and remove {0}"
+        "this host has another mesh token than the invitation. If the token was rotated, the invitation is outdated, and this host needs none. To move the host to another mesh, stop its bot, and remove {0} and the history in /var/lib/private/canary-bot"
     )]
     OtherMesh(&'static str),
     #[error("this host has no route to other hosts; set up its network, or give --listen-address")]
@@ -35,9 +35,9 @@ pub(crate) enum SetupError {
     )]
     Runs,
     #[error(
-        "cannot listen on {address}: {error}; stop the program that has the port, or give another --{flag} or --listen-address"
+        "cannot listen on {address}: {error}; look at {flags}, and at other programs (ss -ltnp)"
     )]
-    Listen { address: SocketAddr, flag: &'static str, error: io::Error },
+    Listen { address: SocketAddr, flags: &'static str, error: io::Error },
     #[error("cannot join {host}: {why}")]
     Join { host: String, why: String },
     #[error("the system gives no random numbers: {0}")]
@@ -59,7 +59,10 @@ impl SetupError {
     pub(crate) fn is_usage(&self) -> bool {
         matches!(
             self,
-            Self::InvitationInArguments | Self::Invitation(_) | Self::Unread(_) | Self::Settings(_)
+            Self::InvitationInArguments
+                | Self::Invitation(_)
+                | Self::Unread(..)
+                | Self::Settings(_)
         )
     }
 }

@@ -15,7 +15,7 @@ use crate::settings::flags::{FLAGS, FlagValues};
 use crate::settings::sources::{Given, Origin, Problem, Sources, written_beside};
 use crate::settings::tokens::{Purpose, TokenSource};
 
-const MESH_TOKEN: &str = "/etc/canary-bot/mesh-token";
+pub(crate) const MESH_TOKEN: &str = "/etc/canary-bot/mesh-token";
 const OPERATOR_TOKEN: &str = "/etc/canary-bot/operator-token";
 /// The settings that name the files of tokens.
 const TOKEN_FILES: [(&str, &str); 3] = [
@@ -87,6 +87,17 @@ impl Plan {
         if sources.get("mesh-token").is_some() {
             problems
                 .push(Problem(format!("{CONFIG} has a mesh-token of its own; remove the line")));
+        }
+        let has_plain_token =
+            sources.get("mesh-token-file").is_some() && sources.get("tls").is_none();
+        if has_plain_token && !is_set_up() || sources.chooses("plain-text", "send") {
+            problems.push(Problem(format!(
+                "{CONFIG} is for a mesh in plain text, from which this command would cut the host off; follow \"Switch to shared TLS\" in docs/operate.md"
+            )));
+        }
+        for (_, path) in TOKEN_FILES {
+            let exposed = canary_net::files::exposed(Path::new(path));
+            problems.extend(exposed.map(|why| Problem(format!("{path}: {why}"))));
         }
         for name in FLAGS.iter().map(|flag| flag.name) {
             if let (None, Some(given)) = (sources.get(name), written.get(name)) {

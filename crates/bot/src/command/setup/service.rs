@@ -5,9 +5,11 @@ use std::process::{Command, Stdio};
 
 /// Where the unit goes if no package has installed one.
 pub(super) const UNIT: &str = "/etc/systemd/system/canary-bot.service";
-/// The drop-in that passes the secrets to the service, whose user cannot read their files.
+/// The drop-in that passes the secrets to the service, whose user cannot read their files. It also
+/// sets the TLS mode: if the file of the settings got lost, the bot would send the token in plain text.
 pub(super) const DROP_IN: &str = "/etc/systemd/system/canary-bot.service.d/init.conf";
 pub(super) const CREDENTIALS: &str = "[Service]
+Environment=MESH_TLS=shared
 LoadCredential=mesh-token:/etc/canary-bot/mesh-token
 Environment=MESH_MESH_TOKEN_FILE=/run/credentials/%n/mesh-token
 LoadCredential=operator-token:/etc/canary-bot/operator-token
