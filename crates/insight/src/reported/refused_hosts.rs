@@ -104,7 +104,9 @@ fn reason(why: RefusedFor, now: canary_core::Wall) -> String {
         RefusedFor::Distrusts => {
             "it does not trust the certificates of the others; compare --ca-cert-path and the clocks"
         }
-        RefusedFor::Plain => "it does not speak TLS; give it a certificate, as the others have",
+        RefusedFor::Plain => {
+            "it does not speak TLS; give it --tls shared or a certificate, as the others have"
+        }
         RefusedFor::Impostor => {
             "its certificate names another host; compare its --name and --join-address with it"
         }
