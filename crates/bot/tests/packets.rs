@@ -123,6 +123,26 @@ fn one_broken_path_is_logged_by_kind_with_how_many_others_reach_the_node() {
 }
 
 #[test]
+fn a_host_without_free_ports_is_named_as_that() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    let bots = lab.mesh();
+    // The only port that is left for connections is reserved.
+    let script = "cd /proc/sys/net/ipv4 && echo 40000 40000 > ip_local_port_range \
+                  && echo 40000 > ip_local_reserved_ports";
+    let mut shell = Command::new("ip");
+    shell.args(["netns", "exec", &lab.hosts[2], "sh", "-c", script]);
+    assert!(shell.status().unwrap().success());
+    let is_named = |incident: &serde_json::Value| {
+        let summary = incident["summary"].as_str().unwrap();
+        incident["kind"] == "outbound_broken"
+            && summary.contains("host-3")
+            && summary.contains("ports")
+    };
+    eventually!(secs(30), || bots[0].incidents().iter().any(is_named), "{}", bots[0].verdict());
+}
+
+#[test]
 fn a_bot_follows_its_hosts_address_and_waits_for_the_first_one() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };

@@ -83,6 +83,10 @@ impl ProbeError {
     fn caused_by(source: ErrorSource, error: &io::Error) -> Self {
         match source {
             ErrorSource::Network(failure) => Self::failed(failure, error.to_string()),
+            // Fewer probes would free no ports, and the programs of this host fail in the same way.
+            ErrorSource::ThisHost if error.kind() == io::ErrorKind::AddrNotAvailable => {
+                Self::failed(Failure::Local, error.to_string())
+            }
             ErrorSource::ThisHost => Self::Discarded(error.to_string()),
         }
     }

@@ -122,6 +122,10 @@ impl Probing {
                 ProbeOutcome::OtherIncarnation(*timing)
             }
             ProbeReport::Answered { timing, .. } => ProbeOutcome::Reached(*timing),
+            // It is a result of the pair, and no evidence about the node.
+            ProbeReport::Failed(Failure::Local) if self.purpose != Purpose::Schedule => {
+                ProbeOutcome::Discarded
+            }
             ProbeReport::Failed(kind) => ProbeOutcome::Failed(*kind),
             ProbeReport::Discarded => ProbeOutcome::Discarded,
             ProbeReport::Detailed(report, _) => self.evaluate(report, member, timeout),
