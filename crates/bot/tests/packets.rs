@@ -127,9 +127,8 @@ fn a_host_without_free_ports_is_named_as_that() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
     let bots = lab.mesh();
-    // The only port that is left for connections is reserved.
-    let script = "cd /proc/sys/net/ipv4 && echo 40000 40000 > ip_local_port_range \
-                  && echo 40000 > ip_local_reserved_ports";
+    // The only port that is left for connections is the one at which the bot listens.
+    let script = "echo 8081 8081 > /proc/sys/net/ipv4/ip_local_port_range";
     let mut shell = Command::new("ip");
     shell.args(["netns", "exec", &lab.hosts[2], "sh", "-c", script]);
     assert!(shell.status().unwrap().success());
