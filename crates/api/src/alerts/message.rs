@@ -62,6 +62,9 @@ impl<'a> Reporter<'a> {
             before.ends_with("www") && !before.ends_with("://www")
         };
         let plain = |(at, c)| match c {
+            // The arrows of a culprit are our own, and programs compare it.
+            '<' if text[at..].starts_with("<-> ") => c,
+            '>' if text[..at].ends_with('-') && text[at..].starts_with("> ") => c,
             '<' => '‹',
             '>' => '›',
             '@' => '＠',
