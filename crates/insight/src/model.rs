@@ -79,7 +79,7 @@ pub(crate) const MODEL: Model = Model {
     opens_failing: 9.0,
     closes: 7.0,
     episode: 6.0,
-    pause_max: Duration::from_secs(120),
+    pause_max: Duration::from_secs(40),
     lead: 4.6,
     lead_sure: 9.0,
     misfit: 0.05,

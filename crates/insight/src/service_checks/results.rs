@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use canary_core::{CheckState, CheckedBy, NodeName, ServiceCheck, Time};
 
-use crate::limits::{CHECK_RESULTS_MAX, CHECKS_EXACT};
+use crate::limits::{CHECK_RESULTS_MAX, CHECKS_EXACT, CLOSE_AFTER_MAX};
 use crate::model::MODEL;
 
 /// The recent results of each service that has a failure among them.
@@ -41,7 +41,7 @@ impl RecentResults {
                     results.push_back((result.at, host.name.clone(), result.state.is_failed()));
                 }
             }
-            results.retain(|(at, ..)| now.since(*at) < MODEL.pause_max);
+            results.retain(|(at, ..)| now.since(*at) < CLOSE_AFTER_MAX);
             results.drain(..results.len().saturating_sub(CHECK_RESULTS_MAX));
             if fails || results.iter().any(|(.., failed)| *failed) {
                 self.0.insert(check.clone(), Column { latest, results });
