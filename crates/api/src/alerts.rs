@@ -96,7 +96,7 @@ struct Sender<'a> {
     is_failing: bool,
     pause: Duration,
     next: Instant,
-    /// What each incident blamed when it opened. With other labels, it would be another alert.
+    /// The labels of each alert when it opened. With other labels, it would be another alert.
     places: BTreeMap<Id, Place>,
     /// Ends to repeat, and when.
     ends: Vec<(Instant, AlertMessage)>,

@@ -62,17 +62,17 @@ struct Part {
 }
 
 const PARTS: [Part; 4] = [
-    Part { name: "plain", title: "every pair each 3 s", probe_interval: "3s", tls: false },
+    Part { name: "plain", title: "all pairs every 3 s", probe_interval: "3s", tls: false },
     Part {
         name: "alone",
         title: "the mesh alone: every pair each 30 s",
         probe_interval: "30s",
         tls: false,
     },
-    Part { name: "tls", title: "every pair each 3 s, mutual TLS", probe_interval: "3s", tls: true },
+    Part { name: "tls", title: "all pairs every 3 s, mutual TLS", probe_interval: "3s", tls: true },
     Part {
         name: "shared",
-        title: "every pair each 3 s, shared TLS",
+        title: "all pairs every 3 s, shared TLS",
         probe_interval: "3s",
         tls: false,
     },

@@ -1,4 +1,4 @@
-//! What requests to servers outside the mesh have in common: the proxy of this host, and credentials
+//! Common parts of requests to servers outside the mesh: the proxy of this host, and credentials
 //! that a URL names. Probes, commands and calls to Kubernetes do not use it.
 
 use std::io;

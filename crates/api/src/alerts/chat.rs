@@ -16,7 +16,7 @@ const PAGERDUTY_BYTES_MAX: usize = 1024;
 /// The flag of Discord that turns off previews of links.
 const SUPPRESS_EMBEDS: u32 = 4;
 
-/// What a person reads: state and subject, then the whole sentence, then links.
+/// A message for people: state and subject, then the whole sentence, then links.
 pub(super) struct Notice<'a> {
     message: &'a AlertMessage,
     from: &'a Reporter<'a>,

@@ -180,7 +180,7 @@ fn with_token(url: &str) -> AlertReceiver {
         .secured(canary_net::Live::new(tokens), canary_net::Live::default())
 }
 
-/// What a tool shows of a request, with its links. It panics if the request breaks a rule of the
+/// The text that a tool shows, with its links. It panics if the request breaks a rule of the
 /// page that docs/alerts.md names for the tool.
 fn shown(format: &str, got: &Got) -> String {
     let text = |value: &Value, chars_max: usize| {

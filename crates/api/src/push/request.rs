@@ -67,7 +67,7 @@ impl From<DialError> for Problem {
 
 type Connection = hyper::client::conn::http1::SendRequest<Full<Bytes>>;
 
-/// What a bot remembers of the way to one receiver.
+/// The state that a bot keeps between requests to one receiver.
 #[derive(Default)]
 pub(crate) struct Link {
     connection: Option<Connection>,

@@ -1,4 +1,4 @@
-//! What every command needs while it runs: its arguments, the bot to ask, the output and the exit
+//! Helpers for a running command: its arguments, the bot to ask, the output and the exit
 //! codes.
 
 use std::io::{self, Write as _};

@@ -41,7 +41,7 @@ const KEEPERS_ASKED: usize = 4;
 /// Bots of earlier releases answer with at most so many minutes of whole rows.
 const ROW_MINUTES_MIN: i64 = 10;
 
-/// The members that did not answer a part of a request, so that nobody waits for them again.
+/// The members that did not answer a part of a request. Its other parts skip them.
 type Failed = Arc<Mutex<BTreeMap<NodeName, RecallError>>>;
 
 /// The history of one bot.

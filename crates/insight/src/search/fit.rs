@@ -188,7 +188,7 @@ impl Background {
         let refined = fit_with(rate.clamp(RATES[0] / 2.0, RATES[3]));
         let best = if refined.nats >= best.nats { refined } else { best };
         // A cause begins and ends within a step, and may come in waves. So other causes must exceed
-        // what its own attempts show in each step.
+        // the rate of its own attempts in each step.
         let rate_in = |step: usize| {
             let usual = if best.has(step) { best.rate as f32 } else { 0.0 };
             let seen = (bad[step] - by_others[step]) / (all[step] - by_others[step]).max(1.0);

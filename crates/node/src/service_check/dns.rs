@@ -28,7 +28,7 @@ const NAME_MILLIS: u64 = 10_000;
 /// a dot and those under `.test` or `.invalid` by themselves.
 const SPARE_DOMAIN: &str = "example.com";
 
-/// What a name server says about a name.
+/// The answer of a name server about a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Answer {
     /// There is a record of the type in question, perhaps behind an alias.
