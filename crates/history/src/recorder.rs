@@ -283,7 +283,7 @@ impl Recorder {
     /// The records since the last minute began. The next call of [`observe`](Self::observe) returns
     /// only later ones, so call this before the bot ends.
     pub fn take(&mut self, snapshot: &Snapshot) -> Vec<Record> {
-        let records = self.records(snapshot, snapshot.now.wall);
+        let records = self.records(None, snapshot, snapshot.now.wall);
         self.changes.clear();
         let tracks = self.copies.values_mut().map(|copied| &mut copied.pairs);
         for pairs in tracks.chain([&mut self.own]) {
@@ -298,7 +298,13 @@ impl Recorder {
     /// The records of the current minute, which is not over. Valid results hold until its end,
     /// because the clock of a bot that asks may be a little ahead.
     pub fn so_far(&self, snapshot: &Snapshot) -> Vec<Record> {
-        self.records(snapshot, self.minute.plus(1).start())
+        self.so_far_of(None, snapshot)
+    }
+
+    /// The same with only the row of one source, if one is `wanted`.
+    #[doc(hidden)]
+    pub fn so_far_of(&self, wanted: Option<&NodeName>, snapshot: &Snapshot) -> Vec<Record> {
+        self.records(wanted, snapshot, self.minute.plus(1).start())
     }
 
     fn clock(&self, snapshot: &Snapshot) -> Clock {
@@ -306,7 +312,7 @@ impl Recorder {
     }
 
     /// The records of the current minute, in which valid results hold up to `until`.
-    fn records(&self, snapshot: &Snapshot, until: Wall) -> Vec<Record> {
+    fn records(&self, wanted: Option<&NodeName>, snapshot: &Snapshot, until: Wall) -> Vec<Record> {
         let row = |source: &NodeName, pairs: &BTreeMap<NodeName, Track>| {
             let publisher = snapshot.member(source);
             let sample = |(target, track): (&NodeName, &Track)| {
@@ -316,13 +322,15 @@ impl Recorder {
             let samples = pairs.iter().filter_map(sample).collect();
             Row { source: source.clone(), minute: self.minute, samples }
         };
-        let mut rows = vec![row(&snapshot.me.name, &self.own)];
-        for (source, copied) in &self.copies {
-            if copied.is_whole && is_current(snapshot, source) {
-                rows.push(row(source, &copied.pairs));
-            }
-        }
-        let rows = rows.into_iter().filter(|row| !row.samples.is_empty()).map(Record::Row);
+        let copies = (self.copies.iter())
+            .filter(|(source, copied)| copied.is_whole && is_current(snapshot, source))
+            .map(|(source, copied)| (source, &copied.pairs));
+        let rows = std::iter::once((&snapshot.me.name, &self.own))
+            .chain(copies)
+            .filter(|(source, _)| wanted.is_none_or(|wanted| wanted == *source))
+            .map(|(source, pairs)| row(source, pairs))
+            .filter(|row| !row.samples.is_empty())
+            .map(Record::Row);
         rows.chain(self.changes.iter().cloned().map(Record::Change)).collect()
     }
 

@@ -316,8 +316,8 @@ impl Keeper {
             let is_wanted = |record: &Record| {
                 record.source().zip(wanted.source.as_ref()).is_none_or(|(of, wanted)| of == wanted)
             };
-            let so_far =
-                self.recorder.so_far(&self.latest).into_iter().map(|of| moved(of, self.behind));
+            let so_far = self.recorder.so_far_of(wanted.source.as_ref(), &self.latest);
+            let so_far = so_far.into_iter().map(|of| moved(of, self.behind));
             let latest: Vec<_> =
                 self.waiting.iter().cloned().chain(so_far).filter(is_wanted).collect();
             // This release packs them, so it can also read them.

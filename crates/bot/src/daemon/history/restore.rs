@@ -1,7 +1,7 @@
 //! Fetches the records that this bot has lost from the copies of other bots: after a start without
 //! its files, for the time in which it did not run, and for a damaged file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +39,19 @@ impl Fetched {
     fn of(&mut self, answer: Result<Vec<Record>, RecallError>) -> Vec<Record> {
         answer.map_err(|error| self.error = Some(error)).unwrap_or_default()
     }
+}
+
+/// The nodes that these rows name, each with the first minute in which they do.
+fn first_minutes(records: &[Record]) -> BTreeMap<NodeName, Minute> {
+    let mut firsts = BTreeMap::new();
+    for record in records {
+        let Record::Row(row) = record else { continue };
+        for node in row.samples.iter().map(|(target, _)| target).chain([&row.source]) {
+            let first = firsts.entry(node.clone()).or_insert(row.minute);
+            *first = row.minute.min(*first);
+        }
+    }
+    firsts
 }
 
 impl Archive {
@@ -168,14 +181,16 @@ impl Archive {
         // The row of the witness names the nodes of that time.
         let wanted = Wanted { events: false, nodes: false, ..Wanted::all(hour.clone()) };
         let mut of_witness = Some(fetched.of(self.request(witness, first, &wanted).await));
-        let targets = of_witness.iter().flatten().flat_map(|record| match record {
-            Record::Row(row) => &row.samples[..],
-            _ => &[],
-        });
-        let sources: BTreeSet<_> =
-            targets.map(|(target, _)| target).chain([first]).cloned().collect();
+        let sources = first_minutes(of_witness.as_deref().unwrap_or_default());
+        let last_over = Minute::of(snapshot.now.wall).plus(-1).min(*hour.end());
         let all = candidates(snapshot);
-        for source in sources {
+        for (source, began) in sources {
+            // When a whole mesh starts, no bot has any such minute. Asking for them would take
+            // many requests of each bot, at the time of the highest load.
+            let expected = began.max(*hour.start())..=last_over;
+            if expected.is_empty() && source != *me {
+                continue;
+            }
             let member = snapshot.member(&source);
             let is_kept = || {
                 let zone = member.and_then(|member| zone(&member.record.labels));
@@ -197,6 +212,9 @@ impl Archive {
                     None => fetched.of(self.request(holder, &source, &wanted).await),
                 };
                 add(&mut records, theirs);
+                if records.len() > known && missing(&records, &source, &expected) == 0 {
+                    break;
+                }
             }
             new.extend(records.drain(known..));
         }
