@@ -11,8 +11,8 @@ use super::locate::{Located, Locations, Trials};
 use super::sources::{Count, Edge, Mesh};
 use super::view::{FactKind, Location};
 use super::words;
-use crate::incident::Subkind;
 use crate::incident::finding::{Finding, wall};
+use crate::incident::{Confidence, Subkind};
 use crate::model::MODEL;
 use crate::text::{Sentence, count, list};
 
@@ -120,8 +120,13 @@ fn sum<'a>(counts: impl Iterator<Item = &'a Count>) -> (f64, f64) {
 fn causes(locations: &Locations<'_>, mut trials: Vec<Trials>) -> impl Iterator<Item = Located> {
     let next = move || {
         let located = locations.best(&trials, true).filter(|located| located.is_even)?;
+        // A shared cause is the background of further ones. The connections of any other cause are
+        // left out, because they would hide such a background.
+        let is_shared = matches!(located.location, Location::Everywhere | Location::Between(_));
+        let chance = (located.rate * MODEL.unevenness).min(1.0 - MODEL.misfit);
         for edge in &located.edges {
-            trials[*edge].chance = (located.rate * MODEL.unevenness).min(1.0 - MODEL.misfit);
+            trials[*edge] =
+                if is_shared { Trials { chance, ..trials[*edge] } } else { Trials::default() };
         }
         Some(located)
     };
@@ -187,7 +192,7 @@ impl Lasting {
         };
         let (subject, [_, verb], advice) = self.words();
         let way = words::way(location, *direction);
-        Some(Finding {
+        let mut found = Finding {
             since: self.since.map(|since| wall(since, snapshot.now)),
             evidence: vec![format!(
                 "the pulse measures this on {} {way}",
@@ -200,7 +205,11 @@ impl Lasting {
                 Sentence::new(format!("{subject} {verb}"), advice),
                 snapshot,
             )
-        })
+        };
+        if self.located.lead < MODEL.lead_sure {
+            found.doubt(Confidence::Medium, "another cause is possible, but less likely");
+        }
+        Some(found)
     }
 }
 
