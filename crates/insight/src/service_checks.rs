@@ -11,12 +11,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use canary_core::{
-    CheckKind, CheckResult, CheckState, CheckedBy, Failure, Labels, NodeName, Record, ServiceCheck,
-    Snapshot, Time,
+    CheckKind, CheckResult, CheckState, CheckedBy, Failure, Labels, NodeName, Now, Record,
+    ServiceCheck, Snapshot, Time,
 };
 
 use self::lasting::{Lasting, note, works};
-use self::repairs::Repairs;
+use self::repairs::{Repairs, is_about};
 use self::results::RecentResults;
 use crate::evidence::Layer;
 use crate::incident::finding::{Finding, wall};
@@ -103,8 +103,7 @@ fn add_failing(
     failing.iter().for_each(|failing| name_gateway(failing, findings));
     failing.retain(|failing| !is_cut_off(failing));
     failing.retain(|failing| {
-        let Some(fault) =
-            findings.iter_mut().find(|fault| failing.crosses(fault, snapshot.now.time))
+        let Some(fault) = findings.iter_mut().find(|fault| failing.crosses(fault, snapshot.now))
         else {
             return true;
         };
@@ -118,10 +117,12 @@ fn add_failing(
         false
     });
     let now = snapshot.now.time;
-    // A server that answers with an error may do so for any client. So hosts are blamed only if
-    // they keep failing while the others keep working.
+    let moves =
+        |one: &Failing<'_>| results.moves(one.check, |host| !repairs.hosts.contains_key(host));
+    // A server that answers with an error, or has failed for other hosts, may do so for any client.
+    // So hosts are blamed only if they keep failing while the others keep working.
     let is_chance = |one: &Failing<'_>| {
-        one.is_answered()
+        (one.is_answered() || moves(one) > 0.0)
             && one.hosts.len() < one.measured
             && one.scope != Scope::AtTimes
             && results.contrast(one.check, &one.hosts) < MODEL.opens_failing
@@ -142,6 +143,9 @@ fn add_failing(
     }
     for (key, all) in causes {
         let mut finding = finding(key, &all, checks, snapshot);
+        // Such a fault has moved on before all hosts have measured it.
+        finding.is_due |=
+            all.iter().any(|one| one.scope == Scope::AtTimes && moves(one) >= MODEL.opens_failing);
         finding.is_due &= all.iter().any(|one| repairs.fails_after_repair(one, checks, snapshot));
         finding.is_due &= !all.iter().all(|one| is_chance(one));
         let evidence = |one: &&Failing<'_>| {
@@ -350,7 +354,7 @@ impl<'a> Failing<'a> {
 
     /// Whether a fault of the network explains it: it gets no answer, and only from one side of the
     /// fault. A fault that all paths share makes it fail here and there.
-    fn crosses(&self, fault: &Finding, now: Time) -> bool {
+    fn crosses(&self, fault: &Finding, now: Now) -> bool {
         let Pairs { sources, targets, .. } = &fault.pairs;
         let is_within =
             |side: &[NodeName]| self.hosts.iter().all(|host| side.binary_search(host).is_ok());
@@ -360,7 +364,9 @@ impl<'a> Failing<'a> {
             Some((Layer::Failing, _)) => true,
             // A mild loss never becomes an incident, so it must not hide one.
             Some((Layer::Lossy, _)) if fault.subkind.is_none() => is_silent && fault.is_due,
-            Some((Layer::Lossy, _)) => fault.is_due || now.since(self.since) < MODEL.undecided_max,
+            Some((Layer::Lossy, _)) => {
+                fault.is_due || now.time.since(self.since) < MODEL.undecided_max
+            }
             Some((Layer::Large, _)) => {
                 self.failure == Failure::Timeout
                     && matches!(self.kind(), CheckKind::ApiServer | CheckKind::Http)
@@ -369,6 +375,13 @@ impl<'a> Failing<'a> {
         };
         can_explain
             && match &fault.culprit {
+                // The last witness of a silent node may have lost its own link instead.
+                Culprit::Node(_)
+                    if fault.kind == Kind::NodeUnreachable
+                        && sources.len() + targets.len() == 2 =>
+                {
+                    is_silent && fault.since.is_some_and(|at| is_about(at, wall(self.since, now)))
+                }
                 Culprit::Node(node) => {
                     let is_large = matches!(fault.cause, Some((Layer::Large, _)));
                     (fault.kind == Kind::NodeLossy || is_large)

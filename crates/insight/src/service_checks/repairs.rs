@@ -104,7 +104,7 @@ impl Repairs {
     }
 }
 
-fn is_about(one: Wall, other: Wall) -> bool {
+pub(super) fn is_about(one: Wall, other: Wall) -> bool {
     one.since(other).max(other.since(one)) < CHECKS_MISSING_MAX
 }
 

@@ -1,6 +1,6 @@
 //! Counts the recent results of services that fail, so that a pattern can be told from chance.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use canary_core::{CheckState, CheckedBy, NodeName, ServiceCheck, Time};
 
@@ -62,6 +62,22 @@ impl RecentResults {
         }
         let chance = f64::from(others.0) / f64::from(others.1.max(1)) * MODEL.unevenness;
         f64::from(own) * -chance.clamp(MODEL.healthy.0, MODEL.fails_by_chance.1).ln()
+    }
+
+    /// The evidence in nats that the fault of a service moves between hosts: one begins to fail
+    /// after another has recovered. A single outage never looks like this, wherever it is.
+    /// Only hosts that it `is_of` count.
+    pub(super) fn moves(&self, check: &ServiceCheck, is_of: impl Fn(&NodeName) -> bool) -> f64 {
+        let (mut failing, mut recovered, mut moves) = (BTreeSet::new(), None, 0);
+        for (at, host, failed) in self.0.get(check).iter().flat_map(|column| &column.results) {
+            if !failed && failing.remove(host) {
+                recovered.get_or_insert((at, host));
+            } else if *failed && is_of(host) && failing.insert(host) {
+                let before = recovered.take_if(|(since, other)| *since < at && *other != host);
+                moves += u32::from(before.is_some());
+            }
+        }
+        f64::from(moves) * -MODEL.healthy.0.ln()
     }
 
     /// How many results of some hosts are failures, and how many they have.
