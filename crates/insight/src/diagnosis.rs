@@ -126,11 +126,20 @@ impl Diagnosis {
     }
 
     /// Forgets the attempts that failed in an outage, so that they do not look like a loss of packets
-    /// after it.
-    pub(crate) fn forget_explained(&self, matrix: &mut Matrix) {
+    /// after it. Also forgets those behind a cut: only the last ones arrive, after its repair, and
+    /// they do not show what happened there.
+    pub(crate) fn forget_explained(&self, matrix: &mut Matrix, snapshot: &Snapshot) {
+        let returned = |index| Some(snapshot.member(matrix.node(index)?.name())?.since);
+        let nodes = if self.outages.is_empty() { 0 } else { matrix.len() };
+        let (me, returned): (_, Vec<_>) = (matrix.me, (0..nodes).map(returned).collect());
         matrix.forget_flaws(|source, flawed| {
-            flawed.layer() != Layer::Slow
-                && self.outages.explain(source, flawed.target as usize, flawed.at)
+            let (target, at) = (flawed.target as usize, flawed.at);
+            let was_behind_cut = |node: usize| {
+                returned.get(node).is_some_and(|since| *since > Some(at))
+                    && self.outages.explain(me, node, at)
+            };
+            flawed.layer() != Layer::Slow && self.outages.explain(source, target, at)
+                || was_behind_cut(source) && was_behind_cut(target)
         });
     }
 }

@@ -153,6 +153,7 @@ impl Insight {
 
     fn explain(&mut self, snapshot: &Snapshot) -> Report {
         self.matrix.read(snapshot);
+        self.diagnosis.forget_explained(&mut self.matrix, snapshot);
         let mut findings = incident::assess::unreliable(&self.matrix);
         findings.extend(self.clocks.findings());
         let mut cut_off: Vec<_> = reported::alone::cut_off(snapshot).into_iter().collect();
@@ -188,7 +189,6 @@ impl Insight {
         let fate =
             move |gone: &_| if pulses.is_replaced(gone) { Fate::Replaced } else { fate(gone) };
         self.tracker.update(findings, snapshot.now, turn, fate);
-        self.diagnosis.forget_explained(&mut self.matrix);
         let open = self.tracker.open();
         let counted = Counted::of(&self.matrix, self.diagnosis.ended(), &open);
         let verdict = verdict::problem_text(&open, &counted, snapshot);

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use canary_sim::generate::{self, Case};
+use canary_sim::generate::{self, Case, Scores};
 use canary_sim::score::{ALL, Fault, Scorer, all};
 
 /// How long an incident may stay open after the repair. Each row is published every 10 s.
@@ -102,6 +102,38 @@ fn most_generated_faults_are_named_and_healthy_meshes_have_no_incident() {
     assert!(scores.right.of >= 20 && scores.right.percent() >= 90.0, "{misses}");
     assert!(scores.single.percent() >= 85.0, "{misses}");
     assert_eq!((scores.left_open, scores.in_health.0), (0, 0), "{misses}");
+}
+
+/// The misses of one generated case, its scores, and its incidents.
+fn replay(seed: u64) -> (Vec<&'static str>, Scores, String) {
+    let mut scores = Scores::default();
+    let (missed, lines) = scores.add(&Case::draw(seed));
+    (Vec::from_iter(missed), scores, lines.join("\n"))
+}
+
+#[test]
+fn a_fault_that_comes_and_goes_stays_open_after_its_first_return() {
+    let (_, scores, lines) = replay(182);
+    assert!(scores.right.part == 1 && scores.reopened.part <= 1, "{lines}");
+}
+
+#[test]
+fn the_side_effects_of_a_fault_are_no_incidents() {
+    for (seed, effect) in [
+        (1_153, "old results arrive from behind a repaired cut"),
+        (2_008, "checks fail for one of two hosts that lost its link"),
+        (2_086, "a lossy host hides the little loss of all paths"),
+        (8_800_217, "late frames make clocks seem behind"),
+    ] {
+        let (missed, _, lines) = replay(seed);
+        assert!(missed.is_empty(), "{effect}: {missed:?}\n{lines}");
+    }
+}
+
+#[test]
+fn a_service_that_fails_for_seconds_again_and_again_is_named() {
+    let (missed, _, lines) = replay(1_228);
+    assert!(missed.is_empty(), "{missed:?}\n{lines}");
 }
 
 #[test]

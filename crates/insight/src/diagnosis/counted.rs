@@ -121,7 +121,9 @@ impl Counted {
     pub(super) fn fate(&self, layer: Layer, cause: &Cause, matrix: &Matrix) -> Fate {
         let causes = self.causes.get(&layer).map_or(&[][..], Vec::as_slice);
         if causes.iter().any(|found| found.cause == *cause) {
-            return Fate::Over;
+            // A slow host may turn out to be a starved one, which is another incident.
+            let goes_on = is_due(&self.findings, layer, cause) == Some(true);
+            return if goes_on { Fate::Replaced } else { Fate::Over };
         }
         let block = cause.block(&Evidence::of_nodes(matrix, layer));
         let successors = causes.iter().filter(|found| block.mostly_overlaps(&found.block));

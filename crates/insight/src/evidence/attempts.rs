@@ -73,9 +73,12 @@ impl RecentAttempts {
         );
     }
 
-    /// How often the source woke up for a probe in this time, and how often late.
-    pub(crate) fn wake_ups(&self, time: &Range<Time>) -> (f64, f64) {
-        let spans = self.spans.iter().filter(|span| span.to > time.start && span.from < time.end);
+    /// How often the source woke up for a probe in these times, and how often late.
+    pub(crate) fn wake_ups(&self, times: &[Range<Time>]) -> (f64, f64) {
+        let spans = self
+            .spans
+            .iter()
+            .filter(|span| times.iter().any(|time| span.to > time.start && span.from < time.end));
         spans.fold((0.0, 0.0), |(all, late), span| {
             (all + f64::from(span.wake_ups.0), late + f64::from(span.wake_ups.1))
         })

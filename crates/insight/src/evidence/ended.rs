@@ -152,6 +152,10 @@ impl EndedCauses {
 pub(crate) struct KnownOutages(Vec<(Block, RangeInclusive<Time>)>);
 
 impl KnownOutages {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Adds the pairs of the open incidents, each with its beginning.
     pub(crate) fn update(&mut self, open: &[(Block, Time)], matrix: &Matrix) {
         // Attempts fail a little before the first known one, and end a turn after the last.

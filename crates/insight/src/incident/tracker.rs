@@ -61,8 +61,10 @@ struct Tracked {
     /// The latest state in which it explained the most pairs. It is remembered in this state.
     worst: Option<Arc<Incident>>,
     reopened: u32,
+    /// The longest time after which it came back, of those that an incident can outlast.
+    pause: Duration,
     since: Wall,
-    /// Another kind than the stated one, and since when it has been found.
+    /// The kind of a finding that differs from the incident, and since when it has been found.
     other_kind: Option<((Kind, Option<Subkind>), Time)>,
 }
 
@@ -124,7 +126,10 @@ impl Tracker {
             let Some(tracked) = self.tracked.get(&key) else { continue };
             let gone = now.time.since(tracked.seen_at);
             match if tracked.incident.is_some() { fate(&tracked.finding) } else { Fate::Over } {
-                Fate::Replaced if self.has_successor(tracked, &keys) || gone >= ALERT_REPLACED => {
+                Fate::Replaced
+                    if self.has_successor(tracked, &keys)
+                        || gone >= close_after(tracked).max(ALERT_REPLACED) =>
+                {
                     self.close(&key, REPLACED, now);
                 }
                 Fate::Replaced => {}
@@ -237,6 +242,8 @@ impl Tracker {
                 .iter()
                 .find(|(at, closed, _)| *closed == key && now.time.since(*at) < REOPENED_WITHIN);
             let reopened = before.map_or(0, |(.., incident)| incident.reopened + 1);
+            let ended = before.and_then(|(.., incident)| incident.closed);
+            let pause = ended.map(|at| now.wall.since(at)).filter(|pause| *pause < CLOSE_AFTER_MAX);
             let since = finding.since.unwrap_or_else(|| wall(now.time, now));
             let since = self.began_before(&key, now.time).map_or(since, |before| before.min(since));
             self.tracked.insert(
@@ -249,12 +256,17 @@ impl Tracker {
                     incident: None,
                     worst: None,
                     reopened,
+                    pause: pause.unwrap_or_default(),
                     since,
                     other_kind: None,
                 },
             );
         }
         let Some(tracked) = self.tracked.get_mut(&key) else { return };
+        if tracked.incident.as_ref().is_some_and(|incident| incident.summary.ends_with(SEEMS_OVER))
+        {
+            tracked.pause = tracked.pause.max(now.time.since(tracked.seen_at));
+        }
         tracked.seen_at = now.time;
         // Later rows may report an earlier failure. A failure that is repaired does not change when
         // the incident began.
@@ -266,12 +278,14 @@ impl Tracker {
             || now.time.since(tracked.found_at) >= finding.unchanged_for * UNSETTLED_FACTOR;
         let is_stated = tracked.incident.is_some() || (has_lasted && finding.is_due);
         let kind = (finding.kind, finding.subkind);
-        let is_other = |incident: &Arc<Incident>| (incident.kind, incident.subkind) != kind;
+        let is_other = |incident: &Arc<Incident>| {
+            (incident.kind, incident.subkind) != kind || incident.culprit != finding.culprit
+        };
         if tracked.incident.as_ref().is_some_and(is_other) {
             let (_, from) =
                 tracked.other_kind.filter(|(other, _)| *other == kind).unwrap_or((kind, now.time));
             tracked.other_kind = Some((kind, from));
-            // At first, old and new rows are mixed. Only change the kind if the new one lasts.
+            // At its beginning and its end, old and new rows are mixed. So a change must last.
             if now.time.since(from) < finding.unchanged_for.max(HOLD) * 2 {
                 return;
             }
@@ -371,14 +385,16 @@ impl Tracker {
     }
 }
 
-/// How long an incident stays open without evidence. This grows each time it comes back.
+/// How long an incident stays open without evidence. This grows each time it comes back, and with
+/// the pauses that it had: an episode of a fault that comes and goes may pass unseen.
 fn close_after(tracked: &Tracked) -> Duration {
-    match tracked.finding.cause {
-        _ if tracked.incident.is_none() => GAP,
-        // The counts have shown the end already, and know the earlier pauses.
-        Some((Layer::Lossy | Layer::Slow, _)) => HOLD,
-        _ => (CLOSE_AFTER * 2u32.pow(tracked.reopened.min(8))).min(CLOSE_AFTER_MAX),
-    }
+    let least = match tracked.finding.cause {
+        _ if tracked.incident.is_none() => return GAP,
+        // The counts have shown the end already.
+        Some((Layer::Lossy | Layer::Slow, _)) if tracked.reopened == 0 => HOLD,
+        _ => CLOSE_AFTER,
+    };
+    (least * 2u32.pow(tracked.reopened.min(8)) + tracked.pause * 2).min(CLOSE_AFTER_MAX)
 }
 
 fn state(tracked: &Tracked, now: Now) -> Incident {

@@ -148,11 +148,13 @@ impl Background {
         (free, covered, explained)
     }
 
-    /// The share of the attempts of free pairs in a block that went wrong. Without attempts, it is
-    /// the highest one of a healthy mesh.
-    pub(crate) fn observed_chance(&self, counts: &Counts<'_>, block: &Block) -> f64 {
-        let (free, ..) = self.sums(counts, block);
-        let [bad, all] = [free.bad, free.all].map(|steps| f64::from(steps.iter().sum::<f32>()));
+    /// The share of attempts that went wrong in free pairs, and in all pairs before the first cause
+    /// began. Without such attempts, it is the highest one of a healthy mesh.
+    pub(crate) fn observed_chance(&self, counts: &Counts<'_>) -> f64 {
+        let (free, covered, _) = self.sums(counts, &Block::across(&[], &counts.evidence.all));
+        let began = self.others.iter().map(|(fit, _)| fit.steps().start).min().unwrap_or(STEPS);
+        let [bad, all] = [(free.bad, covered.bad), (free.all, covered.all)]
+            .map(|(free, covered)| f64::from(free.iter().chain(&covered[..began]).sum::<f32>()));
         ((bad + 1.0) / (all + 1.0 / MODEL.healthy.1)).clamp(MODEL.healthy.0, MODEL.healthy.1)
     }
 

@@ -53,15 +53,8 @@ impl Search<'_> {
                 found = apart;
             }
         }
-        // Attempts that a cause explains are no sample of chance, whenever they were made.
-        let everywhere = Cause::EVERYWHERE.block(self.counts.evidence);
-        let explaining = found.iter().filter(|found| found.cause != Cause::EVERYWHERE);
-        let rest = Background::new(
-            self.counts,
-            *chance,
-            explaining.map(|found| (&found.block, &found.fit)),
-        );
-        *chance = rest.observed_chance(self.counts, &everywhere);
+        let causes = found.iter().map(|found| (&found.block, &found.fit));
+        *chance = Background::new(self.counts, *chance, causes).observed_chance(self.counts);
         found.sort_by(|a, b| b.value.total_cmp(&a.value));
         for position in 1..found.len() {
             let (better, rest) = found.split_at_mut(position);

@@ -276,7 +276,7 @@ impl RowData {
         let untried = self.failing.iter().filter(|failing| failing.kind == Failure::Local);
         let since = untried.map(|failing| failing.first.min(self.framed_at)).min();
         let wake_ups =
-            since.map(|at| self.attempts.wake_ups(&(at.back(MODEL.lasts)..self.framed_at)));
+            since.map(|at| self.attempts.wake_ups(&[at.back(MODEL.lasts)..self.framed_at]));
         self.behind > 1 || wake_ups.is_some_and(|(all, late)| late * 4.0 > all)
     }
 

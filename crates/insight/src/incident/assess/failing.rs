@@ -132,6 +132,15 @@ impl Scene<'_> {
                 "these pairs have been measured only a few times",
             ),
             (
+                matches!(cause, Cause::Block(_))
+                    && !self.groups.are_all(&block)
+                    && [&block.from, &block.to]
+                        .iter()
+                        .all(|side| side.count_ones(..) == 1 || !self.groups.has_name(side)),
+                Confidence::Medium,
+                "no label names these nodes, so it may be a part of a wider fault",
+            ),
+            (
                 is_silent,
                 Confidence::Medium,
                 "no results arrive from one side, so its nodes may be down instead",

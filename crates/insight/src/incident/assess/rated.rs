@@ -144,11 +144,12 @@ fn one_way(
     }
 }
 
-/// How often the hosts on the smaller side of a cause woke up late while it lasted: the median.
+/// How often the hosts on the smaller side of a cause woke up late while it was active: the median.
 fn late_share(found: &RatedCause, counts: &Counts<'_>) -> f64 {
-    let time = counts.time(&found.fit.steps());
+    let active = found.fit.steps().filter(|step| found.fit.has(*step));
+    let times: Vec<_> = active.map(|step| counts.time(&(step..step + 1))).collect();
     let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
-    let wake_ups = nodes.map(|node| node.row_data.attempts.wake_ups(&time));
+    let wake_ups = nodes.map(|node| node.row_data.attempts.wake_ups(&times));
     let mut shares: Vec<_> = wake_ups.map(|(all, late)| (late / all.max(1.0)).min(1.0)).collect();
     shares.sort_by(f64::total_cmp);
     shares.get(shares.len() / 2).copied().unwrap_or_default()
