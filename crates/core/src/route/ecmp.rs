@@ -73,7 +73,7 @@ enum Stage {
 /// The result of a burst.
 #[derive(Debug)]
 struct Found {
-    /// The flow of the suspect is the first one that fails.
+    /// The flow of the suspect is the first one that fails. At least one works.
     flows: SortedFlows,
     /// Ports that were tried, without that of the suspect.
     tried: u8,
@@ -252,9 +252,8 @@ impl Suspect {
         let stage = match self.stage {
             Stage::Retry if own == Some(false) => Stage::Burst,
             Stage::Retry => return None,
-            Stage::Burst if still_fails => {
-                Stage::Repeat { found: Found::of(self.flow, results), repeats: 0, recovered: 0 }
-            }
+            Stage::Burst if still_fails => Found::of(self.flow, results)
+                .map_or(Stage::Rest, |found| Stage::Repeat { found, repeats: 0, recovered: 0 }),
             Stage::Repeat { mut found, repeats, recovered } if still_fails => {
                 let SortedFlows { failing, working } = &mut found.flows;
                 let before = failing.len();
@@ -285,7 +284,8 @@ impl Suspect {
 }
 
 impl Found {
-    fn of(suspect: Flow, results: &[PortResult]) -> Self {
+    /// `None` if no other port works. The kernel may have chosen that of the suspect once more.
+    fn of(suspect: Flow, results: &[PortResult]) -> Option<Self> {
         let others = results.iter().filter(|result| result.source_port != suspect.source_port);
         let mut flows = SortedFlows { failing: vec![suspect], working: Vec::new() };
         let mut tried = 0;
@@ -294,6 +294,28 @@ impl Found {
             list.push(Flow { source_port: *source_port, ..suspect });
             tried += 1;
         }
-        Self { flows, tried }
+        (!flows.working.is_empty()).then_some(Self { flows, tried })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn a_burst_in_which_only_the_suspected_port_works_shows_no_broken_link() {
+        let suspect = Suspect {
+            flow: Flow { source_port: 40_000, target: "192.0.2.1:8081".parse().unwrap() },
+            target: Target::new("duck", 8081).unwrap(),
+            since: Time::ZERO,
+            stage: Stage::Burst,
+            sent: None,
+            tried_at: Time::ZERO,
+            answered_at: Time::ZERO,
+        };
+        let results = [(40_000, false), (40_001, false), (40_000, true)]
+            .map(|(source_port, is_answered)| PortResult { source_port, is_answered });
+        assert!(matches!(suspect.after(&results).unwrap().stage, Stage::Rest));
     }
 }
