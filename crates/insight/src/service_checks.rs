@@ -2,6 +2,7 @@
 //! the fault is: at the service, on the way from a group of hosts, or on one host.
 
 mod cluster;
+mod finding;
 mod lasting;
 mod repairs;
 mod results;
@@ -15,15 +16,16 @@ use canary_core::{
     ServiceCheck, Snapshot, Time,
 };
 
+use self::finding::finding;
 use self::lasting::{Lasting, note, works};
 use self::repairs::{Repairs, is_about};
 use self::results::RecentResults;
 use crate::evidence::Layer;
 use crate::incident::finding::{Finding, wall};
-use crate::incident::{Confidence, Culprit, Group, Kind, Pairs, Severity, Subkind};
-use crate::limits::{CHECKS_EXACT, CHECKS_MISSING_MAX, CHECKS_READ, CLOSE_AFTER_MAX, HOLD};
+use crate::incident::{Confidence, Culprit, Kind, Pairs, Subkind};
+use crate::limits::{CHECKS_EXACT, CHECKS_READ, CLOSE_AFTER_MAX};
 use crate::model::MODEL;
-use crate::text::{Sentence, count, list};
+use crate::text::count;
 
 /// All checks, with their results.
 type Checks = BTreeMap<ServiceCheck, CheckedBy>;
@@ -478,54 +480,6 @@ impl<'a> Failing<'a> {
             _ => format!("checks {}", first.unwrap_or(self.check)),
         }
     }
-
-    /// The service in words.
-    fn subject(&self) -> String {
-        let service = self.check.service();
-        match self.kind() {
-            CheckKind::Gateway => format!("the gateway {service}"),
-            CheckKind::NameServer => format!("the name server {service}"),
-            CheckKind::ApiServer => format!("the API server {service}"),
-            CheckKind::Dns => format!("the look-up of {service}"),
-            _ => cluster::subject(self.check).unwrap_or_else(|| service.to_owned()),
-        }
-    }
-
-    /// How it fails.
-    fn detail(&self) -> String {
-        match (self.status, self.failure) {
-            (Some(status), _) => format!("status {status}"),
-            (None, _) if self.reason.is_some() => self.reason.clone().unwrap_or_default(),
-            (None, Failure::Other) if self.kind() == CheckKind::Closed => {
-                "it is open, and should be closed".to_owned()
-            }
-            (None, Failure::Dns) if self.kind() == CheckKind::NameServer => {
-                "it answers that it failed".to_owned()
-            }
-            (None, Failure::Dns) => "name not resolved".to_owned(),
-            (None, Failure::Refused) => "connection refused".to_owned(),
-            (None, Failure::Tls) => "TLS handshake failed".to_owned(),
-            (None, failure) => failure.as_str().to_owned(),
-        }
-    }
-
-    /// The advice if the service itself is the cause.
-    fn advice(&self) -> &'static str {
-        match (self.kind(), self.failure) {
-            (CheckKind::Closed, _) => "look at the firewall in front of it",
-            (CheckKind::NameServer, Failure::Dns) => "look at the servers that it asks",
-            _ if self.check.is_of_one_host() => {
-                "each host has its own; look at what they have in common"
-            }
-            (CheckKind::Dns, Failure::Dns) => "the name servers work and do not know the name",
-            (_, Failure::Dns) => "look at its name",
-            (_, Failure::Tls) => "look at its certificate",
-            _ if self.reason.is_some() => "look at its settings for TLS",
-            (_, Failure::Protocol) => "it answers with an error",
-            _ if self.measured == 1 => "it is down, or the network of this host is",
-            _ => "it is down",
-        }
-    }
 }
 
 /// The addresses of a service, as some hosts have resolved them.
@@ -596,91 +550,4 @@ fn common(of: &[&Labels], others: &[&Labels]) -> Option<String> {
     let labels = of.first()?.iter().filter(is_common);
     let (key, value) = labels.min_by_key(|(key, _)| (*key != "zone", *key))?;
     Some(format!("{key}={value}"))
-}
-
-/// The finding about checks that have one cause.
-fn finding(key: String, all: &[&Failing<'_>], checks: &Checks, snapshot: &Snapshot) -> Finding {
-    let now = snapshot.now;
-    let first = all[0];
-    let hosts: BTreeSet<_> =
-        all.iter().flat_map(|one| &one.hosts).map(|host| (*host).clone()).collect();
-    let hosts: Vec<_> = hosts.into_iter().collect();
-    let since = all.iter().map(|one| one.since).min().unwrap_or(now.time);
-    let names: Vec<_> = all.iter().map(|one| one.check.service()).collect();
-    let (subject, have) = match all {
-        [one] => (one.subject(), "has"),
-        _ if all.iter().all(|one| one.kind() == CheckKind::NameServer) => {
-            (format!("the name servers {}", names.join(", ")), "have")
-        }
-        _ => (count(all.len(), "check"), "have"),
-    };
-    let (hosts_text, advice) = match &first.scope {
-        Scope::Service => {
-            (format!("all {}", count(hosts.len(), "host")), first.advice().to_owned())
-        }
-        Scope::AtTimes => (
-            "one host after the other".to_owned(),
-            "it works in between; look at the service, and at a load balancer in front of it"
-                .to_owned(),
-        ),
-        Scope::Host if first.measured == 1 => {
-            (format!("{}, the only host that measures it,", hosts[0]), first.advice().to_owned())
-        }
-        Scope::Host => (format!("{} only", hosts[0]), format!("look at {}", hosts[0])),
-        Scope::Label(label) => (
-            format!("{} of {label} only", count(hosts.len(), "host")),
-            "look at the way from there".to_owned(),
-        ),
-        Scope::Way => (
-            match all {
-                [one] => format!("{} of {} hosts ({})", hosts.len(), one.measured, list(&hosts)),
-                _ => format!("{} ({})", count(hosts.len(), "host"), list(&hosts)),
-            },
-            "look at the way from there".to_owned(),
-        ),
-    };
-    let is_open = all.len() == 1 && first.kind() == CheckKind::Closed;
-    let happened = if is_open { "been open" } else { "failed" };
-    let sentence = Sentence::new(format!("{subject} {have} {happened} for {hosts_text}"), advice);
-    let culprit = match &first.scope {
-        Scope::Host if first.measured > 1 => Culprit::Node(hosts[0].clone()),
-        Scope::Label(label) => Culprit::Nodes(Group {
-            label: Some(label.clone()),
-            is_rest: false,
-            nodes: hosts.clone(),
-        }),
-        _ => {
-            Culprit::Target(all.iter().map(|one| one.check.as_str()).collect::<Vec<_>>().join(", "))
-        }
-    };
-    let evidence = all.iter().map(|one| {
-        format!(
-            "{} fails for {} of {} hosts: {}",
-            one.check,
-            one.hosts.len(),
-            one.measured,
-            one.detail()
-        )
-    });
-    let mut finding = Finding::reported(
-        // The closest kind that programs know.
-        Kind::TargetUnanswered,
-        culprit,
-        Some(wall(since, now)),
-        sentence.with_detail(first.detail()),
-        evidence.collect(),
-        HOLD,
-    );
-    finding.subkind = Some(Subkind::CheckFailed);
-    finding.key = key;
-    if hosts.len() > 1 || first.scope == Scope::AtTimes {
-        finding.severity = Severity::Critical;
-    }
-    let is_known = |one: &&Failing<'_>| one.missing == 0 && !one.may_follow(checks);
-    // Until then, a fault of the service looks like one of the first hosts that measured it, or the
-    // cause was not measured yet.
-    finding.is_due = now.time.since(since) >= CHECKS_MISSING_MAX
-        || all.iter().all(is_known)
-        || all.iter().any(|one| one.scope == Scope::AtTimes && is_known(one));
-    finding
 }
