@@ -1,7 +1,11 @@
 //! Sends alerts about incidents to Alertmanagers, chat tools, pagers and webhooks.
 //!
-//! [`AlertPlanner`] decides which messages this bot has to send. A message that is not delivered
-//! stays due, so there is no queue here.
+//! [`canary_insight::AlertPlanner`] decides which messages this bot has to send. A message that is
+//! not delivered stays due, so there is no queue here.
+//!
+//! One bot sends a message to all receivers at the same moment. The replicas of an Alertmanager need
+//! that: each starts its timer when an alert arrives. If their timers differ, one replica reports
+//! the end while another still reports the alert, and people get both a second time.
 
 mod chat;
 pub(crate) mod counts;
@@ -19,7 +23,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use canary_core::{SentAlerts, Snapshot, Status};
-use canary_insight::{AlertMessage, AlertPlanner, Id, Incident, MessageKind, Report};
+use canary_insight::{AlertMessage, Id, Incident, MessageKind, Report};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -30,8 +34,9 @@ use message::{Place, Reporter};
 pub use receiver::{AlertProtocol, AlertReceiver};
 use share::Share;
 
-/// How often to look for messages. Incidents change once a second at most.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How often to look for messages. Incidents change once a second at most. The timers of Alertmanager
+/// have whole seconds. This has not, so that an end does not arrive just when they fire.
+const POLL_INTERVAL: Duration = Duration::from_millis(997);
 /// After this time, the bot publishes which messages it has sent before it sends more.
 const SENDING_MAX: Duration = Duration::from_secs(4);
 /// The first and the longest pause after a failure.
@@ -70,6 +75,7 @@ pub(crate) async fn run(
             next: Instant::now(),
             places: BTreeMap::new(),
             ends: Vec::new(),
+            clock_behind_millis: 0,
         };
         sender.run(share, &lists)
     });
@@ -106,19 +112,22 @@ struct Sender<'a> {
     places: BTreeMap<Id, Place>,
     /// Ends to repeat, and when.
     ends: Vec<(Instant, AlertMessage)>,
+    /// See [`Reporter::clock_behind_millis`].
+    clock_behind_millis: i64,
 }
 
 impl Sender<'_> {
     async fn run(mut self, share: Share, lists: &Lists) {
         let (source, counts) = (&self.api.source, self.counts);
         let forgets = self.receiver.protocol == AlertProtocol::Alertmanager;
-        let mut planner = AlertPlanner::new(share.group, forgets);
+        let mut planner = share.planner(forgets);
         let (mut waiting, mut dropped) = (0, 0);
         let mut look_up = Instant::now();
         let mut alarm = canary_net::Alarm::default();
         loop {
             let (snapshot, report) = (source.snapshot(), source.report());
             self.follow(&report, &snapshot);
+            self.clock_behind_millis = message::behind_millis(snapshot.now, report.now);
             let begun = Instant::now();
             for planned in planner.due(&snapshot, &share.report(&report)) {
                 // The other bots must learn what was sent before their turn.
@@ -162,7 +171,7 @@ impl Sender<'_> {
                 self.link.prepare(&self.receiver.url).await;
                 look_up = begun + LOOK_UP_INTERVAL;
             }
-            alarm.after(POLL_INTERVAL).await;
+            alarm.tick(POLL_INTERVAL).await;
         }
     }
 
@@ -209,6 +218,7 @@ impl Sender<'_> {
         let from = Reporter {
             checks: snapshot.checks().into_keys().collect(),
             place: self.places.get(&message.incident.id).cloned().unwrap_or_default(),
+            clock_behind_millis: self.clock_behind_millis,
             ..Reporter::new(&snapshot.me.mesh, &snapshot.me.name, page)
         };
         let problem = match receiver.send(message, &from, self.api.version, &mut self.link).await {

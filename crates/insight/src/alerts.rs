@@ -58,6 +58,8 @@ pub struct AlertPlanner {
     receiver: u64,
     /// Whether the receiver ends alerts that are not repeated.
     forgets: bool,
+    /// The bits of an id that do not change the order of the bots.
+    receiver_bits: u64,
     started: Option<Time>,
     alerts: BTreeMap<Id, Alert>,
     dropped: u64,
@@ -141,7 +143,16 @@ impl AlertPlanner {
     /// Creates a sender that knows of no alert. `receiver` identifies the receiver. If it `forgets`
     /// alerts, open ones are repeated.
     pub fn new(receiver: u64, forgets: bool) -> Self {
-        Self { receiver, forgets, started: None, alerts: BTreeMap::new(), dropped: 0 }
+        let alerts = BTreeMap::new();
+        Self { receiver, forgets, receiver_bits: 0, started: None, alerts, dropped: 0 }
+    }
+
+    /// Declares that these bits of each id name one of several receivers. They do not change the
+    /// order of the bots, so the same bot sends an incident to all receivers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_receiver_bits(self, receiver_bits: u64) -> Self {
+        Self { receiver_bits, ..self }
     }
 
     /// The messages that this bot has to send now, the most severe incidents first.
@@ -181,7 +192,7 @@ impl AlertPlanner {
             }
             let severity = alert.severity.unwrap_or(incident.severity);
             alert.seen_since = is_present.then(|| alert.seen_since.unwrap_or(now));
-            let rank = group.rank(id).min(ALERT_TURNS_MAX);
+            let rank = group.rank(Id(id.0 & !self.receiver_bits)).min(ALERT_TURNS_MAX);
             let is_seen = seen_by_others.contains(&id);
             alert.is_owed &= !is_planned;
             let missing = missing(alert, self.forgets, rank, is_seen, now);
@@ -297,7 +308,8 @@ impl AlertPlanner {
         let group = Group::of(snapshot, self.receiver);
         let alerts = self.alerts.iter().filter_map(|(id, alert)| {
             let (at, is_open) = alert.sent?;
-            let is_kept = alert.is_mine || group.rank(*id) < ALERT_KEEPERS;
+            let is_kept =
+                alert.is_mine || group.rank(Id(id.0 & !self.receiver_bits)) < ALERT_KEEPERS;
             let is_seen = alert.seen_since.is_some();
             is_kept.then_some(SentAlert { incident: id.0, at, is_open, is_seen })
         });

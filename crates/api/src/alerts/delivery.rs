@@ -27,10 +27,10 @@ impl AlertReceiver {
         version: &str,
         link: &mut Link,
     ) -> Result<Delivered, Problem> {
-        let assumed = clock_ahead_millis(link);
+        let assumed = clock_ahead_millis(link, from);
         let sent = self.post(message, from, version, link).await;
         // Alertmanager judges the times of an alert by its own clock, which its answer has shown.
-        let was_wrong = assumed.abs_diff(clock_ahead_millis(link)) > CLOCK_ERROR_MILLIS;
+        let was_wrong = assumed.abs_diff(clock_ahead_millis(link, from)) > CLOCK_ERROR_MILLIS;
         if self.protocol == AlertProtocol::Alertmanager && was_wrong {
             return self.post(message, from, version, link).await;
         }
@@ -51,8 +51,8 @@ impl AlertReceiver {
         };
         let (texts, body) = match self.protocol {
             AlertProtocol::Alertmanager => {
-                let now = canary_net::clock::wall();
-                json(message::for_alertmanager(message, from, now, clock_ahead_millis(link)))
+                let now = from.now();
+                json(message::for_alertmanager(message, from, now, clock_ahead_millis(link, from)))
             }
             AlertProtocol::Webhook => json(notice.for_webhook()),
             AlertProtocol::Slack => json(notice.for_slack()),
@@ -126,11 +126,11 @@ impl AlertReceiver {
     }
 }
 
-/// How far the clock of the receiver is ahead. 0 if that is not known, or if it is hardly ahead.
-fn clock_ahead_millis(link: &Link) -> i64 {
+/// How far the clock of the receiver is ahead of that of the mesh. 0 if that is unknown or little.
+fn clock_ahead_millis(link: &Link, from: &Reporter<'_>) -> i64 {
     let Some((date, received)) = link.date else { return 0 };
     let there = (date + received.elapsed()).duration_since(SystemTime::UNIX_EPOCH);
     let there = i64::try_from(there.unwrap_or_default().as_millis()).unwrap_or(i64::MAX);
-    let ahead = there.saturating_sub_unsigned(canary_net::clock::wall().unix_millis());
+    let ahead = there.saturating_sub_unsigned(from.now().unix_millis());
     if ahead.unsigned_abs() > CLOCK_ERROR_MILLIS { ahead } else { 0 }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use canary_core::{MeshName, NodeName, ServiceCheck, Snapshot, Wall};
+use canary_core::{MeshName, NodeName, Now, ServiceCheck, Snapshot, Wall};
 use canary_insight::{
     AlertMessage, Confidence, Culprit, Group, Id, Incident, Kind, MessageKind, Pairs, Severity,
 };
@@ -28,11 +28,19 @@ pub(super) struct Reporter<'a> {
     pub(super) page: Option<String>,
     pub(super) checks: Vec<ServiceCheck>,
     pub(super) place: Place,
+    /// How far the clock of this host is behind that of the mesh, which incidents use.
+    pub(super) clock_behind_millis: i64,
 }
 
 impl<'a> Reporter<'a> {
     pub(super) fn new(mesh: &'a MeshName, node: &'a NodeName, page: Option<String>) -> Self {
-        Self { mesh, node, page, checks: Vec::new(), place: Vec::new() }
+        Self { mesh, node, page, checks: Vec::new(), place: Vec::new(), clock_behind_millis: 0 }
+    }
+
+    /// The time on the clock of the mesh.
+    pub(super) fn now(&self) -> Wall {
+        let own = canary_net::clock::wall().unix_millis();
+        Wall::from_unix_millis(own.saturating_add_signed(self.clock_behind_millis))
     }
 
     pub(super) fn location(&self) -> String {
@@ -80,6 +88,13 @@ impl<'a> Reporter<'a> {
     }
 }
 
+/// How far one wall clock is behind another. They may have been read at different moments.
+pub(super) fn behind_millis(own: Now, other: Now) -> i64 {
+    let earlier = own.time.min(other.time);
+    let read = |now: Now| now.wall.back(now.time.since(earlier)).unix_millis().cast_signed();
+    read(other).saturating_sub(read(own))
+}
+
 /// Shortens a text to a number of bytes.
 pub(super) fn cut(mut text: String, bytes_max: usize) -> String {
     if text.len() > bytes_max {
@@ -109,7 +124,7 @@ pub(super) fn place(culprit: &Culprit, snapshot: &Snapshot) -> Place {
     labels.map(|(name, all)| (name, Vec::from_iter(all).join(","))).collect()
 }
 
-/// The alert for the API v2 of Alertmanager, whose clock is `ahead_millis` ahead of this one.
+/// The alert for the API v2 of Alertmanager, whose clock is `ahead_millis` ahead of `now`.
 /// Alertmanager merges alerts with the same labels, so each bot has to give the same ones.
 pub(super) fn for_alertmanager(
     message: &AlertMessage,

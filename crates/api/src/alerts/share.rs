@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use canary_core::limits::SENT_ALERTS_MAX;
 use canary_core::{SentAlerts, stable_hash};
-use canary_insight::{Id, Incident, Report};
+use canary_insight::{AlertPlanner, Id, Incident, Report};
 
 use super::receiver::{AlertReceiver, RECEIVERS_MAX};
 
@@ -34,6 +34,11 @@ impl Share {
         all.sort_by_key(|receiver| (receiver.id(), receiver.url.option("token-file")));
         let group = stable_hash(all.iter().flat_map(|receiver| receiver.id().to_le_bytes()));
         all.into_iter().zip((0..).map(|number| Self { group, number: Some(number) })).collect()
+    }
+
+    /// The planner of this receiver.
+    pub(super) fn planner(self, forgets: bool) -> AlertPlanner {
+        AlertPlanner::new(self.group, forgets).with_receiver_bits(self.number.map_or(0, |_| BITS))
     }
 
     /// The id that an incident has in the list.

@@ -296,13 +296,19 @@ fn only_the_url_of_a_check_stays_a_url() {
 async fn an_alert_fires_and_ends_by_the_clock_of_the_alertmanager() {
     let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
     let (ten_minutes, now) = (Duration::from_secs(600), std::time::SystemTime::now());
-    for there in [now - ten_minutes, now, now + ten_minutes] {
+    let clocks = [now - ten_minutes, now, now + ten_minutes];
+    for (there, behind) in
+        clocks.into_iter().flat_map(|at| [(at, -600_000), (at, 0), (at, 600_000)])
+    {
+        let own = canary_net::clock::now();
+        let wall = Wall::from_unix_millis(own.wall.unix_millis().saturating_add_signed(behind));
+        let clock_behind_millis = message::behind_millis(own, canary_core::Now { wall, ..own });
         for kind in [MessageKind::Opened, MessageKind::Ended] {
             let date = httpdate::fmt_http_date(there);
             let (address, got) = mock(move |_| format!("200 OK\r\nDate: {date}")).await;
-            let message = message::test(kind, &node, canary_net::clock::wall());
+            let message = message::test(kind, &node, wall);
             let place = vec![("node", "swan".to_owned()), ("zone", "b".to_owned())];
-            let from = Reporter { place, ..Reporter::new(&mesh, &node, None) };
+            let from = Reporter { place, clock_behind_millis, ..Reporter::new(&mesh, &node, None) };
             let receiver = AlertReceiver::new(&format!("http://{address}")).unwrap();
             receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
             let alert = got.lock().unwrap().last().unwrap().json()[0].clone();

@@ -30,6 +30,7 @@ struct Bot {
 }
 
 struct Play {
+    id: Id,
     severity: Severity,
     seconds: u64,
     bots: Vec<Bot>,
@@ -98,6 +99,7 @@ impl Play {
             row: None,
         };
         let mut play = Self {
+            id: FAULT,
             severity: Severity::Critical,
             seconds: 100,
             bots: (0..bots).map(|_| bot()).collect(),
@@ -168,12 +170,15 @@ impl Play {
                     continue;
                 }
                 let snapshot = self.snapshot(me);
-                let Self { bots, got, severity, .. } = self;
+                let Self { bots, got, severity, id, .. } = self;
+                let incident = |is_open| {
+                    Arc::new(Incident { id: *id, ..Incident::clone(&incident(is_open, *severity)) })
+                };
                 let bot = &mut bots[me];
                 bot.has_seen |= bot.sees;
                 let is_closed = bot.has_seen && !bot.sees;
-                let open = bot.sees.then(|| incident(true, *severity));
-                let closed = is_closed.then(|| incident(false, *severity));
+                let open = bot.sees.then(|| incident(true));
+                let closed = is_closed.then(|| incident(false));
                 let mut report = report(now, open.as_slice(), closed.as_slice());
                 bot.silences.exchange(&snapshot);
                 bot.planned.mark(&mut report, &bot.silences.all(), &snapshot);
@@ -548,4 +553,22 @@ fn a_bot_that_is_not_admitted_leaves_the_alert_about_itself_to_the_others_at_fir
         });
         assert_eq!(sent, Some(minutes), "{failure:?}");
     }
+}
+
+#[test]
+fn the_same_bot_sends_an_incident_to_all_receivers() {
+    let messages = |receiver| {
+        let mut play = Play::new(5, true);
+        play.id = Id(64 + receiver);
+        for bot in &mut play.bots {
+            bot.sender = AlertPlanner::new(1, true).with_receiver_bits(15);
+        }
+        for sees in [false, true, false] {
+            play.show(sees);
+            play.pass(40);
+        }
+        play.got
+    };
+    assert_eq!(messages(0).len(), 2);
+    (1..16).for_each(|receiver| assert_eq!(messages(receiver), messages(0)));
 }
