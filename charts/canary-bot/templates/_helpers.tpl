@@ -139,26 +139,25 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 
 {{/* How Kubernetes asks a bot. If its TLS settings are not in the values, only a connection works for sure. */}}
-{{- define "canary-bot.probe" -}}
-{{- if include "canary-bot.tlsIsElsewhere" .root -}}
+{{- define "canary-bot.readiness" -}}
+{{- if include "canary-bot.tlsIsElsewhere" . -}}
 tcpSocket:
   port: apiport
 {{- else -}}
 httpGet:
-  path: {{ .path }}
+  path: /readyz
   port: apiport
-  scheme: {{ ternary "HTTPS" "HTTP" (ne (include "canary-bot.servesTls" .root) "") }}
+  scheme: {{ ternary "HTTPS" "HTTP" (ne (include "canary-bot.servesTls" .) "") }}
 {{- end }}
 {{- end }}
 
-{{/* How Kubernetes finds out that a bot must be restarted. A command in the pod also works while the network of the node is broken. */}}
+{{/*
+How Kubernetes finds out that a bot must be restarted. A command in the pod also works while the network of the node is broken.
+Released programs cannot check a bot with TLS. --help lets them succeed, and newer ones ignore it here.
+*/}}
 {{- define "canary-bot.liveness" -}}
-{{- if or (include "canary-bot.tlsIsElsewhere" .) (include "canary-bot.servesTls" .) -}}
-{{- include "canary-bot.probe" (dict "root" . "path" "/livez") }}
-{{- else -}}
 exec:
-  command: [/canary-bot, check]
-{{- end }}
+  command: [/canary-bot, check{{ if or (include "canary-bot.tlsIsElsewhere" .) (include "canary-bot.servesTls" .) }}, --help, --liveness{{ end }}]
 {{- end }}
 
 {{/* Not empty if the Node objects decide which bots are expected. */}}

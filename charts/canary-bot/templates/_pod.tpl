@@ -108,7 +108,7 @@ spec:
         periodSeconds: 20
         timeoutSeconds: 10
       readinessProbe:
-        {{- include "canary-bot.probe" (dict "root" . "path" "/readyz") | nindent 8 }}
+        {{- include "canary-bot.readiness" . | nindent 8 }}
         periodSeconds: 5
         timeoutSeconds: 3
       {{- with .Values.resources }}

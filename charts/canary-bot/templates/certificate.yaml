@@ -19,9 +19,10 @@ spec:
   usages: [digital signature, server auth, client auth]
   {{- $full := include "canary-bot.fullname" . }}
   {{- $hosts := dict "dnsNames" list "ipAddresses" list }}
-  {{- range concat (list (include "canary-bot.joinHost" .) (printf "%s-mesh.%s.svc" $full .Release.Namespace) (printf "%s-api.%s.svc" $full .Release.Namespace) (printf "%s-api" $full)) .Values.tls.certManager.dnsNames | uniq }}
+  {{- range concat (list (include "canary-bot.joinHost" .) (printf "%s-mesh.%s.svc" $full .Release.Namespace) (printf "%s-api.%s.svc" $full .Release.Namespace) (printf "%s-api" $full)) .Values.tls.certManager.dnsNames }}
   {{- $kind := ternary "ipAddresses" "dnsNames" (regexMatch "^[0-9.]+$|:" .) }}
-  {{- $_ := set $hosts $kind (append (get $hosts $kind) .) }}
+  {{- /* A name in a certificate must not end with a dot. */}}
+  {{- $_ := set $hosts $kind (append (get $hosts $kind) (trimSuffix "." .) | uniq) }}
   {{- end }}
   {{- range $kind, $names := $hosts }}
   {{- with $names }}

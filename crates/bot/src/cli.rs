@@ -52,8 +52,15 @@ use crate::settings::secrets::Secrets;
 use crate::settings::sources::{Problem, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
 
+/// The liveness probe of the chart for an API with TLS. Released programs cannot check such a bot.
+/// They print their help and succeed, so a pinned image starts.
+const LIVENESS: [&str; 3] = ["check", "--help", "--liveness"];
+
 /// Runs the command that this process was started with.
 pub fn main() -> ExitCode {
+    if std::env::args_os().skip(1).eq(LIVENESS) {
+        return liveness();
+    }
     let command = help::grouped(command());
     let arguments = match flags::joined(&command, std::env::args_os()) {
         Ok(arguments) => with_whole_times(arguments),
@@ -338,6 +345,18 @@ fn show_top(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         top::run(server, metric, at, log::colours(&io::stdout())).await
     })?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// As `check`, but a bot with an expired certificate is alive: it would not start again.
+fn liveness() -> ExitCode {
+    let server = local_bot::server(Access::Open);
+    let answer = request(async {
+        match server.is_alive().await {
+            Err(AskError::Tls { .. } | AskError::Trust(_)) => Ok(true),
+            answer => answer,
+        }
+    });
+    ExitCode::from(if matches!(answer.inspect_err(report), Ok(true)) { 0 } else { UNHEALTHY })
 }
 
 fn check(matches: &ArgMatches) -> Result<ExitCode, RunError> {

@@ -146,10 +146,8 @@ fn every_value_file_renders_the_same_twice_by_both_helms_and_is_valid_from_the_o
             .any(|name| path.contains(name));
         assert_eq!(served, if is_mutual { "HTTPS" } else { "HTTP" }, "{path}");
         for probe in ["startupProbe", "livenessProbe"] {
-            match is_mutual {
-                true => assert_eq!(container[probe]["httpGet"]["scheme"], served, "{path}"),
-                false => assert_eq!(container[probe]["exec"]["command"][1], "check", "{path}"),
-            }
+            let command = &container[probe]["exec"]["command"];
+            assert!(command[1] == "check" && (command[3] == "--liveness") == is_mutual, "{path}");
         }
         let monitors =
             of_kind(&all, "PodMonitor").into_iter().chain(of_kind(&all, "ServiceMonitor"));

@@ -36,10 +36,11 @@ impl Api {
         let api_ip = parser.address("api-address").or(listen_ip);
         let problems = std::mem::take(&mut parser.problems);
         let mode = parser.mode();
-        let outbound = || own_address::address(&parser.seeds(mode));
-        let ip = api_ip.unwrap_or_else(outbound);
+        let outbound = |parser: &mut Parser<'_>| own_address::address(&parser.seeds(mode));
+        let ip = api_ip.unwrap_or_else(|| outbound(&mut parser));
         let join = || {
-            let reachable = listen_ip.filter(|ip| !ip.is_unspecified()).unwrap_or(ip);
+            let reachable = listen_ip.filter(|ip| !ip.is_unspecified());
+            let reachable = reachable.unwrap_or_else(|| outbound(&mut parser));
             parser.join(reachable)
         };
         let certified = (mode == Mode::Mutual).then(join).map(|join| join.host());

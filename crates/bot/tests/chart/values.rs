@@ -349,6 +349,7 @@ fn a_certificate_has_the_join_address_as_the_kind_of_name_that_it_is() {
         ("[2001:db8::7]", "2001:db8::7", "ipAddresses"),
         ("2001:db8::7", "2001:db8::7", "ipAddresses"),
         ("site-a.example:443", "site-a.example", "dnsNames"),
+        ("site-a.example.:443", "site-a.example", "dnsNames"),
         ("site-a.example", "site-a.example", "dnsNames"),
     ] {
         let all = manifests(&format!(
@@ -487,9 +488,9 @@ fn a_pod_whose_tls_settings_the_chart_does_not_know_is_probed_by_a_connection() 
         let container = &workload(&manifests)["spec"]["template"]["spec"]["containers"][0];
         assert_eq!(container["readinessProbe"][kind]["port"], "apiport", "{values}");
         for probe in ["startupProbe", "livenessProbe"] {
-            let is_command = container[probe]["exec"].is_object();
-            assert_eq!(is_command, values == "{}", "{values}: {probe}");
-            assert!(is_command || container[probe][kind]["port"] == "apiport", "{values}: {probe}");
+            let command = &container[probe]["exec"]["command"];
+            assert_eq!(command[1], "check", "{values}: {probe}");
+            assert_eq!(command[3] == "--liveness", values == variable, "{values}: {probe}");
         }
     }
 }
@@ -501,5 +502,5 @@ fn the_case_of_the_tls_mode_does_not_matter() {
     }
     let manifests = manifests("mesh: { MESH_TLS: Mutual }");
     let container = &workload(&manifests)["spec"]["template"]["spec"]["containers"][0];
-    assert_eq!(container["livenessProbe"]["httpGet"]["scheme"], "HTTPS");
+    assert_eq!(container["readinessProbe"]["httpGet"]["scheme"], "HTTPS");
 }
