@@ -1,6 +1,6 @@
 //! Decides which bots ask the API server, how often, and when a node without a bot is a fault.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -74,8 +74,14 @@ impl Roll {
         }
     }
 
-    pub(super) fn lacking(&self) -> BTreeSet<NodeName> {
-        self.lacking_since.keys().cloned().collect()
+    pub(super) fn lacks_bots(&self) -> bool {
+        !self.lacking_since.is_empty()
+    }
+
+    /// Whether the time for a bot to start has run out since the latest list. Only a new list makes
+    /// its node overdue, because the node may have been deleted.
+    pub(super) fn has_expired(&self, listed_at: Time, now: Time) -> bool {
+        self.lacking_since.values().any(|since| listed_at < *since + GRACE && *since + GRACE <= now)
     }
 
     /// The census to publish. `others` are the nodes that other bots publish as missing: they may

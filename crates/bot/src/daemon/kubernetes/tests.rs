@@ -149,6 +149,8 @@ fn a_node_without_a_bot_is_overdue_later_if_it_is_added_or_drained() {
         let mut roll = Roll::default();
         roll.replace([("n4".parse().unwrap(), Node::of(&node, at(0).wall))].into());
         roll.see(|_| false, at(0).time);
+        assert_eq!(roll.has_expired(at(60).time, at(seconds).time), seconds > 100);
+        assert!(!roll.has_expired(at(100).time, at(seconds).time), "one list is enough");
         let census = roll.census(&[], at(seconds));
         assert_eq!(
             (census.missing[0].phase, census.missing[0].state),

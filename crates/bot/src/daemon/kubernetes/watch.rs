@@ -24,7 +24,7 @@ use crate::client::encoded;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// A bot that has just started does not know yet whether it is one of those that ask.
 const START: Duration = Duration::from_secs(3);
-/// If a bot is lost, the next list comes this many times sooner: its node may have been deleted.
+/// If a bot is lost or overdue, the next list comes this many times sooner: its node may be deleted.
 const HASTE: u32 = 4;
 /// The most pods to join at, endpoints of DNS, and nodes whose own address is tried.
 const PEERS_MAX: usize = 16;
@@ -135,7 +135,8 @@ impl Watch {
                 census.drop_present(&snapshot);
             }
             let is_lost = !self.present.iter().all(|name| has_bot(&snapshot, name));
-            let haste = if is_lost { HASTE } else { 1 };
+            let has_expired = self.listed_at.is_some_and(|at| self.roll.has_expired(at, now));
+            let haste = if is_lost || has_expired { HASTE } else { 1 };
             let pause = self.pause() / haste;
             if !is_asker {
                 (self.census, self.roll, self.dns_pods, self.peers) = Default::default();
@@ -257,7 +258,7 @@ impl Watch {
             self.dns_pods = self.read_dns_pods().await.unwrap_or_default();
         }
         self.peers.clear();
-        if is_due && !self.roll.lacking().is_empty() || visible == 1 {
+        if is_due && self.roll.lacks_bots() || visible == 1 {
             self.roll.pods = None;
             self.read_pods(&set, snapshot, is_due).await?;
         }
