@@ -531,20 +531,18 @@ fn a_plain_http_request_to_an_api_with_tls_gets_a_hint() {
 }
 
 #[test]
-fn commands_find_a_bot_with_tls_on_all_addresses_and_its_liveness_needs_no_valid_certificate() {
+fn check_expects_a_certificate_for_the_join_address_and_liveness_accepts_any() {
     let _turn = beside_others();
     let directory = Directory::new();
-    let make = ["tls", "dev", "--directory", &directory.path(""), "owl,127.0.0.1"];
+    let plan = plans(1).remove(0);
+    let make = ["tls", "dev", "--directory", &directory.path(""), &format!("owl,{}", plan.address)];
     assert!(bot_command().args(make).output().unwrap().status.success());
-    let plan = Plan::at("owl", IpAddr::from([0; 4])).on_free_ports();
     let command = |arguments: &[&str]| {
         let mut command = bot_command();
         command.args(arguments).stderr(std::process::Stdio::piped()).envs([
             ("MESH_LISTEN_ADDRESS", plan.address.to_string()),
             ("MESH_LISTEN_PORT", plan.mesh_port.to_string()),
             ("MESH_API_PORT", plan.api_port.to_string()),
-            // The route to the target decides the join address.
-            ("MESH_TARGET", format!("127.0.0.1:{}", plan.mesh_port)),
             ("MESH_CA_CERT_PATH", directory.path("ca.pem")),
             ("MESH_SERVER_CERT_PATH", directory.path("owl.pem")),
             ("MESH_SERVER_KEY_PATH", directory.path("owl-key.pem")),
@@ -554,7 +552,10 @@ fn commands_find_a_bot_with_tls_on_all_addresses_and_its_liveness_needs_no_valid
     let code = |command: &mut Command| command.output().unwrap().status.code();
     let liveness = ["check", "--help", "--liveness"];
     assert_eq!(code(&mut command(&liveness)), Some(3));
-    let bot = plan.start_bare(command(&["--name=owl"]));
+    let anywhere = command(&["check"]).env("MESH_LISTEN_ADDRESS", "0.0.0.0").output().unwrap();
+    let said = String::from_utf8_lossy(&anywhere.stdout);
+    assert!(said.contains("https://") && !said.contains("https://0.0.0.0"), "{said}");
+    let bot = plan.start_bare(command(&["--name=owl", "--token=only-for-this-test"]));
     eventually!(secs(20), || code(&mut command(&["check"])) == Some(0), "{}", bot.logged());
     for (arguments, expected) in [(&liveness[..], 0), (&["check"], 3)] {
         assert_eq!(code(command(arguments).env("MESH_JOIN_ADDRESS", "swan")), Some(expected));
