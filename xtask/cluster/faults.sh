@@ -32,6 +32,9 @@ declare -A expected=(
     [nodeport_node]='NodePort [0-9]+ has failed for n3 only'
     [no_forwarding]='n2 answers, its pods do not'
     [overlay_all]='their pods do not: look at the overlay'
+    [overlay_zones]='zone.* their pods do not: look at the overlay'
+    [routes_lost]='n3 answers, its pods do not'
+    [no_masquerade]='API server .* n3 only'
 )
 # The seconds within which it must, if not 90.
 # shellcheck disable=SC2034
@@ -154,3 +157,16 @@ fault_no_forwarding() { on n2 sysctl -q net.ipv4.ip_forward=0; }
 repair_no_forwarding() { on n2 sysctl -q net.ipv4.ip_forward=1; }
 
 fault_overlay_all() { local node; for node in n1 n2 n3 n4; do rule "$node" input 'udp dport 8472 drop'; done; }
+
+# A firewall between the zones drops VXLAN.
+fault_overlay_zones() { local node; for node in n1 n3; do rule "$node" input 'ip saddr { 172.30.0.12, 172.30.0.14 } udp dport 8472 drop'; done; }
+
+# A network manager on n3 deletes the routes of the CNI plugin.
+routes() { local i; for i in 1 2 4; do on n3 ip route "$1" "10.244.$i.0/24" via "10.244.$i.0" dev flannel.1 onlink; done; }
+fault_routes_lost() { routes del; }
+repair_routes_lost() { routes add; }
+
+# A reload of the firewall on n3 deletes the rule by which its pods reach hosts.
+masquerade() { on n3 iptables -t nat "$1" POSTROUTING -s 10.244.3.0/24 ! -d 10.244.0.0/16 -j MASQUERADE; }
+fault_no_masquerade() { masquerade -D; }
+repair_no_masquerade() { masquerade -A; }

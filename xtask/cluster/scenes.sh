@@ -128,3 +128,33 @@ scene_service_cut() {
     no_rules
     within 120 pulse_says n1 'Idle connections through the Service work' && return "$status"
 }
+
+# The overlay fails everywhere. All bots open one and the same incident, also those that start meanwhile.
+scene_one_incident() {
+    local since status=0
+    since=$(now)
+    fault_overlay_all && within 90 all_open_one "$since" && throughout 40 all_open_one "$since" &&
+        kubectl -n canary delete pods --all >/dev/null && since=$(now) &&
+        within 180 all_open_one "$since" && throughout 60 all_open_one "$since" || status=1
+    logged "$since" 'incident: '
+    no_rules
+    is_green && return "$status"
+}
+all_open_one() { has_logged "$1" 'incident: ' n{1..4} && (($(logged "$1" 'incident: ' | grep -o ' id=[^ ]*' | sort -u | wc -l) == 1)); }
+
+# Kubelet does not restart a bot whose API has TLS while its node drops new connections.
+scene_tls_liveness() {
+    local status=0
+    with_certificates && rolled_out && is_green && fault_conntrack_full && says 90 n1 "${expected[conntrack_full]}" &&
+        throughout 110 verdict_is n1 n3 && no_rules && is_green && never_restarted || status=1
+    no_rules
+    upgrade && return "$status"
+}
+with_certificates() {
+    local keys=$KK_DIR/run/bot-keys
+    [[ -d $keys ]] || { "$program" tls dev --directory "$keys" "bot,n1,n2,n3,n4,canary-canary-bot-peers.canary.svc$(printf ',%s' 10.244.{1..4}.{2..120})" &&
+        kubectl -n canary create secret generic keys --from-file "$keys"; } >/dev/null || return
+    release --set mesh.MESH_CA_CERT_PATH=/keys/ca.pem,mesh.MESH_SERVER_CERT_PATH=/keys/bot.pem,mesh.MESH_SERVER_KEY_PATH=/keys/bot-key.pem \
+        --set 'extraVolumes[0].name=keys,extraVolumes[0].secret.secretName=keys,extraVolumeMounts[0].name=keys,extraVolumeMounts[0].mountPath=/keys' "$@"
+}
+never_restarted() { kubectl -n canary get pods -o json | jq -e 'all(.items[].status.containerStatuses[]; .restartCount == 0)' >/dev/null; }

@@ -179,7 +179,11 @@ impl Sender<'_> {
     fn follow(&mut self, report: &Report, snapshot: &Snapshot) {
         let mut before = std::mem::take(&mut self.places);
         for incident in report.open.iter().chain(&report.closed) {
-            let place = || message::place(&incident.culprit, snapshot);
+            // Each bot names its own node in this incident, and all must give it the same labels.
+            let place = || match incident.id == canary_insight::cluster::pod_network_id() {
+                true => Place::new(),
+                false => message::place(&incident.culprit, snapshot),
+            };
             let known = before.remove(&incident.id);
             self.places.entry(incident.id).or_insert_with(|| known.unwrap_or_else(place));
         }

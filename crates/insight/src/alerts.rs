@@ -17,6 +17,7 @@ use canary_core::limits::SENT_ALERTS_MAX;
 use canary_core::{Attempt, Failure, NodeName, SentAlert, SentAlerts, Snapshot, Time, stable_hash};
 
 use crate::Report;
+use crate::cluster::{pod_network_id, rank_among_lost};
 use crate::incident::tracker::ADVICE_SEEMS_OVER;
 use crate::incident::{Culprit, Id, Incident, Severity, Subkind};
 use crate::limits::{
@@ -201,9 +202,18 @@ impl AlertPlanner {
             let is_left_to_others = matches!(&incident.culprit, Culprit::Node(node) if node == group.me)
                 && alert.seen_since.is_some_and(|since| now.since(since) < ALERT_DISAGREED)
                 && is_refused(snapshot);
+            // All bots may have this incident, and cannot tell each other what they sent. So their
+            // turns are long, unless the receiver merges the messages.
+            let is_early = !self.forgets
+                && (id.0 ^ pod_network_id().0) & !self.receiver_bits == 0
+                && alert.seen_since.is_some_and(|since| {
+                    let turns = now.since(since).as_secs() / ALERT_DISAGREED.as_secs();
+                    turns < rank_among_lost(snapshot, since) as u64
+                });
             // An alert that is open already continues, and gets its end.
             let may_open = !is_planned
                 && !is_left_to_others
+                && !is_early
                 && !incident.advice.starts_with(ADVICE_SEEMS_OVER);
             let missing = missing.filter(|kind| may_open || *kind != MessageKind::Opened);
             // Only the bot that opened the alert knows the severity that the receiver has.

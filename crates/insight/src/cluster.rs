@@ -5,13 +5,13 @@ mod entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::{CheckKind, NodeName, Snapshot, Status, Time};
+use canary_core::{CheckKind, Failure, NodeName, Snapshot, Status, Time};
 
 use self::entry::is_plain;
 pub use self::entry::{Census, Entry, MISSING_LISTED_MAX, Missing, Phase, Problem, State};
 use crate::evidence::Layer;
 use crate::incident::finding::{Finding, key};
-use crate::incident::{Culprit, Group, Kind, Subkind};
+use crate::incident::{Confidence, Culprit, Group, Id, Kind, Subkind};
 use crate::limits::HOLD;
 use crate::text::{Sentence, count, list};
 
@@ -23,6 +23,30 @@ const NODE_WAIT: Duration = Duration::from_secs(8);
 const APART_MAX: usize = 2;
 /// How long a new Service may be unreachable. Cluster DNS remembers for 30 s that it did not exist.
 pub(crate) const NEW_SERVICE_WAIT: Duration = Duration::from_secs(60);
+
+/// The key of the finding that this bot reaches no pod, although the network of the nodes works. A
+/// bot cannot tell whether all bots have that fault, so they all use one key.
+const NO_PODS: &str = "failing network of the pods";
+const OVERLAY: &str = "look at the overlay or the CNI plugin";
+
+/// The id of the incident that each bot opens by itself if the network of the pods fails everywhere.
+pub fn pod_network_id() -> Id {
+    Id::of(NO_PODS)
+}
+
+/// How many of the bots that this one lost at about this time come before it by name.
+pub(crate) fn rank_among_lost(snapshot: &Snapshot, at: Time) -> usize {
+    let census =
+        snapshot.own_row.as_ref().and_then(|row| Entry::of(row, snapshot.now.time)?.census);
+    let missing = census.iter().flat_map(|census| &census.missing);
+    let running = missing.filter(|one| one.state == State::Running).map(|one| &one.node);
+    let lost = snapshot.nodes().filter(|node| {
+        node.status.is_present()
+            || node.status == Status::Dead && at.since(node.since) < CENSUS_WAIT
+    });
+    let names: BTreeSet<_> = lost.map(|node| &node.record.name).chain(running).collect();
+    names.into_iter().filter(|name| **name < snapshot.me.name).count()
+}
 
 /// Whether a host name is that of a Service of the chart.
 pub(crate) fn is_service(host: &str) -> bool {
@@ -38,6 +62,8 @@ pub(crate) struct Clusters {
     nodes: BTreeSet<NodeName>,
     /// Since when each finding about such nodes has been found.
     found_at: BTreeMap<String, Time>,
+    /// Whether the latest observation had the finding [`NO_PODS`].
+    reaches_no_pods: bool,
 }
 
 impl Clusters {
@@ -111,8 +137,34 @@ impl Clusters {
             }
         }
         self.found_at = found_at;
+        self.share_cut_off(snapshot, findings);
         for census in self.censuses.values() {
             add_missing(census, findings);
+        }
+    }
+
+    /// Names the network of the pods, if this bot is cut off while that of the nodes works.
+    fn share_cut_off(&mut self, snapshot: &Snapshot, findings: &mut [Finding]) {
+        let was_shared = std::mem::take(&mut self.reaches_no_pods);
+        let Some(cut) = findings.iter_mut().find(|one| one.kind == Kind::HostCutOff) else {
+            return;
+        };
+        // A bot that has started during the fault knows the others only from the API server.
+        let listed = self.censuses.values().filter(|census| census.problem.is_none());
+        let is_left_out = cut.cause.is_none()
+            && listed.flat_map(|census| &census.missing).any(|one| one.state == State::Running)
+            && snapshot
+                .join_failures
+                .iter()
+                .any(|join| join.failure.is_some_and(Failure::is_silence));
+        self.reaches_no_pods = was_shared || is_left_out || cut.key == NO_PODS;
+        if self.reaches_no_pods {
+            NO_PODS.clone_into(&mut cut.key);
+            cut.doubt(Confidence::Medium, "a fault on all nodes looks the same from here");
+            cut.sentence.advise(format!(
+                "the other nodes answer, their pods do not: {OVERLAY}, here or on all nodes; \
+                 `kubectl -n kube-system get pods -o wide`"
+            ));
         }
     }
 
@@ -125,7 +177,6 @@ impl Clusters {
         lasting: Duration,
         snapshot: &Snapshot,
     ) -> bool {
-        const OVERLAY: &str = "look at the overlay or the CNI plugin";
         let pairs = &finding.pairs;
         let covers = |from: &NodeName, to: &NodeName| {
             pairs.sources.binary_search(from).is_ok() && pairs.targets.binary_search(to).is_ok()
@@ -135,6 +186,10 @@ impl Clusters {
             (covers(from, to) || pairs.both_ways && covers(to, from))
                 && began.is_none_or(|began| *at > snapshot.now.time.back(began) + HOLD / 2)
         });
+        if finding.kind == Kind::HostCutOff && answers {
+            NO_PODS.clone_into(&mut finding.key);
+            return true;
+        }
         let is_due = answers || lasting >= NODE_WAIT;
         let node = match (&finding.culprit, finding.kind) {
             (Culprit::Node(node), _) if is_plain(node.as_str()) => node.clone(),
@@ -175,9 +230,6 @@ impl Clusters {
                     .sentence
                     .insert("the node itself answers, so look for a NetworkPolicy, too");
             }
-            _ if answers && finding.kind == Kind::HostCutOff => finding.sentence.advise(format!(
-                "the other nodes answer, their pods do not: {OVERLAY}, here or on all nodes"
-            )),
             _ if answers && finding.kind != Kind::BotDown => {
                 finding.sentence.advise(format!("{node} answers, its pods do not: {OVERLAY}"));
             }

@@ -513,3 +513,21 @@ fn the_names_of_one_dead_server_are_one_incident() {
     let culprits: BTreeSet<_> = open.iter().map(|one| one.culprit.to_string()).collect();
     assert_eq!(culprits, [names[0].to_owned(), names[1..].join(", ")].into());
 }
+
+#[test]
+fn a_bot_that_reaches_nodes_but_no_pods_opens_the_incident_that_all_bots_share() {
+    use canary_insight::cluster::{Entry, pod_network_id};
+    for node in [WORKS, TIMEOUT] {
+        let mut outside = Outside::new(4, 0);
+        let entry = RowEntry::new(canary_core::Topic::Cluster, Entry::default().pack()).unwrap();
+        outside.lab.entries.extend((0..4).map(|host| (host, entry.clone())));
+        outside.watch(5, &[], |_, _| WORKS);
+        (1..4).for_each(|host| outside.lab.lose(host, Failure::Timeout));
+        // The incident stays the same when the nodes are no longer tried.
+        for checks in [&["node:192.0.2.1/host-0001"][..], &[]] {
+            let report = outside.watch(40, checks, |_, _| node);
+            assert_eq!(only(&report).id == pod_network_id(), node == WORKS, "{}", report.verdict);
+            assert!(report.closed.is_empty(), "{:?}", report.closed);
+        }
+    }
+}

@@ -557,7 +557,7 @@ fn a_bot_that_is_not_admitted_leaves_the_alert_about_itself_to_the_others_at_fir
 
 #[test]
 fn the_same_bot_sends_an_incident_to_all_receivers() {
-    let messages = |receiver| {
+    let messages = |receiver: u64| {
         let mut play = Play::new(5, true);
         play.id = Id(64 + receiver);
         for bot in &mut play.bots {
@@ -571,4 +571,20 @@ fn the_same_bot_sends_an_incident_to_all_receivers() {
     };
     assert_eq!(messages(0).len(), 2);
     (1..16).for_each(|receiver| assert_eq!(messages(receiver), messages(0)));
+}
+
+#[test]
+fn a_failure_of_all_pods_causes_one_message_and_one_more_for_each_long_turn() {
+    let mut play = Play::new(4, false);
+    play.id = pod_network_id();
+    play.bots.iter_mut().zip(0..).for_each(|(bot, side)| bot.side = Some(side));
+    play.show(true);
+    for bot in [0, 1] {
+        play.pass(290);
+        assert_eq!(play.take(), [(bot, Opened)]);
+    }
+    play.bots.iter_mut().for_each(|bot| bot.side = Some(0));
+    play.show(false);
+    play.pass(600);
+    assert!(matches!(play.take()[..], [(_, Ended)]));
 }

@@ -145,7 +145,7 @@ impl Cluster {
             () if has(NodePort) => "other nodes do not reach this port there: look at the firewalls of the nodes, and at kube-proxy".to_owned(),
             () if has(ApiServer) && is_for_all => "it is down, or has lost etcd; `kubectl get --raw '/readyz?verbose'`".to_owned(),
             () if is_dns && is_for_all => format!("look at CoreDNS and its configuration; {PODS}"),
-            () if is_dns || has(ApiServer) => format!("look at kube-proxy there, at the conntrack table and at the MTU; {PODS}"),
+            () if is_dns || has(ApiServer) => format!("look at kube-proxy and masquerading there, at the conntrack table and at the MTU; {PODS}"),
             () => return,
         };
         finding.sentence.advise(advice);
