@@ -155,6 +155,6 @@ with_certificates() {
     [[ -d $keys ]] || { "$program" tls dev --directory "$keys" "bot,n1,n2,n3,n4,canary-canary-bot-peers.canary.svc$(printf ',%s' 10.244.{1..4}.{2..120})" &&
         kubectl -n canary create secret generic keys --from-file "$keys"; } >/dev/null || return
     release --set mesh.MESH_CA_CERT_PATH=/keys/ca.pem,mesh.MESH_SERVER_CERT_PATH=/keys/bot.pem,mesh.MESH_SERVER_KEY_PATH=/keys/bot-key.pem \
-        --set 'extraVolumes[0].name=keys,extraVolumes[0].secret.secretName=keys,extraVolumeMounts[0].name=keys,extraVolumeMounts[0].mountPath=/keys' "$@"
+        --set 'extraVolumes[0].name=keys,extraVolumes[0].secret.secretName=keys,extraVolumeMounts[0].name=keys,extraVolumeMounts[0].mountPath=/keys'
 }
 never_restarted() { kubectl -n canary get pods -o json | jq -e 'all(.items[].status.containerStatuses[]; .restartCount == 0)' >/dev/null; }
