@@ -194,6 +194,25 @@ fn metric(bot: &Bot, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
 }
 
 #[test]
+fn every_path_accepts_a_request_for_each_type_that_it_documents() {
+    let _turn = beside_others();
+    let bots = mesh(2);
+    let document = get_json(bots[0].api(), "/openapi.json").unwrap();
+    for (path, methods) in document["paths"].as_object().unwrap() {
+        let types = methods["get"]["responses"]["200"]["content"].as_object();
+        for (accept, _) in types.into_iter().flatten() {
+            let path = path.replace(['{', '}'], "");
+            let head = format!("Host: bot\r\nAuthorization: Bearer {TOKEN}\r\nAccept: {accept}");
+            let mut stream = TcpStream::connect(bots[0].api()).unwrap();
+            write!(stream, "GET {path} HTTP/1.1\r\n{head}\r\n\r\n").unwrap();
+            let mut status = [0; 12];
+            stream.read_exact(&mut status).unwrap();
+            assert_ne!(&status, b"HTTP/1.1 406", "{path} as {accept}");
+        }
+    }
+}
+
+#[test]
 fn metrics_hold_the_whole_table_and_the_two_families_of_old_bots() {
     let _turn = beside_others();
     let bots = mesh(3);

@@ -141,7 +141,9 @@ pub(crate) async fn negotiate(request: Request, next: Next) -> Response {
         "/api/v2/matrix" => &["application/json", PACKED],
         "/api/v2/stream" => &[EVENT_STREAM],
         "/api/v2/report" => &["application/json", CSV, EVENT_STREAM],
-        path if path.starts_with("/api/v2/incidents/") => &["text/html"],
+        path if path.starts_with("/api/v2/incidents/") && path.ends_with("/export") => {
+            &["text/html"]
+        }
         _ => &["application/json", "application/problem+json"],
     };
     if is_acceptable(request.headers(), types) {
