@@ -84,7 +84,9 @@ function graph(ends, traces, before, isPartial) {
   const lasts = new Set(ended.filter((at) => (isTotal ? at.level === worst.level : at === worst)));
   for (const end of lasts) {
     // Of parallel links, an earlier trace with other ports may have taken one that still works.
-    const isKnown = !isPartial || working.length > 0 || earlier.some(isEarlier);
+    // A trace that gets further shows which one works, even if its answers are lost later.
+    const isPassed = links.some(({ from, tone }) => from === end && tone === "passed");
+    const isKnown = !isPartial || working.length > 0 || isPassed || earlier.some(isEarlier);
     const next = unused.filter(({ from }) => isKnown && from === end).map(({ to }) => to);
     const nearest = next.filter(({ level }) => next.every((other) => level <= other.level));
     const isLast = end.level + 1 === last;

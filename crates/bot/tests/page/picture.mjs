@@ -24,6 +24,8 @@ await step("the picture marks only the routers that the traces prove", async () 
   assert.deepEqual(await marked("a", [], false), ["b"]);
   assert.deepEqual(await marked("a", [], true), ["?"], "b may be the link that works");
   assert.deepEqual(await marked("a", [trace("acz", "reached", 3)], true), ["b"]);
+  const lostBack = [trace("a", "silent", 3), trace("ac", "silent", 4)];
+  assert.deepEqual(await marked("a", lostBack, true), ["b"], "c answers, and b no longer does");
   assert.deepEqual(await marked("ab", [trace("ac", "silent", 3)], false), ["z", "?"]);
   await page.context().close();
 });
