@@ -95,9 +95,38 @@ fn of_this_release(path: &str) -> String {
         "/api/v2/history" => reviewed("history.json"),
         "/api/v2/route" => reviewed("route.json"),
         "/api/v2/checks" => reviewed("checks.json"),
+        "/api/v2/pulse" => pulse().to_string(),
         "/livez" => "ok\n".to_owned(),
         other => panic!("{other} is asked"),
     }
+}
+
+/// The pulse of a bot in a pod. Only the last break belongs into `status`.
+fn pulse() -> Value {
+    let breaks = [
+        ("cut", "21:00", "An old cut."),
+        ("process_paused", "22:10", "A pause."),
+        ("stalled", "22:11", "The first break of duck."),
+        ("stalled", "22:12", "The second break of duck."),
+    ];
+    let breaks = breaks.map(|(kind, at, summary)| {
+        json!({ "kind": kind, "at": format!("2023-11-14T{at}:00Z"), "length_seconds": 1,
+            "location": { "scope": "node", "nodes": ["duck"] }, "summary": summary })
+    });
+    json!({ "is_beating": true, "summary": "owl holds connections to duck.", "idle_tests": [],
+        "counters_problem": "They are hidden.", "watched_nodes": 2, "breaks": breaks, "facts": [] })
+}
+
+#[test]
+fn status_names_repeated_breaks_as_the_page_does_and_only_once() {
+    let url = serve_with(|_, path| {
+        let kind = r#""group_lossy", "subkind": "short_breaks", "headline": "Short breaks""#;
+        let body = of_this_release(path).replace("\"bot_down\"", kind);
+        (200, body.replace("2 of 2 pairs are bad", "The second break of duck"))
+    });
+    let text = stdout(&bot_command().args(["status", "--server", &url]).output().unwrap());
+    assert!(text.contains("critical: Short breaks (short_breaks, high"), "{text}");
+    assert_eq!(text.matches("break of duck").count(), 1, "{text}");
 }
 
 /// Changes every object in a response.
@@ -126,7 +155,7 @@ fn of_first_release(method: &str, path: &str) -> (u16, String) {
         _ if method == "DELETE" => {
             refusal(405, "this path does not know the method; see the header Allow")
         }
-        ("/api/v2/history" | "/api/v2/route" | "/api/v2/checks", _) => {
+        ("/api/v2/history" | "/api/v2/route" | "/api/v2/checks" | "/api/v2/pulse", _) => {
             refusal(404, "API v2 has no such path; see /docs")
         }
         // The verdict ignores all parameters.
@@ -230,6 +259,7 @@ fn commands_print_the_reviewed_text() {
         ("status", &["status"][..], 3),
         ("status-json", &["status", "--json"], 3),
         ("status-unrecorded", &["status", "--at", "21:00"], 5),
+        ("pulse", &["pulse"], 0),
         ("nodes", &["nodes"], 0),
         ("nodes-plain", &["nodes", "--plain"], 0),
         ("pairs", &["pairs"], 0),

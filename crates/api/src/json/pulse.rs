@@ -10,6 +10,8 @@ pub struct Pulse {
     pub is_beating: bool,
     /// The same in a sentence, with its peers or the reason.
     pub summary: String,
+    /// Why it cannot read the counters of its host. Null if it can.
+    pub counters_problem: Option<String>,
     /// The results of its tests of idle connections so far, a sentence each.
     pub idle_tests: Vec<String>,
     /// How many nodes have so many steady connections that a break of 0.2 s is found.

@@ -31,6 +31,9 @@ pub(super) async fn pulse(State(api): State<Arc<Api>>, headers: HeaderMap) -> Re
     let pulse = Pulse {
         is_beating: held.is_ok(),
         summary: summary.unwrap_or_else(Clone::clone),
+        counters_problem: own_entry(&snapshot).filter(|entry| entry.are_counters_hidden).map(
+            |_| "The counters of the host are not visible to a pod without hostNetwork.".to_owned(),
+        ),
         idle_tests: tested.map(|(way, idle)| idle_text(way, *idle)).collect(),
         watched_nodes: view.facts.iter().filter(|fact| fact.kind == FactKind::Watched).count(),
         breaks: view.breaks.iter().map(|found| Break::of(found)).collect(),
@@ -58,14 +61,18 @@ pub(super) async fn test_idle(State(api): State<Arc<Api>>) -> Result<StatusCode,
     Ok(StatusCode::ACCEPTED)
 }
 
+fn own_entry(snapshot: &Snapshot) -> Option<Entry> {
+    let (packed, _) = snapshot.own_row.as_ref()?.entry(Topic::Pulse, snapshot.now.time)?;
+    Entry::unpack(packed).ok()
+}
+
 /// Where each connection of this bot leads, or why it has none.
 fn held(snapshot: &Snapshot) -> Result<Vec<(String, IdleLimit)>, String> {
     let none = |why: &str| format!("{} has no pulse: {why}.", snapshot.me.name);
-    let row = snapshot.own_row.as_ref().ok_or_else(|| none("it knows no other bot"))?;
-    let entry = row
-        .entry(Topic::Pulse, snapshot.now.time)
-        .and_then(|(packed, _)| Entry::unpack(packed).ok());
-    let entry = entry.ok_or_else(|| none("it needs Linux and --pulse on"))?;
+    if snapshot.own_row.is_none() {
+        return Err(none("it knows no other bot"));
+    }
+    let entry = own_entry(snapshot).ok_or_else(|| none("it needs Linux and --pulse on"))?;
     let way = |connection: &Connection| {
         let peer = snapshot.members.iter().find(|of| of.record.instance == connection.peer);
         let way = match connection {

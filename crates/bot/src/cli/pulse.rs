@@ -32,6 +32,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let Reply { shape, json }: Reply<Pulse> = request(server.reply("/api/v2/pulse"))?;
     let mut lines = vec![shape.summary, String::new()];
     lines.push(format!("watched     {} nodes, for breaks of 0.2 s or more", shape.watched_nodes));
+    lines.extend(shape.counters_problem.map(|problem| format!("counters    {problem}")));
     lines.extend(shape.idle_tests.iter().map(|result| format!("idle test   {result}")));
     if matches.get_flag("test-idle") {
         request(server.change(

@@ -1,9 +1,12 @@
 //! `canary-bot status`: the verdict first, then the counts, then the incidents.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use canary_api::json::{CheckCounts, Gone, Incident, Incidents, NodeCounts, PairCounts, Verdict};
+use canary_api::json::{
+    Break, CheckCounts, Gone, Incident, Incidents, NodeCounts, PairCounts, Pulse, Verdict,
+};
 use ratatui::crossterm::style::{Color, Stylize as _};
 use serde_json::Value;
 
@@ -11,7 +14,7 @@ use crate::client::older::Older;
 use crate::client::{AskError, Reply, Server, query};
 use crate::daemon::log;
 use crate::render::short_names::folded;
-use crate::render::text::{escaped, printable, summary, time};
+use crate::render::text::{escaped, printable, summary_beside, time};
 
 /// The most nodes in the state `left` that are listed.
 const LEFT_MAX: usize = 5;
@@ -19,11 +22,18 @@ const LEFT_MAX: usize = 5;
 /// a large mesh, a verdict is up to 30 s old.
 const CLOCKS_APART: Duration = Duration::from_secs(60);
 
+/// A break is shown for as long as it can become part of an incident.
+const BREAK_AGE_MAX: Duration = Duration::from_secs(1800);
+/// More breaks would push the incidents off the screen.
+const BREAKS_MAX: usize = 2;
+
 /// The state of the mesh, as a bot reports it.
 #[derive(Debug)]
 pub(crate) struct Status {
     verdict: Reply<Verdict>,
     incidents: Reply<Incidents>,
+    /// The breaks of the pulse, oldest first.
+    breaks: Vec<Break>,
     /// Whether this is the state at an earlier time.
     is_past: bool,
 }
@@ -33,7 +43,12 @@ impl Status {
     pub(crate) async fn of(server: &Server, at: Option<&str>) -> Result<Self, AskError> {
         let verdict = server.verdict(at).await?;
         let incidents = query("/api/v2/incidents", &[("state", Some("open")), ("at", at)]);
-        Ok(Self { verdict, incidents: server.reply(&incidents).await?, is_past: at.is_some() })
+        let incidents = server.reply(&incidents).await?;
+        // An older bot has no pulse, and the verdict must not depend on it.
+        let pulse: Option<Pulse> =
+            if at.is_none() { server.get("/api/v2/pulse").await.ok() } else { None };
+        let breaks = pulse.map(|pulse| pulse.breaks).unwrap_or_default();
+        Ok(Self { verdict, incidents, breaks, is_past: at.is_some() })
     }
 
     /// Whether no critical incident is open.
@@ -81,6 +96,30 @@ impl Status {
         })
     }
 
+    /// Writes the latest break of each place, unless an incident has it as evidence. A pause of only
+    /// a bot is left out: it is frequent on busy hosts, and no fault of the network.
+    fn write_breaks(&self, out: &mut impl Write) -> io::Result<()> {
+        let parse = |time: &str| humantime::parse_rfc3339_weak(time).ok();
+        let now = parse(&self.verdict.shape.as_of);
+        let evidence = || self.incidents.shape.incidents.iter().flat_map(|of| &of.evidence);
+        let mut places = BTreeSet::new();
+        let mut breaks = self
+            .breaks
+            .iter()
+            .rev()
+            .filter(|of| of.kind != "process_paused")
+            .filter(|of| parse(&of.at).map(|at| at + BREAK_AGE_MAX) >= now)
+            .filter(|of| places.insert((&of.kind, &of.location)))
+            .filter(|of| !evidence().any(|line| line == of.summary.trim_end_matches('.')));
+        for found in breaks.by_ref().take(BREAKS_MAX) {
+            writeln!(out, "break      {}", printable(&found.summary))?;
+        }
+        match breaks.count() {
+            0 => Ok(()),
+            more => writeln!(out, "break      {more} more: canary-bot pulse"),
+        }
+    }
+
     fn write_lines(&self, out: &mut impl Write) -> io::Result<()> {
         let (verdict, Incidents { incidents, gaps }) = (&self.verdict.shape, &self.incidents.shape);
         writeln!(out, "{}\n", printable(&verdict.verdict))?;
@@ -121,22 +160,21 @@ impl Status {
         if let Some(problem) = &verdict.history_problem {
             writeln!(out, "history    not stored on disk: {}", printable(problem))?;
         }
+        self.write_breaks(out)?;
         if incidents.is_empty() {
             let has_gap = gaps.as_ref().is_some_and(|gaps| !gaps.is_empty());
             return writeln!(out, "incidents  {}", if has_gap { "no record" } else { "none" });
         }
         writeln!(out, "incidents  {}", incidents.len())?;
-        for incident @ Incident { severity, kind, confidence, id, .. } in incidents {
-            let title = format!("{severity}: {kind} ({confidence} confidence, {id})");
+        for incident @ Incident { severity, headline, confidence, id, .. } in incidents {
+            let kind = incident.subkind.as_ref().unwrap_or(&incident.kind);
+            // An older bot has an empty headline, and a verdict of the past may quote it.
+            let title = match verdict.verdict.contains(headline) {
+                true => format!("{severity}: {kind} ({confidence} confidence, {id})"),
+                false => format!("{severity}: {headline} ({kind}, {confidence} confidence, {id})"),
+            };
             writeln!(out, "\n{}", printable(&title))?;
-            // The verdict has the sentence of the worst incident.
-            let sentence = summary(incident);
-            // The evidence names the silence.
-            let sentence = sentence.split(" Planned: ").next().unwrap_or_default();
-            let is_said = [sentence, &incident.headline]
-                .iter()
-                .any(|of| !of.is_empty() && verdict.verdict.contains(*of));
-            if !is_said {
+            if let Some(sentence) = summary_beside(incident, verdict) {
                 writeln!(out, "  {sentence}")?;
             }
             let is_new = |line: &&String| {

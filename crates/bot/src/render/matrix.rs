@@ -1,7 +1,8 @@
 //! The matrix of a bot, as text.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_api::json::{Matrix, Row};
@@ -170,18 +171,51 @@ impl Grid {
         ["loss", "packets"].contains(&self.metric.as_str())
     }
 
-    /// The indexes of all nodes by zone. The zones and nodes with the most trouble come first.
-    pub(crate) fn by_zone(&self, is_worst_first: bool) -> Vec<usize> {
-        let mut order =
-            if is_worst_first { self.worst_first() } else { (0..self.names.len()).collect() };
-        let mut zones: Vec<_> = order.iter().map(|node| self.zones.get(*node)).collect();
-        if !is_worst_first {
-            zones.sort_unstable();
+    /// Both ends of the worst pairs. The worst nodes alone may all be on one side of a fault, where
+    /// their pairs do not show it.
+    fn worst_ends(&self, count: usize) -> BTreeSet<usize> {
+        let weight = |source, target| match self.cell(source, target) {
+            Cell::Failed(_) => f64::INFINITY,
+            Cell::Ok(value) => value.unwrap_or_default(),
+            Cell::Itself | Cell::Unknown | Cell::Stale => 0.0,
+        };
+        let mut ends = BTreeSet::new();
+        for node in self.worst_first() {
+            if ends.len() < count && ends.insert(node) && ends.len() < count {
+                let weight = |other: &usize| weight(node, *other).max(weight(*other, node));
+                let others = (0..self.names.len()).rev().filter(|other| !ends.contains(other));
+                let worst = others.max_by(|a, b| weight(a).total_cmp(&weight(b)));
+                ends.extend(worst);
+            }
         }
-        order.sort_by_cached_key(|node| {
-            zones.iter().position(|zone| *zone == self.zones.get(*node))
-        });
+        ends
+    }
+
+    /// The indexes of all nodes by zone, after `worst_count` ends of the worst pairs.
+    pub(crate) fn by_zone(&self, worst_count: usize) -> Vec<usize> {
+        let worst = self.worst_ends(worst_count);
+        let mut order: Vec<_> = (0..self.names.len()).collect();
+        order.sort_by_key(|node| (!worst.contains(node), self.zones.get(*node)));
         order
+    }
+
+    /// A line that counts the failing pairs from zone to zone, if there are any.
+    pub(crate) fn failing_zones(&self) -> Option<String> {
+        let mut counts = BTreeMap::<_, usize>::new();
+        for (from, row) in self.zones.iter().zip(&self.rows) {
+            for (to, cell) in self.zones.iter().zip(row) {
+                if let (Some(from), Some(to), Cell::Failed(_)) = (from, to, cell) {
+                    *counts.entry((from, to)).or_default() += 1;
+                }
+            }
+        }
+        let mut counts: Vec<_> = counts.into_iter().collect();
+        counts.sort_by_key(|(_, count)| Reverse(*count));
+        let parts = counts.iter().map(|((from, to), count)| format!("{from}→{to} {count}"));
+        let more = (counts.len() > ZONE_PAIRS_MAX).then(|| "…".to_owned());
+        let parts: Vec<_> = parts.take(ZONE_PAIRS_MAX).chain(more).collect();
+        (!parts.is_empty())
+            .then(|| format!("failing pairs by zone: {}\n", printable(&parts.join(", "))))
     }
 
     /// A cell in at most seven characters.
@@ -263,9 +297,8 @@ impl Grid {
         let side_by_side = room.map(|room| (room.saturating_sub(NAME_MAX) / (CELL + 1)).max(1));
         match side_by_side.filter(|fitting| self.names.len() > fitting * BLOCKS_MAX) {
             Some(fitting) => {
-                let mut worst = self.worst_first();
+                let mut worst = self.by_zone(fitting);
                 worst.truncate(fitting);
-                worst.sort_unstable();
                 let all = self.names.len();
                 let table = self.part(&worst).whole_table(room);
                 format!("{table}the {fitting} worst of {all} nodes; canary-bot top has all\n")
@@ -310,6 +343,8 @@ impl Grid {
     }
 }
 
+/// Three zones have so many directions.
+const ZONE_PAIRS_MAX: usize = 6;
 /// The width of a cell.
 const CELL: usize = 8;
 /// The most blocks into which a terminal splits the columns of a matrix.

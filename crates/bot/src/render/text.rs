@@ -50,6 +50,17 @@ pub(crate) fn summary(Incident { summary, headline, since, closed_at, .. }: &Inc
     }
 }
 
+/// The sentence of an incident without its silence, or `None` if the verdict already says it.
+pub(crate) fn summary_beside(
+    incident: &Incident,
+    verdict: &canary_api::json::Verdict,
+) -> Option<String> {
+    let summary = summary(incident);
+    let sentence = summary.split(" Planned: ").next().unwrap_or_default();
+    let is_said = |text: &str| !text.is_empty() && verdict.verdict.contains(text);
+    (!is_said(sentence) && !is_said(&incident.headline)).then(|| sentence.to_owned())
+}
+
 /// The lines about the latest breaks.
 pub(crate) fn break_lines(breaks: &[canary_api::json::Break]) -> Vec<String> {
     const LISTED_MAX: usize = 10;

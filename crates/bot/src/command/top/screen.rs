@@ -19,7 +19,7 @@ use crate::client::older::Older;
 use crate::render::matrix::{Cell, Grid, METRICS};
 use crate::render::service_checks::Services;
 use crate::render::short_names::{Names, at_left, at_right, folded};
-use crate::render::text::{printable, summary};
+use crate::render::text::{printable, summary_beside};
 
 /// The width of a cell, with the space before it.
 const CELL: u16 = 8;
@@ -49,8 +49,10 @@ pub(super) struct Loaded {
     /// Whether all expected pairs were measured and work.
     is_green: bool,
     counts: String,
-    /// The open incidents. If some pairs are not measured, the reason comes first.
+    /// Why pairs are not measured, and the open incidents that the verdict lacks.
     incidents: Vec<String>,
+    /// A line about the zones of a large mesh between which pairs fail, or nothing.
+    zones: String,
     grid: Grid,
     services: Services,
     /// The names at the heads of columns and rows.
@@ -74,7 +76,11 @@ impl Loaded {
         let partial = partial.map(|coverage| printable(&coverage.summary));
         let unmeasured = partial.or(Older::of_verdict(verdict).map(|older| older.to_string()));
         let names = || grid.names.iter().map(String::as_str);
-        let incident = |it: &Incident| format!("{}: {}", printable(&it.severity), summary(it));
+        let incidents = incidents.iter().filter_map(|it| {
+            let level = if it.planned.is_some() { "planned" } else { &it.severity };
+            Some(format!("{}: {}", printable(level), summary_beside(it, verdict)?))
+        });
+        let zones = grid.failing_zones().filter(|_| grid.names.len() > IN_SIGHT);
         let checks = match verdict.checks {
             None => String::new(),
             Some(CheckCounts { ok, failed, not_measured }) => {
@@ -94,7 +100,8 @@ impl Loaded {
                 pairs.failed,
                 pairs.unknown
             ),
-            incidents: unmeasured.into_iter().chain(incidents.iter().map(incident)).collect(),
+            incidents: unmeasured.into_iter().chain(incidents).collect(),
+            zones: zones.unwrap_or_default(),
             as_of: printable(&verdict.as_of),
             heads: Names::fitted(names(), usize::from(CELL - 1)),
             row_names: Names::fitted(names(), usize::from(NAME_MAX)),
@@ -319,15 +326,15 @@ impl Screen {
     /// The indexes of the nodes, in the order of rows and columns.
     fn order(&self) -> Vec<usize> {
         let grid = &self.loaded.grid;
+        let failures = grid.failures();
+        let has_fault = self.loaded.severity.is_some() || failures.iter().any(|count| *count > 0);
         let mut order = match self.sort {
             // On a large mesh, the failing part would be out of sight.
-            Sort::Name => {
-                grid.by_zone(grid.names.len() > IN_SIGHT && self.loaded.severity.is_some())
-            }
+            Sort::Name if grid.names.len() > IN_SIGHT && has_fault => grid.by_zone(IN_SIGHT),
+            Sort::Name => grid.by_zone(0),
             Sort::Worst => grid.worst_first(),
         };
         if self.failing_only {
-            let failures = grid.failures();
             order.retain(|node| failures.get(*node).is_some_and(|count| *count > 0));
         }
         order
@@ -345,10 +352,7 @@ impl Screen {
             let text = folded(&self.loaded.row_names.in_text(text), Some(wide));
             text.lines().map(|line| Line::raw(line.to_owned())).collect()
         };
-        // The verdict already contains the sentence of the worst incident.
-        let others = self.loaded.incidents.iter();
-        let others = others.filter(|incident| !incident.ends_with(&self.loaded.verdict));
-        let others: Vec<_> = others.map(|incident| lines(incident)).collect();
+        let others: Vec<_> = self.loaded.incidents.iter().map(|text| lines(text)).collect();
         let mut incidents = Vec::new();
         for (shown, incident) in others.iter().enumerate() {
             if incidents.len() + incident.len() > INCIDENTS_MAX {
@@ -358,6 +362,7 @@ impl Screen {
             }
             incidents.extend(incident.iter().cloned());
         }
+        incidents.extend(lines(&self.loaded.zones));
         let height = |lines: &[Line<'_>]| u16::try_from(lines.len()).unwrap_or(u16::MAX).min(4);
         let verdict = match self.failure {
             Some(_) => lines(&format!("Last known: {}", self.loaded.verdict)),
@@ -525,156 +530,11 @@ impl Screen {
 pub(super) fn text(loaded: &Loaded, room: Option<usize>) -> String {
     let incidents: String =
         loaded.incidents.iter().map(|incident| format!("{incident}\n")).collect();
-    let head = folded(&format!("{}\n{}\n", loaded.verdict, loaded.counts), room);
+    let Loaded { verdict, zones, counts, .. } = loaded;
+    let head = folded(&format!("{verdict}\n{incidents}{zones}{counts}\n"), room);
     let tables = loaded.grid.table(room) + &loaded.services.below_matrix(room);
-    format!("{head}\n{tables}\n{}", folded(&incidents, room))
+    format!("{head}\n{tables}")
 }
 
 #[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-
-    use canary_api::json::PairHistory;
-    use ratatui::Terminal;
-    use ratatui::backend::TestBackend;
-    use serde_json::json;
-
-    use super::*;
-
-    fn loaded(failing: bool) -> Loaded {
-        let cell = |from: usize, to: usize| match to {
-            _ if to == from => Cell::Itself,
-            1 if failing => Cell::Failed("refused".to_owned()),
-            _ => Cell::Ok(Some(0.0003 * (from + to) as f64)),
-        };
-        let rows = [0, 1, 2].map(|from| [0, 1, 2].map(|to| cell(from, to)).into()).into();
-        let names = ["duck", "goose", "owl"].map(str::to_owned).into();
-        let grid = Grid { metric: "total".to_owned(), names, rows, ..Grid::default() };
-        let sentence = if failing {
-            "goose has been unreachable for all 2 others since 10:42:03 UTC (connection refused): the bot is down, the host is up."
-        } else {
-            "All 3 nodes reach each other."
-        };
-        let verdict = json!({ "verdict": sentence, "severity": failing.then_some("critical"), "node": "owl",
-            "healthy": !failing, "green": !failing, "as_of": "", "isolated": false,
-            "nodes": { "known": 3, "visible": 3 - usize::from(failing) }, "pairs": { "ok": 6, "failed": 0, "unknown": 0 },
-            "coverage": { "expected_nodes": 3, "expected_pairs": 6, "measured_pairs": 6, "not_measured": {}, "summary": "" },
-            "incidents": { "critical": usize::from(failing), "warning": 0 } });
-        let incident = Incident {
-            severity: "critical".to_owned(),
-            summary: sentence.to_owned(),
-            ..incident()
-        };
-        let incidents = failing.then_some(incident);
-        let verdict = serde_json::from_value(verdict).unwrap();
-        Loaded::new(&verdict, incidents.as_slice(), grid, Services::default())
-    }
-
-    fn incident() -> Incident {
-        let past = include_str!("../../../../api/tests/golden/history.json");
-        let mut past: PairHistory = serde_json::from_str(past).unwrap();
-        Incident { closed_at: None, ..past.incidents.remove(0) }
-    }
-
-    #[test]
-    fn the_verdict_of_a_bot_that_does_not_report_unmeasured_pairs_is_not_green() {
-        let colour = |loaded| Screen::new(loaded, true).verdict_style().fg;
-        assert_eq!(colour(loaded(false)), Some(Color::Green));
-        let older = json!({ "verdict": "All 3 nodes reach each other.", "healthy": true, "as_of": "", "node": "owl",
-            "isolated": false, "nodes": { "known": 3, "visible": 3 }, "pairs": { "ok": 6, "failed": 0, "unknown": 0 },
-            "incidents": { "critical": 0, "warning": 0 } });
-        let older = serde_json::from_value(older).unwrap();
-        let older = Loaded::new(&older, &[], Grid::default(), Services::default());
-        assert_eq!(colour(older), Some(Color::Yellow));
-    }
-
-    fn drawn(screen: &Screen) -> String {
-        let mut terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
-        terminal.draw(|frame| screen.draw(frame)).unwrap();
-        let buffer = terminal.backend().buffer();
-        let line =
-            |y| (0..80).map(|x| buffer[(x, y)].symbol()).collect::<String>().trim_end().to_owned();
-        (0..24).map(line).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
-    }
-
-    #[track_caller]
-    fn assert_drawn(screen: &Screen, text: &str) {
-        assert!(drawn(screen).contains(text), "{}", drawn(screen));
-    }
-
-    fn press(screen: &mut Screen, keys: &[KeyCode]) -> KeyAction {
-        keys.iter().map(|key| screen.press(KeyEvent::from(*key))).last().unwrap()
-    }
-
-    #[test]
-    fn it_fits_a_small_terminal() {
-        let screen = Screen::new(loaded(false), false);
-        let expected = "All 3 nodes reach each other.\n\
-            total; 0 s ago; owl sees 3 of 3 nodes; pairs: 6 ok, 0 failed, 0 unknown\n\
-            from \\ to    duck   goose     owl\n\
-            duck            -    0.30    0.60\n\
-            goose        0.30       -    0.90\n\
-            owl          0.60    0.90       -\n";
-        assert_eq!(drawn(&screen), format!("{expected}{HELP}"));
-    }
-
-    #[test]
-    fn an_earlier_time_is_named_and_only_keys_change_it() {
-        let earlier = Loaded { as_of: "2023-11-14T22:13:20.000Z".to_owned(), ..loaded(false) };
-        let mut screen = Screen::new(earlier.of_past(true), false);
-        let status = "total; as it was at 2023-11-14 22:13:20 UTC; pairs: 6 ok";
-        assert_drawn(&screen, status);
-        assert!(screen.is_paused());
-        assert_eq!(press(&mut screen, &['[', '.', 'm'].map(KeyCode::Char)), KeyAction::Load);
-        assert_eq!((screen.at().unwrap().as_str(), screen.metric()), ("1699999945000", "loss"));
-    }
-
-    #[test]
-    fn keys_select_sort_and_filter() {
-        let mut screen = Screen::new(loaded(true), true);
-        assert_eq!(
-            press(&mut screen, &[KeyCode::Right, KeyCode::Right, KeyCode::Down]),
-            KeyAction::Nothing
-        );
-        screen.load(loaded(true));
-        assert_drawn(&screen, "goose -> goose: itself");
-        press(&mut screen, &[KeyCode::Up]);
-        screen.load(loaded(true));
-        assert_drawn(&screen, "duck -> goose: failed (refused); back: 0.30 ms\nx");
-        press(&mut screen, &[KeyCode::Char('s'), KeyCode::Char('f')]);
-        assert!(drawn(&screen).contains("worst first, failing only"));
-        screen.load(loaded(false));
-        assert!(drawn(&screen).contains("no pair fails (f shows all)"));
-        assert_eq!(press(&mut screen, &[KeyCode::Char('m')]), KeyAction::Load);
-        assert_eq!(screen.metric(), "request");
-        assert_eq!(press(&mut screen, &[KeyCode::Esc, KeyCode::Esc]), KeyAction::Quit);
-    }
-
-    #[test]
-    fn a_key_shows_the_checks_as_columns_if_there_are_any() {
-        let mut screen = Screen::new(loaded(false), false);
-        press(&mut screen, &[KeyCode::Char('c')]);
-        assert_drawn(&screen, "from \\ to");
-        screen.load(Loaded {
-            services: crate::render::service_checks::tests::services(),
-            ..loaded(false)
-        });
-        assert!(drawn(&screen).ends_with(HELP_WITH_CHECKS), "{}", drawn(&screen));
-        press(&mut screen, &[KeyCode::Char('c')]);
-        assert_drawn(&screen, "swan            open HTTP503");
-        press(&mut screen, &[KeyCode::Char('c')]);
-        assert_drawn(&screen, "from \\ to");
-    }
-
-    #[test]
-    fn a_bot_that_does_not_answer_is_shown_as_such() {
-        let mut screen = Screen::new(loaded(false), true);
-        screen.fail(&AskError::Late { url: "http://owl:8080".to_owned() });
-        assert_drawn(
-            &screen,
-            "BROKEN, shown is what it knew 0 s ago: http://owl:8080 did not answer",
-        );
-        screen.load(loaded(false));
-        assert!(!drawn(&screen).contains("BROKEN"));
-    }
-}
+mod tests;
