@@ -39,6 +39,10 @@ const LATE: Duration = Duration::from_millis(50);
 /// A late tick adds the first number to the strain, and each other one takes off 1. At the second
 /// number the pulse rests, which needs more than a fifth of all ticks to be late.
 const STRAIN: (u32, u32) = (4, 120);
+/// It also rests if the bot has slowed its probes by this factor, after seconds of overload.
+const SLOWED_MAX: u32 = 4;
+/// The time between two ticks of a pulse without peers.
+const IDLE_TICK: Duration = Duration::from_secs(1);
 /// How long the pulse rests on an overloaded host.
 const REST: Duration = Duration::from_secs(60);
 /// An entry repeats a stall for two publish intervals and this time, because a bot may miss a frame
@@ -89,14 +93,15 @@ impl Pulse {
     /// again: the pause grows with the mesh, so that the cost does not.
     pub fn follow(&mut self, snapshot: &Snapshot, service: Option<&Target>, now: Time) -> Time {
         self.repeated_for = snapshot.publish_interval * 2 + REPEATED_FOR;
+        if snapshot.pair_interval > snapshot.planned_interval * SLOWED_MAX {
+            self.rests_until = now + REST;
+        }
         let chosen = match now < self.rests_until {
             true => Err(Hindrance::Overload),
             false => peers::choose(snapshot, service),
         };
-        // A bot that cannot keep up with its probes takes on no further work.
-        let is_behind = snapshot.pair_interval > snapshot.planned_interval;
-        self.hindrance =
-            chosen.as_ref().err().copied().or(is_behind.then_some(Hindrance::Overload));
+        let is_busy = snapshot.is_busy();
+        self.hindrance = chosen.as_ref().err().copied().or(is_busy.then_some(Hindrance::Overload));
         let chosen = chosen.unwrap_or_default();
         // A peer may be considered dead during a stall, whose end must still be seen.
         let is_needless = |held: &mut Held| !chosen.contains(held.peer()) && !held.is_undecided();
@@ -105,17 +110,22 @@ impl Pulse {
             let has_ladder = index == 0 || peer.instance.is_none();
             match self.held.iter_mut().find(|held| *held.peer() == peer) {
                 Some(held) => held.set_ladder(has_ladder),
-                None if is_behind => {}
+                None if is_busy => {}
                 None => self.held.push(Held::new(peer, now)),
             }
         }
         now + Duration::from_millis(5 * snapshot.members.len().max(200) as u64)
     }
 
+    /// The time from the latest tick to the next.
+    pub fn tick_interval(&self) -> Duration {
+        if self.held.is_empty() { IDLE_TICK } else { BEAT }
+    }
+
     /// Takes the state of each socket from just before its beat. Returns the connections to open.
     pub fn tick(&mut self, readings: &[(DialId, Reading)], now: Time) -> Vec<Dial> {
         let before = std::mem::replace(&mut self.ticked_at, now);
-        let late = now.since(before + BEAT);
+        let late = now.since(before + self.tick_interval());
         self.strain =
             if late > LATE { self.strain + STRAIN.0 } else { self.strain.saturating_sub(1) };
         if self.strain >= STRAIN.1 {

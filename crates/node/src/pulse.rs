@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use canary_core::pulse::{BEAT, DialId, Outcome, Pulse, Rise};
+use canary_core::pulse::{DialId, Outcome, Pulse, Rise};
 use canary_core::{Instance, RowEntry, Snapshot, Status, Target, Time, Topic};
 use futures_util::FutureExt as _;
 use tokio::runtime::Handle;
@@ -50,7 +50,7 @@ pub(crate) async fn run(parts: Parts) {
     let beat = move || {
         let mut driver = Driver::new(parts, runtime);
         while !running.is_closed() {
-            let next = driver.tick() + BEAT;
+            let next = driver.tick() + driver.pulse.tick_interval();
             #[expect(clippy::disallowed_methods, reason = "this thread does nothing else")]
             std::thread::sleep(next.since(clock::now().time));
         }

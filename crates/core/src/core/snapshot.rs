@@ -150,6 +150,17 @@ impl Snapshot {
         self.members.iter().filter(|member| member.status.is_present())
     }
 
+    /// Whether work that can wait should: this bot does not keep up with its probes, or has yet to
+    /// probe a large part of the mesh for the first time.
+    #[doc(hidden)]
+    pub fn is_busy(&self) -> bool {
+        /// So many first probes, and one for so many members, are no load.
+        const FEW: usize = 8;
+        let new = self.membership().filter(|of| of.takes_part && of.pair.latest().is_none());
+        self.pair_interval > self.planned_interval
+            || new.count() > FEW.max(self.members.len() / FEW)
+    }
+
     /// Addresses at which present bots wait to be admitted, with the name of the bot that waits.
     /// This bot is included.
     pub fn pending(&self) -> impl Iterator<Item = (&NodeName, &PendingJoin)> {
