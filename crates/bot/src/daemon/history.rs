@@ -38,6 +38,8 @@ const EVENTS_MAX: usize = 4_096;
 const CLOCKS_APART_MAX: u64 = 2_000;
 /// The most keepers that are asked for the rows of a node that does not answer.
 const KEEPERS_ASKED: usize = 4;
+/// With so few members, even a busy bot can afford to ask each of them.
+const SMALL_MESH: usize = 16;
 /// Bots of earlier releases answer with at most so many minutes of whole rows.
 const ROW_MINUTES_MIN: i64 = 10;
 
@@ -51,6 +53,12 @@ pub(crate) struct Archive {
     orders: SyncSender<Order>,
     shared: Arc<Mutex<Shared>>,
     marks: Arc<Mutex<Marks>>,
+}
+
+/// Whether requests that no user waits for are put off. If all bots of a large mesh start at once,
+/// they would keep it from forming.
+fn must_wait(snapshot: &Snapshot) -> bool {
+    snapshot.members.len() > SMALL_MESH && snapshot.is_busy()
 }
 
 impl Archive {

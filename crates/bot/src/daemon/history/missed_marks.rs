@@ -13,7 +13,7 @@ use canary_core::{Instance, MemberView, NodeName, Snapshot, Time, rendezvous};
 use canary_history::{Minute, Wanted};
 use canary_node::{Mark, RecallError};
 
-use super::{Archive, has_history};
+use super::{Archive, has_history, must_wait};
 
 /// How often to look for members that are back.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
@@ -93,6 +93,9 @@ impl Archive {
             alarm.tick(LOOK_INTERVAL).await;
             let snapshot = self.reader.snapshot();
             let (mut returned, missed) = seen.returned(&snapshot);
+            if must_wait(&snapshot) {
+                continue;
+            }
             // After a partition, the bots of one side ask different bots of the other one.
             let me = &snapshot.me.name;
             returned.sort_by_key(|member| rendezvous(me, &member.record.name));

@@ -12,8 +12,8 @@ use canary_node::RecallError;
 use tracing::{info, warn};
 
 use super::answerer::{REQUEST_MINUTES_MAX, ROW_MINUTES_MAX};
-use super::keeper::Order;
-use super::{Archive, KEEPERS_ASKED, copies, has_history};
+use super::keeper::{Order, RECORD_INTERVAL};
+use super::{Archive, KEEPERS_ASKED, copies, has_history, must_wait};
 
 /// How often to look for lost records: until the bot is ready, and later.
 const LOOK_INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
@@ -22,6 +22,8 @@ const LOOK_INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Durati
 const UNREADY_MAX: Duration = Duration::from_secs(60);
 /// So many bots are asked for the hours that have records.
 const WITNESSES: usize = 3;
+/// A node is new for this time after a witness first measured it.
+const NEW_FOR: Duration = Duration::from_secs(300);
 /// How often a period is requested if bots do not answer.
 const TRIES: usize = 5;
 
@@ -79,8 +81,16 @@ impl Archive {
         }
     }
 
+    /// Waits until this bot can afford further requests.
+    async fn give_way(&self) {
+        while must_wait(&self.reader.snapshot()) {
+            tokio::time::sleep(RECORD_INTERVAL).await;
+        }
+    }
+
     /// Fetches each lost period once. Those that must be tried again stay, with their tries.
     async fn fetch_lost(&self, lost: &mut Vec<(Range<Wall>, usize)>) {
+        self.give_way().await;
         let snapshot = self.reader.snapshot();
         let mut witnesses: Vec<_> = snapshot.present().filter(|of| has_history(of)).collect();
         if witnesses.is_empty() {
@@ -183,12 +193,17 @@ impl Archive {
         let mut of_witness = Some(fetched.of(self.request(witness, first, &wanted).await));
         let sources = first_minutes(of_witness.as_deref().unwrap_or_default());
         let last_over = Minute::of(snapshot.now.wall).plus(-1).min(*hour.end());
-        let all = candidates(snapshot);
+        // The bot may know more nodes by now, and so be the keeper of fewer.
+        self.give_way().await;
+        let all = candidates(&self.reader.snapshot());
         for (source, began) in sources {
-            // When a whole mesh starts, no bot has any such minute. Asking for them would take
-            // many requests of each bot, at the time of the highest load.
+            // No bot has the time before a new node. When a whole mesh starts, asking all keepers
+            // for it would take many requests.
             let expected = began.max(*hour.start())..=last_over;
-            if expected.is_empty() && source != *me {
+            let is_new = source != *me
+                && began > *hour.start()
+                && began >= Minute::of(snapshot.now.wall.back(NEW_FOR));
+            if is_new && began > last_over {
                 continue;
             }
             let member = snapshot.member(&source);
@@ -202,6 +217,7 @@ impl Archive {
             }
             let mut records = held.remove(&Some(source.clone())).unwrap_or_default();
             let known = records.len();
+            self.give_way().await;
             let origin = member.filter(|member| has_history(member));
             for holder in origin.into_iter().chain(copies(snapshot, &source)).take(KEEPERS_ASKED) {
                 if missing(&records, &source, &hour) == 0 {
@@ -212,7 +228,7 @@ impl Archive {
                     None => fetched.of(self.request(holder, &source, &wanted).await),
                 };
                 add(&mut records, theirs);
-                if records.len() > known && missing(&records, &source, &expected) == 0 {
+                if is_new && records.len() > known && missing(&records, &source, &expected) == 0 {
                     break;
                 }
             }
