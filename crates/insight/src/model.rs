@@ -48,6 +48,8 @@ pub(crate) struct Model {
     pub(crate) episode: f64,
     /// The longest pause after which such a cause is still expected to come back.
     pub(crate) pause_max: Duration,
+    /// So long after its last sign, the attempts of a closed incident no longer count.
+    pub(crate) forgotten_after: Duration,
     /// The lead in nats over all rivals with which a cause is opened or replaces another one, and
     /// with which the confidence is high.
     pub(crate) lead: f64,
@@ -84,6 +86,7 @@ pub(crate) const MODEL: Model = Model {
     closes: 7.0,
     episode: 6.0,
     pause_max: Duration::from_secs(40),
+    forgotten_after: Duration::from_secs(60),
     lead: 4.6,
     lead_sure: 9.0,
     misfit: 0.05,

@@ -63,3 +63,19 @@ fn look_ups_that_fail_during_an_outage_between_all_zones_are_its_evidence() {
     let [incident] = &report.open[..] else { panic!("{:#?}", report.open) };
     assert!(incident.evidence.iter().any(|line| line.starts_with("look-ups")), "{incident:#?}");
 }
+
+#[test]
+fn a_closed_incident_does_not_choose_the_culprit_of_the_next_fault() {
+    let (mut lab, mut insight) = (Lab::new(12, 3), Insight::new());
+    (lab.published_every, lab.measured_every) = (6, 3);
+    let pairs = || (0..12).flat_map(|one| (0..12).map(move |other| (one, other)));
+    watch(&mut lab, &mut insight, 30);
+    lab.lossy.extend(pairs().filter(|(one, other)| one / 4 != other / 4));
+    watch(&mut lab, &mut insight, 120);
+    lab.lossy.clear();
+    let earlier = watch(&mut lab, &mut insight, 90).events.len();
+    lab.lossy.extend(pairs().filter(|(one, other)| (*one < 4) != (*other < 4)));
+    let report = watch(&mut lab, &mut insight, 45);
+    let [event] = &report.events[earlier..] else { panic!("{:#?}", report.events) };
+    assert!(!event.incident.culprit.is_shared(), "{}", report.verdict);
+}

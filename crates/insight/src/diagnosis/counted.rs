@@ -26,6 +26,10 @@ pub(super) struct Counted {
     /// The share of attempts that go wrong by chance, in each layer.
     chance: BTreeMap<Layer, f64>,
     causes: BTreeMap<Layer, Vec<RatedCause>>,
+    /// Those of them that are or were incidents.
+    stated: BTreeMap<Layer, BTreeSet<Cause>>,
+    /// Since when attempts count.
+    since: BTreeMap<Layer, Time>,
     /// The pairs of the causes that go on.
     lossy: BTreeMap<Layer, Vec<Lossy>>,
     /// The pairs that do not count, and when they were last broken.
@@ -55,7 +59,8 @@ impl Counted {
         let broken: Vec<_> = ways.flat_map(|(from, to)| [(from, to), (to, from)]).collect();
         for layer in [Layer::Lossy, Layer::Large, Layer::Slow] {
             let evidence = &Evidence::of_nodes(matrix, layer);
-            let Some(counts) = &Counts::of(evidence, &broken) else { continue };
+            let since = self.since.get(&layer).copied().unwrap_or_default();
+            let Some(counts) = &Counts::of(evidence, since, &broken) else { continue };
             let (groups, incumbents) = (&Groups::of(evidence), &mut tracker.incumbents(layer));
             // Pairs that always lose large packets have an incident that ends when they arrive.
             incumbents.retain(|cause| {
@@ -71,7 +76,31 @@ impl Counted {
                 let is_open = incumbents.contains(&found.cause);
                 self.add(found, is_open, Scene { evidence, groups, snapshot }, counts);
             }
+            self.forget_closed(&causes, incumbents, counts);
             self.causes.insert(layer, causes);
+        }
+    }
+
+    /// Lets the counts begin after an incident that is long over, so that its evidence does not
+    /// choose the culprit of the next fault. Causes that are more recent keep all their attempts.
+    fn forget_closed(
+        &mut self,
+        causes: &[RatedCause],
+        open: &BTreeSet<Cause>,
+        counts: &Counts<'_>,
+    ) {
+        let (layer, now) = (counts.evidence.layer, counts.evidence.matrix.now());
+        let stated = self.stated.entry(layer).or_default();
+        stated.retain(|cause| causes.iter().any(|found| found.cause == *cause));
+        stated.extend(open.iter().cloned());
+        let time = |found: &&RatedCause| counts.time(&found.fit.steps());
+        let (old, recent): (Vec<_>, Vec<_>) = causes.iter().partition(|found| {
+            !open.contains(&found.cause) && now.since(time(found).end) >= MODEL.forgotten_after
+        });
+        let closed = old.iter().filter(|found| stated.contains(&found.cause));
+        if let Some(ended) = closed.map(|found| time(found).end).max() {
+            let needed = recent.iter().map(|found| time(found).start);
+            self.since.insert(layer, needed.fold(ended, Time::min));
         }
     }
 

@@ -20,6 +20,8 @@ pub(crate) struct Counts<'a> {
     pub(crate) evidence: &'a Evidence<'a>,
     /// When the first step begins.
     start: Time,
+    /// Earlier attempts do not count.
+    since: Time,
     /// By source: the attempts of each of its pairs.
     pub(crate) per_pair: Vec<Steps>,
     /// By source: the targets whose attempts count.
@@ -34,6 +36,7 @@ impl<'a> Counts<'a> {
     /// `None` if no attempt went wrong. The pairs that are `broken` have an incident already.
     pub(crate) fn of(
         evidence: &'a Evidence<'a>,
+        since: Time,
         broken: &[(&FixedBitSet, &FixedBitSet)],
     ) -> Option<Self> {
         let is_of_layer = |flawed: &Flawed| flawed.layer() == evidence.layer;
@@ -45,6 +48,7 @@ impl<'a> Counts<'a> {
         let mut counts = Self {
             evidence,
             start,
+            since: since.max(start),
             per_pair: Vec::new(),
             measured: vec![FixedBitSet::new(); matrix.len()],
             old_bots: (empty(matrix), 1.0),
@@ -71,9 +75,9 @@ impl<'a> Counts<'a> {
                 counts.old_bots.0.insert(index);
                 counts.old_bots.1 = matrix.weight_of(node) as f32;
             }
-            for span in node.row_data.attempts.spans.iter().filter(|span| span.to > start) {
-                let [from, to] =
-                    [span.from, span.to].map(|at| at.since(start).div_duration_f64(MODEL.step));
+            for span in node.row_data.attempts.spans.iter().filter(|span| span.to > counts.since) {
+                let [from, to] = [span.from.max(since), span.to]
+                    .map(|at| at.since(start).div_duration_f64(MODEL.step));
                 let per_step = span.per_pair * MODEL.step.as_secs_f64()
                     / span.to.since(span.from).as_secs_f64().max(0.001);
                 for step in from as usize..(to.ceil() as usize).min(STEPS) {
@@ -94,7 +98,7 @@ impl<'a> Counts<'a> {
             .into_iter()
             .flat_map(|node| &node.row_data.attempts.flawed);
         let counts = move |flawed: &&Flawed| {
-            flawed.at > self.start
+            flawed.at > self.since
                 && flawed.layer() == self.evidence.layer
                 && self.measured[source].contains(flawed.target as usize)
         };

@@ -276,7 +276,12 @@ impl Lab {
             (age < span).then_some((*target as u32, age, Flaw::Failed(Failure::Timeout)))
         });
         let count = (self.nodes as u64 - 1) * self.published_every / self.measured_every;
-        Some(Attempts { span, count: count as u32, wake_ups: (0, 0), flaws: flaws.collect() })
+        Some(Attempts {
+            span,
+            count: count as u32,
+            wake_ups: (count as u32, 0),
+            flaws: flaws.collect(),
+        })
     }
 
     /// Returns the directions in which the packets were lost that a source retransmitted.

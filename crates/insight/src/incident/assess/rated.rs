@@ -6,6 +6,7 @@ use super::{Scene, observer_key};
 use crate::detail::one_way::losing_side;
 use crate::evidence::Layer;
 use crate::evidence::counts::Counts;
+use crate::evidence::matrix::Node;
 use crate::incident::finding::{Finding, key};
 use crate::incident::summary::{FailureSummary, Rates};
 use crate::incident::{Confidence, Culprit, Kind};
@@ -86,6 +87,9 @@ impl Scene<'_> {
         } else if found.lead < MODEL.lead_sure + MODEL.misfit * found.value {
             finding.doubt(Confidence::Medium, &format!("{rival} is possible, but less likely"));
         }
+        if !is_known {
+            finding.doubt(Confidence::Medium, "the own results of these nodes are missing");
+        }
         if found.is_within_another {
             finding.doubt(Confidence::Medium, "it may be a part of a wider fault");
         }
@@ -157,8 +161,13 @@ fn late_share(found: &RatedCause, counts: &Counts<'_>) -> f64 {
 
 /// Whether the hosts on the smaller side of a cause have published what they saw of it.
 fn is_reported(found: &RatedCause, counts: &Counts<'_>) -> bool {
-    let began = counts.time(&found.fit.steps()).start;
+    let time = counts.time(&found.fit.steps());
+    let later = [time.start + MODEL.step * 2..counts.evidence.matrix.now()];
     let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
     let mut present = nodes.filter(|node| node.status.is_present() && node.can_gossip);
-    present.all(|node| node.row_data.framed_at >= began + MODEL.step * 2)
+    // A starved host may publish for a while without having measured anything.
+    present.all(|Node { row_data, .. }| match row_data.counts_attempts {
+        true => row_data.attempts.wake_ups(&later).0 > 0.0,
+        false => row_data.framed_at >= later[0].start,
+    })
 }
