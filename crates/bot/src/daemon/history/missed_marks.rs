@@ -89,6 +89,7 @@ impl Archive {
     pub(crate) async fn follow_marks(self: Arc<Self>) {
         let mut seen = Seen::default();
         let mut alarm = canary_net::Alarm::default();
+        let mut looked_at = Instant::now();
         loop {
             alarm.tick(LOOK_INTERVAL).await;
             let snapshot = self.reader.snapshot();
@@ -100,7 +101,8 @@ impl Archive {
             let me = &snapshot.me.name;
             returned.sort_by_key(|member| rendezvous(me, &member.record.name));
             let now = snapshot.now.wall;
-            let minutes = Minute::of(now.back(missed + LOOK_INTERVAL + MARGIN))..=Minute::of(now);
+            let waited = std::mem::replace(&mut looked_at, Instant::now()).elapsed();
+            let minutes = Minute::of(now.back(missed + waited + MARGIN))..=Minute::of(now);
             let mut answers = 0;
             for member in returned.into_iter().take(ASKED_MAX) {
                 match self.fetch_marks(member, minutes.clone()).await {
