@@ -61,7 +61,7 @@ struct Tracked {
     /// The latest state in which it explained the most pairs. It is remembered in this state.
     worst: Option<Arc<Incident>>,
     reopened: u32,
-    /// The longest time after which it came back, of those that an incident can outlast.
+    /// The longest pause after which it came back. Very long ones do not count.
     pause: Duration,
     since: Wall,
     /// The kind of a finding that differs from the incident, and since when it has been found.
@@ -279,7 +279,8 @@ impl Tracker {
         let is_stated = tracked.incident.is_some() || (has_lasted && finding.is_due);
         let kind = (finding.kind, finding.subkind);
         let is_other = |incident: &Arc<Incident>| {
-            (incident.kind, incident.subkind) != kind || incident.culprit != finding.culprit
+            (incident.kind, incident.subkind) != kind
+                || finding.cause.is_some() && incident.culprit != finding.culprit
         };
         if tracked.incident.as_ref().is_some_and(is_other) {
             let (_, from) =
