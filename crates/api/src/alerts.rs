@@ -34,8 +34,8 @@ use message::{Place, Reporter};
 pub use receiver::{AlertProtocol, AlertReceiver};
 use share::Share;
 
-/// How often to look for messages. Incidents change once a second at most. The timers of Alertmanager
-/// have whole seconds. This has not, so that an end does not arrive just when they fire.
+/// How often to look for messages. Incidents change once a second at most. It is not a whole second,
+/// so that an end does not arrive just when a timer of Alertmanager fires.
 const POLL_INTERVAL: Duration = Duration::from_millis(997);
 /// After this time, the bot publishes which messages it has sent before it sends more.
 const SENDING_MAX: Duration = Duration::from_secs(4);

@@ -150,11 +150,11 @@ impl Snapshot {
         self.members.iter().filter(|member| member.status.is_present())
     }
 
-    /// Whether work that can wait should: this bot does not keep up with its probes, or has yet to
-    /// probe a large part of the mesh for the first time.
+    /// Whether this bot is late with its probes, or has never probed a large part of the mesh.
+    /// Work that is not urgent waits then.
     #[doc(hidden)]
     pub fn is_busy(&self) -> bool {
-        /// So many first probes, and one for so many members, are no load.
+        /// Eight first probes, or those of an eighth of the mesh, cause little load.
         const FEW: usize = 8;
         let new = self.membership().filter(|of| of.takes_part && of.pair.latest().is_none());
         self.pair_interval > self.planned_interval

@@ -88,7 +88,7 @@ impl Scene<'_> {
             finding.doubt(Confidence::Medium, &format!("{rival} is possible, but less likely"));
         }
         if !is_known {
-            finding.doubt(Confidence::Medium, "the own results of these nodes are missing");
+            finding.doubt(Confidence::Medium, "these nodes have not reported their own probes");
         }
         if found.is_within_another {
             finding.doubt(Confidence::Medium, "it may be a part of a wider fault");
