@@ -386,16 +386,18 @@ impl Tracker {
     }
 }
 
-/// How long an incident stays open without evidence. This grows each time it comes back, and with
-/// the pauses that it had: an episode of a fault that comes and goes may pass unseen.
+/// How long an incident stays open without evidence. This grows each time it comes back.
 fn close_after(tracked: &Tracked) -> Duration {
-    let least = match tracked.finding.cause {
-        _ if tracked.incident.is_none() => return GAP,
+    let doubled = CLOSE_AFTER * 2u32.pow(tracked.reopened.min(8));
+    let time = match tracked.finding.cause {
+        _ if tracked.incident.is_none() => GAP,
         // The counts have shown the end already.
         Some((Layer::Lossy | Layer::Slow, _)) if tracked.reopened == 0 => HOLD,
-        _ => CLOSE_AFTER,
+        // They may miss one episode of a fault that comes and goes.
+        Some((Layer::Lossy | Layer::Slow, _)) => doubled + tracked.pause * 2,
+        _ => doubled,
     };
-    (least * 2u32.pow(tracked.reopened.min(8)) + tracked.pause * 2).min(CLOSE_AFTER_MAX)
+    time.min(CLOSE_AFTER_MAX)
 }
 
 fn state(tracked: &Tracked, now: Now) -> Incident {
