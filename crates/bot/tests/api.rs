@@ -303,9 +303,14 @@ fn slow_and_greedy_clients_are_limited_and_the_bot_recovers_from_them() {
     assert!(wait(secs(15), is_limited).is_some(), "{} are open", greedy.len());
     greedy.truncate(100);
     // It first renders thousands of pages for the greedy clients, which delays other clients.
-    eventually!(secs(30), || bots[0].lists_count(2));
     let successes = || probes(&bots[0], "bot-01", "success");
-    let before = successes().unwrap();
+    let mut before = None;
+    let has_recovered = || {
+        before = successes();
+        before.is_some() && bots[0].lists_count(2)
+    };
+    assert!(wait(secs(30), has_recovered).is_some(), "the bot does not answer");
+    let before = before.unwrap();
     eventually!(secs(10), || successes() >= Some(before + 2.0), "it goes on measuring");
     let long = format!("X-Long: {}\r\n", "a".repeat(100_000));
     assert!(get_with(bots[0].api(), "/livez", &long).map_or(true, |answer| answer.status == 431));
