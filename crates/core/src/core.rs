@@ -164,14 +164,15 @@ impl Core {
     pub fn handle_timeout(&mut self, now: Now) {
         self.take_input(None, now);
         while let Some((due, what)) = self.cx.deadlines.take(&self.cx.local_health, now.time) {
+            // A starved bot makes hardly any probes, but it keeps gossiping.
+            if matches!(what, Due::Turn(_) | Due::Timer(Timer::Tick)) {
+                self.publisher.woke_up(now.time.since(due));
+            }
             match what {
                 // A leaving bot only waits for the end of its goodbyes.
                 what if self.leaving && !matches!(what, Due::Timer(Timer::Leave)) => {}
                 Due::Timer(timer) => self.timer_ended(timer),
-                Due::Turn(slot) => {
-                    self.publisher.woke_up(now.time.since(due));
-                    self.schedule.turn_due(slot, due, &mut self.cx);
-                }
+                Due::Turn(slot) => self.schedule.turn_due(slot, due, &mut self.cx),
                 Due::Peer(deadline) => self.peer_deadline_passed(deadline),
             }
             self.follow();

@@ -36,7 +36,7 @@ impl AttemptLog {
         }
     }
 
-    /// Counts a wake-up for a probe. It is late if an answer that took as long would count as slow.
+    /// Counts a wake-up. It is late if an answer that took as long would count as slow.
     pub(super) fn woke_up(&mut self, delay: Duration) {
         let (all, late) = self.wake_ups;
         self.wake_ups = (all.saturating_add(1), late.saturating_add(u32::from(delay > SLOW_MIN)));

@@ -179,7 +179,7 @@ impl Publisher {
         }
     }
 
-    /// Counts a wake-up for a probe, which came `delay` after its time.
+    /// Counts a wake-up that came `delay` after its time.
     pub(crate) fn woke_up(&mut self, delay: Duration) {
         self.attempts.woke_up(delay);
     }

@@ -39,7 +39,7 @@ pub struct Attempts {
     pub span: Duration,
     /// The number of probes, to all nodes together.
     pub count: u32,
-    /// How often the source woke up for a probe, and how often it was late for lack of CPU time.
+    /// How often the source woke up to probe or gossip, and how often late for lack of CPU time.
     pub wake_ups: (u32, u32),
     /// Probes that went wrong: the index of the target, the time before the frame, and the flaw.
     pub flaws: Vec<(u32, Duration, Flaw)>,
