@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::{Config, Labels, NodeName};
-use canary_insight::{Change, Confidence, Culprit, Incident, Insight};
+use canary_insight::{Change, Confidence, Culprit, Incident, Insight, Report};
 use fastrand::Rng;
 
 use self::wording::Wording;
@@ -34,6 +34,15 @@ const NAMED_WITHIN: Duration = Duration::from_secs(15);
 /// The most observers in a mesh of more than twenty. The bots that the fault affects are added to
 /// them.
 const OBSERVERS_MAX: usize = 12;
+
+/// The CPU time of an observation, for each pair and for each failing one.
+const COST: (Duration, Duration) = (Duration::from_nanos(10), Duration::from_nanos(550));
+
+/// How long a real bot waits after the observation that gave this report.
+pub(crate) fn pause_after(report: &Report) -> Duration {
+    let cost = COST.0 * report.sight.nodes.pow(2) as u32 + COST.1 * report.sight.failed as u32;
+    canary_insight::pause_after(cost, cost)
+}
 
 /// The culprit of a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +70,8 @@ pub struct Mesh {
     /// The zone of each host, whether or not it has a label.
     pub zones: Vec<usize>,
     labelled: bool,
-    observers: Vec<(HostId, u64, Insight, u64)>,
+    /// Each with the run of its process, the latest event that was read, and when it is due.
+    observers: Vec<(HostId, u64, Insight, u64, Duration)>,
     /// All changes of incidents that the observers reported.
     claims: Vec<Claim>,
     wording: Wording,
@@ -177,7 +187,7 @@ impl Mesh {
         (0..self.zones.len()).map(HostId).filter(|id| !not.contains(id)).collect()
     }
 
-    /// Runs the simulation, and observes every second.
+    /// Runs the simulation, and observes at the pace of real bots.
     pub fn run(&mut self, duration: Duration) {
         let end = self.world.elapsed() + duration;
         while self.world.elapsed() < end {
@@ -188,10 +198,13 @@ impl Mesh {
 
     fn observe(&mut self) {
         let at = self.world.elapsed();
-        for (id, run, insight, read) in &mut self.observers {
+        for (id, run, insight, read, due) in &mut self.observers {
             let runs = self.world.runs_freely(*id) && self.world.run_of(*id) == *run;
-            let Some(snapshot) = self.world.snapshot(*id).filter(|_| runs) else { continue };
+            let Some(snapshot) = self.world.snapshot(*id).filter(|_| runs && at >= *due) else {
+                continue;
+            };
             let report = insight.observe(&snapshot);
+            *due = at + pause_after(&report);
             report.open.iter().for_each(|incident| self.wording.add(*id, incident));
             for event in report.events.iter().filter(|event| event.sequence > *read) {
                 self.claims.push(Claim {
@@ -216,8 +229,10 @@ impl Mesh {
             all.sort_unstable();
             all.dedup();
         }
-        self.observers =
-            all.into_iter().map(|id| (id, self.world.run_of(id), Insight::new(), 0)).collect();
+        self.observers = all
+            .into_iter()
+            .map(|id| (id, self.world.run_of(id), Insight::new(), 0, Duration::ZERO))
+            .collect();
     }
 
     /// Observers whose process has not restarted, and runs freely.

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Config, Labels};
-use canary_insight::{Change, Incident, Insight, Report, pause_after};
+use canary_insight::{Change, Incident, Insight, Report};
 use fastrand::Rng;
 
 use super::case::{Case, Labelled, Location, Planted};
 use super::past::Past;
 use super::truth::name;
+use crate::score::pause_after;
 use crate::world::{Clock, Effect, HostId, Impairment, Router, Starvation, Wire, World};
 
 /// How long bots get to learn the usual latencies: this time, and so many probe intervals.
@@ -21,8 +22,6 @@ const HEALTHY: (Duration, u64) = (Duration::from_secs(1800), 90);
 /// A host that gets a twentieth of the CPU time.
 const STARVED: Starvation =
     Starvation { run: Duration::from_millis(20), every: Duration::from_millis(400) };
-/// The CPU time of an observation, for each pair and for each failing one.
-const COST: (Duration, Duration) = (Duration::from_nanos(10), Duration::from_nanos(550));
 const CHECKS: [&str; 2] = ["tcp:10.0.0.9:5432", "http://10.0.0.9/health"];
 
 /// One incident of one observer, from its opening to its end. Times count from the end of the
@@ -52,8 +51,7 @@ impl Observer {
             return;
         };
         let report = self.insight.observe(&snapshot);
-        let cost = COST.0 * report.sight.nodes.pow(2) as u32 + COST.1 * report.sight.failed as u32;
-        self.due = world.elapsed() + pause_after(cost, cost);
+        self.due = world.elapsed() + pause_after(&report);
         self.record(&report, at);
     }
 
