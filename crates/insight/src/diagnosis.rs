@@ -11,9 +11,10 @@ use crate::evidence::{Evidence, Layer};
 use crate::incident::Pairs;
 use crate::incident::assess::Scene;
 use crate::incident::assess::failing::Noise;
-use crate::incident::finding::Finding;
+use crate::incident::finding::{Finding, doubt_coincidences};
 use crate::incident::tracker::{Fate, Tracker};
 use crate::limits::COMPARED_PAIRS_MAX;
+use crate::model::MODEL;
 use crate::search::Search;
 use crate::search::block::Block;
 use crate::search::cause::Cause;
@@ -57,7 +58,7 @@ impl Diagnosis {
         self.outages.update(&outages, matrix);
         // Very many pairs that fail are no sample of a loss, even before their incident opens.
         let is_huge = |Pairs { explained, contradicting, .. }: &Pairs| {
-            *explained > COMPARED_PAIRS_MAX.max(*contradicting)
+            *explained > COMPARED_PAIRS_MAX.max(contradicting * MODEL.nearly)
         };
         let huge = failing.iter().zip(&blocks).filter(|(finding, _)| is_huge(&finding.pairs));
         let huge = huge.map(|(_, (_, block, _))| block);
@@ -68,6 +69,9 @@ impl Diagnosis {
         self.ended.update(matrix, &open, blocks, snapshot.now.time);
         self.counted.update(&broken, matrix, tracker, snapshot);
         found.others.extend(self.counted.findings.iter().cloned());
+        for findings in [&mut found.failing, &mut found.others] {
+            doubt_coincidences(findings, matrix.pair_interval().max(MODEL.together));
+        }
         found
     }
 
@@ -128,14 +132,14 @@ impl Diagnosis {
     /// Forgets the attempts that failed in an outage, so that they do not look like a loss of packets
     /// after it. Also forgets those behind a cut: only the last ones arrive, after its repair, and
     /// they do not show what happened there.
-    pub(crate) fn forget_explained(&self, matrix: &mut Matrix, snapshot: &Snapshot) {
-        let returned = |index| Some(snapshot.member(matrix.node(index)?.name())?.since);
+    pub(crate) fn forget_explained(&self, matrix: &mut Matrix) {
+        let silence = |index| Some(matrix.node(index)?.silence.clone());
         let nodes = if self.outages.is_empty() { 0 } else { matrix.len() };
-        let (me, returned): (_, Vec<_>) = (matrix.me, (0..nodes).map(returned).collect());
+        let (me, silences): (_, Vec<_>) = (matrix.me, (0..nodes).map(silence).collect());
         matrix.forget_flaws(|source, flawed| {
             let (target, at) = (flawed.target as usize, flawed.at);
             let was_behind_cut = |node: usize| {
-                returned.get(node).is_some_and(|since| *since > Some(at))
+                matches!(silences.get(node), Some(Some(silence)) if silence.contains(&at))
                     && self.outages.explain(me, node, at)
             };
             flawed.layer() != Layer::Slow && self.outages.explain(source, target, at)

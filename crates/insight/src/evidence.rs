@@ -12,26 +12,13 @@ use canary_core::{Failure, FailureDetail, Time};
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::matrix::{Failing, Index, Matrix, Node, Recovered};
-use crate::limits::{ALIVE_AFTER, ATTEMPT, HOLD, PROPAGATION, TOGETHER};
+use crate::limits::{ALIVE_AFTER, ATTEMPT, HOLD, PROPAGATION};
 pub(crate) use crate::model::Layer;
 use crate::model::MODEL;
 
-/// Nearly all nodes have reported if at most one in this many has not.
-const NEARLY: usize = 10;
-
-/// Probabilities that a pair fails: under a cause, and by chance. The second is the share of pairs
-/// that fail now, with [`CHANCES`] failures added, within these bounds. It is smaller in a large
-/// mesh. There one failure weighs more, because naming one of many paths costs more.
-const FAILS_UNDER_CAUSE: f64 = 0.985;
-const FAILS_BY_CHANCE: f64 = 0.02;
-const FAILS_BY_CHANCE_MIN: f64 = 0.000_2;
-const CHANCES: usize = 20;
-/// The most failures in a row that count for the shape of a cause.
-const STREAK_MAX: u8 = 5;
-
 /// The weight of a working pair against a cause, in nats.
 pub(crate) fn contradiction() -> f64 {
-    ((1.0 - FAILS_BY_CHANCE) / (1.0 - FAILS_UNDER_CAUSE)).ln()
+    ((1.0 - MODEL.unexplained.1) / (1.0 - MODEL.fails_under_cause)).ln()
 }
 
 /// A failing pair of one source.
@@ -91,7 +78,7 @@ pub(crate) struct Results {
 impl Results {
     /// Whether nearly all nodes whose rows hold have measured all pairs.
     pub(crate) fn are_nearly_complete(self) -> bool {
-        (self.current - self.complete) * NEARLY <= self.current
+        (self.current - self.complete) * MODEL.nearly <= self.current
     }
 
     /// Whether at least half of all nodes have measured all pairs.
@@ -142,13 +129,14 @@ impl<'a> Evidence<'a> {
         let mut evidence = Self::of_nodes(matrix, layer);
         let old_bots = || matrix.nodes().filter(|(_, node)| node.expected && !node.can_gossip);
         let old_bot_interval = old_bots().map(|(_, node)| node.interval).max().unwrap_or_default();
-        let by_chance = if is_large { FAILS_BY_CHANCE } else { evidence.by_chance(&is_outdated) };
-        let of_failure = (FAILS_UNDER_CAUSE / by_chance).ln();
+        let by_chance =
+            if is_large { MODEL.unexplained.1 } else { evidence.by_chance(&is_outdated) };
+        let of_failure = (MODEL.fails_under_cause / by_chance).ln();
         for (source, node) in witnesses() {
             let bad = |failing: &Failing| {
                 let target = failing.target as usize;
                 let streak = failing.streak(node.holds_at, matrix.interval_of(target));
-                let weight = f64::from(streak.min(STREAK_MAX)) * of_failure;
+                let weight = f64::from(streak.min(MODEL.streak_max)) * of_failure;
                 let lasts = !is_outdated(source, failing) && !failing.is_intermittent();
                 let (first, kind, detail) =
                     (failing.first, (!is_large).then_some(failing.kind), failing.detail);
@@ -215,7 +203,7 @@ impl<'a> Evidence<'a> {
         let mut lost: Vec<_> = side.ones().filter_map(|index| self.lost[index]).collect();
         lost.sort_unstable();
         lost.iter().any(|(_, is_refused)| *is_refused)
-            || lost.windows(2).any(|pair| pair[1].0.since(pair[0].0) > TOGETHER)
+            || lost.windows(2).any(|pair| pair[1].0.since(pair[0].0) > MODEL.together)
     }
 
     /// Estimates from all pairs how probably a pair fails by chance.
@@ -228,8 +216,8 @@ impl<'a> Evidence<'a> {
             };
             fails += node.row_data.failing.iter().filter(is_bad).count();
         }
-        let share = (fails + CHANCES) as f64 / known.max(1) as f64;
-        share.clamp(FAILS_BY_CHANCE_MIN, FAILS_BY_CHANCE)
+        let share = (fails + MODEL.unexplained_pairs) as f64 / known.max(1) as f64;
+        share.clamp(MODEL.unexplained.0, MODEL.unexplained.1)
     }
 
     /// The working pairs of a source that contradict a fault which `began` at that time; `None` if

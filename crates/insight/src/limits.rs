@@ -47,16 +47,9 @@ pub(crate) const GROUPS_MAX: usize = 64;
 /// values for the remaining room makes no groups.
 pub(crate) const ALL_GROUPS_MAX: usize = 256;
 
-/// A cause that is already stated pays only this share of its price, so that two equally good
-/// causes do not alternate.
-pub(crate) const INCUMBENT_PRICE: f64 = 0.25;
-
 /// An unreachable node counts as alive if there is evidence of it from at least this long after its
 /// first failure. An attempt that fails may begin a moment before the fault.
 pub(crate) const ALIVE_AFTER: Duration = Duration::from_secs(2);
-
-/// Nodes that were lost at most this long after one another may share one cause.
-pub(crate) const TOGETHER: Duration = Duration::from_secs(6);
 
 /// How long a published change takes to arrive. A source publishes at once that a pair works again.
 /// So if a failure stands for longer than this, the next attempt failed, too.
@@ -75,11 +68,6 @@ pub(crate) const REPEATED_WITHIN: Duration = Duration::from_millis(2500);
 pub(crate) const HOLD: Duration = Duration::from_secs(4);
 /// A cause that blames other nodes from second to second must last this many times as long.
 pub(crate) const UNSETTLED_FACTOR: u32 = 3;
-/// If this share of the attempts to connect fails, users notice it more than lost packets, so it is
-/// critical. On a link that loses 15 % of its packets, one attempt in twenty fails.
-pub(crate) const FAILS_OFTEN: f64 = 0.15;
-/// A node's fault is clear if there is at most one good pair for this many bad ones.
-pub(crate) const CONTRADICTED: usize = 10;
 /// Without evidence for this long, an unstated finding is dropped and an incident seems over.
 pub(crate) const GAP: Duration = Duration::from_secs(3);
 /// Like [`HOLD`], for what nodes report about themselves with their next frame.

@@ -37,6 +37,8 @@ pub(crate) struct Model {
     pub(crate) flaws_max: usize,
     /// Nats above its price with which a cause explains its pairs, so that they need no other one.
     pub(crate) explains: f64,
+    /// The same for pairs that fail every time.
+    pub(crate) explains_failing: f64,
     /// Nats with which a cause becomes an incident. Chance gets about a million tries in a month.
     pub(crate) opens: f64,
     /// The same for pairs that fail every time. Their bots have repeated these attempts, and other
@@ -54,8 +56,9 @@ pub(crate) struct Model {
     /// with which the confidence is high.
     pub(crate) lead: f64,
     pub(crate) lead_sure: f64,
-    /// No fault follows the model exactly, so this share of its evidence may be an error.
-    pub(crate) misfit: f64,
+    /// No fault follows the model exactly, so this share of its evidence may be an error: usually,
+    /// and at most. A cause must lead by the first to replace another, and by the second to be sure.
+    pub(crate) misfit: (f64, f64),
     /// After this time a cause is opened without that lead, and its rival is named.
     pub(crate) undecided_max: Duration,
     /// A cause lasts at least this long. All pairs fail together in a short break, so their number
@@ -66,10 +69,37 @@ pub(crate) struct Model {
     pub(crate) healthy: (f64, f64),
     /// The share of attempts that fail by chance: in a quiet mesh, and at most.
     pub(crate) fails_by_chance: (f64, f64),
+    /// How probably a pair of an outage fails.
+    pub(crate) fails_under_cause: f64,
+    /// How probably another pair fails: at least, and at most. It is the share of pairs that fail
+    /// now, with `unexplained_pairs` added. So a failure weighs more in a large mesh, where naming
+    /// its path costs more.
+    pub(crate) unexplained: (f64, f64),
+    pub(crate) unexplained_pairs: usize,
+    /// The most failures in a row that count for the shape of an outage.
+    pub(crate) streak_max: u8,
+    /// Two outages are rivals if the weaker one explains this share of what the other one does.
+    pub(crate) rival_share: f64,
+    /// An open outage pays only this share of its price, so that two equal ones do not alternate.
+    pub(crate) incumbent_price: f64,
+    /// "Nearly all" pairs or nodes allows one exception in this many.
+    pub(crate) nearly: usize,
+    /// Faults that began at most this long after one another may have one cause.
+    pub(crate) together: Duration,
+    /// A pair that failed works reliably after so many good turns. If every third attempt fails,
+    /// only one pair of 25 has that many.
+    pub(crate) flicker_turns: u32,
+    /// The shares of attempts that a cause is first assumed to spoil. The best one is then refined.
+    pub(crate) rates: [f64; 4],
+    /// If this share of the attempts to connect fails, users notice it more than lost packets, so it
+    /// is critical. On a link that loses 15 % of its packets, one attempt in twenty fails.
+    pub(crate) fails_often: f64,
     /// Pairs under one cause differ by up to this factor, so less is no sign of a second cause.
     pub(crate) unevenness: f64,
     /// Packets of an attempt whose loss causes a retransmission, and those of one direction.
     pub(crate) packets: (f64, f64),
+    /// A host lacks CPU time if it wakes up late this often for each probe that suffers.
+    pub(crate) starved: f64,
     /// The share of the results of a held connection that go wrong by chance: at least, and at most.
     pub(crate) pulse_by_chance: (f64, f64),
     /// A cause affects at least this share of its held connections.
@@ -81,6 +111,7 @@ pub(crate) const MODEL: Model = Model {
     step: Duration::from_secs(5),
     flaws_max: 150_000,
     explains: 4.0,
+    explains_failing: 2.0,
     opens: 14.0,
     opens_failing: 9.0,
     closes: 7.0,
@@ -89,13 +120,25 @@ pub(crate) const MODEL: Model = Model {
     forgotten_after: Duration::from_secs(60),
     lead: 4.6,
     lead_sure: 9.0,
-    misfit: 0.05,
+    misfit: (0.01, 0.05),
     undecided_max: Duration::from_secs(90),
     lasts: Duration::from_secs(8),
     healthy: (0.01, 0.055),
     fails_by_chance: (0.000_3, 0.5),
+    fails_under_cause: 0.985,
+    unexplained: (0.000_2, 0.02),
+    unexplained_pairs: 20,
+    streak_max: 5,
+    rival_share: 0.7,
+    incumbent_price: 0.25,
+    nearly: 10,
+    together: Duration::from_secs(6),
+    flicker_turns: 8,
+    rates: [0.05, 0.15, 0.4, 0.9],
+    fails_often: 0.15,
     unevenness: 1.6,
     packets: (4.0, 2.0),
+    starved: 0.25,
     pulse_by_chance: (0.000_1, 0.5),
     most: 0.75,
 };

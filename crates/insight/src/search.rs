@@ -8,7 +8,7 @@ use fixedbitset::FixedBitSet;
 
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, Layer};
-use crate::limits::{CAUSES_MAX, COMPARED_PAIRS_MAX, INCUMBENT_PRICE};
+use crate::limits::{CAUSES_MAX, COMPARED_PAIRS_MAX};
 use crate::model::MODEL;
 use crate::search::block::{Block, Score};
 use crate::search::cause::Cause;
@@ -25,11 +25,6 @@ mod shape;
 
 use candidates::candidates;
 
-/// How many nats better than chance a cause must explain the matrix.
-const ACCEPTED: f64 = 2.0;
-/// Two causes are rivals if the weaker one explains at least this share of what the other one does.
-const RIVAL_SHARE: f64 = 0.7;
-
 /// A cause that was found, with its score.
 #[derive(Clone, Debug)]
 pub(crate) struct ScoredCause {
@@ -41,7 +36,7 @@ pub(crate) struct ScoredCause {
 
 impl ScoredCause {
     fn is_accepted(&self) -> bool {
-        self.score.value >= ACCEPTED
+        self.score.value >= MODEL.explains_failing
     }
 }
 
@@ -127,7 +122,8 @@ impl Search<'_> {
         let rivals = candidates(self.evidence, self.groups, explained).into_iter();
         let rivals = rivals.map(|cause| self.score(cause, explained)).collect();
         // Its lower price only keeps it open. It is no evidence.
-        let discount = (1.0 - INCUMBENT_PRICE) * stated.cause.price(self.evidence, self.groups);
+        let discount =
+            (1.0 - MODEL.incumbent_price) * stated.cause.price(self.evidence, self.groups);
         let stated = self.with_margin(stated, rivals);
         ScoredCause { margin: stated.margin - discount, ..stated }
     }
@@ -137,7 +133,7 @@ impl Search<'_> {
         let both_ways = best.cause.both_ways();
         let is_rival = |rival: &ScoredCause| {
             rival.score.value > 0.0
-                && rival.score.gained >= best.score.gained * RIVAL_SHARE
+                && rival.score.gained >= best.score.gained * MODEL.rival_share
                 && rival.cause != best.cause
                 && rival.cause.node().is_none_or(|node| Some(node) != best.cause.node())
                 && self.overlap(&best, rival)
@@ -169,7 +165,7 @@ impl Search<'_> {
 
     fn score(&self, cause: Cause, explained: &Explained) -> ScoredCause {
         let mut score = cause.block(self.evidence).weigh(self.evidence, explained);
-        let share = if self.incumbents.contains(&cause) { INCUMBENT_PRICE } else { 1.0 };
+        let share = if self.incumbents.contains(&cause) { MODEL.incumbent_price } else { 1.0 };
         let price = share * cause.price(self.evidence, self.groups);
         score.value = score.gained - score.against - price;
         if let Cause::Block(block) = &cause
@@ -180,7 +176,10 @@ impl Search<'_> {
             score.value = f64::NEG_INFINITY;
         }
         // Failures without a pattern are not the fault of all paths if most paths work.
-        if matches!(cause, Cause::Shared { .. }) && score.good > score.bad {
+        // Nodes that are lost show nothing about the paths between the others.
+        if matches!(cause, Cause::Shared { .. })
+            && score.good + self.pairs_to_lost(&cause) > score.bad
+        {
             score.value = f64::NEG_INFINITY;
         }
         let source = match cause {
@@ -193,6 +192,16 @@ impl Search<'_> {
             score.value = f64::NEG_INFINITY;
         }
         ScoredCause { cause, score, margin: score.value }
+    }
+
+    /// How many failing pairs of a cause lead to nodes whose rows do not arrive.
+    fn pairs_to_lost(&self, cause: &Cause) -> usize {
+        let Evidence { bad, lost, .. } = self.evidence;
+        let of_direction = |(from, to): (&FixedBitSet, &FixedBitSet)| {
+            let all = from.intersection(&self.evidence.witnesses).flat_map(|source| &bad[source]);
+            all.filter(|bad| to.contains(bad.target) && lost[bad.target].is_some()).count()
+        };
+        cause.block(self.evidence).directions().map(of_direction).sum()
     }
 
     fn is_reached_by_all(&self, node: Index) -> bool {

@@ -118,7 +118,6 @@ fn add_failing(
         repairs.update(&[hosts], snapshot.now.time);
         false
     });
-    let now = snapshot.now.time;
     let moves =
         |one: &Failing<'_>| results.moves(one.check, |host| !repairs.hosts.contains_key(host));
     // A server that answers with an error, or has failed for other hosts, may do so for any client.
@@ -127,7 +126,7 @@ fn add_failing(
         (one.is_answered() || moves(one) > 0.0)
             && one.hosts.len() < one.measured
             && one.scope != Scope::AtTimes
-            && results.contrast(one.check, &one.hosts) < MODEL.opens_failing
+            && results.lead(one.check, &one.hosts) < MODEL.lead_sure
     };
     for one in failing.iter_mut().filter(|one| is_chance(one)) {
         let is_other = |host: &NodeName| one.hosts.binary_search(&host).is_err();
@@ -157,11 +156,11 @@ fn add_failing(
         // Checks that fail together are no independent evidence.
         let evidence = all.iter().map(evidence).fold(0.0, f64::max);
         finding.is_due &= evidence >= MODEL.opens_failing;
-        if evidence < MODEL.opens {
+        if evidence < MODEL.opens + MODEL.lead_sure {
             finding.doubt(Confidence::Medium, "only few measurements show it");
         }
         if finding.since.is_some_and(|since| repairs.began_about(since)) {
-            finding.doubt(Confidence::Medium, "a fault of the network began at the same time");
+            finding.doubt(Confidence::Medium, "a fault of the network began at about that time");
         }
         let failed: Vec<_> = all.iter().map(|one| one.check).collect();
         let lasting = all.iter().map(|one| snapshot.now.time.since(one.since)).max();
@@ -178,7 +177,10 @@ fn add_failing(
                 all[0].check
             ));
             finding.is_due = true;
-            repairs.at_times.insert(finding.key.clone(), (finding.clone(), now));
+            let earlier =
+                repairs.at_times.remove(&finding.key).into_iter().flat_map(|(_, own)| own);
+            let own = earlier.chain(failed.into_iter().cloned()).collect();
+            repairs.at_times.insert(finding.key.clone(), (finding.clone(), own));
         }
         if finding.is_due {
             let own: Vec<_> = all.iter().map(|one| one.check.clone()).collect();
@@ -189,7 +191,10 @@ fn add_failing(
         findings.push(finding);
     }
     // For such a service, a good result of each host is no repair.
-    repairs.at_times.retain(|_, (_, at)| now.since(*at) < MODEL.undecided_max);
+    let is_over = |check: &ServiceCheck| {
+        checks.get(check).is_none_or(|by| works(by) && results.is_over(check))
+    };
+    repairs.at_times.retain(|_, (_, own)| !own.iter().all(is_over));
     for (held, _) in repairs.at_times.values() {
         if findings.iter().all(|found| found.key != held.key) {
             findings.push(held.clone());

@@ -1,6 +1,7 @@
 //! Tests causes that all paths share, or all paths between zones.
 
 use crate::support::{Lab, watch};
+use canary_core::Failure;
 use canary_insight::{Insight, Kind, Report};
 
 /// Breaks the pairs for which `is_broken` holds, and returns the report of a minute later.
@@ -31,6 +32,18 @@ fn a_loss_on_all_paths_is_one_incident_that_blames_no_host() {
     for mesh in [(5, 0), (14, 0), (30, 3)] {
         let report = after(mesh, |_, _| true, |lab, pair| lab.lossy.insert(pair));
         is_only(&report, Kind::GroupLossy, "of the packets on all paths have been lost");
+    }
+}
+
+#[test]
+fn almost_half_of_the_bots_that_die_together_are_no_fault_of_all_paths() {
+    for (nodes, dead) in [(5, 2), (7, 3), (9, 4)] {
+        let (mut lab, mut insight) = (Lab::new(nodes, 0), Insight::new());
+        watch(&mut lab, &mut insight, 10);
+        (1..=dead).for_each(|host| lab.lose(host, Failure::Refused));
+        let report = watch(&mut lab, &mut insight, 15);
+        let kinds: Vec<_> = report.events.iter().map(|event| event.incident.kind).collect();
+        assert_eq!(kinds, vec![Kind::BotDown; dead], "{}", report.verdict);
     }
 }
 

@@ -123,11 +123,41 @@ fn the_side_effects_of_a_fault_are_no_incidents() {
         (1_153, "old results arrive from behind a repaired cut"),
         (2_008, "checks fail for one of two hosts that lost its link"),
         (2_086, "a lossy host hides the little loss of all paths"),
+        (3_110, "a lossy path fails several times in a row"),
+        (3_160, "an observer that cannot connect loses its peers now and then"),
+        (6_257, "the second direction of a broken path is noticed later"),
+        (6_319, "failures hide now and then that large packets are lost"),
+        (6_702, "the probes of one source meet the same spikes"),
         (8_800_217, "late frames make clocks seem behind"),
     ] {
         let (missed, _, lines) = replay(seed);
         assert!(missed.is_empty(), "{effect}: {missed:?}\n{lines}");
     }
+}
+
+#[test]
+fn one_fault_does_not_hide_another() {
+    for (seed, faults) in [
+        (3_168, "spikes in a core without labels, and a lossy host"),
+        (5_131, "two starved hosts"),
+        (5_149, "a slow rack without a label, and a loss on all paths"),
+        (6_849, "a slow path across a router that refuses"),
+    ] {
+        let (missed, _, lines) = replay(seed);
+        assert!(missed.is_empty(), "{faults}: {missed:?}\n{lines}");
+    }
+}
+
+#[test]
+fn a_starved_host_that_hardly_measures_is_not_called_slow() {
+    let (missed, _, lines) = replay(3_356);
+    assert!(missed.is_empty(), "{missed:?}\n{lines}");
+}
+
+#[test]
+fn one_good_batch_of_probes_does_not_end_a_steady_fault() {
+    let (_, scores, lines) = replay(6_951);
+    assert_eq!((scores.right.part, scores.reopened.part), (1, 0), "{lines}");
 }
 
 #[test]

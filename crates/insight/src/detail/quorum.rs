@@ -10,7 +10,8 @@ use canary_core::{NodeName, Snapshot, Time};
 use crate::evidence::matrix::{Index, Node};
 use crate::evidence::{Evidence, Layer};
 use crate::incident::{Culprit, Kind};
-use crate::limits::{QUORUMS_LISTED, TOGETHER};
+use crate::limits::QUORUMS_LISTED;
+use crate::model::MODEL;
 use crate::search::block::Block;
 use crate::text::{count, list};
 
@@ -153,7 +154,7 @@ impl Cut<'_> {
         let Self { sides, bridges, began, evidence } = self;
         let matrix = evidence.matrix;
         // The latest evidence of a node may be a turn older than the cut.
-        let before = began.map(|began| began.back(matrix.pair_interval() + TOGETHER));
+        let before = began.map(|began| began.back(matrix.pair_interval() + MODEL.together));
         let fails = |source: Index, target: Index| {
             evidence.bad[source].binary_search_by_key(&target, |bad| bad.target).is_ok()
         };

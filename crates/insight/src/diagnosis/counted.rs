@@ -15,8 +15,12 @@ use crate::incident::tracker::{Fate, Tracker};
 use crate::model::MODEL;
 use crate::search::block::Block;
 use crate::search::cause::Cause;
+use crate::search::fit::Fit;
 use crate::search::groups::Groups;
 use crate::search::rates::{RatedCause, Search};
+
+/// The layers of counts, the worst first.
+const LAYERS: [Layer; 3] = [Layer::Lossy, Layer::Large, Layer::Slow];
 
 /// The result of the latest search.
 #[derive(Debug, Default)]
@@ -33,7 +37,7 @@ pub(super) struct Counted {
     /// The pairs of the causes that go on.
     lossy: BTreeMap<Layer, Vec<Lossy>>,
     /// The pairs that do not count, and when they were last broken.
-    left_out: BTreeMap<Block, Time>,
+    left_out: BTreeMap<(Layer, Block), Time>,
     pub(super) findings: Vec<Finding>,
 }
 
@@ -52,12 +56,14 @@ impl Counted {
             return;
         }
         self.holds = (snapshot.now.time + MODEL.step, outages);
-        let left_out = self.leave_out(broken, matrix);
+        self.leave_out(broken, matrix);
         let before = std::mem::take(&mut self.findings);
         (self.causes, self.lossy) = Default::default();
-        let ways = left_out.iter().flat_map(Block::directions);
-        let broken: Vec<_> = ways.flat_map(|(from, to)| [(from, to), (to, from)]).collect();
-        for layer in [Layer::Lossy, Layer::Large, Layer::Slow] {
+        let mut delays = Vec::new();
+        for layer in LAYERS {
+            let left_out = self.left_out.keys().filter(|(of, _)| *of == layer);
+            let ways = left_out.flat_map(|(_, block)| block.directions());
+            let broken: Vec<_> = ways.flat_map(|(from, to)| [(from, to), (to, from)]).collect();
             let evidence = &Evidence::of_nodes(matrix, layer);
             let since = self.since.get(&layer).copied().unwrap_or_default();
             let Some(counts) = &Counts::of(evidence, since, &broken) else { continue };
@@ -68,13 +74,14 @@ impl Counted {
             });
             incumbents.retain(|cause| !matrix.is_renumbered || *cause == Cause::EVERYWHERE);
             let chance = self.chance.entry(layer).or_insert(MODEL.healthy.1);
-            // A retransmission that the source did not see looks like a slow attempt.
-            let worse = self.causes.get(&Layer::Lossy).filter(|_| layer == Layer::Slow);
-            let worse = worse.map_or(&[][..], Vec::as_slice);
+            let worse = if layer == Layer::Slow { &delays[..] } else { &[] };
             let causes = Search { counts, groups, incumbents, worse }.explain(chance);
             for found in causes.iter().filter(|found| !found.fit.is_over()) {
                 let is_open = incumbents.contains(&found.cause);
-                self.add(found, is_open, Scene { evidence, groups, snapshot }, counts);
+                self.add(found, is_open, tracker, Scene { evidence, groups, snapshot }, counts);
+            }
+            if layer == Layer::Lossy {
+                delays.extend(causes.iter().map(|loss| delay_of(loss, counts)));
             }
             self.forget_closed(&causes, incumbents, counts);
             self.causes.insert(layer, causes);
@@ -104,23 +111,30 @@ impl Counted {
         }
     }
 
-    /// The pairs whose attempts do not count. The failures of an outage are forgotten, so after its
-    /// repair its pairs would look as if a wider loss had spared them. They stay out while that loss
-    /// goes on and the outage is in the window.
-    fn leave_out(&mut self, broken: &[Block], matrix: &Matrix) -> Vec<Block> {
-        let losses =
-            || self.lossy.get(&Layer::Lossy).into_iter().flatten().filter(|lossy| lossy.is_open);
-        self.left_out.retain(|block, at| {
+    /// Finds the pairs that do not count. The failures of an outage are forgotten, so after its
+    /// repair its pairs would look as if a wider fault had spared them. They stay out while that
+    /// fault goes on and the outage is in the window.
+    fn leave_out(&mut self, broken: &[Block], matrix: &Matrix) {
+        self.left_out.retain(|(layer, block), at| {
+            let mut faults = self.lossy.get(layer).into_iter().flatten();
             !matrix.is_renumbered
                 && matrix.now().since(*at) < MODEL.window
-                && losses().any(|lossy| lossy.block.mostly_overlaps(block))
+                && faults.any(|fault| fault.is_open && fault.block.mostly_overlaps(block))
         });
-        self.left_out.extend(broken.iter().map(|block| (block.clone(), matrix.now())));
-        self.left_out.keys().cloned().collect()
+        for block in broken {
+            self.left_out.extend(LAYERS.map(|layer| ((layer, block.clone()), matrix.now())));
+        }
     }
 
     /// Adds the finding of a cause that goes on.
-    fn add(&mut self, found: &RatedCause, is_open: bool, scene: Scene<'_>, counts: &Counts<'_>) {
+    fn add(
+        &mut self,
+        found: &RatedCause,
+        is_open: bool,
+        tracker: &Tracker,
+        scene: Scene<'_>,
+        counts: &Counts<'_>,
+    ) {
         let (layer, summary) = (scene.evidence.layer, summarize_rates(found, counts));
         // Pairs that still fail do so by chance, too, if as many have recovered.
         let (Rates { bad, failed, failing, .. }, pairs) = (&summary.rates, summary.pairs);
@@ -131,13 +145,15 @@ impl Counted {
         };
         // A long queue also loses packets, and that is the worse news.
         let follows = !is_open && is_due(&self.findings, Layer::Lossy, &found.cause) == Some(true);
-        let finding = scene.rated(found, summary, counts).filter(|_| !follows);
-        let finding =
-            finding.map(|finding| Finding { is_due: finding.is_due || is_open, ..finding });
-        let is_open = finding.as_ref().is_some_and(|finding| finding.is_due);
+        let mut findings = if follows { Vec::new() } else { scene.rated(found, summary, counts) };
+        for finding in findings.iter_mut().filter(|_| is_open) {
+            // Slowness has other incidents if its hosts turn out to be starved.
+            finding.is_due |= tracker.is_open(&finding.key) || layer != Layer::Slow;
+        }
+        let is_open = findings.iter().any(|finding| finding.is_due);
         let lossy = Lossy { block: found.block.clone(), pairs, share, is_open };
         self.lossy.entry(layer).or_default().push(lossy);
-        self.findings.extend(finding.filter(|_| is_open || layer != Layer::Large));
+        self.findings.extend(findings.into_iter().filter(|_| is_open || layer != Layer::Large));
     }
 
     /// The pairs that go wrong at times in the way of a layer of pairs that fail each time.
@@ -155,6 +171,12 @@ impl Counted {
             return if goes_on { Fate::Replaced } else { Fate::Over };
         }
         let block = cause.block(&Evidence::of_nodes(matrix, layer));
+        // An outage that a loss of the same pairs outlasts was an episode of that loss.
+        let has_it =
+            |lossy: &Lossy| lossy.is_open && lossy.share > 0.0 && lossy.block.is_about(&block);
+        if layer == Layer::Failing && self.lossy(layer).iter().any(has_it) {
+            return Fate::Episode;
+        }
         let successors = causes.iter().filter(|found| block.mostly_overlaps(&found.block));
         match successors.filter_map(|found| is_due(&self.findings, layer, &found.cause)).max() {
             Some(true) => Fate::Replaced,
@@ -162,6 +184,14 @@ impl Counted {
             None => Fate::Over,
         }
     }
+}
+
+/// The slow attempts that a loss explains. A retransmission that the source did not see looks like
+/// one. A fault that only makes connections fail causes none.
+fn delay_of(loss: &RatedCause, counts: &Counts<'_>) -> (Block, Fit) {
+    let Rates { bad, failed, .. } = summarize_rates(loss, counts).rates;
+    let retransmitted = 1.0 - failed / bad.max(f64::EPSILON);
+    (loss.block.clone(), loss.fit.weakened((retransmitted * MODEL.packets.0).min(1.0)))
 }
 
 /// Whether the finding of a cause is open or due. `None` if it has no finding.

@@ -15,7 +15,7 @@ pub(crate) struct Span {
     pub(crate) to: Time,
     /// The attempts of each pair, on average.
     pub(crate) per_pair: f64,
-    /// How often the source woke up for a probe, and how often late.
+    /// How often the source woke up, and how often late.
     pub(crate) wake_ups: (u32, u32),
 }
 
@@ -73,15 +73,19 @@ impl RecentAttempts {
         );
     }
 
-    /// How often the source woke up for a probe in these times, and how often late.
-    pub(crate) fn wake_ups(&self, times: &[Range<Time>]) -> (f64, f64) {
-        let spans = self
-            .spans
-            .iter()
-            .filter(|span| times.iter().any(|time| span.to > time.start && span.from < time.end));
-        spans.fold((0.0, 0.0), |(all, late), span| {
-            (all + f64::from(span.wake_ups.0), late + f64::from(span.wake_ups.1))
-        })
+    /// The share of its wake-ups in these times that were late; `None` if it has reported none.
+    /// Each frame counts the same, because a starved source wakes up less often.
+    pub(crate) fn late_share(&self, times: &[Range<Time>]) -> Option<f64> {
+        let counts = |span: &&Span| {
+            span.wake_ups.0 > 0
+                && times.iter().any(|time| span.to > time.start && span.from < time.end)
+        };
+        let (frames, sum) =
+            self.spans.iter().filter(counts).fold((0.0, 0.0), |(frames, sum), span| {
+                let (all, late) = span.wake_ups;
+                (frames + 1.0, sum + f64::from(late.min(all)) / f64::from(all))
+            });
+        (frames > 0.0).then(|| sum / frames)
     }
 
     /// Whether an attempt to reach this target failed in the time before `now`.

@@ -8,7 +8,7 @@ use fixedbitset::FixedBitSet;
 use crate::evidence::attempts::Flawed;
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, empty};
-use crate::model::{MODEL, STEPS};
+use crate::model::{Layer, MODEL, STEPS};
 
 /// A number for each step of the window, the oldest first.
 pub(crate) type Steps = [f32; STEPS];
@@ -30,6 +30,8 @@ pub(crate) struct Counts<'a> {
     old_bots: (FixedBitSet, f32),
     /// By source: the target and the step of each attempt that went wrong.
     pub(crate) bad: Vec<Vec<(u32, u8)>>,
+    /// The same for attempts that show nothing: one that lost a packet is neither slow nor fast.
+    pub(crate) untimed: Vec<Vec<(u32, u8)>>,
 }
 
 impl<'a> Counts<'a> {
@@ -53,6 +55,7 @@ impl<'a> Counts<'a> {
             measured: vec![FixedBitSet::new(); matrix.len()],
             old_bots: (empty(matrix), 1.0),
             bad: vec![Vec::new(); matrix.len()],
+            untimed: vec![Vec::new(); matrix.len()],
         };
         for (source, node) in
             matrix.nodes().filter(|(source, _)| evidence.witnesses.contains(*source))
@@ -63,8 +66,14 @@ impl<'a> Counts<'a> {
             let broken = broken.iter().filter(|(from, _)| from.contains(source));
             broken.for_each(|(_, to)| measured.difference_with(to));
             counts.measured[source] = measured;
-            let bad = counts.flawed(source).map(|(flawed, step)| (flawed.target, step as u8));
-            counts.bad[source] = bad.collect();
+            let of = |layer| {
+                counts
+                    .flawed(source, layer)
+                    .map(|(flawed, step)| (flawed.target, step as u8))
+                    .collect()
+            };
+            let untimed = if evidence.layer == Layer::Slow { of(Layer::Lossy) } else { Vec::new() };
+            (counts.bad[source], counts.untimed[source]) = (of(evidence.layer), untimed);
         }
         if counts.bad.iter().all(Vec::is_empty) {
             return None;
@@ -89,8 +98,12 @@ impl<'a> Counts<'a> {
         Some(counts)
     }
 
-    /// The attempts of a source that went wrong in this layer, each with its step.
-    pub(crate) fn flawed(&self, source: Index) -> impl Iterator<Item = (&'a Flawed, usize)> {
+    /// The attempts of a source that went wrong in a layer, each with its step.
+    pub(crate) fn flawed(
+        &self,
+        source: Index,
+        layer: Layer,
+    ) -> impl Iterator<Item = (&'a Flawed, usize)> {
         let all = self
             .evidence
             .matrix
@@ -99,7 +112,7 @@ impl<'a> Counts<'a> {
             .flat_map(|node| &node.row_data.attempts.flawed);
         let counts = move |flawed: &&Flawed| {
             flawed.at > self.since
-                && flawed.layer() == self.evidence.layer
+                && flawed.layer() == layer
                 && self.measured[source].contains(flawed.target as usize)
         };
         // An attempt at the very end of a step belongs to it, as in the span of its frame.

@@ -4,6 +4,7 @@
 //! while the node is known.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,6 +70,8 @@ pub(crate) struct Node {
     pub(crate) expected: bool,
     /// The time of the latest evidence that it is alive.
     pub(crate) evidence_at: Time,
+    /// The latest time in which its rows did not arrive.
+    pub(crate) silence: Range<Time>,
     /// Whether its row advances but most results in it are old: the host has no time to measure.
     pub(crate) is_behind: bool,
     /// How often each other node measures it, estimated from this bot's own interval.
@@ -173,6 +176,9 @@ impl Matrix {
             node.interval = observed.interval;
             node.expected = observed.expected;
             node.evidence_at = observed.evidence_at;
+            if !row_state.is_heard() {
+                node.silence = node.row_data.framed_at..now + ATTEMPT;
+            }
             node.can_gossip = can_gossip;
             node.row_state = row_state;
             node.is_heard = row_state.is_heard();
@@ -354,6 +360,7 @@ impl Node {
             is_heard: false,
             expected: false,
             evidence_at: Time::ZERO,
+            silence: Range::default(),
             is_behind: false,
             interval: Duration::ZERO,
             row_data: RowData::default(),

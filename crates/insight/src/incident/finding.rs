@@ -81,6 +81,29 @@ impl Finding {
     }
 }
 
+/// Lowers the confidence of findings that began `within` this time of another one of their layer,
+/// unless that one is far smaller. Two faults rarely do, while the parts of one always do.
+pub(crate) fn doubt_coincidences(findings: &mut [Finding], within: Duration) {
+    // A starved host is its own witness.
+    let begin = |of: &Finding| {
+        let since = of.since.filter(|_| of.kind != Kind::ObserverUnreliable)?;
+        Some((of.cause.as_ref()?.0, since, of.pairs.explained))
+    };
+    let all: Vec<_> = findings.iter().filter_map(begin).collect();
+    for finding in findings {
+        let Some((layer, since, pairs)) = begin(finding) else { continue };
+        let together = all.iter().filter(|(of, at, size)| {
+            *of == layer && at.since(since).max(since.since(*at)) <= within && 2 * size >= pairs
+        });
+        if together.count() > 1 {
+            finding.doubt(
+                Confidence::Medium,
+                "another fault began at the same time, so both may have one cause",
+            );
+        }
+    }
+}
+
 /// The key of a finding in the matrix. Released bots compute the same ids from it.
 pub(crate) fn key(layer: Layer, culprit: &Culprit) -> String {
     let layer = match layer {

@@ -5,11 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::{Failure, FailureDetail, Flaw, LatencyCode, PortShare, Time};
+use fixedbitset::FixedBitSet;
 
 use crate::detail::ecmp;
 use crate::evidence::counts::Counts;
-use crate::evidence::{Bad, Evidence};
-use crate::limits::{FAILS_OFTEN, TIME_ERROR};
+use crate::evidence::matrix::Node;
+use crate::evidence::{Bad, Evidence, Layer};
+use crate::limits::TIME_ERROR;
+use crate::model::MODEL;
 use crate::search::block::Block;
 use crate::search::rates::RatedCause;
 
@@ -92,16 +95,17 @@ pub(crate) fn summarize_rates(
     RatedCause { block, fit, .. }: &RatedCause,
     counts: &Counts<'_>,
 ) -> FailureSummary {
-    let (mut all, mut pairs, mut failing) = (Vec::new(), 0, 0);
+    let (mut all, mut pairs, mut failing) = (Vec::new(), 0, 0.0);
     let mut packet_bytes_max = None;
     for (from, to) in block.directions() {
         for source in from.intersection(&counts.evidence.witnesses) {
             let Some(node) = counts.evidence.matrix.node(source) else { continue };
-            let flawed = counts.flawed(source).filter(|(_, step)| fit.has(*step));
+            let flawed =
+                counts.flawed(source, counts.evidence.layer).filter(|(_, step)| fit.has(*step));
             let flawed = flawed
                 .map(|(flawed, _)| flawed)
                 .filter(|flawed| to.contains(flawed.target as usize));
-            let mut targets = BTreeSet::new();
+            let (mut targets, mut unanswered) = (BTreeSet::new(), 0_u32);
             for flawed in flawed {
                 let bad = node.row_data.bad(counts.evidence.layer);
                 let pair = bad.binary_search_by_key(&flawed.target, |pair| pair.target);
@@ -111,10 +115,11 @@ pub(crate) fn summarize_rates(
                 let goes_on = pair.is_some_and(|pair| {
                     flawed.at + TIME_ERROR >= pair.first && !pair.is_intermittent()
                 });
-                failing += usize::from(goes_on);
+                unanswered += u32::from(goes_on);
                 targets.insert(flawed.target);
                 all.push(flawed);
             }
+            failing += f64::from(unanswered) * lasting_share(node, to, counts.evidence);
             pairs += targets.len();
         }
     }
@@ -130,12 +135,12 @@ pub(crate) fn summarize_rates(
     let share = |attempts: usize| (attempts as f64 / fit.all.max(1.0)).min(1.0);
     let failed = failures().count();
     // Less one standard deviation, so that the first few attempts do not overstate it.
-    let fails_often = share(failed - failed.isqrt()) >= FAILS_OFTEN || 2 * failed > all.len();
+    let fails_often = share(failed - failed.isqrt()) >= MODEL.fails_often || 2 * failed > all.len();
     let rates = Rates {
         bad: share(all.len()),
         failed: share(failed),
         fails_often,
-        failing: share(failing),
+        failing: share(failing as usize),
         lasted: at(9).zip(at(1)).map_or(Duration::ZERO, |(late, early)| late.since(early)),
         slow: median(slow),
         usual: median(usual),
@@ -149,6 +154,19 @@ pub(crate) fn summarize_rates(
         rates,
         ..FailureSummary::default()
     }
+}
+
+/// The share of the failures of a source that will last. In a large mesh its window is too short to
+/// hold the next attempt of a pair, so the pairs that failed earlier and work again must show this.
+fn lasting_share(node: &Node, targets: &FixedBitSet, evidence: &Evidence<'_>) -> f64 {
+    let (row, now, turn) = (&node.row_data, evidence.matrix.now(), evidence.matrix.pair_interval());
+    let window: Duration = row.attempts.spans.iter().map(|span| span.to.since(span.from)).sum();
+    if evidence.layer != Layer::Lossy || window > turn * 3 {
+        return 1.0;
+    }
+    let recovered = row.flickering(now, turn).filter(|(target, _)| targets.contains(*target));
+    let failing = row.failing.iter().filter(|pair| targets.contains(pair.target as usize));
+    (1.0 - 3.0 * recovered.count() as f64 / failing.count().max(1) as f64).max(0.0)
 }
 
 fn by_frequency(failures: impl Iterator<Item = Failure>) -> Vec<(Failure, usize)> {

@@ -34,6 +34,8 @@ pub(crate) enum Fate {
     Over,
     /// Another cause explains its pairs.
     Replaced,
+    /// It was one episode of an open incident.
+    Episode,
     /// Another cause explains its pairs better, but is no incident yet.
     Undecided,
 }
@@ -125,7 +127,18 @@ impl Tracker {
         for key in unseen {
             let Some(tracked) = self.tracked.get(&key) else { continue };
             let gone = now.time.since(tracked.seen_at);
-            match if tracked.incident.is_some() { fate(&tracked.finding) } else { Fate::Over } {
+            let fate = match tracked.incident {
+                None => Fate::Over,
+                Some(_) if self.became_outage(&tracked.finding) => Fate::Episode,
+                Some(_) => match fate(&tracked.finding) {
+                    // No loss explains a long outage.
+                    Fate::Episode if tracked.seen_at.since(tracked.found_at) > MODEL.pause_max => {
+                        Fate::Over
+                    }
+                    fate => fate,
+                },
+            };
+            match fate {
                 Fate::Replaced
                     if self.has_successor(tracked, &keys)
                         || gone >= close_after(tracked).max(ALERT_REPLACED) =>
@@ -133,6 +146,7 @@ impl Tracker {
                     self.close(&key, REPLACED, now);
                 }
                 Fate::Replaced => {}
+                Fate::Episode => self.close(&key, REPLACED, now),
                 Fate::Undecided if gone < MODEL.undecided_max => {
                     let (mut finding, seen_at) = (tracked.finding.clone(), tracked.seen_at);
                     if finding.confidence > Confidence::Low {
@@ -161,18 +175,27 @@ impl Tracker {
         })
     }
 
+    pub(crate) fn is_open(&self, key: &str) -> bool {
+        self.tracked.get(key).is_some_and(|tracked| tracked.incident.is_some())
+    }
+
+    /// Whether a finding is a loss whose culprit has an incident about an outage now.
+    fn became_outage(&self, Finding { key: own, culprit, .. }: &Finding) -> bool {
+        *own == key(Layer::Lossy, culprit) && self.is_open(&key(Layer::Failing, culprit))
+    }
+
     /// Lets a loss continue the incident in which the same culprit has just failed completely. It
     /// is one link that goes up and down.
     fn join_outages(&self, findings: &mut Vec<Finding>, now: Time) {
-        let is_open =
-            |key: &String| self.tracked.get(key).is_some_and(|tracked| tracked.incident.is_some());
         for finding in findings.iter_mut().filter(|finding| finding.is_due) {
             let Some((Layer::Lossy, _)) = finding.cause else { continue };
             let outage = key(Layer::Failing, &finding.culprit);
             let is_recent = |(closed, key, _): &(Time, String, _)| {
                 *key == outage && now.since(*closed) < CLOSE_AFTER_MAX
             };
-            if is_open(&finding.key) || !is_open(&outage) && !self.closed.iter().any(is_recent) {
+            if self.is_open(&finding.key)
+                || !self.is_open(&outage) && !self.closed.iter().any(is_recent)
+            {
                 continue;
             }
             finding.key = outage;
@@ -187,7 +210,6 @@ impl Tracker {
     /// Rows report one after the other that large packets arrive again.
     fn is_fading(&self, finding: &Finding, recently: Time) -> bool {
         let is_large = |finding: &Finding| matches!(finding.cause, Some((Layer::Large, _)));
-        let is_stated = |tracked: &Tracked| tracked.incident.is_some();
         // A cause of as many failing pairs is a better culprit, and no remainder.
         let had_more = |incident: &Incident| incident.pairs.explained > finding.pairs.explained;
         let is_part = |tracked: &Tracked| {
@@ -204,7 +226,7 @@ impl Tracker {
                 && incident.pairs.cover(&finding.pairs)
         };
         is_large(finding)
-            && !self.tracked.get(&finding.key).is_some_and(is_stated)
+            && !self.is_open(&finding.key)
             && (self.tracked.values().any(is_part) || self.closed.iter().any(was_part))
     }
 

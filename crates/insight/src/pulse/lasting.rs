@@ -96,7 +96,7 @@ pub(super) fn find(
                 (since, located.rate) = (Some(begun), rate);
                 rate >= LOSS_MIN && located.lead >= MODEL.lead_sure
             } else {
-                located.rate >= 1.0 - MODEL.misfit
+                located.rate >= 1.0 - MODEL.misfit.1
             };
             if is_known || is_clear && located.value >= MODEL.opens {
                 found.push(Lasting { symptom, located, since });
@@ -123,7 +123,7 @@ fn causes(locations: &Locations<'_>, mut trials: Vec<Trials>) -> impl Iterator<I
         // A shared cause is the background of further ones. The connections of any other cause are
         // left out, because they would hide such a background.
         let is_shared = matches!(located.location, Location::Everywhere | Location::Between(_));
-        let chance = (located.rate * MODEL.unevenness).min(1.0 - MODEL.misfit);
+        let chance = (located.rate * MODEL.unevenness).min(1.0 - MODEL.misfit.1);
         for edge in &located.edges {
             trials[*edge] =
                 if is_shared { Trials { chance, ..trials[*edge] } } else { Trials::default() };

@@ -96,7 +96,7 @@ impl<'a> Locations<'a> {
             let (bad, all) = (sum(edges, |of| of.bad), sum(edges, |of| of.all));
             (bad > sum(edges, |of| of.all * of.chance)).then(|| {
                 let without: f64 = edges.iter().map(|edge| by_chance[*edge]).sum();
-                likelihood(bad, all, (bad / all).min(1.0 - MODEL.misfit)) - without - price
+                likelihood(bad, all, (bad / all).min(1.0 - MODEL.misfit.1)) - without - price
             })
         };
         let unnamed = self.unnamed_group(trials);

@@ -107,13 +107,19 @@ impl Block {
 
     /// Whether at least half of the pairs of the smaller block are in the other one, too.
     pub(crate) fn mostly_overlaps(&self, other: &Self) -> bool {
-        let common = |one: &Self, other: &Self| {
-            let ways =
-                one.directions().flat_map(|one| other.directions().map(move |other| (one, other)));
-            ways.map(|((a, b), (c, d))| a.intersection_count(c) * b.intersection_count(d))
-                .sum::<usize>()
-        };
-        2 * common(self, other) >= common(self, self).min(common(other, other))
+        2 * self.common(other) >= self.common(self).min(other.common(other))
+    }
+
+    /// Whether at least half of the pairs of each block are in the other one, too.
+    pub(crate) fn is_about(&self, other: &Self) -> bool {
+        2 * self.common(other) >= self.common(self).max(other.common(other))
+    }
+
+    /// The number of pairs that are in both.
+    fn common(&self, other: &Self) -> usize {
+        let ways =
+            self.directions().flat_map(|one| other.directions().map(move |other| (one, other)));
+        ways.map(|((a, b), (c, d))| a.intersection_count(c) * b.intersection_count(d)).sum()
     }
 
     /// Whether it covers a pair.

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use canary_core::{Failure, Time};
 use fixedbitset::FixedBitSet;
 
-use super::{ACCEPTED, Explained, RIVAL_SHARE, partition};
+use super::{Explained, partition};
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, empty};
-use crate::limits::{CANDIDATES_MAX, TOGETHER};
+use crate::limits::CANDIDATES_MAX;
+use crate::model::MODEL;
 use crate::search::block::Block;
 use crate::search::cause::Cause;
 use crate::search::groups::{Group, Groups};
@@ -20,7 +21,7 @@ pub(super) fn candidates(
     explained: &Explained,
 ) -> BTreeSet<Cause> {
     // A cause with less weight is neither accepted nor the rival of an accepted one.
-    let least = ACCEPTED * RIVAL_SHARE;
+    let least = MODEL.explains_failing * MODEL.rival_share;
     let unexplained = Unexplained::of(evidence, explained, least);
     let mut causes = BTreeSet::new();
     if unexplained.to.iter().sum::<f64>() < least {
@@ -186,7 +187,7 @@ fn together(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
     }
     lost.sort_unstable();
     let mut causes = Vec::new();
-    for run in lost.chunk_by(|(one, _), (other, _)| other.since(*one) <= TOGETHER) {
+    for run in lost.chunk_by(|(one, _), (other, _)| other.since(*one) <= MODEL.together) {
         if run.len() < 2 {
             continue;
         }

@@ -4,14 +4,12 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::counts::{Counts, Steps};
 use crate::model::{MODEL, STEPS, evidence};
 use crate::search::block::Block;
-
-/// The rates that are tried first. The best one is then refined.
-const RATES: [f64; 4] = [0.05, 0.15, 0.4, 0.9];
 
 /// The explanation of the attempts without the cause that is tested.
 #[derive(Debug)]
@@ -47,12 +45,40 @@ pub(crate) struct Fit {
     /// The evidence for health since its last sign, and in the longest of its earlier pauses.
     health: f64,
     health_in_pause: f64,
-    /// Whether its last sign is at most one turn old. Sources count their attempts by frame, so a
-    /// shorter pause may be one without attempts.
+    /// Whether its last sign is about one turn old. Sources count their attempts by frame and make
+    /// them in batches, so a shorter pause may be one without attempts, or one lucky batch.
     is_recent: bool,
 }
 
+impl Sums {
+    const NONE: Self = Self { bad: [0.0; STEPS], all: [0.0; STEPS] };
+}
+
 impl Fit {
+    /// Tests results without another cause: the time of each, and whether it is bad.
+    pub(crate) fn of(
+        results: impl Iterator<Item = (Time, bool)>,
+        chance: f64,
+        turn: Duration,
+        now: Time,
+    ) -> Self {
+        let number = |at: Time| at.micros() / MODEL.step.as_micros() as u64;
+        let mut sums = Sums::NONE;
+        for (at, is_bad) in results {
+            let age = number(now).saturating_sub(number(at)) as usize;
+            let step = (STEPS - 1).saturating_sub(age);
+            sums.bad[step] += f32::from(is_bad);
+            sums.all[step] += 1.0;
+        }
+        let background = Background { chance, free: Vec::new(), others: Vec::new() };
+        background.test(&(sums, Sums::NONE, [0.0; STEPS]), turn)
+    }
+
+    /// The same with a share of its effect.
+    pub(crate) fn weakened(&self, share: f64) -> Self {
+        Self { rates: self.rates.iter().map(|rate| rate * share as f32).collect(), ..self.clone() }
+    }
+
     pub(crate) fn has(&self, step: impl Into<usize>) -> bool {
         self.active >> step.into() & 1 == 1
     }
@@ -64,8 +90,9 @@ impl Fit {
     }
 
     /// The sum over the steps in which it was active.
-    pub(crate) fn sum(&self, steps: &Steps) -> f64 {
-        self.steps().filter(|step| self.has(*step)).map(|step| f64::from(steps[step])).sum()
+    pub(crate) fn sum(&self, steps: &[f32]) -> f64 {
+        let active = steps.iter().enumerate().filter(|(step, _)| self.has(*step));
+        active.map(|(_, number)| f64::from(*number)).sum()
     }
 
     /// Whether the cause has ended. A cause that comes and goes needs a pause that it never had.
@@ -104,11 +131,33 @@ impl Background {
         Self { chance, free, others }
     }
 
+    /// The share of attempts that each other cause makes go wrong in the time of `fit`, with its
+    /// targets by source. The worst comes first, and the free pairs last.
+    pub(crate) fn during(&self, fit: &Fit) -> Vec<(f64, &[FixedBitSet])> {
+        let steps = f64::from(fit.active.count_ones().max(1));
+        let others = self
+            .others
+            .iter()
+            .map(|(other, targets)| (fit.sum(&other.rates) / steps, &targets[..]));
+        let mut classes: Vec<_> = others.chain([(0.0, &self.free[..])]).collect();
+        classes.sort_by(|(a, _), (b, _)| b.total_cmp(a));
+        classes
+    }
+
+    /// The evidence of `bad` among `all` attempts for a cause with this rate, if other causes make
+    /// the share `explained` of them go wrong.
+    pub(crate) fn evidence(&self, bad: f64, all: f64, rate: f64, explained: f64) -> f64 {
+        let expected = (self.chance + explained).min(0.95);
+        let with = expected + rate * (1.0 - expected);
+        let uneven = self.chance + (expected - self.chance) * MODEL.unevenness;
+        evidence(bad, all, with, uneven.min(with))
+    }
+
     /// Sums up the attempts of a block: those of free pairs, and those of pairs that other causes
     /// cover. Also returns how many of the latter these causes make go wrong.
     fn sums(&self, counts: &Counts<'_>, block: &Block) -> (Sums, Sums, Steps) {
-        let none = Sums { bad: [0.0; STEPS], all: [0.0; STEPS] };
-        let (mut free, mut covered, mut explained) = (none.clone(), none, [0.0; STEPS]);
+        let (mut free, mut covered, mut explained) = (Sums::NONE, Sums::NONE, [0.0; STEPS]);
+        let mut untimed = [[0.0; STEPS]; 2];
         let add = |sums: &mut [f32], attempts: &[f32], pairs: f32| {
             if pairs > 0.0 {
                 sums.iter_mut().zip(attempts).for_each(|(sum, attempts)| *sum += attempts * pairs);
@@ -133,17 +182,28 @@ impl Background {
                         counts.pairs(to, &counts.measured[source]) - free_pairs,
                     );
                 }
-                for (target, step) in
-                    counts.bad[source].iter().filter(|(target, _)| to.contains(*target as usize))
-                {
-                    let sums = if self.free[source].contains(*target as usize) {
-                        &mut free
-                    } else {
-                        &mut covered
-                    };
-                    sums.bad[usize::from(*step)] += 1.0;
+                let [free_untimed, covered_untimed] = &mut untimed;
+                for (attempts, [free, covered]) in [
+                    (&counts.bad, [&mut free.bad, &mut covered.bad]),
+                    (&counts.untimed, [free_untimed, covered_untimed]),
+                ] {
+                    for (target, step) in
+                        attempts[source].iter().filter(|(target, _)| to.contains(*target as usize))
+                    {
+                        let is_free = self.free[source].contains(*target as usize);
+                        (if is_free { &mut *free } else { &mut *covered })[usize::from(*step)] +=
+                            1.0;
+                    }
                 }
             }
+        }
+        for (step, explained) in explained.iter_mut().enumerate() {
+            let before = covered.all[step];
+            for (sums, untimed) in [&mut free, &mut covered].into_iter().zip(&untimed) {
+                sums.all[step] =
+                    (sums.all[step] - untimed[step]).max(sums.bad[step].min(sums.all[step]));
+            }
+            *explained *= covered.all[step] / before.max(f32::EPSILON);
         }
         (free, covered, explained)
     }
@@ -160,11 +220,13 @@ impl Background {
 
     /// Finds the times and the rate with which a cause of these pairs explains the attempts best.
     pub(crate) fn fit(&self, counts: &Counts<'_>, block: &Block) -> Fit {
-        let (free, covered, explained) = self.sums(counts, block);
+        self.test(&self.sums(counts, block), counts.evidence.matrix.pair_interval())
+    }
+
+    /// The same for attempts that are summed up. In one `turn`, each source makes one.
+    fn test(&self, (free, covered, explained): &(Sums, Sums, Steps), turn: Duration) -> Fit {
         let fit_with = |rate: f64| {
-            let with = |without: f64| without + rate * (1.0 - without);
-            let [of_bad, of_good] =
-                [1.0, 0.0].map(|bad| evidence(bad, 1.0, with(self.chance), self.chance));
+            let [of_bad, of_good] = [1.0, 0.0].map(|bad| self.evidence(bad, 1.0, rate, 0.0));
             let nats = std::array::from_fn(|step| {
                 let (bad, all) = (f64::from(free.bad[step]), f64::from(free.all[step]));
                 let of_free = bad * of_bad + (all - bad).max(0.0) * of_good;
@@ -172,14 +234,11 @@ impl Background {
                 if explained[step] == 0.0 {
                     return of_free + bad * of_bad + (all - bad).max(0.0) * of_good;
                 }
-                let expected = (self.chance + f64::from(explained[step]) / all).min(0.95);
-                let uneven =
-                    (self.chance + (expected - self.chance) * MODEL.unevenness).min(with(expected));
-                of_free + evidence(bad.min(all), all, with(expected), uneven)
+                of_free + self.evidence(bad.min(all), all, rate, f64::from(explained[step]) / all)
             });
             Fit { rate, ..episodes(&nats) }
         };
-        let best = RATES.map(fit_with).into_iter().max_by(|a, b| a.nats.total_cmp(&b.nats));
+        let best = MODEL.rates.map(fit_with).into_iter().max_by(|a, b| a.nats.total_cmp(&b.nats));
         let Some(best) = best.filter(|best| best.nats > 0.0) else { return Fit::default() };
         let bad: Steps = std::array::from_fn(|step| free.bad[step] + covered.bad[step]);
         let all: Steps = std::array::from_fn(|step| free.all[step] + covered.all[step]);
@@ -187,7 +246,7 @@ impl Background {
             std::array::from_fn(|step| self.chance as f32 * all[step] + explained[step]);
         let [sum_bad, sum_all, others] = [&bad, &all, &by_others].map(|steps| best.sum(steps));
         let rate = (sum_bad - others) / (sum_all - others).max(1.0);
-        let refined = fit_with(rate.clamp(RATES[0] / 2.0, RATES[3]));
+        let refined = fit_with(rate.clamp(MODEL.rates[0] / 2.0, MODEL.rates[3]));
         let best = if refined.nats >= best.nats { refined } else { best };
         // A cause begins and ends within a step, and may come in waves. So other causes must exceed
         // the rate of its own attempts in each step.
@@ -197,7 +256,7 @@ impl Background {
             usual.max(seen).min(1.0)
         };
         let rates = (0..STEPS).map(rate_in).collect();
-        let is_recent = best.quiet() <= counts.evidence.matrix.pair_interval() + MODEL.step;
+        let is_recent = best.quiet() <= turn + MODEL.step * 2;
         // On average, it began in the middle of its first step.
         let first = best.steps().start;
         let before = f64::from(all[first] - bad[first]).max(0.0) / 2.0;
@@ -217,7 +276,7 @@ fn episodes(nats: &[f64; STEPS]) -> Fit {
         off = if on.0 > off.0 { on } else { off };
     }
     let mut fit = Fit { nats: off.0, active: off.1, ..Fit::default() };
-    let (mut step, mut shown) = (fit.steps().start, 0.0);
+    let (mut step, mut shown, mut again) = (fit.steps().start, 0.0, 0.0);
     while step < STEPS {
         let is_active = fit.has(step);
         let end = (step..STEPS).find(|next| fit.has(*next) != is_active).unwrap_or(STEPS);
@@ -225,11 +284,12 @@ fn episodes(nats: &[f64; STEPS]) -> Fit {
         // After the end of a cause, it takes as much evidence to come back as to begin.
         let was_over =
             shown >= MODEL.opens && fit.health > MODEL.closes.max(2.0 * fit.health_in_pause);
-        if is_active && (!was_over || sum >= MODEL.opens) {
+        if is_active && (!was_over || again + sum >= MODEL.opens) {
             fit.health_in_pause = fit.health_in_pause.max(std::mem::take(&mut fit.health));
-            shown += sum;
+            (shown, again) = (shown + sum, 0.0);
         } else {
             fit.health -= sum;
+            again += (sum - MODEL.episode).max(0.0);
         }
         step = end;
     }

@@ -7,7 +7,6 @@ use crate::evidence::counts::Counts;
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, Layer, empty};
 use crate::limits::SHARED_PARTS_MAX;
-use crate::model::evidence;
 use crate::search::block::Block;
 use crate::search::cause::Cause;
 use crate::search::fit::{Background, Fit};
@@ -41,21 +40,27 @@ pub(super) fn improve(
     background: &Background,
 ) -> Vec<Partition> {
     let (nodes, present) = (groups.len(), &counts.evidence.all);
-    let with = background.chance + fit.rate * (1.0 - background.chance);
-    let [of_bad, of_good] =
-        [1.0, 0.0].map(|bad| evidence(bad, 1.0, with, background.chance) as f32);
     // The evidence that the pairs between two nodes are broken, in both directions together.
     let mut broken = vec![0.0_f32; nodes * nodes];
     let mut add = |a: Index, b: Index, nats: f32| {
         broken[a * nodes + b] += nats;
         broken[b * nodes + a] += nats;
     };
-    for (source, free) in background.free.iter().enumerate() {
+    let classes = background.during(fit);
+    for (source, mut left) in counts.measured.iter().cloned().enumerate() {
         let attempts = fit.sum(&counts.per_pair[source]) as f32;
-        free.ones().for_each(|target| add(source, target, attempts * of_good));
-        for (target, step) in &counts.bad[source] {
-            if fit.has(*step) && free.contains(*target as usize) {
-                add(source, *target as usize, of_bad - of_good);
+        for (expected, targets) in &classes {
+            let [of_bad, of_good] =
+                [1.0, 0.0].map(|bad| background.evidence(bad, 1.0, fit.rate, *expected) as f32);
+            let targets = &left & &targets[source];
+            left.difference_with(&targets);
+            targets.ones().for_each(|target| add(source, target, attempts * of_good));
+            for (attempts, nats) in [(&counts.bad, of_bad), (&counts.untimed, 0.0)] {
+                for (target, step) in &attempts[source] {
+                    if fit.has(*step) && targets.contains(*target as usize) {
+                        add(source, *target as usize, nats - of_good);
+                    }
+                }
             }
         }
     }

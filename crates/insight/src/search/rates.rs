@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::evidence::counts::Counts;
 use crate::evidence::matrix::Index;
 use crate::limits::{CANDIDATES_MAX, RATED_CAUSES_MAX, REGROUPED_MAX};
-use crate::model::{MODEL, STEPS};
+use crate::model::{Layer, MODEL, STEPS};
 use crate::search::block::Block;
 use crate::search::cause::Cause;
 use crate::search::fit::{Background, Fit};
@@ -37,8 +37,8 @@ pub(crate) struct Search<'a> {
     pub(crate) groups: &'a Groups,
     /// The causes of open incidents.
     pub(crate) incumbents: &'a BTreeSet<Cause>,
-    /// Causes of a worse layer. They explain as many attempts in this one as in theirs.
-    pub(crate) worse: &'a [RatedCause],
+    /// Causes of a worse layer. Each has the attempts that it explains in this one.
+    pub(crate) worse: &'a [(Block, Fit)],
 }
 
 impl Search<'_> {
@@ -63,12 +63,22 @@ impl Search<'_> {
                     && wider.block.mostly_overlaps(&rest[0].block)
             };
             rest[0].is_within_another = better.iter().any(covers);
+            // One source probes in batches, so all its probes may meet the same spikes of a wider
+            // fault. A slow node is slow for the other sources, too.
+            if let (true, Layer::Slow, Some(node)) =
+                (rest[0].is_within_another, self.counts.evidence.layer, rest[0].cause.node())
+            {
+                let inbound = Cause::To(node).block(self.counts.evidence);
+                let fit = self.background(better, *chance).fit(self.counts, &inbound);
+                rest[0].value = rest[0].value.min(2.0 * fit.nats);
+            }
         }
         found
     }
 
     fn background(&self, found: &[RatedCause], chance: f64) -> Background {
-        let causes = found.iter().chain(self.worse).map(|found| (&found.block, &found.fit));
+        let causes = found.iter().map(|found| (&found.block, &found.fit));
+        let causes = causes.chain(self.worse.iter().map(|(block, fit)| (block, fit)));
         Background::new(self.counts, chance, causes)
     }
 
@@ -80,7 +90,7 @@ impl Search<'_> {
         while found.iter().filter(|found| !found.fit.is_over()).count() < RATED_CAUSES_MAX
             && found.len() < 2 * RATED_CAUSES_MAX
             // The next one would be weaker still.
-            && found.last().is_none_or(|last| last.value >= MODEL.opens || self.bonus(&last.cause) > 0.0)
+            && found.last().is_none_or(|last| last.value >= MODEL.opens || self.bonus(last) > 0.0)
             && let Some(best) = best(&found)
         {
             found.push(best);
@@ -96,14 +106,14 @@ impl Search<'_> {
     fn value(&self, found: &[RatedCause], chance: f64) -> f64 {
         let of = |(position, one): (usize, &RatedCause)| {
             let fit = self.background(&found[..position], chance).fit(self.counts, &one.block);
-            fit.nats - one.cause.price(self.counts.evidence, self.groups) + self.bonus(&one.cause)
+            fit.nats - one.cause.price(self.counts.evidence, self.groups) + self.bonus(one)
         };
         found.iter().enumerate().map(of).sum()
     }
 
     /// The cause of an open incident stays until another one leads it.
-    fn bonus(&self, cause: &Cause) -> f64 {
-        if self.incumbents.contains(cause) { MODEL.lead } else { 0.0 }
+    fn bonus(&self, RatedCause { cause, fit, .. }: &RatedCause) -> f64 {
+        if self.incumbents.contains(cause) { MODEL.lead + MODEL.misfit.0 * fit.nats } else { 0.0 }
     }
 
     /// The cause that explains best what the background does not, if it is better than chance.
@@ -168,15 +178,17 @@ impl Search<'_> {
                     .for_each(|cause| rate(&mut rated, cause));
             }
         }
-        let rank = |rated: &RatedCause| rated.value + self.bonus(&rated.cause);
+        let rank = |rated: &RatedCause| rated.value + self.bonus(rated);
         let best = rated
             .values()
             .max_by(|a, b| rank(a).total_cmp(&rank(b)))
             .filter(|best| rank(best) >= MODEL.explains)?;
         // A cause of the same attempts is another name for it, and one of other pairs is no rival.
+        // An incident between groups without a label does not say which node is in which.
         let is_rival = |rival: &&RatedCause| {
             (rival.fit.bad, (rival.fit.all * 100.0).round())
                 != (best.fit.bad, (best.fit.all * 100.0).round())
+                && ![best, rival].iter().all(|of| of.cause.is_between_unnamed_groups())
                 && rival.value > best.value - 2.0 * MODEL.lead_sure
                 && 2 * self.shared(best, rival) >= best.fit.bad.min(rival.fit.bad) as usize
         };

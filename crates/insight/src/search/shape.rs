@@ -8,23 +8,34 @@ use fixedbitset::FixedBitSet;
 use super::{Explained, ScoredCause, Search, mark};
 use crate::evidence::contradiction;
 use crate::evidence::matrix::Index;
-use crate::limits::{BRIDGES_MAX, CANDIDATES_MAX, INCUMBENT_PRICE, PARTS_MAX, REFINEMENTS_MAX};
+use crate::limits::{BRIDGES_MAX, CANDIDATES_MAX, PARTS_MAX, REFINEMENTS_MAX};
+use crate::model::MODEL;
 use crate::search::block::Block;
 use crate::search::cause::Cause;
 use crate::search::groups::Group;
 
 impl Search<'_> {
-    /// Extends a stated block to all other nodes, if that explains the evidence as well. Some pairs
-    /// had not been measured when the block was stated.
+    /// Extends a stated block to all other nodes, and a path to both directions, if that explains
+    /// the evidence as well. Some pairs had not been measured when it was stated.
     pub(super) fn extended(&self, stated: ScoredCause, explained: &Explained) -> ScoredCause {
-        let Cause::Block(block) = &stated.cause else { return stated };
-        let whole = Cause::Block(block.with_side(block.sides().0, &self.evidence.all));
-        if whole == stated.cause || self.groups.has_name(block.sides().1) {
+        let whole = match stated.cause {
+            Cause::Block(ref block) if !self.groups.has_name(block.sides().1) => {
+                Cause::Block(block.with_side(block.sides().0, &self.evidence.all))
+            }
+            Cause::Path { from, to, .. } => {
+                Cause::Path { from: from.min(to), to: from.max(to), both: true }
+            }
+            _ => return stated,
+        };
+        if whole == stated.cause {
             return stated;
         }
         let mut extended = self.score(whole.clone(), explained);
         // It is the same cause, so it pays only the price of a stated one.
-        extended.score.value += (1.0 - INCUMBENT_PRICE) * whole.price(self.evidence, self.groups);
+        if !self.incumbents.contains(&whole) {
+            extended.score.value +=
+                (1.0 - MODEL.incumbent_price) * whole.price(self.evidence, self.groups);
+        }
         if extended.score.value >= stated.score.value { extended } else { stated }
     }
 

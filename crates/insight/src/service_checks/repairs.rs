@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canary_core::{CheckResult, CheckedBy, NodeName, Snapshot, Time, Wall};
+use canary_core::{CheckResult, CheckedBy, NodeName, ServiceCheck, Snapshot, Time, Wall};
 
 use super::{Checks, Failing, cut_off};
 use crate::evidence::Layer;
@@ -24,13 +24,13 @@ pub(super) struct Repairs {
     /// The latest cut that may separate living hosts from their name server: its key, when it
     /// began, and when it was found last.
     cut: Option<(String, Wall, Time)>,
-    /// The findings about services that fail at times, and when each failed last.
-    pub(super) at_times: BTreeMap<String, (Finding, Time)>,
+    /// The findings about services that fail at times, each with its checks.
+    pub(super) at_times: BTreeMap<String, (Finding, BTreeSet<ServiceCheck>)>,
 }
 
 impl Repairs {
     pub(super) fn read(&mut self, findings: &[Finding], now: Time) {
-        self.faults.retain(|_, (_, at)| now.since(*at) < MODEL.undecided_max);
+        self.faults.retain(|_, (_, at)| now.since(*at) < ENDED_KEPT);
         for fault in findings {
             let fails = matches!(fault.cause, Some((Layer::Failing, _)))
                 || fault.subkind == Some(Subkind::SomeConnectionsFail);
@@ -46,9 +46,11 @@ impl Repairs {
         }
     }
 
-    /// Whether such a fault began at about this time. A service may be behind it.
+    /// Whether such a fault began at about this time, or shortly before. A service may be behind it.
     pub(super) fn began_about(&self, at: Wall) -> bool {
-        self.faults.values().any(|(began, _)| is_about(*began, at))
+        self.faults
+            .values()
+            .any(|(began, _)| is_about(*began, at) || (at.back(MODEL.window)..at).contains(began))
     }
 
     /// Makes failing look-ups the evidence of a fault that they cross. A bot repeats them some time

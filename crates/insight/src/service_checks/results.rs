@@ -1,15 +1,19 @@
-//! Counts the recent results of services that fail, so that a pattern can be told from chance.
+//! The recent results of services that fail: columns for the same test as the attempts of pairs.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use canary_core::{CheckState, CheckedBy, NodeName, ServiceCheck, Time};
 
-use crate::limits::{CHECK_RESULTS_MAX, CHECKS_EXACT, CLOSE_AFTER_MAX};
+use crate::limits::{CHECK_RESULTS_MAX, CHECKS_EXACT, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX};
 use crate::model::MODEL;
+use crate::search::fit::Fit;
 
 /// The recent results of each service that has a failure among them.
 #[derive(Debug, Default)]
-pub(super) struct RecentResults(BTreeMap<ServiceCheck, Column>);
+pub(super) struct RecentResults {
+    columns: BTreeMap<ServiceCheck, Column>,
+    now: Time,
+}
 
 #[derive(Debug, Default)]
 struct Column {
@@ -21,12 +25,13 @@ struct Column {
 
 impl RecentResults {
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.columns.is_empty()
     }
 
     /// Adds the results that are new.
     pub(super) fn read(&mut self, checks: &BTreeMap<ServiceCheck, CheckedBy>, now: Time) {
-        let mut before = std::mem::take(&mut self.0);
+        let mut before = std::mem::take(&mut self.columns);
+        self.now = now;
         for (check, by) in checks {
             let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
             let column = before.remove(check).or_else(|| fails.then(Column::default));
@@ -44,24 +49,44 @@ impl RecentResults {
             results.retain(|(at, ..)| now.since(*at) < CLOSE_AFTER_MAX);
             results.drain(..results.len().saturating_sub(CHECK_RESULTS_MAX));
             if fails || results.iter().any(|(.., failed)| *failed) {
-                self.0.insert(check.clone(), Column { latest, results });
+                self.columns.insert(check.clone(), Column { latest, results });
             }
         }
+    }
+
+    /// The test of a fault of a service for the hosts that it `is_of`.
+    fn fit(&self, check: &ServiceCheck, is_of: impl Fn(&NodeName) -> bool, chance: f64) -> Fit {
+        let results = self.of(check).filter(|(_, host, _)| is_of(host));
+        Fit::of(results.map(|(at, _, failed)| (*at, *failed)), chance, CHECKS_MISSING_MAX, self.now)
+    }
+
+    fn of(&self, check: &ServiceCheck) -> impl Iterator<Item = &(Time, NodeName, bool)> {
+        self.columns.get(check).into_iter().flat_map(|column| &column.results)
     }
 
     /// The evidence in nats that a service fails for these hosts more often than for the others.
     /// Without hosts, the evidence that it fails more often than a healthy one.
     pub(super) fn evidence(&self, check: &ServiceCheck, hosts: Option<&[&NodeName]>) -> f64 {
-        let (mut own, mut others) = (0_u32, (0_u32, 0_u32));
-        for (_, host, failed) in self.0.get(check).iter().flat_map(|column| &column.results) {
-            if hosts.is_none_or(|hosts| hosts.binary_search(&host).is_ok()) {
-                own += u32::from(*failed);
-            } else {
-                others = (others.0 + u32::from(*failed), others.1 + 1);
-            }
-        }
-        let chance = f64::from(others.0) / f64::from(others.1.max(1)) * MODEL.unevenness;
-        f64::from(own) * -chance.clamp(MODEL.healthy.0, MODEL.fails_by_chance.1).ln()
+        let is_own = |host: &NodeName| hosts.is_none_or(|hosts| hosts.binary_search(&host).is_ok());
+        let (bad, all) = self.count(check, |host| !is_own(host));
+        let chance = f64::from(bad) / f64::from(all.max(1)) * MODEL.unevenness;
+        self.fit(check, is_own, chance.clamp(MODEL.fails_by_chance.0, MODEL.fails_by_chance.1)).nats
+    }
+
+    /// The lead in nats of a fault of these hosts over one that hits all hosts alike.
+    pub(super) fn lead(&self, check: &ServiceCheck, hosts: &[&NodeName]) -> f64 {
+        let nats = |is_own: bool| {
+            let is_of = |host: &NodeName| hosts.binary_search(&host).is_ok() == is_own;
+            self.fit(check, is_of, MODEL.fails_by_chance.0).nats
+        };
+        // If the other hosts fail as well, that takes a second cause.
+        nats(true) + (nats(false) - MODEL.opens).max(0.0) - self.evidence(check, None)
+    }
+
+    /// Whether a service that failed at times has shown that it is healthy.
+    pub(super) fn is_over(&self, check: &ServiceCheck) -> bool {
+        let fit = self.fit(check, |_| true, MODEL.fails_by_chance.0);
+        fit.nats <= 0.0 || fit.is_over()
     }
 
     /// The evidence in nats that the fault of a service moves between hosts: one begins to fail
@@ -69,7 +94,7 @@ impl RecentResults {
     /// Only hosts that it `is_of` count.
     pub(super) fn moves(&self, check: &ServiceCheck, is_of: impl Fn(&NodeName) -> bool) -> f64 {
         let (mut failing, mut recovered, mut moves) = (BTreeSet::new(), None, 0);
-        for (at, host, failed) in self.0.get(check).iter().flat_map(|column| &column.results) {
+        for (at, host, failed) in self.of(check) {
             if !failed && failing.remove(host) {
                 recovered.get_or_insert((at, host));
             } else if *failed && is_of(host) && failing.insert(host) {
@@ -86,19 +111,7 @@ impl RecentResults {
         check: &ServiceCheck,
         is_of: impl Fn(&NodeName) -> bool,
     ) -> (u32, u32) {
-        let results = self.0.get(check).into_iter().flat_map(|column| &column.results);
-        let results = results.filter(|(_, host, _)| is_of(host));
+        let results = self.of(check).filter(|(_, host, _)| is_of(host));
         results.fold((0, 0), |(bad, all), (.., failed)| (bad + u32::from(*failed), all + 1))
-    }
-
-    /// The evidence in nats that the failures did not hit these hosts by chance, however often the
-    /// service fails (Fisher's exact test).
-    pub(super) fn contrast(&self, check: &ServiceCheck, hosts: &[&NodeName]) -> f64 {
-        let ways = |(bad, all): (u32, u32)| -> f64 {
-            (0..bad).map(|taken| (f64::from(all - taken) / f64::from(taken + 1)).ln()).sum()
-        };
-        let all = self.count(check, |_| true);
-        let own = self.count(check, |host| hosts.binary_search(&host).is_ok());
-        ways(all) - ways(own) - ways((all.0 - own.0, all.1 - own.1))
     }
 }

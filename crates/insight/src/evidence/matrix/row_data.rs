@@ -15,9 +15,6 @@ use crate::evidence::attempts::{Flawed, RecentAttempts, Span};
 use crate::limits::{ENDED_KEPT, PROPAGATION, REPEATED_WITHIN};
 use crate::model::{Layer, MODEL};
 
-/// If every third attempt fails, only one pair of 25 works for this many turns in a row.
-const FLICKER_TURNS: u32 = 8;
-
 /// A source counts as if it measured at most this many times as often as this bot, so that one row
 /// cannot outweigh all others.
 const PACE_MAX: f64 = 16.0;
@@ -275,9 +272,9 @@ impl RowData {
     pub(super) fn has_no_time(&self) -> bool {
         let untried = self.failing.iter().filter(|failing| failing.kind == Failure::Local);
         let since = untried.map(|failing| failing.first.min(self.framed_at)).min();
-        let wake_ups =
-            since.map(|at| self.attempts.wake_ups(&[at.back(MODEL.lasts)..self.framed_at]));
-        self.behind > 1 || wake_ups.is_some_and(|(all, late)| late * 4.0 > all)
+        let late =
+            since.and_then(|at| self.attempts.late_share(&[at.back(MODEL.lasts)..self.framed_at]));
+        self.behind > 1 || late > Some(MODEL.starved)
     }
 
     /// The nodes that it failed to reach in its latest turns although they answer, with the time.
@@ -289,7 +286,7 @@ impl RowData {
         let recovered = self.recovered.iter().map(|pair| (pair.target as usize, pair.at));
         let intermittent = self.failing.iter().filter(|pair| pair.is_intermittent());
         let all = recovered.chain(intermittent.map(|pair| (pair.target as usize, pair.latest)));
-        all.filter(move |(_, at)| now.since(*at) < interval * FLICKER_TURNS)
+        all.filter(move |(_, at)| now.since(*at) < interval * MODEL.flicker_turns)
     }
 
     fn recovered_at(&self, target: u32) -> Result<usize, usize> {
@@ -321,11 +318,12 @@ impl RowData {
         // Small packets arrive, so the node is reachable, whatever else is wrong.
         let is_large = |failing: &Failing| failing.detail.is_some_and(FailureDetail::is_large_lost);
         let large_lost = failing.filter(is_large);
-        if !follow(&mut self.large_lost, target, large_lost) && large_lost.is_some() {
-            self.unframed.push(Flawed { at: attempted, target, flaw: None });
-        }
         let failing = failing.filter(|failing| !is_large(failing));
         let did_fail = follow(&mut self.failing, target, failing);
+        // A failure only hides that large packets are lost, so that is no news after it.
+        if !follow(&mut self.large_lost, target, large_lost) && large_lost.is_some() && !did_fail {
+            self.unframed.push(Flawed { at: attempted, target, flaw: None });
+        }
         if failing.is_some() {
             if let Ok(position) = self.recovered_at(target) {
                 self.recovered.remove(position);

@@ -13,7 +13,7 @@ use crate::incident::finding::Finding;
 use crate::incident::kind::is_last_witness_of;
 use crate::incident::summary::summarize;
 use crate::incident::{Confidence, Kind};
-use crate::limits::{ATTEMPT, CONTRADICTED, HOLD, PROPAGATION, RESULTS_MISSING_MAX, TOGETHER};
+use crate::limits::{ATTEMPT, HOLD, PROPAGATION, RESULTS_MISSING_MAX};
 use crate::model::MODEL;
 use crate::search::ScoredCause;
 use crate::search::block::Block;
@@ -64,7 +64,7 @@ impl Scene<'_> {
         let is_clear = match cause {
             Cause::Path { to, .. } => is_last_witness_of(*to, evidence),
             Cause::Block(_) | Cause::Shared { .. } => false,
-            _ => score.good * CONTRADICTED <= score.bad,
+            _ => score.good * MODEL.nearly <= score.bad,
         };
         // If most rows are missing, failures seem to have a pattern that they do not have. That this
         // pattern is exactly a group with a label is unlikely.
@@ -75,7 +75,7 @@ impl Scene<'_> {
         let working = block.working(evidence);
         let is_doubtful = matches!(cause, Cause::Shared { .. })
             || noise.lossy.iter().any(|lossy| lossy.share > MODEL.healthy.0);
-        let is_shown = !is_doubtful || working * CONTRADICTED <= score.bad;
+        let is_shown = !is_doubtful || working * MODEL.nearly <= score.bad;
         let is_known = is_clear
             || is_shown
                 && results.are_nearly_complete()
@@ -108,7 +108,7 @@ impl Scene<'_> {
         let is_refused = kind == Kind::HostCutOff && summary.main() == Some(Failure::Refused);
         for (applies, confidence_max, why) in [
             (
-                found.margin < 2.0,
+                found.margin < MODEL.explains_failing,
                 Confidence::Low,
                 "another cause explains the failures almost as well",
             ),
@@ -123,7 +123,7 @@ impl Scene<'_> {
                 Confidence::Medium,
                 "only few measurements show it",
             ),
-            (score.good * CONTRADICTED > score.bad, Confidence::Medium, "some of its pairs work"),
+            (score.good * MODEL.nearly > score.bad, Confidence::Medium, "some of its pairs work"),
             (
                 !is_clear
                     && !self.groups.has_name(block.sides().0)
@@ -146,11 +146,6 @@ impl Scene<'_> {
                 "no results arrive from one side, so its nodes may be down instead",
             ),
             (
-                self.is_lost_with_another(cause, noise.found),
-                Confidence::Medium,
-                "another node was lost at the same time, so the way to both may be cut instead",
-            ),
-            (
                 is_refused,
                 Confidence::Medium,
                 "connections are refused, so all other nodes may be down instead",
@@ -161,15 +156,6 @@ impl Scene<'_> {
             }
         }
         Some(finding)
-    }
-
-    /// Whether a cause is a silent node, and another one fell silent with it.
-    fn is_lost_with_another(&self, cause: &Cause, all: &[ScoredCause]) -> bool {
-        let lost = |cause: &Cause| Some(self.evidence.lost[cause.node()?]?.0);
-        let Some(at) = lost(cause) else { return false };
-        let mut others =
-            all.iter().filter(|other| other.cause != *cause).filter_map(|other| lost(&other.cause));
-        others.any(|other| at.since(other).max(other.since(at)) <= TOGETHER)
     }
 
     /// How probably an attempt of a block fails without its cause: as often as attempts around it.

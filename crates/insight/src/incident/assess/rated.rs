@@ -1,50 +1,73 @@
 //! The findings about attempts that go wrong now and then: they lose packets, fail, or are slow.
 
 use canary_core::limits::SLOW_MIN;
+use fixedbitset::FixedBitSet;
 
 use super::{Scene, observer_key};
 use crate::detail::one_way::losing_side;
 use crate::evidence::Layer;
 use crate::evidence::counts::Counts;
-use crate::evidence::matrix::Node;
+use crate::evidence::matrix::{Index, Node};
 use crate::incident::finding::{Finding, key};
 use crate::incident::summary::{FailureSummary, Rates};
 use crate::incident::{Confidence, Culprit, Kind};
+use crate::limits::RATED_CAUSES_MAX;
 use crate::model::{MODEL, evidence};
 use crate::search::block::Block;
 use crate::search::cause::Cause;
 use crate::search::rates::RatedCause;
 
 impl Scene<'_> {
-    /// The finding of a cause that is not over.
+    /// The findings of a cause that is not over: one about the network, or one for each starved host.
     pub(crate) fn rated(
         &self,
         found: &RatedCause,
-        mut summary: FailureSummary,
+        summary: FailureSummary,
         counts: &Counts<'_>,
-    ) -> Option<Finding> {
+    ) -> Vec<Finding> {
+        let is_slow = self.evidence.layer == Layer::Slow;
+        let Some(hosts) = is_slow.then(|| starved(found, summary.rates.bad, counts)).flatten()
+        else {
+            return self.of_network(found, summary, counts).into_iter().collect();
+        };
+        // So many busy hosts are no incident, but they do not show that an open one is over.
+        if !(1..=RATED_CAUSES_MAX).contains(&hosts.len()) {
+            let finding = self.of_network(found, summary, counts);
+            return finding
+                .into_iter()
+                .map(|finding| Finding { is_due: false, ..finding })
+                .collect();
+        }
+        let of_host = |host: Index| {
+            let (name, block) =
+                (self.evidence.matrix.node(host)?.name(), Cause::Node(host).block(self.evidence));
+            let blamed = (Kind::ObserverUnreliable, Culprit::Node(name.clone()), &block);
+            let mut finding = self.counted(found, blamed, &summary, counts);
+            finding.key = observer_key(name);
+            // The host itself confirms it, so it has no rival.
+            finding.is_due &= found.value + MODEL.lead >= MODEL.opens;
+            Some(finding)
+        };
+        hosts.into_iter().filter_map(of_host).collect()
+    }
+
+    /// The finding with the counts of a cause. It is due if the cause goes on, and users notice it.
+    fn counted(
+        &self,
+        found: &RatedCause,
+        (kind, culprit, block): (Kind, Culprit, &Block),
+        summary: &FailureSummary,
+        counts: &Counts<'_>,
+    ) -> Finding {
         let Rates { bad, failed, failing, lasted, slow, usual, .. } = summary.rates;
         let RatedCause { cause, fit, .. } = found;
-        let (_, both_ways, _) = self.classify(cause, &summary)?;
-        let seen = one_way(found, counts).unwrap_or_else(|| cause.clone());
-        let (mut kind, culprit, block) = self.classify(&seen, &summary)?;
         let is_slow = self.evidence.layer == Layer::Slow;
-        // A host that wakes up late also answers late, whatever the network does.
-        let is_starved = is_slow && late_share(found, counts) * 4.0 >= bad;
-        let mut own_key = key(self.evidence.layer, &both_ways);
-        if let (true, Culprit::Node(name)) = (is_starved, &culprit) {
-            (kind, own_key) = (Kind::ObserverUnreliable, observer_key(name));
-        }
-        if !summary.rates.fails_often {
-            summary.kinds.clear();
-        }
         let sources =
             block.directions().flat_map(|(from, to)| from.ones().map(move |source| (source, to)));
         let all: usize =
             sources.map(|(source, to)| to.intersection_count(&counts.measured[source])).sum();
-        let pairs = (summary.pairs, all.saturating_sub(summary.pairs));
-        let mut finding = self.finding(cause, (kind, culprit, &block), &summary, pairs);
-        finding.key = own_key;
+        let pairs = (summary.pairs.min(all), all.saturating_sub(summary.pairs));
+        let mut finding = self.finding(cause, (kind, culprit, block), summary, pairs);
         let what = match self.evidence.layer {
             Layer::Slow => "were slow",
             Layer::Large => "lost large packets after earlier ones had arrived",
@@ -56,18 +79,36 @@ impl Scene<'_> {
                 && evidence(share * fit.all, fit.all, share.min(0.99), healthy) >= MODEL.lead
         };
         // A loss in one direction hits fewer packets of an attempt.
-        let is_one_way = !is_slow && losing_side(&block, summary.since, self.evidence).is_some();
+        let is_one_way = !is_slow && losing_side(block, summary.since, self.evidence).is_some();
         let exposed = if is_one_way { MODEL.packets.1 / MODEL.packets.0 } else { 1.0 };
         let matters = match self.evidence.layer {
             Layer::Large => true,
-            Layer::Slow => {
-                slow.saturating_sub(usual).mul_f64(bad) >= SLOW_MIN
-                    && (!is_starved || kind == Kind::ObserverUnreliable)
-            }
+            Layer::Slow => slow.saturating_sub(usual).mul_f64(bad) >= SLOW_MIN,
             _ => exceeds(bad, MODEL.healthy.1 * exposed) || exceeds(failed, MODEL.healthy.0),
         };
         // Pairs that have not worked since they began to fail are the subject of another layer.
         let goes_on = lasted >= MODEL.lasts && fit.goes_on() && (is_slow || 2.0 * failing < bad);
+        finding.is_due = matters && goes_on;
+        finding
+    }
+
+    /// The finding that blames the network. Its confidence is the lead of the cause.
+    fn of_network(
+        &self,
+        found: &RatedCause,
+        mut summary: FailureSummary,
+        counts: &Counts<'_>,
+    ) -> Option<Finding> {
+        let (cause, lasted) = (&found.cause, summary.rates.lasted);
+        let (_, both_ways, _) = self.classify(cause, &summary)?;
+        let seen = one_way(found, counts).unwrap_or_else(|| cause.clone());
+        let (kind, culprit, block) = self.classify(&seen, &summary)?;
+        let is_slow = self.evidence.layer == Layer::Slow;
+        if !summary.rates.fails_often {
+            summary.kinds.clear();
+        }
+        let mut finding = self.counted(found, (kind, culprit, &block), &summary, counts);
+        finding.key = key(self.evidence.layer, &both_ways);
         // Only their own rows show whether hosts are starved, and to which group without a label
         // they belong.
         let has_no_label = match cause {
@@ -75,20 +116,27 @@ impl Scene<'_> {
             _ => cause.is_between_unnamed_groups(),
         };
         let is_known = !is_slow && !has_no_label || is_reported(found, counts);
-        let is_decided = found.lead >= MODEL.lead && is_known || lasted >= MODEL.undecided_max;
+        // Groups that are free to take any shape also fit the errors of the model.
+        let misfit =
+            if cause.is_between_unnamed_groups() { MODEL.misfit.1 * found.value } else { 0.0 };
+        let is_decided =
+            found.lead >= MODEL.lead + misfit && is_known || lasted >= MODEL.undecided_max;
         // The attempts of one source come in batches, so a wider fault hits some sources harder.
         let opens = if found.is_within_another { 2.0 * MODEL.opens } else { MODEL.opens };
-        finding.is_due = found.value >= opens && matters && goes_on && is_decided;
+        finding.is_due &= found.value >= opens && is_decided;
         let rival = found.rival.as_ref().and_then(|rival| self.classify(rival, &summary));
         let rival = rival.map_or_else(|| "chance".to_owned(), |(_, culprit, _)| fault_of(&culprit));
         if found.lead < MODEL.lead {
             finding.doubt(Confidence::Low, &format!("{rival} explains it almost as well"));
             finding.sentence.insert(&format!("it may be {rival} instead"));
-        } else if found.lead < MODEL.lead_sure + MODEL.misfit * found.value {
+        } else if found.lead < MODEL.lead_sure + MODEL.misfit.1 * found.value {
             finding.doubt(Confidence::Medium, &format!("{rival} is possible, but less likely"));
         }
+        if found.value < MODEL.opens + MODEL.lead_sure {
+            finding.doubt(Confidence::Medium, "only few measurements show it");
+        }
         if !is_known {
-            finding.doubt(Confidence::Medium, "these nodes have not reported their own probes");
+            finding.doubt(Confidence::Medium, "the results of these nodes are missing");
         }
         if found.is_within_another {
             finding.doubt(Confidence::Medium, "it may be a part of a wider fault");
@@ -148,15 +196,31 @@ fn one_way(
     }
 }
 
-/// How often the hosts on the smaller side of a cause woke up late while it was active: the median.
-fn late_share(found: &RatedCause, counts: &Counts<'_>) -> f64 {
+/// The hosts whose lack of CPU time explains that the share `bad` of the attempts is slow: a host
+/// that wakes up late also answers late, whatever the network does. `None` if the network is the
+/// cause. If the other hosts are about as late, a group is not to blame for it.
+fn starved(found: &RatedCause, bad: f64, counts: &Counts<'_>) -> Option<Vec<Index>> {
     let active = found.fit.steps().filter(|step| found.fit.has(*step));
     let times: Vec<_> = active.map(|step| counts.time(&(step..step + 1))).collect();
-    let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
-    let wake_ups = nodes.map(|node| node.row_data.attempts.wake_ups(&times));
-    let mut shares: Vec<_> = wake_ups.map(|(all, late)| (late / all.max(1.0)).min(1.0)).collect();
-    shares.sort_by(f64::total_cmp);
-    shares.get(shares.len() / 2).copied().unwrap_or_default()
+    let late = |node: Index| {
+        let node = counts.evidence.matrix.node(node);
+        node.and_then(|node| node.row_data.attempts.late_share(&times)).unwrap_or_default()
+    };
+    let with_median = |side: &'_ FixedBitSet| {
+        let mut shares: Vec<_> = side.ones().map(late).collect();
+        shares.sort_by(f64::total_cmp);
+        (side.clone(), shares.get(shares.len() / 2).copied().unwrap_or_default())
+    };
+    let mut sides = <[_; 2]>::from(found.block.sides()).map(with_median);
+    sides.sort_by(|(a, one), (b, other)| {
+        a.count_ones(..).cmp(&b.count_ones(..)).then(other.total_cmp(one))
+    });
+    let [(side, own), (_, others)] = sides;
+    let least = bad * MODEL.starved;
+    let stands_out = |node: &Index| {
+        found.cause.node().is_some() || late(*node) * MODEL.starved > others && late(*node) >= least
+    };
+    (own >= least).then(|| side.ones().filter(stands_out).collect())
 }
 
 /// Whether the hosts on the smaller side of a cause have published what they saw of it.
@@ -165,9 +229,8 @@ fn is_reported(found: &RatedCause, counts: &Counts<'_>) -> bool {
     let later = [time.start + MODEL.step * 2..counts.evidence.matrix.now()];
     let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
     let mut present = nodes.filter(|node| node.status.is_present() && node.can_gossip);
-    // A starved host may publish for a while without having measured anything.
     present.all(|Node { row_data, .. }| match row_data.counts_attempts {
-        true => row_data.attempts.wake_ups(&later).0 > 0.0,
+        true => row_data.attempts.late_share(&later).is_some(),
         false => row_data.framed_at >= later[0].start,
     })
 }
