@@ -19,6 +19,7 @@ mod candidates;
 pub(crate) mod cause;
 pub(crate) mod fit;
 pub(crate) mod groups;
+pub(crate) mod lateness;
 mod partition;
 pub(crate) mod rates;
 mod shape;

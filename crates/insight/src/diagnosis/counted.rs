@@ -78,7 +78,7 @@ impl Counted {
             let causes = Search { counts, groups, incumbents, worse }.explain(chance);
             for found in causes.iter().filter(|found| !found.fit.is_over()) {
                 let is_open = incumbents.contains(&found.cause);
-                self.add(found, is_open, tracker, Scene { evidence, groups, snapshot }, counts);
+                self.add(found, is_open, Scene { evidence, groups, snapshot }, counts);
             }
             if layer == Layer::Lossy {
                 delays.extend(causes.iter().map(|loss| delay_of(loss, counts)));
@@ -127,14 +127,7 @@ impl Counted {
     }
 
     /// Adds the finding of a cause that goes on.
-    fn add(
-        &mut self,
-        found: &RatedCause,
-        is_open: bool,
-        tracker: &Tracker,
-        scene: Scene<'_>,
-        counts: &Counts<'_>,
-    ) {
+    fn add(&mut self, found: &RatedCause, is_open: bool, scene: Scene<'_>, counts: &Counts<'_>) {
         let (layer, summary) = (scene.evidence.layer, summarize_rates(found, counts));
         // Pairs that still fail do so by chance, too, if as many have recovered.
         let (Rates { bad, failed, failing, .. }, pairs) = (&summary.rates, summary.pairs);
@@ -145,15 +138,13 @@ impl Counted {
         };
         // A long queue also loses packets, and that is the worse news.
         let follows = !is_open && is_due(&self.findings, Layer::Lossy, &found.cause) == Some(true);
-        let mut findings = if follows { Vec::new() } else { scene.rated(found, summary, counts) };
-        for finding in findings.iter_mut().filter(|_| is_open) {
-            // Slowness has other incidents if its hosts turn out to be starved.
-            finding.is_due |= tracker.is_open(&finding.key) || layer != Layer::Slow;
-        }
-        let is_open = findings.iter().any(|finding| finding.is_due);
+        let finding = scene.rated(found, summary, counts).filter(|_| !follows);
+        let finding =
+            finding.map(|finding| Finding { is_due: finding.is_due || is_open, ..finding });
+        let is_open = finding.as_ref().is_some_and(|finding| finding.is_due);
         let lossy = Lossy { block: found.block.clone(), pairs, share, is_open };
         self.lossy.entry(layer).or_default().push(lossy);
-        self.findings.extend(findings.into_iter().filter(|_| is_open || layer != Layer::Large));
+        self.findings.extend(finding.filter(|_| is_open || layer != Layer::Large));
     }
 
     /// The pairs that go wrong at times in the way of a layer of pairs that fail each time.
@@ -171,9 +162,13 @@ impl Counted {
             return if goes_on { Fate::Replaced } else { Fate::Over };
         }
         let block = cause.block(&Evidence::of_nodes(matrix, layer));
-        // An outage that a loss of the same pairs outlasts was an episode of that loss.
-        let has_it =
-            |lossy: &Lossy| lossy.is_open && lossy.share > 0.0 && lossy.block.is_about(&block);
+        // An outage was an episode of a loss of the same pairs, or of a wider one that often fails.
+        let has_it = |lossy: &Lossy| {
+            lossy.is_open
+                && block.share_in(&lossy.block) >= 1.0 - 1.0 / MODEL.nearly as f64
+                && (lossy.share >= MODEL.fails_often
+                    || lossy.share > 0.0 && lossy.block.share_in(&block) >= 0.5)
+        };
         if layer == Layer::Failing && self.lossy(layer).iter().any(has_it) {
             return Fate::Episode;
         }

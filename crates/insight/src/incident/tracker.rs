@@ -175,7 +175,7 @@ impl Tracker {
         })
     }
 
-    pub(crate) fn is_open(&self, key: &str) -> bool {
+    fn is_open(&self, key: &str) -> bool {
         self.tracked.get(key).is_some_and(|tracked| tracked.incident.is_some())
     }
 

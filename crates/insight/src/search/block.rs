@@ -110,9 +110,9 @@ impl Block {
         2 * self.common(other) >= self.common(self).min(other.common(other))
     }
 
-    /// Whether at least half of the pairs of each block are in the other one, too.
-    pub(crate) fn is_about(&self, other: &Self) -> bool {
-        2 * self.common(other) >= self.common(self).max(other.common(other))
+    /// The share of its pairs that are in another block, too.
+    pub(crate) fn share_in(&self, other: &Self) -> f64 {
+        self.common(other) as f64 / self.common(self).max(1) as f64
     }
 
     /// The number of pairs that are in both.

@@ -14,6 +14,7 @@ use crate::search::block::Block;
 use crate::search::cause::Cause;
 use crate::search::fit::{Background, Fit};
 use crate::search::groups::Groups;
+use crate::search::lateness::Lateness;
 use crate::search::partition;
 
 /// A cause with its test.
@@ -179,9 +180,18 @@ impl Search<'_> {
             }
         }
         let rank = |rated: &RatedCause| rated.value + self.bonus(rated);
+        // A starved host is a cause of its own, so it is no part of a group.
+        let is_starved = |rated: &&RatedCause| {
+            rated.value >= MODEL.opens
+                && rated
+                    .cause
+                    .node()
+                    .is_some_and(|node| Lateness::of(rated, self.counts) == Lateness::Of(node))
+        };
         let best = rated
             .values()
-            .max_by(|a, b| rank(a).total_cmp(&rank(b)))
+            .find(is_starved)
+            .or_else(|| rated.values().max_by(|a, b| rank(a).total_cmp(&rank(b))))
             .filter(|best| rank(best) >= MODEL.explains)?;
         // A cause of the same attempts is another name for it, and one of other pairs is no rival.
         // An incident between groups without a label does not say which node is in which.

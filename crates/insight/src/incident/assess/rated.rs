@@ -1,54 +1,48 @@
 //! The findings about attempts that go wrong now and then: they lose packets, fail, or are slow.
 
 use canary_core::limits::SLOW_MIN;
-use fixedbitset::FixedBitSet;
 
 use super::{Scene, observer_key};
 use crate::detail::one_way::losing_side;
 use crate::evidence::Layer;
 use crate::evidence::counts::Counts;
-use crate::evidence::matrix::{Index, Node};
+use crate::evidence::matrix::Node;
 use crate::incident::finding::{Finding, key};
 use crate::incident::summary::{FailureSummary, Rates};
 use crate::incident::{Confidence, Culprit, Kind};
-use crate::limits::RATED_CAUSES_MAX;
 use crate::model::{MODEL, evidence};
 use crate::search::block::Block;
 use crate::search::cause::Cause;
+use crate::search::lateness::Lateness;
 use crate::search::rates::RatedCause;
 
 impl Scene<'_> {
-    /// The findings of a cause that is not over: one about the network, or one for each starved host.
+    /// The finding of a cause that is not over.
     pub(crate) fn rated(
         &self,
         found: &RatedCause,
         summary: FailureSummary,
         counts: &Counts<'_>,
-    ) -> Vec<Finding> {
-        let is_slow = self.evidence.layer == Layer::Slow;
-        let Some(hosts) = is_slow.then(|| starved(found, summary.rates.bad, counts)).flatten()
-        else {
-            return self.of_network(found, summary, counts).into_iter().collect();
+    ) -> Option<Finding> {
+        let (host, is_confirmed) = match (Lateness::of(found, counts), found.cause.node()) {
+            (Lateness::None, _) => return self.of_network(found, summary, counts),
+            (Lateness::Of(host), _) => (host, true),
+            (Lateness::Common, Some(host)) => (host, false),
+            // Many busy hosts are no incident, but they do not show that an open one is over.
+            (Lateness::Common, None) => {
+                return Some(Finding { is_due: false, ..self.of_network(found, summary, counts)? });
+            }
         };
-        // So many busy hosts are no incident, but they do not show that an open one is over.
-        if !(1..=RATED_CAUSES_MAX).contains(&hosts.len()) {
-            let finding = self.of_network(found, summary, counts);
-            return finding
-                .into_iter()
-                .map(|finding| Finding { is_due: false, ..finding })
-                .collect();
-        }
-        let of_host = |host: Index| {
-            let (name, block) =
-                (self.evidence.matrix.node(host)?.name(), Cause::Node(host).block(self.evidence));
-            let blamed = (Kind::ObserverUnreliable, Culprit::Node(name.clone()), &block);
-            let mut finding = self.counted(found, blamed, &summary, counts);
-            finding.key = observer_key(name);
-            // The host itself confirms it, so it has no rival.
-            finding.is_due &= found.value + MODEL.lead >= MODEL.opens;
-            Some(finding)
+        let (name, block) =
+            (self.evidence.matrix.node(host)?.name(), Cause::Node(host).block(self.evidence));
+        let blamed = (Kind::ObserverUnreliable, Culprit::Node(name.clone()), &block);
+        let mut finding = self.counted(found, blamed, &summary, counts);
+        finding.key = observer_key(name);
+        finding.is_due &= match is_confirmed {
+            true => found.value + MODEL.lead >= MODEL.opens,
+            false => found.value >= 2.0 * MODEL.opens && found.lead >= MODEL.lead,
         };
-        hosts.into_iter().filter_map(of_host).collect()
+        Some(finding)
     }
 
     /// The finding with the counts of a cause. It is due if the cause goes on, and users notice it.
@@ -194,33 +188,6 @@ fn one_way(
         }
         _ => None,
     }
-}
-
-/// The hosts whose lack of CPU time explains that the share `bad` of the attempts is slow: a host
-/// that wakes up late also answers late, whatever the network does. `None` if the network is the
-/// cause. If the other hosts are about as late, a group is not to blame for it.
-fn starved(found: &RatedCause, bad: f64, counts: &Counts<'_>) -> Option<Vec<Index>> {
-    let active = found.fit.steps().filter(|step| found.fit.has(*step));
-    let times: Vec<_> = active.map(|step| counts.time(&(step..step + 1))).collect();
-    let late = |node: Index| {
-        let node = counts.evidence.matrix.node(node);
-        node.and_then(|node| node.row_data.attempts.late_share(&times)).unwrap_or_default()
-    };
-    let with_median = |side: &'_ FixedBitSet| {
-        let mut shares: Vec<_> = side.ones().map(late).collect();
-        shares.sort_by(f64::total_cmp);
-        (side.clone(), shares.get(shares.len() / 2).copied().unwrap_or_default())
-    };
-    let mut sides = <[_; 2]>::from(found.block.sides()).map(with_median);
-    sides.sort_by(|(a, one), (b, other)| {
-        a.count_ones(..).cmp(&b.count_ones(..)).then(other.total_cmp(one))
-    });
-    let [(side, own), (_, others)] = sides;
-    let least = bad * MODEL.starved;
-    let stands_out = |node: &Index| {
-        found.cause.node().is_some() || late(*node) * MODEL.starved > others && late(*node) >= least
-    };
-    (own >= least).then(|| side.ones().filter(stands_out).collect())
 }
 
 /// Whether the hosts on the smaller side of a cause have published what they saw of it.
