@@ -7,7 +7,8 @@ use crate::evidence::counts::Counts;
 use crate::evidence::matrix::Index;
 use crate::limits::CANDIDATES_MAX;
 use crate::model::{Layer, MODEL};
-use crate::search::rates::RatedCause;
+use crate::search::block::Block;
+use crate::search::fit::Fit;
 
 /// How late wake-ups explain the slow attempts of a cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +22,7 @@ pub(crate) enum Lateness {
 }
 
 impl Lateness {
-    pub(crate) fn of(RatedCause { block, fit, .. }: &RatedCause, counts: &Counts<'_>) -> Self {
+    pub(crate) fn of(block: &Block, fit: &Fit, counts: &Counts<'_>) -> Self {
         if counts.evidence.layer != Layer::Slow {
             return Self::None;
         }

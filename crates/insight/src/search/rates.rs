@@ -183,10 +183,9 @@ impl Search<'_> {
         // A starved host is a cause of its own, so it is no part of a group.
         let is_starved = |rated: &&RatedCause| {
             rated.value >= MODEL.opens
-                && rated
-                    .cause
-                    .node()
-                    .is_some_and(|node| Lateness::of(rated, self.counts) == Lateness::Of(node))
+                && rated.cause.node().is_some_and(|node| {
+                    Lateness::of(&rated.block, &rated.fit, self.counts) == Lateness::Of(node)
+                })
         };
         let best = rated
             .values()

@@ -24,15 +24,19 @@ impl Scene<'_> {
         summary: FailureSummary,
         counts: &Counts<'_>,
     ) -> Option<Finding> {
-        let (host, is_confirmed) = match (Lateness::of(found, counts), found.cause.node()) {
-            (Lateness::None, _) => return self.of_network(found, summary, counts),
-            (Lateness::Of(host), _) => (host, true),
-            (Lateness::Common, Some(host)) => (host, false),
-            // Many busy hosts are no incident, but they do not show that an open one is over.
-            (Lateness::Common, None) => {
-                return Some(Finding { is_due: false, ..self.of_network(found, summary, counts)? });
-            }
-        };
+        let (host, is_confirmed) =
+            match (Lateness::of(&found.block, &found.fit, counts), found.cause.node()) {
+                (Lateness::None, _) => return self.of_network(found, summary, counts),
+                (Lateness::Of(host), _) => (host, true),
+                (Lateness::Common, Some(host)) => (host, false),
+                // Many busy hosts are no incident, but they do not show that an open one is over.
+                (Lateness::Common, None) => {
+                    return Some(Finding {
+                        is_due: false,
+                        ..self.of_network(found, summary, counts)?
+                    });
+                }
+            };
         let (name, block) =
             (self.evidence.matrix.node(host)?.name(), Cause::Node(host).block(self.evidence));
         let blamed = (Kind::ObserverUnreliable, Culprit::Node(name.clone()), &block);
