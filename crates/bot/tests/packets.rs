@@ -483,6 +483,25 @@ impl Narrow {
 }
 
 #[test]
+fn a_mesh_forms_and_shares_its_results_although_all_paths_lose_large_packets() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    let narrow = Narrow { bytes_max: 600, both_ways: true, is_secured: true, is_early: true };
+    let (directory, authority) = (Directory::new(), Authority::new("the authority"));
+    let flags = narrow.secured(&lab, &directory, &authority);
+    let paths = [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)];
+    if !paths.into_iter().all(|(from, to)| lab.narrow(from, to, narrow.bytes_max, true)) {
+        return skip("this needs iptables with the length match");
+    }
+    let bots: Vec<_> =
+        (1..).zip(flags).map(|(number, flags)| lab.start_with(number, &flags)).collect();
+    let sentences = || bots.iter().map(Bot::sentence).collect::<Vec<_>>();
+    let is_named =
+        |said: &String| said.starts_with("Packets above 600 bytes") && said.contains("all paths");
+    eventually!(secs(120), || sentences().iter().all(is_named), "{:#?}", sentences());
+}
+
+#[test]
 fn large_packets_that_are_lost_are_named_with_their_size_and_way() {
     let _turn = beside_others();
     std::thread::scope(|scope| {

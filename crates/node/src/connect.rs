@@ -18,6 +18,8 @@ use canary_core::Flow;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpStream;
 
+/// Bytes of data in a small packet. Every host accepts this size (RFC 9293 section 3.7.1).
+pub(crate) const SMALL_SEGMENT: u16 = 536;
 /// How long an attempt runs alone before the next address is tried in parallel: the recommended
 /// Connection Attempt Delay (section 5).
 const HEAD_START: Duration = Duration::from_millis(250);

@@ -21,15 +21,14 @@ use tokio::time::timeout;
 use super::dial::{Dialled, ProbeTarget};
 use super::fast_probe::{encode_request, exchange};
 use super::{Late, ProbeAnswer, ProbeError, Progress};
+use crate::connect::SMALL_SEGMENT;
 use crate::prober::tcp_info;
 
 /// How long to wait for the acknowledgement of a large packet, in addition to two round trips. By
 /// then the kernel has sent the packet three times.
 const ACK_TIMEOUT: Duration = Duration::from_millis(700);
-/// Bytes of data in a small packet. Every host accepts this size (RFC 9293 section 3.7.1).
-pub(super) const SMALL: u16 = 536;
 /// The smallest packet that is tested, in bytes. Every network carries it.
-const PACKET_MIN: u16 = SMALL + 40;
+const PACKET_MIN: u16 = SMALL_SEGMENT + 40;
 /// Number of large packets that must all be lost before their size is considered the cause. With 20
 /// % packet loss, one connection in thirty hangs this long by chance.
 const LARGE_TRIED: usize = 3;
@@ -147,7 +146,7 @@ fn headers(is_ipv6: bool) -> u16 {
 impl<'a> ProbeTarget<'a> {
     /// The same target, over connections with small packets.
     pub(super) fn by_small_packets(&self) -> Self {
-        Self { segment_max: Some(SMALL), ..self.clone() }
+        Self { segment_max: Some(SMALL_SEGMENT), ..self.clone() }
     }
 
     /// The same target with its own store of TLS sessions, if TLS sessions are used. A resumed
@@ -185,7 +184,7 @@ pub(super) async fn is_size_to_blame(peer: &ProbeTarget<'_>, guard: &Guard) -> b
     let small = large.by_small_packets();
     let (large, in_parts) = tokio::join!(
         together((0..LARGE_TRIED).map(|_| deliver(&large, guard, None))),
-        deliver(&small, guard, Some(3 * usize::from(SMALL))),
+        deliver(&small, guard, Some(3 * usize::from(SMALL_SEGMENT))),
     );
     large.iter().all(|sent| matches!(sent, Sent::Lost(_))) && matches!(in_parts, Sent::Arrived(_))
 }
@@ -213,7 +212,7 @@ pub(super) async fn largest(peer: &ProbeTarget<'_>, guard: &Guard) -> Option<Pac
         Sent::Unknown => return None,
     };
     let headers = headers(peer.addresses.first()?.is_ipv6());
-    let (mut low, mut high) = (PACKET_MIN.max(headers + SMALL), sent_max);
+    let (mut low, mut high) = (PACKET_MIN.max(headers + SMALL_SEGMENT), sent_max);
     let mut has_arrived = false;
     for _ in 0..ROUNDS_MAX {
         if high <= low + 1 && has_arrived {

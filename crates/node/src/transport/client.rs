@@ -10,7 +10,8 @@ use buffa::Message;
 use bytes::Bytes;
 use canary_core::limits::CONNECT_TIMEOUT;
 use canary_core::{
-    CallError, Detail, Failure, Instance, NodeName, Record, Request, Response, Snapshot, Target,
+    CallError, Detail, Failure, FailureDetail, Instance, NodeName, Record, Request, Response,
+    Snapshot, Target,
 };
 use canary_net::tls::Set;
 use canary_net::{COALESCED_BYTES_MAX, FirstError, Guard, HttpStream, Live, Tokens};
@@ -23,10 +24,9 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{MESSAGE_BYTES_MAX, detail, pb, wire};
-use crate::connect::connect_any;
 use crate::connect::failure::{ErrorSource, connect_error_source, error_source, first_failure};
 use crate::connect::resolve::{LookupError, Resolver};
-use crate::connect::tls;
+use crate::connect::{LatestFlow, SMALL_SEGMENT, connect_with, tls};
 use crate::transport::traffic::{Direction, Kind, Traffic};
 
 /// Most warm connections. At this limit, the one that was idle for longest is closed first.
@@ -39,6 +39,8 @@ const CLOSE_TIME: Duration = Duration::from_secs(1);
 /// How long a call waits for a name that was never resolved. This is shorter than the timeout of
 /// any call, so that the call can report the reason.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(1200);
+/// How long a TLS handshake that hung is remembered: longer than the pause between two joins.
+const HUNG_KEPT: Duration = Duration::from_secs(300);
 
 /// A connection to a peer. Clones share it. It closes when the last clone is dropped.
 #[derive(Clone, Debug)]
@@ -102,6 +104,8 @@ pub(crate) struct Links {
     traffic: Arc<Traffic>,
     snapshot: watch::Receiver<Arc<Snapshot>>,
     links: Mutex<HashMap<Target, (Link, Instant)>>,
+    /// When TLS handshakes began that have not ended. Certificates fill large packets.
+    hung: Mutex<HashMap<Target, Instant>>,
     malformed: AtomicU64,
 }
 
@@ -120,6 +124,7 @@ impl Links {
             traffic,
             snapshot,
             links: Mutex::default(),
+            hung: Mutex::default(),
             malformed: AtomicU64::new(0),
         }
     }
@@ -320,6 +325,30 @@ impl Links {
             .any(|member| member.proven && member.record.target == *target)
     }
 
+    /// Whether large packets seem to be lost on the path to a target. Small ones still carry the
+    /// results that show where.
+    fn loses_large(&self, target: &Target) -> bool {
+        let snapshot = Arc::clone(&self.snapshot.borrow());
+        let at_target = snapshot.members.iter().filter(|member| member.record.target == *target);
+        at_target.filter_map(|member| member.pair.note()).any(FailureDetail::is_large_lost)
+            || canary_net::lock(&self.hung).contains_key(target)
+    }
+
+    /// Runs a TLS handshake. If the call is given up meanwhile, the handshake is remembered.
+    async fn watch_handshake<T>(&self, target: &Target, handshake: impl Future<Output = T>) -> T {
+        let is_noted = {
+            let mut hung = canary_net::lock(&self.hung);
+            hung.len() < LINKS_MAX
+                && !hung.contains_key(target)
+                && hung.insert(target.clone(), Instant::now()).is_none()
+        };
+        let ended = handshake.await;
+        if is_noted {
+            canary_net::lock(&self.hung).remove(target);
+        }
+        ended
+    }
+
     fn warm(&self, target: &Target) -> Option<Link> {
         let mut links = canary_net::lock(&self.links);
         let (link, used) = links.get_mut(target)?;
@@ -342,6 +371,7 @@ impl Links {
 
     /// Closes connections that were not used recently.
     pub(crate) fn sweep(&self) {
+        canary_net::lock(&self.hung).retain(|_, began| began.elapsed() < HUNG_KEPT);
         let mut links = canary_net::lock(&self.links);
         let set = self.guard.tls.get();
         links.retain(|_, (link, used)| link.is_usable(&set) && used.elapsed() < IDLE_MAX);
@@ -375,8 +405,10 @@ impl Links {
                 LookupError::NoThread(_) => fail(Failure::Timeout, &error),
                 _ => fail(Failure::Dns, &error),
             })?;
-        let Ok(connected) = tokio::time::timeout(CONNECT_TIMEOUT, connect_any(&addresses)).await
-        else {
+        let flow = LatestFlow::default();
+        let segment_max = self.loses_large(target).then_some(SMALL_SEGMENT);
+        let connecting = connect_with(&addresses, segment_max, &flow);
+        let Ok(connected) = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await else {
             return Err(late(target, CONNECT_TIMEOUT));
         };
         let (stream, _) = connected.map_err(|error| match connect_error_source(&error) {
@@ -388,7 +420,8 @@ impl Links {
         let set = self.guard.tls.get();
         // Do not resume a session here. Many exchanges share a connection, so a full handshake
         // costs little, and a peer that refuses it reports the reason.
-        let stream = tls::secure(set.client.clone(), host, stream)
+        let stream = self
+            .watch_handshake(target, tls::secure(set.client.clone(), host, stream))
             .await
             .map_err(|error| fail(Failure::Tls, &error))?;
         let stream = HttpStream::new(stream, COALESCED_BYTES_MAX);

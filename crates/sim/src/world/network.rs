@@ -114,6 +114,13 @@ impl World {
             .is_some_and(|bytes_max| exchange.packed_len() > usize::from(bytes_max))
     }
 
+    /// Whether a bot calls another one with small packets, because its probes lose large ones.
+    fn calls_with_small(&self, caller: HostId, called: HostId) -> bool {
+        let [caller, called] = [caller, called].map(|id| self.hosts[id.0].core.as_ref());
+        let member = caller.zip(called).and_then(|(own, other)| own.member(&other.record().name));
+        member.and_then(|member| member.pair.note()).is_some_and(FailureDetail::is_large_lost)
+    }
+
     pub(super) fn probe(
         &mut self,
         from: HostId,
@@ -296,6 +303,7 @@ impl World {
             (Some(to), None) => {
                 self.connect(from, to);
                 if matches!(&request, Request::Exchange(exchange) if self.hangs(from, to, exchange))
+                    && !self.calls_with_small(from, to)
                 {
                     return;
                 }
@@ -323,7 +331,11 @@ impl World {
         let Some(waiting) = self.hosts[from.0].waiting.remove(&to) else { return };
         let Waiting { caller, caller_run, call } = waiting;
         let response = match response {
-            Response::Exchange(exchange) if self.hangs(from, caller, &exchange) => return,
+            Response::Exchange(exchange)
+                if self.hangs(from, caller, &exchange) && !self.calls_with_small(caller, from) =>
+            {
+                return;
+            }
             Response::Exchange(exchange) => {
                 self.hosts[from.0].gossip_sent += exchange.packed_len() as u64;
                 Response::Exchange(self.translated(from, caller, exchange))
