@@ -84,6 +84,8 @@ pub(crate) struct Model {
     pub(crate) incumbent_price: f64,
     /// "Nearly all" pairs or nodes allows one exception in this many.
     pub(crate) nearly: usize,
+    /// How many zones a mesh without labels is assumed to have, until its paths show them.
+    pub(crate) unnamed_groups: f64,
     /// Faults that began at most this long after one another may have one cause.
     pub(crate) together: Duration,
     /// A pair that failed works reliably after so many good turns. If every third attempt fails,
@@ -132,6 +134,7 @@ pub(crate) const MODEL: Model = Model {
     rival_share: 0.7,
     incumbent_price: 0.25,
     nearly: 10,
+    unnamed_groups: 4.0,
     together: Duration::from_secs(6),
     flicker_turns: 8,
     rates: [0.05, 0.15, 0.4, 0.9],

@@ -101,7 +101,7 @@ fn add_failing(
         cut_off.iter().any(is_within)
     };
     let mut failing: Vec<_> =
-        checks.iter().filter_map(|(check, by)| Failing::of(check, by, snapshot)).collect();
+        checks.iter().filter_map(|(check, by)| Failing::of(check, by, results, snapshot)).collect();
     failing.iter().for_each(|failing| name_gateway(failing, findings));
     failing.retain(|failing| !is_cut_off(failing));
     failing.retain(|failing| {
@@ -149,6 +149,12 @@ fn add_failing(
             all.iter().any(|one| one.scope == Scope::AtTimes && moves(one) >= MODEL.opens_failing);
         finding.is_due &= all.iter().any(|one| repairs.fails_after_repair(one, checks, snapshot));
         finding.is_due &= !all.iter().all(|one| is_chance(one));
+        // If the service has shown that it is healthy, one host does not show that its fault is back.
+        finding.is_due &= !repairs.at_times_ended.contains_key(&finding.key)
+            || !all.iter().all(|one| {
+                one.scope == Scope::AtTimes
+                    && results.is_over(one.check, |host| one.hosts != [host])
+            });
         let evidence = |one: &&Failing<'_>| {
             let is_of_hosts = !matches!(one.scope, Scope::Service | Scope::AtTimes);
             results.evidence(one.check, is_of_hosts.then_some(&one.hosts))
@@ -160,7 +166,7 @@ fn add_failing(
             finding.doubt(Confidence::Medium, "only few measurements show it");
         }
         if finding.since.is_some_and(|since| repairs.began_about(since)) {
-            finding.doubt(Confidence::Medium, "a fault of the network began at about that time");
+            finding.doubt(Confidence::Medium, "another fault began at about that time");
         }
         let failed: Vec<_> = all.iter().map(|one| one.check).collect();
         let lasting = all.iter().map(|one| snapshot.now.time.since(one.since)).max();
@@ -192,9 +198,11 @@ fn add_failing(
     }
     // For such a service, a good result of each host is no repair.
     let is_over = |check: &ServiceCheck| {
-        checks.get(check).is_none_or(|by| works(by) && results.is_over(check))
+        checks.get(check).is_none_or(|by| {
+            works(by) && results.is_over(check, |_| true) || results.has_settled(check)
+        })
     };
-    repairs.at_times.retain(|_, (_, own)| !own.iter().all(is_over));
+    repairs.end_at_times(is_over, snapshot.now.time);
     for (held, _) in repairs.at_times.values() {
         if findings.iter().all(|found| found.key != held.key) {
             findings.push(held.clone());
@@ -298,7 +306,12 @@ struct Failing<'a> {
 }
 
 impl<'a> Failing<'a> {
-    fn of(check: &'a ServiceCheck, by: &'a CheckedBy, snapshot: &Snapshot) -> Option<Self> {
+    fn of(
+        check: &'a ServiceCheck,
+        by: &'a CheckedBy,
+        recent: &RecentResults,
+        snapshot: &Snapshot,
+    ) -> Option<Self> {
         let fails = |result: &CheckResult| result.state.is_failed();
         let failed = || by.results.iter().filter(|(_, result)| fails(result));
         let since = failed().map(|(_, result)| result.since).min()?;
@@ -328,7 +341,7 @@ impl<'a> Failing<'a> {
                 && result.since < since
                 && since.since(result.since) < CLOSE_AFTER_MAX
         };
-        let is_at_times = by.results.iter().any(has_just_recovered);
+        let is_at_times = by.results.iter().any(has_just_recovered) && !recent.has_settled(check);
         let labels: Vec<_> = failed.iter().map(|(by, _)| &by.labels).collect();
         let scope = match (&failed[..], &works[..]) {
             ([_, _, ..], []) => Scope::Service,
@@ -368,6 +381,10 @@ impl<'a> Failing<'a> {
         let is_silent =
             matches!(self.failure, Failure::Timeout | Failure::Unreachable | Failure::Dns);
         let can_explain = match fault.cause {
+            // A fault that drops packets makes no service refuse connections.
+            _ if fault.failure == Some(Failure::Timeout) && self.failure == Failure::Refused => {
+                false
+            }
             Some((Layer::Failing, _)) => true,
             // A mild loss never becomes an incident, so it must not hide one.
             Some((Layer::Lossy, _)) if fault.subkind.is_none() => is_silent && fault.is_due,

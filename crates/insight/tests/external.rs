@@ -468,6 +468,46 @@ fn a_server_that_answers_with_errors_at_times_is_one_lasting_incident() {
 }
 
 #[test]
+fn a_server_that_failed_at_times_and_then_refuses_one_host_blames_that_host() {
+    const CHECK: &str = "http://db.test/";
+    const ERROR: CheckState = CheckState::Failed(Failure::Protocol);
+    for pause in [0, 70] {
+        let mut outside = Outside::new(5, 0);
+        outside.seldom = Some("http");
+        outside.watch(10, &[CHECK], |_, _| WORKS);
+        for turn in 0..10 {
+            outside.watch(
+                10,
+                &[CHECK],
+                |host, _| if (host + turn) % 2 == 0 { ERROR } else { WORKS },
+            );
+        }
+        let report = outside.watch(pause + 1, &[CHECK], |_, _| WORKS);
+        assert_eq!(
+            (report.open.len(), report.closed.len()),
+            if pause > 0 { (0, 1) } else { (1, 0) }
+        );
+        let report = outside.watch(80, &[CHECK], |host, _| if host == 2 { ERROR } else { WORKS });
+        assert_eq!(only(&report).culprit, Culprit::Node(name(2)), "{pause}");
+        assert!(report.closed.iter().all(|incident| incident.reopened == 0), "{pause}");
+    }
+}
+
+#[test]
+fn a_cut_that_drops_packets_does_not_explain_a_service_that_refuses() {
+    let mut outside = Outside::new(6, 0);
+    outside.watch(5, &["tcp:db.test:1"], |_, _| WORKS);
+    for (a, b) in (0..4).flat_map(|host| [(host, 4), (host, 5)]) {
+        outside.lab.failing.extend([(a, b, Failure::Timeout), (b, a, Failure::Timeout)]);
+    }
+    let refused = CheckState::Failed(Failure::Refused);
+    let report = outside.watch(60, &["tcp:db.test:1"], |host, _| {
+        if host < 4 { refused } else { CheckState::Unmeasured }
+    });
+    assert_eq!(report.open.len(), 2, "{}", report.verdict);
+}
+
+#[test]
 fn names_that_are_not_resolved_since_a_cut_are_its_evidence() {
     for (unresolved_before, incidents) in [(0, 1), (600, 2)] {
         let mut outside = Outside::new(9, 3);

@@ -128,6 +128,10 @@ fn the_side_effects_of_a_fault_are_no_incidents() {
         (6_257, "the second direction of a broken path is noticed later"),
         (6_319, "failures hide now and then that large packets are lost"),
         (6_702, "the probes of one source meet the same spikes"),
+        (30_276, "a cut and spikes on all paths end together"),
+        (30_708, "all paths lose large packets, and a row fills several"),
+        (30_737, "one of two paths is measured long after the repair"),
+        (30_943, "few probes do not show the zones of hosts without labels"),
         (8_800_217, "late frames make clocks seem behind"),
     ] {
         let (missed, _, lines) = replay(seed);

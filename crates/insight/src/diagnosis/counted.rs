@@ -112,14 +112,20 @@ impl Counted {
     }
 
     /// Finds the pairs that do not count. The failures of an outage are forgotten, so after its
-    /// repair its pairs would look as if a wider fault had spared them. They stay out while that
-    /// fault goes on and the outage is in the window.
+    /// repair its pairs would look as if a wider fault had spared them. They stay out while the
+    /// attempts of that fault count and the outage is in the window.
     fn leave_out(&mut self, broken: &[Block], matrix: &Matrix) {
         self.left_out.retain(|(layer, block), at| {
             let mut faults = self.lossy.get(layer).into_iter().flatten();
+            let mut causes = self.causes.get(layer).into_iter().flatten();
+            let was_around = |found: &RatedCause| {
+                self.stated.get(layer).is_some_and(|stated| stated.contains(&found.cause))
+                    && block.share_in(&found.block) >= 0.5
+            };
             !matrix.is_renumbered
                 && matrix.now().since(*at) < MODEL.window
-                && faults.any(|fault| fault.is_open && fault.block.mostly_overlaps(block))
+                && (faults.any(|fault| fault.is_open && fault.block.mostly_overlaps(block))
+                    || causes.any(was_around))
         });
         for block in broken {
             self.left_out.extend(LAYERS.map(|layer| ((layer, block.clone()), matrix.now())));

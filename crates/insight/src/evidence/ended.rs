@@ -62,8 +62,8 @@ impl EndedCauses {
     }
 
     /// Reads which causes are stated, and which were found now, with their pairs. A stated cause
-    /// has ended if at most half of the pairs that failed at its worst still fail, and more pairs
-    /// have worked since it began than fail. For a cause in two directions, one direction is
+    /// has ended if at most half of the pairs that failed at its worst still fail, and as many
+    /// have worked since it began. For a cause in two directions, one direction is
     /// enough.
     pub(crate) fn update(
         &mut self,
@@ -114,7 +114,7 @@ impl EndedCauses {
     }
 
     /// Whether, in one direction, at most half of the pairs that failed at its worst still fail,
-    /// and more pairs have worked since it began than fail.
+    /// and as many have worked since it began.
     fn is_over(&self, matrix: &Matrix, standing: &mut Standing) -> bool {
         let Standing { block, since, most, .. } = standing;
         let mut ways = block.directions().zip(most);
@@ -141,7 +141,7 @@ impl EndedCauses {
                 };
             }
             *most = fail.max(*most);
-            work > fail && fail * 2 <= *most
+            work >= fail.max(1) && fail * 2 <= *most
         })
     }
 }

@@ -41,7 +41,7 @@ impl Scene<'_> {
         Some((kind, culprit, block))
     }
 
-    /// The finding of a cause with so many bad and good pairs. It is sure, and due at once.
+    /// The finding of a cause with so many bad and good pairs. It is due at once.
     fn finding(
         &self,
         cause: &Cause,
@@ -76,6 +76,7 @@ impl Scene<'_> {
         let some_fail =
             matches!(subkind, Some(Subkind::SomeConnectionsFail | Subkind::AddressConflict));
         let is_critical = some_fail && !matches!(cause, Cause::Path { .. });
+        let is_unnamed = cause.is_between_unnamed_groups();
         // Store a two-way cut as one, even if only one direction is visible.
         let cause = match cause {
             Cause::Block(_) if block.both => Cause::Block(block.clone()),
@@ -84,6 +85,7 @@ impl Scene<'_> {
         let mut finding = Finding {
             key: key(evidence.layer, &culprit),
             cause: Some((evidence.layer, cause)),
+            failure: summary.main(),
             kind,
             subkind,
             severity: if is_critical { Severity::Critical } else { kind.severity() },
@@ -97,6 +99,12 @@ impl Scene<'_> {
             unchanged_for: Duration::ZERO,
             is_due: true,
         };
+        if is_unnamed {
+            finding.doubt(
+                Confidence::Medium,
+                "several faults can look the same, and no label names these groups",
+            );
+        }
         if evidence.layer == Layer::Failing || subkind == Some(Subkind::SomeConnectionsFail) {
             router::add(&mut finding, summary.main(), snapshot);
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_core::{Now, Time, Wall};
+use canary_core::{Failure, Now, Time, Wall};
 
 use crate::evidence::Layer;
 use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
@@ -16,6 +16,8 @@ pub(crate) struct Finding {
     pub(crate) key: String,
     /// The layer in which it was found, and its cause; `None` if it was not found in the matrix.
     pub(crate) cause: Option<(Layer, Cause)>,
+    /// How most of its pairs fail.
+    pub(crate) failure: Option<Failure>,
     pub(crate) kind: Kind,
     /// A more exact kind, if `kind` is only the closest one.
     pub(crate) subkind: Option<Subkind>,
@@ -50,6 +52,7 @@ impl Finding {
         Self {
             key: format!("{} {culprit}", kind.as_str()),
             cause: None,
+            failure: None,
             kind,
             subkind: None,
             severity: kind.severity(),

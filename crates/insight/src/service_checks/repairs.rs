@@ -26,6 +26,8 @@ pub(super) struct Repairs {
     cut: Option<(String, Wall, Time)>,
     /// The findings about services that fail at times, each with its checks.
     pub(super) at_times: BTreeMap<String, (Finding, BTreeSet<ServiceCheck>)>,
+    /// When such findings ended lately.
+    pub(super) at_times_ended: BTreeMap<String, Time>,
 }
 
 impl Repairs {
@@ -51,6 +53,16 @@ impl Repairs {
         self.faults
             .values()
             .any(|(began, _)| is_about(*began, at) || (at.back(MODEL.window)..at).contains(began))
+    }
+
+    /// Ends the findings about services that failed at times, if the fault of each check `is_over`.
+    pub(super) fn end_at_times(&mut self, is_over: impl Fn(&ServiceCheck) -> bool, now: Time) {
+        self.at_times.retain(|key, (_, own)| {
+            let has_ended = own.iter().all(&is_over);
+            self.at_times_ended.extend(has_ended.then(|| (key.clone(), now)));
+            !has_ended
+        });
+        self.at_times_ended.retain(|_, at| now.since(*at) < ENDED_KEPT);
     }
 
     /// Makes failing look-ups the evidence of a fault that they cross. A bot repeats them some time

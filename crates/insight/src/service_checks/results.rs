@@ -21,6 +21,29 @@ struct Column {
     latest: BTreeMap<NodeName, Time>,
     /// Each result with its host, and whether it is a failure.
     results: VecDeque<(Time, NodeName, bool)>,
+    /// Whether the same hosts have kept failing while all others have kept working.
+    has_settled: bool,
+}
+
+impl Column {
+    /// Tests whether the fault has settled on the hosts that fail now. Then earlier failures of
+    /// other hosts had another cause, and are forgotten.
+    fn settle(&mut self, by: &CheckedBy) {
+        let failing = by.results.iter().filter(|(_, result)| result.state.is_failed());
+        let failing: BTreeSet<_> = failing.map(|(host, _)| &host.name).collect();
+        let latest = self.results.iter().rev();
+        let alike = latest.take_while(|(_, host, failed)| *failed == failing.contains(host));
+        let alike = alike.enumerate().filter(|(_, (.., failed))| *failed);
+        // The first failure of each host only chose it.
+        let ends: Vec<_> = alike.map(|(position, _)| position).collect();
+        let bad = ends.len().saturating_sub(failing.len());
+        let (bad, all) = (bad as f64, ends.get(bad).map_or(0.0, |position| *position as f64));
+        let nats = |count: f64| count * (all.max(1.0) / count.max(1.0)).ln();
+        self.has_settled = nats(bad) + nats(all - bad) >= MODEL.lead_sure;
+        if self.has_settled {
+            self.results.retain(|(_, host, failed)| !failed || failing.contains(host));
+        }
+    }
 }
 
 impl RecentResults {
@@ -35,7 +58,7 @@ impl RecentResults {
         for (check, by) in checks {
             let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
             let column = before.remove(check).or_else(|| fails.then(Column::default));
-            let Some(Column { mut latest, mut results }) = column else { continue };
+            let Some(Column { mut latest, mut results, .. }) = column else { continue };
             latest.retain(|_, at| now.since(*at) < MODEL.window);
             for (host, result) in &by.results {
                 let is_new = |at: &Time| result.at > *at + CHECKS_EXACT / 2;
@@ -49,7 +72,9 @@ impl RecentResults {
             results.retain(|(at, ..)| now.since(*at) < CLOSE_AFTER_MAX);
             results.drain(..results.len().saturating_sub(CHECK_RESULTS_MAX));
             if fails || results.iter().any(|(.., failed)| *failed) {
-                self.columns.insert(check.clone(), Column { latest, results });
+                let mut column = Column { latest, results, has_settled: false };
+                column.settle(by);
+                self.columns.insert(check.clone(), column);
             }
         }
     }
@@ -83,9 +108,13 @@ impl RecentResults {
         nats(true) + (nats(false) - MODEL.opens).max(0.0) - self.evidence(check, None)
     }
 
-    /// Whether a service that failed at times has shown that it is healthy.
-    pub(super) fn is_over(&self, check: &ServiceCheck) -> bool {
-        let fit = self.fit(check, |_| true, MODEL.fails_by_chance.0);
+    pub(super) fn has_settled(&self, check: &ServiceCheck) -> bool {
+        self.columns.get(check).is_some_and(|column| column.has_settled)
+    }
+
+    /// Whether a service that failed at times has shown some hosts that it is healthy.
+    pub(super) fn is_over(&self, check: &ServiceCheck, is_of: impl Fn(&NodeName) -> bool) -> bool {
+        let fit = self.fit(check, is_of, MODEL.fails_by_chance.0);
         fit.nats <= 0.0 || fit.is_over()
     }
 

@@ -90,6 +90,14 @@ impl Scene<'_> {
         finding
     }
 
+    /// Whether too few attempts went wrong to reveal groups without a label that are spared within.
+    fn may_hide_groups(&self, found: &RatedCause) -> bool {
+        let nodes = self.evidence.all.count_ones(..) as f64;
+        let groups = MODEL.unnamed_groups;
+        let nats = found.fit.bad * (groups / (groups - 1.0)).ln() - nodes * groups.ln();
+        self.groups.iter().next().is_none() && nats < MODEL.opens + MODEL.lead_sure
+    }
+
     /// The finding that blames the network. Its confidence is the lead of the cause.
     fn of_network(
         &self,
@@ -139,10 +147,10 @@ impl Scene<'_> {
         if found.is_within_another {
             finding.doubt(Confidence::Medium, "it may be a part of a wider fault");
         }
-        if has_no_label && finding.culprit.is_shared() {
+        if *cause == Cause::EVERYWHERE && self.may_hide_groups(found) {
             finding.doubt(
                 Confidence::Medium,
-                "several faults can look the same, and no label names these groups",
+                "without labels, a fault between zones looks the same at first",
             );
         }
         Some(finding)
