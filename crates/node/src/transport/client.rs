@@ -334,7 +334,7 @@ impl Links {
             || canary_net::lock(&self.hung).contains_key(target)
     }
 
-    /// Runs a TLS handshake. If the call is given up meanwhile, the handshake is remembered.
+    /// Runs a TLS handshake. It is remembered if the call is given up before it ends.
     async fn watch_handshake<T>(&self, target: &Target, handshake: impl Future<Output = T>) -> T {
         let is_noted = {
             let mut hung = canary_net::lock(&self.hung);
