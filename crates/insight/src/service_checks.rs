@@ -23,7 +23,7 @@ use self::results::RecentResults;
 use crate::evidence::Layer;
 use crate::incident::finding::{Finding, wall};
 use crate::incident::{Confidence, Culprit, Kind, Pairs, Subkind};
-use crate::limits::{CHECKS_EXACT, CHECKS_READ, CLOSE_AFTER_MAX};
+use crate::limits::{CHECK_ATTEMPT, CHECKS_EXACT, CHECKS_READ, CLOSE_AFTER_MAX};
 use crate::model::MODEL;
 use crate::text::count;
 
@@ -199,7 +199,8 @@ fn add_failing(
     // For such a service, a good result of each host is no repair.
     let is_over = |check: &ServiceCheck| {
         checks.get(check).is_none_or(|by| {
-            works(by) && results.is_over(check, |_| true) || results.has_settled(check)
+            works(by) && results.is_over(check, |_| true)
+                || results.has_settled(check, snapshot.now.time)
         })
     };
     repairs.end_at_times(is_over, snapshot.now.time);
@@ -321,9 +322,15 @@ impl<'a> Failing<'a> {
         let recovered = works.clone().filter(|(_, result)| result.has_recovered);
         let recovered = recovered.map(|(_, result)| result.since).max();
         let recovered = recovered.filter(|at| *at > since + CHECKS_EXACT);
-        let failed: Vec<_> = failed()
-            .filter(|(_, result)| recovered.is_none_or(|at| result.at > at + CHECKS_EXACT))
-            .collect();
+        let (mut failed, mut further): (Vec<_>, Vec<_>) =
+            failed().partition(|(host, _)| recent.is_settled_on(check, &host.name));
+        further.retain(|(_, result)| recovered.is_none_or(|at| result.at > at + CHECKS_EXACT));
+        // A single failure of one further host does not move a fault that has settled.
+        let is_single = matches!(further[..], [(_, one)] if one.at < one.since + CHECK_ATTEMPT);
+        if failed.is_empty() || !is_single {
+            failed.extend(further);
+            failed.sort_by_key(|(host, _)| &host.name);
+        }
         let works: Vec<_> = works
             .filter(|(_, result)| result.at > since + CHECKS_EXACT)
             .map(|(by, _)| by)
@@ -340,8 +347,9 @@ impl<'a> Failing<'a> {
                 && result.has_recovered
                 && result.since < since
                 && since.since(result.since) < CLOSE_AFTER_MAX
+                && !recent.has_settled(check, result.since)
         };
-        let is_at_times = by.results.iter().any(has_just_recovered) && !recent.has_settled(check);
+        let is_at_times = by.results.iter().any(has_just_recovered);
         let labels: Vec<_> = failed.iter().map(|(by, _)| &by.labels).collect();
         let scope = match (&failed[..], &works[..]) {
             ([_, _, ..], []) => Scope::Service,

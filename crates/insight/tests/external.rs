@@ -490,6 +490,15 @@ fn a_server_that_failed_at_times_and_then_refuses_one_host_blames_that_host() {
         let report = outside.watch(80, &[CHECK], |host, _| if host == 2 { ERROR } else { WORKS });
         assert_eq!(only(&report).culprit, Culprit::Node(name(2)), "{pause}");
         assert!(report.closed.iter().all(|incident| incident.reopened == 0), "{pause}");
+        outside.watch(300, &[CHECK], |host, _| if host == 2 { ERROR } else { WORKS });
+        outside.watch(10, &[CHECK], |host, _| if host == 2 || host == 3 { ERROR } else { WORKS });
+        let report = outside.watch(20, &[CHECK], |host, _| if host == 2 { ERROR } else { WORKS });
+        assert_eq!(only(&report).reopened, 0);
+        assert_eq!(
+            only(&report).culprit,
+            Culprit::Node(name(2)),
+            "after one error of another host"
+        );
     }
 }
 

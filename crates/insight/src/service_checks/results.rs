@@ -21,14 +21,27 @@ struct Column {
     latest: BTreeMap<NodeName, Time>,
     /// Each result with its host, and whether it is a failure.
     results: VecDeque<(Time, NodeName, bool)>,
-    /// Whether the same hosts have kept failing while all others have kept working.
-    has_settled: bool,
+    /// The latest time at which the same hosts had kept failing, and all others had kept working.
+    settled_at: Option<Time>,
+    /// These hosts, while all of them still fail.
+    settled_on: BTreeSet<NodeName>,
 }
 
 impl Column {
+    /// The test of a fault for the hosts that it `is_of`.
+    fn fit(&self, is_of: impl Fn(&NodeName) -> bool, chance: f64, now: Time) -> Fit {
+        let results = self.results.iter().filter(|(_, host, _)| is_of(host));
+        Fit::of(results.map(|(at, _, failed)| (*at, *failed)), chance, CHECKS_MISSING_MAX, now)
+    }
+
+    fn is_over(&self, is_of: impl Fn(&NodeName) -> bool, now: Time) -> bool {
+        let fit = self.fit(is_of, MODEL.fails_by_chance.0, now);
+        fit.nats <= 0.0 || fit.is_over()
+    }
+
     /// Tests whether the fault has settled on the hosts that fail now. Then earlier failures of
     /// other hosts had another cause, and are forgotten.
-    fn settle(&mut self, by: &CheckedBy) {
+    fn settle(&mut self, by: &CheckedBy, now: Time) {
         let failing = by.results.iter().filter(|(_, result)| result.state.is_failed());
         let failing: BTreeSet<_> = failing.map(|(host, _)| &host.name).collect();
         let latest = self.results.iter().rev();
@@ -39,9 +52,14 @@ impl Column {
         let bad = ends.len().saturating_sub(failing.len());
         let (bad, all) = (bad as f64, ends.get(bad).map_or(0.0, |position| *position as f64));
         let nats = |count: f64| count * (all.max(1.0) / count.max(1.0)).ln();
-        self.has_settled = nats(bad) + nats(all - bad) >= MODEL.lead_sure;
-        if self.has_settled {
+        if nats(bad) + nats(all - bad) >= MODEL.lead_sure
+            && self.is_over(|host| !failing.contains(host), now)
+        {
+            self.settled_at = Some(now);
+            self.settled_on = failing.iter().copied().cloned().collect();
             self.results.retain(|(_, host, failed)| !failed || failing.contains(host));
+        } else if !self.settled_on.iter().all(|host| failing.contains(host)) {
+            self.settled_on.clear();
         }
     }
 }
@@ -58,7 +76,9 @@ impl RecentResults {
         for (check, by) in checks {
             let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
             let column = before.remove(check).or_else(|| fails.then(Column::default));
-            let Some(Column { mut latest, mut results, .. }) = column else { continue };
+            let Some(Column { mut latest, mut results, settled_at, settled_on }) = column else {
+                continue;
+            };
             latest.retain(|_, at| now.since(*at) < MODEL.window);
             for (host, result) in &by.results {
                 let is_new = |at: &Time| result.at > *at + CHECKS_EXACT / 2;
@@ -72,8 +92,8 @@ impl RecentResults {
             results.retain(|(at, ..)| now.since(*at) < CLOSE_AFTER_MAX);
             results.drain(..results.len().saturating_sub(CHECK_RESULTS_MAX));
             if fails || results.iter().any(|(.., failed)| *failed) {
-                let mut column = Column { latest, results, has_settled: false };
-                column.settle(by);
+                let mut column = Column { latest, results, settled_at, settled_on };
+                column.settle(by, now);
                 self.columns.insert(check.clone(), column);
             }
         }
@@ -81,8 +101,10 @@ impl RecentResults {
 
     /// The test of a fault of a service for the hosts that it `is_of`.
     fn fit(&self, check: &ServiceCheck, is_of: impl Fn(&NodeName) -> bool, chance: f64) -> Fit {
-        let results = self.of(check).filter(|(_, host, _)| is_of(host));
-        Fit::of(results.map(|(at, _, failed)| (*at, *failed)), chance, CHECKS_MISSING_MAX, self.now)
+        self.columns
+            .get(check)
+            .map(|column| column.fit(is_of, chance, self.now))
+            .unwrap_or_default()
     }
 
     fn of(&self, check: &ServiceCheck) -> impl Iterator<Item = &(Time, NodeName, bool)> {
@@ -108,14 +130,19 @@ impl RecentResults {
         nats(true) + (nats(false) - MODEL.opens).max(0.0) - self.evidence(check, None)
     }
 
-    pub(super) fn has_settled(&self, check: &ServiceCheck) -> bool {
-        self.columns.get(check).is_some_and(|column| column.has_settled)
+    /// Whether a host is one of those on which the fault of a service has settled.
+    pub(super) fn is_settled_on(&self, check: &ServiceCheck, host: &NodeName) -> bool {
+        self.columns.get(check).is_some_and(|column| column.settled_on.contains(host))
+    }
+
+    /// Whether the fault of a service was on the same hosts at this time, or later.
+    pub(super) fn has_settled(&self, check: &ServiceCheck, since: Time) -> bool {
+        self.columns.get(check).is_some_and(|column| column.settled_at >= Some(since))
     }
 
     /// Whether a service that failed at times has shown some hosts that it is healthy.
     pub(super) fn is_over(&self, check: &ServiceCheck, is_of: impl Fn(&NodeName) -> bool) -> bool {
-        let fit = self.fit(check, is_of, MODEL.fails_by_chance.0);
-        fit.nats <= 0.0 || fit.is_over()
+        self.columns.get(check).is_none_or(|column| column.is_over(is_of, self.now))
     }
 
     /// The evidence in nats that the fault of a service moves between hosts: one begins to fail
