@@ -503,6 +503,22 @@ fn a_server_that_failed_at_times_and_then_refuses_one_host_blames_that_host() {
 }
 
 #[test]
+fn a_fault_of_one_host_does_not_hide_that_the_service_fails_for_more() {
+    const CHECK: &str = "tcp:db.test:1";
+    for failing in [2, 5] {
+        let mut outside = Outside { seldom: Some("tcp"), ..Outside::new(5, 0) };
+        outside.watch(10, &[CHECK], |_, _| WORKS);
+        let report =
+            outside.watch(120, &[CHECK], |host, _| if host == 0 { TIMEOUT } else { WORKS });
+        assert_eq!(only(&report).culprit, Culprit::Node(name(0)));
+        let report =
+            outside.watch(45, &[CHECK], |host, _| if host < failing { TIMEOUT } else { WORKS });
+        assert!(matches!(only(&report).culprit, Culprit::Target(_)), "{}", report.verdict);
+        assert_eq!(outside.watch(40, &[CHECK], |_, _| WORKS).open, []);
+    }
+}
+
+#[test]
 fn a_cut_that_drops_packets_does_not_explain_a_service_that_refuses() {
     let mut outside = Outside::new(6, 0);
     outside.watch(5, &["tcp:db.test:1"], |_, _| WORKS);
