@@ -149,7 +149,7 @@ fn add_failing(
             all.iter().any(|one| one.scope == Scope::AtTimes && moves(one) >= MODEL.opens_failing);
         finding.is_due &= all.iter().any(|one| repairs.fails_after_repair(one, checks, snapshot));
         finding.is_due &= !all.iter().all(|one| is_chance(one));
-        // If the service has shown that it is healthy, one host does not show that its fault is back.
+        // Failures of one host do not reopen the incident of a service that works for the others.
         finding.is_due &= !repairs.at_times_ended.contains_key(&finding.key)
             || !all.iter().all(|one| {
                 one.scope == Scope::AtTimes

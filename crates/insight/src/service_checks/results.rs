@@ -47,10 +47,11 @@ impl Column {
         let latest = self.results.iter().rev();
         let alike = latest.take_while(|(_, host, failed)| *failed == failing.contains(host));
         let alike = alike.enumerate().filter(|(_, (.., failed))| *failed);
-        // The first failure of each host only chose it.
-        let ends: Vec<_> = alike.map(|(position, _)| position).collect();
-        let bad = ends.len().saturating_sub(failing.len());
-        let (bad, all) = (bad as f64, ends.get(bad).map_or(0.0, |position| *position as f64));
+        // The hosts were chosen because they fail, so the first failure of each is no evidence.
+        let failures: Vec<_> = alike.map(|(position, _)| position).collect();
+        let bad = failures.len().saturating_sub(failing.len());
+        let (bad, all) = (bad as f64, failures.get(bad).map_or(0.0, |position| *position as f64));
+        // The evidence against failures that hit all hosts at random.
         let nats = |count: f64| count * (all.max(1.0) / count.max(1.0)).ln();
         if nats(bad) + nats(all - bad) >= MODEL.lead_sure
             && self.is_over(|host| !failing.contains(host), now)

@@ -104,7 +104,7 @@ pub(crate) struct Links {
     traffic: Arc<Traffic>,
     snapshot: watch::Receiver<Arc<Snapshot>>,
     links: Mutex<HashMap<Target, (Link, Instant)>>,
-    /// When TLS handshakes began that have not ended. Certificates fill large packets.
+    /// The start of each unfinished TLS handshake. Its certificates may be lost as large packets.
     hung: Mutex<HashMap<Target, Instant>>,
     malformed: AtomicU64,
 }
@@ -325,8 +325,8 @@ impl Links {
             .any(|member| member.proven && member.record.target == *target)
     }
 
-    /// Whether large packets seem to be lost on the path to a target. Small ones still carry the
-    /// results that show where.
+    /// Whether large packets seem to be lost on the path to a target. Then new connections
+    /// use small ones, so that results still arrive.
     fn loses_large(&self, target: &Target) -> bool {
         let snapshot = Arc::clone(&self.snapshot.borrow());
         let at_target = snapshot.members.iter().filter(|member| member.record.target == *target);

@@ -90,7 +90,7 @@ impl Scene<'_> {
         finding
     }
 
-    /// Whether too few attempts went wrong to reveal groups without a label that are spared within.
+    /// Whether too few attempts went wrong to show that paths inside zones without a label work.
     fn may_hide_groups(&self, found: &RatedCause) -> bool {
         let nodes = self.evidence.all.count_ones(..) as f64;
         let groups = MODEL.unnamed_groups;
