@@ -118,6 +118,8 @@ pub(crate) struct Publisher {
     ports: Vec<(Slot, Time, PortShare)>,
     checks: HostChecks,
     framed_at: Time,
+    /// The pair interval at that time.
+    framed_interval: Duration,
     /// How many publish intervals after the latest frame the next regular one is due.
     turn: f64,
     published_at: Time,
@@ -158,6 +160,7 @@ impl Publisher {
             ports: Vec::new(),
             checks: HostChecks::default(),
             framed_at: now,
+            framed_interval: Duration::ZERO,
             turn: 1.0,
             published_at: now,
             patches: Bucket::new(PATCHES, now),
@@ -238,6 +241,10 @@ impl Publisher {
     /// Interval at which the whole row is published. It is the configured interval, or longer if
     /// the pair interval is longer or the gossip rate does not allow that.
     pub(crate) fn interval(&self, cx: &Context) -> Duration {
+        self.interval_with(cx.pair_interval(), cx)
+    }
+
+    fn interval_with(&self, pair_interval: Duration, cx: &Context) -> Duration {
         let rows = cx.members.present_known() + 1;
         // Estimates the size of the next frame. In a mesh that starts, nearly all of its content
         // was sent in patches. After that, patches replace cells and add none.
@@ -246,12 +253,14 @@ impl Publisher {
             .row
             .as_ref()
             .map_or(typical, |row| row.packed_len().min(row.frame().packed_len().max(typical)));
-        cx.config.publish_interval.max(cx.pair_interval()).max(time_to_send(rows * row_bytes, cx))
+        cx.config.publish_interval.max(pair_interval).max(time_to_send(rows * row_bytes, cx))
     }
 
     /// When the next regular frame is due, if the mesh does not change.
     fn frame_due(&self, cx: &Context) -> Time {
-        self.framed_at + self.interval(cx).mul_f64(self.turn)
+        // An overload delays only the frames after the one that tells other bots of it.
+        let pair_interval = cx.pair_interval().min(self.framed_interval).max(cx.planned_interval());
+        self.framed_at + self.interval_with(pair_interval, cx).mul_f64(self.turn)
     }
 
     /// Handles a change of the list of names. Rows soon need a new roster, but not one for each of
@@ -530,6 +539,7 @@ impl Publisher {
         } else {
             0.5 + cx.rng.f64()
         };
+        self.framed_interval = cx.pair_interval();
         self.framed_at = now.time;
         self.published_at = now.time;
         self.changed.clear();
