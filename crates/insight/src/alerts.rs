@@ -179,7 +179,7 @@ impl AlertPlanner {
             let Some(alert) = self.alerts.get_mut(&id) else { continue };
             // If another incident explains its pairs now, they still fail, so its end would be wrong
             // news.
-            let explains = |other: &Arc<Incident>| other.pairs.overlap(&incident.pairs);
+            let explains = |other: &Arc<Incident>| other.overlaps(incident);
             // The other incident opens some seconds later.
             let is_recent =
                 incident.closed.is_some_and(|closed| report.now.wall.back(ALERT_REPLACED) < closed);
@@ -261,6 +261,7 @@ impl AlertPlanner {
                     && old.opened <= new.opened
                     && !has_alert(new)
                     && new.severity <= old.severity
+                    && (is_reason || new.overlaps(old))
                     && (new.pairs.cover(&old.pairs) || old.pairs.cover(&new.pairs))
             };
             let ended = report.closed.iter().filter(|new| !new.is_replaced);

@@ -203,7 +203,15 @@ impl Clusters {
                          CNI plugin: `kubectl get networkpolicy -A`",
                     );
                 }
-                return is_due;
+                // Nodes that are deleted together look like a cut.
+                return is_due
+                    && match &finding.culprit {
+                        Culprit::Groups {
+                            from: Group { label: None, is_rest: false, nodes },
+                            ..
+                        } => nodes.iter().any(|node| self.is_missed(node, lasting, snapshot)),
+                        _ => true,
+                    };
             }
         };
         let missing = self.missing(&node);
@@ -239,13 +247,16 @@ impl Clusters {
             Some((census, missing)) => command(census, missing),
             None => format!("`kubectl get pods -A -o wide --field-selector spec.nodeName={node}`"),
         });
+        is_due && (!is_down || self.is_missed(&node, lasting, snapshot))
+    }
+
+    /// Whether the cluster still expects a node that has been unreachable for this long.
+    fn is_missed(&self, node: &NodeName, lasting: Duration, snapshot: &Snapshot) -> bool {
         let is_asked = self.censuses.values().any(|census| census.problem.is_none());
-        let is_dead = snapshot.member(&node).is_some_and(|node| !node.status.is_present());
-        match missing {
-            _ if !is_down => is_due,
-            Some((_, missing)) => is_due && missing.phase != Phase::Excused,
-            None if is_asked => lasting >= if is_dead { CENSUS_WAIT } else { CENSUS_WAIT / 3 },
-            None => is_due,
+        let is_dead = snapshot.member(node).is_some_and(|node| !node.status.is_present());
+        match self.missing(node) {
+            Some((_, missing)) => missing.phase != Phase::Excused,
+            None => !is_asked || lasting >= if is_dead { CENSUS_WAIT } else { CENSUS_WAIT / 3 },
         }
     }
 

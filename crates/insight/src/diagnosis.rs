@@ -67,7 +67,7 @@ impl Diagnosis {
         found.others = self.hard(Layer::Large, &mut causes, matrix, tracker, snapshot).0;
         let blocks = blocks.into_iter().map(|(cause, block, _)| (cause, block)).collect();
         self.ended.update(matrix, &open, blocks, snapshot.now.time);
-        self.counted.update(&broken, matrix, tracker, snapshot);
+        self.counted.update(&broken, &self.outages, matrix, tracker, snapshot);
         found.others.extend(self.counted.findings.iter().cloned());
         for findings in [&mut found.failing, &mut found.others] {
             doubt_coincidences(findings, matrix.pair_interval().max(MODEL.together));
@@ -99,6 +99,9 @@ impl Diagnosis {
         incumbents.retain(|cause| {
             !matrix.is_renumbered && (layer == Layer::Large || !self.ended.has_ended(cause))
         });
+        // Traces arrive later than failures, and may show that a node is one of many behind a firewall.
+        incumbents
+            .retain(|cause| cause.node().is_none_or(|node| !evidence.rejected.contains(node)));
         let causes = Search { evidence, groups, incumbents: &incumbents, worse }.explain();
         let noise = Noise { lossy, found: &causes, outages: &self.outages };
         let scene = Scene { evidence, groups, snapshot };

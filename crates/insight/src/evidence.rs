@@ -6,6 +6,7 @@ pub(crate) mod counts;
 pub(crate) mod ended;
 pub(crate) mod matrix;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::{Failure, FailureDetail, Time};
@@ -55,6 +56,8 @@ pub(crate) struct Evidence<'a> {
     /// By node, if the rows of the node do not arrive: when it was lost, and whether its host
     /// answers that it has no such bot.
     pub(crate) lost: Vec<Option<(Time, bool)>>,
+    /// Those of them whose connections a firewall rejects instead.
+    pub(crate) rejected: FixedBitSet,
     /// By source: pairs that were good when they were last measured, as far as this bot knows.
     pub(crate) good: Vec<FixedBitSet>,
     /// The same without old bots, which are measured rarely. Empty if there are none.
@@ -109,6 +112,7 @@ impl<'a> Evidence<'a> {
             bad: vec![Vec::new(); matrix.len()],
             streaks: vec![Vec::new(); matrix.len()],
             lost: vec![None; matrix.len()],
+            rejected: empty(matrix),
             good: vec![FixedBitSet::new(); matrix.len()],
             good_lately: Vec::new(),
             good_since: vec![(Time::ZERO, Time::ZERO); matrix.len()],
@@ -170,6 +174,10 @@ impl<'a> Evidence<'a> {
         }
         if !is_large {
             evidence.lost = evidence.lost();
+            evidence.rejected = evidence.rejected();
+            for node in evidence.rejected.ones() {
+                evidence.lost[node] = evidence.lost[node].map(|(at, _)| (at, false));
+            }
         }
         evidence.bad.iter().any(|bad| !bad.is_empty()).then_some(evidence)
     }
@@ -192,6 +200,21 @@ impl<'a> Evidence<'a> {
         failures.into_iter().map(median).collect()
     }
 
+    /// The lost nodes that are behind a rejecting firewall. Only some pairs are traced, so a node
+    /// without a trace follows the nodes that were lost with it.
+    fn rejected(&self) -> FixedBitSet {
+        let [mut by_host, mut by_firewall] = [empty(self.matrix), empty(self.matrix)];
+        let witnesses = self.matrix.nodes().filter(|(_, node)| node.is_witness);
+        for (name, is_reported) in witnesses.flat_map(|(_, node)| &node.row_data.refusals) {
+            if *is_reported { &mut by_firewall } else { &mut by_host }
+                .extend(self.matrix.index(name));
+        }
+        let traced = by_firewall.difference(&by_host).filter_map(|node| Some(self.lost[node]?.0));
+        let (traced, together): (BTreeSet<_>, _) = (traced.collect(), self.together());
+        let is_rejected = |node: &Index| matches!(self.lost[*node], Some((at, true)) if traced.range(at.back(together)..=at + together).next().is_some());
+        self.all.difference(&by_host).filter(is_rejected).collect()
+    }
+
     /// Whether the nodes of a side failed independently, and not because the path to them is cut.
     /// This is so if none of their rows arrives, and either one of their hosts answers that it has
     /// no such bot, or they were lost one after the other.
@@ -203,7 +226,14 @@ impl<'a> Evidence<'a> {
         let mut lost: Vec<_> = side.ones().filter_map(|index| self.lost[index]).collect();
         lost.sort_unstable();
         lost.iter().any(|(_, is_refused)| *is_refused)
-            || lost.windows(2).any(|pair| pair[1].0.since(pair[0].0) > MODEL.together)
+            || lost.windows(2).any(|pair| pair[1].0.since(pair[0].0) > self.together())
+    }
+
+    /// Nodes whose failures begin at most this long after one another may have one cause. With few
+    /// witnesses, these times depend on the turns of their probes.
+    pub(crate) fn together(&self) -> Duration {
+        let witnesses = self.witnesses.count_ones(..).max(4) as f64;
+        self.matrix.pair_interval().mul_f64(2.0 / witnesses.sqrt()).max(MODEL.together)
     }
 
     /// Estimates from all pairs how probably a pair fails by chance.

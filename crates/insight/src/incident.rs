@@ -8,7 +8,7 @@ pub(crate) mod tracker;
 
 use std::fmt;
 
-use canary_core::{NodeName, Wall, stable_hash};
+use canary_core::{NodeName, ServiceCheck, Wall, stable_hash};
 
 /// The kind of problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -385,6 +385,18 @@ impl Incident {
     pub fn kind_name(&self) -> &'static str {
         let own = self.subkind.filter(|subkind| Subkind::KINDS.contains(subkind));
         own.map_or_else(|| self.kind.as_str(), Subkind::as_str)
+    }
+
+    /// Its failing checks. The evidence has a line for each, which begins with it.
+    pub(crate) fn checks(&self) -> impl Iterator<Item = ServiceCheck> {
+        let lines = self.evidence.iter().filter(|_| self.subkind == Some(Subkind::CheckFailed));
+        lines.filter_map(|line| line.split(' ').next()?.parse().ok())
+    }
+
+    /// Whether both incidents have a pair or a check in common.
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        self.pairs.overlap(&other.pairs)
+            || self.checks().any(|own| other.checks().any(|check| check == own))
     }
 
     /// Whether the incident is open.

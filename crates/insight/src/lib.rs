@@ -185,9 +185,14 @@ impl Insight {
         self.pulses.explain(snapshot, &self.tracker.open(), &mut findings);
         self.departures.hold(snapshot, &self.tracker.open(), &mut findings);
         let turn = snapshot.pair_interval + limits::ATTEMPT;
-        let (pulses, fate) = (&self.pulses, self.diagnosis.fate(&self.matrix));
-        let fate =
-            move |gone: &_| if pulses.is_replaced(gone) { Fate::Replaced } else { fate(gone) };
+        let (pulses, services, fate) =
+            (&self.pulses, &self.services, self.diagnosis.fate(&self.matrix));
+        let fate = move |gone: &_, incident: &_| match pulses.is_replaced(gone)
+            || services.is_replaced(incident)
+        {
+            true => Fate::Replaced,
+            false => fate(gone),
+        };
         self.tracker.update(findings, snapshot.now, turn, fate);
         let open = self.tracker.open();
         let counted = Counted::of(&self.matrix, self.diagnosis.ended(), &open);

@@ -54,7 +54,7 @@ pub(crate) const ALIVE_AFTER: Duration = Duration::from_secs(2);
 /// How long a published change takes to arrive. A source publishes at once that a pair works again.
 /// So if a failure stands for longer than this, the next attempt failed, too.
 pub(crate) const PROPAGATION: Duration = Duration::from_secs(2);
-/// Cells and counts round their times, so the times of one attempt differ by up to this much.
+/// Cells, counts and checks round their times, so the times of one attempt differ by up to this much.
 pub(crate) const TIME_ERROR: Duration = Duration::from_secs(1);
 /// After this time a cause is stated even if results are still missing, with low confidence.
 pub(crate) const RESULTS_MISSING_MAX: Duration = Duration::from_secs(120);
@@ -151,9 +151,6 @@ pub(crate) const CHECK_RESULTS_MAX: usize = 2_400;
 pub(crate) const CHECKS_READ: Duration = Duration::from_secs(10);
 /// The longest time that a measurement of such a service takes, with the error of its time.
 pub(crate) const CHECK_ATTEMPT: Duration = Duration::from_secs(6);
-/// The error of the times in results of such services: an eighth of a second, and that of the age of a
-/// row.
-pub(crate) const CHECKS_EXACT: Duration = Duration::from_secs(1);
 
 /// How long a DNS name may still list a node that left before it is an incident.
 pub(crate) const LEFT_LISTED_HOLD: Duration = Duration::from_secs(600);

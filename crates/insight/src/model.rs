@@ -50,6 +50,8 @@ pub(crate) struct Model {
     pub(crate) episode: f64,
     /// The longest pause after which such a cause is still expected to come back.
     pub(crate) pause_max: Duration,
+    /// A longer outage is no episode of such a cause.
+    pub(crate) episode_max: Duration,
     /// So long after its last sign, the attempts of a closed incident no longer count.
     pub(crate) forgotten_after: Duration,
     /// The lead in nats over all rivals with which a cause is opened or replaces another one, and
@@ -100,6 +102,9 @@ pub(crate) struct Model {
     pub(crate) unevenness: f64,
     /// Packets of an attempt whose loss causes a retransmission, and those of one direction.
     pub(crate) packets: (f64, f64),
+    /// The price in nats of a service that ignores some requests, over a fault of the hosts that
+    /// sent them. If it answers with errors, the fault of these hosts pays this price.
+    pub(crate) flaky_service: f64,
     /// A host lacks CPU time if it wakes up late this often for each probe that suffers.
     pub(crate) starved: f64,
     /// The share of the results of a held connection that go wrong by chance: at least, and at most.
@@ -118,7 +123,8 @@ pub(crate) const MODEL: Model = Model {
     opens_failing: 9.0,
     closes: 7.0,
     episode: 6.0,
-    pause_max: Duration::from_secs(40),
+    pause_max: Duration::from_secs(70),
+    episode_max: Duration::from_secs(40),
     forgotten_after: Duration::from_secs(60),
     lead: 4.6,
     lead_sure: 9.0,
@@ -141,6 +147,7 @@ pub(crate) const MODEL: Model = Model {
     fails_often: 0.15,
     unevenness: 1.6,
     packets: (4.0, 2.0),
+    flaky_service: 4.0,
     starved: 0.25,
     pulse_by_chance: (0.000_1, 0.5),
     most: 0.75,

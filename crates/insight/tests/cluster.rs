@@ -72,3 +72,16 @@ fn a_goodbye_does_not_end_an_incident_about_the_node_but_a_removal_does() {
     let verdict = watch(&mut lab, &mut insight, 20).verdict;
     assert_eq!(verdict, "All 4 nodes reach each other. host-0004 left in the last hour.");
 }
+
+#[test]
+fn nodes_that_vanish_together_are_an_incident_unless_all_were_drained() {
+    for (second, open) in [(Phase::Excused, 0), (Phase::Waiting, 1)] {
+        let (mut lab, mut insight) = (Lab::new(12, 0), Insight::new());
+        publish(&mut lab, 12, &[], None);
+        watch(&mut lab, &mut insight, 5);
+        (3..6).for_each(|host| lab.lose(host, Failure::Timeout));
+        publish(&mut lab, 12, &[(3, Phase::Excused), (4, second), (5, Phase::Excused)], None);
+        let report = watch(&mut lab, &mut insight, 60);
+        assert_eq!(state(&report), (false, open), "{}", report.verdict);
+    }
+}

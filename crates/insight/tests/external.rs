@@ -514,8 +514,39 @@ fn a_fault_of_one_host_does_not_hide_that_the_service_fails_for_more() {
         let report =
             outside.watch(45, &[CHECK], |host, _| if host < failing { TIMEOUT } else { WORKS });
         assert!(matches!(only(&report).culprit, Culprit::Target(_)), "{}", report.verdict);
+        assert!(report.closed[0].is_replaced, "{:?}", report.closed);
         assert_eq!(outside.watch(40, &[CHECK], |_, _| WORKS).open, []);
     }
+}
+
+#[test]
+fn a_service_that_fails_at_times_for_some_hosts_only_blames_these_hosts_once() {
+    const CHECK: &str = "tcp:db.test:1";
+    for (hosts, culprit) in [(4..5, "host-0004"), (8..12, "zone=2")] {
+        let mut outside = Outside { seldom: Some("tcp"), ..Outside::new(12, 3) };
+        let mut report = outside.watch(10, &[CHECK], |_, _| WORKS);
+        for turn in 0..30 {
+            let fails = |host| hosts.contains(&host) && (host + turn) % 3 == 0;
+            report =
+                outside.watch(10, &[CHECK], |host, _| if fails(host) { TIMEOUT } else { WORKS });
+        }
+        assert_eq!((only(&report).culprit.to_string(), report.events.len()), (culprit.into(), 1));
+        assert!(report.verdict.contains("has failed at times for"), "{}", report.verdict);
+        assert_eq!(outside.watch(240, &[CHECK], |_, _| WORKS).open, []);
+    }
+}
+
+#[test]
+fn a_service_that_is_repaired_for_some_hosts_stays_an_incident_of_the_others() {
+    const CHECK: &str = "tcp:db.test:1";
+    let mut outside = Outside { seldom: Some("tcp"), ..Outside::new(6, 2) };
+    outside.watch(10, &[CHECK], |_, _| WORKS);
+    let mut report = outside.watch(60, &[CHECK], |_, _| TIMEOUT);
+    for _ in 0..60 {
+        report = outside.watch(1, &[CHECK], |host, _| if host < 3 { WORKS } else { TIMEOUT });
+        assert!(report.closed.iter().all(|incident| incident.is_replaced), "{:?}", report.closed);
+    }
+    assert_eq!(only(&report).culprit.to_string(), "zone=1");
 }
 
 #[test]

@@ -167,3 +167,23 @@ fn in_a_large_zone_the_traces_of_one_source_name_no_router() {
         assert_eq!(place(&report.open[0]).is_some(), is_named, "{sources}");
     }
 }
+
+#[test]
+fn a_firewall_in_front_of_several_hosts_is_one_incident_and_dead_bots_are_one_each() {
+    let refused = trace(1, &[1, 2], TraceEnd::Refused);
+    for (trace, arrives_after, expected) in [
+        (rejected(2), 1, &["partition"][..]),
+        (rejected(2), 15, &["partition"]),
+        (refused, 1, &["bot_down"; 3]),
+    ] {
+        let (mut lab, mut insight) = (Lab::new(10, 0), Insight::new());
+        watch(&mut lab, &mut insight, 5);
+        (7..10).for_each(|host| lab.lose(host, Failure::Refused));
+        watch(&mut lab, &mut insight, arrives_after);
+        lab.traces.extend((0..3).map(|source| ((source, 7), vec![trace.clone()])));
+        let report = watch(&mut lab, &mut insight, 30);
+        let kinds: Vec<_> = report.open.iter().map(|incident| incident.kind_name()).collect();
+        assert_eq!(kinds, expected, "{}", report.verdict);
+        assert!(report.closed.iter().all(|incident| incident.is_replaced), "{:?}", report.closed);
+    }
+}

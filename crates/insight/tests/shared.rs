@@ -92,3 +92,32 @@ fn a_closed_incident_does_not_choose_the_culprit_of_the_next_fault() {
     let [event] = &report.events[earlier..] else { panic!("{:#?}", report.events) };
     assert!(!event.incident.culprit.is_shared(), "{}", report.verdict);
 }
+
+#[test]
+fn two_silent_hosts_are_one_incident_unless_time_or_a_label_tells_them_apart() {
+    for (second, apart, incidents) in [(2, 1, 1), (2, 20, 2), (12, 1, 2)] {
+        let (mut lab, mut insight) = (Lab::new(18, 3), Insight::new());
+        watch(&mut lab, &mut insight, 10);
+        lab.lose(1, Failure::Timeout);
+        watch(&mut lab, &mut insight, apart);
+        lab.lose(second, Failure::Timeout);
+        let report = watch(&mut lab, &mut insight, 30);
+        assert_eq!((report.open.len(), report.closed.len()), (incidents, 0), "{}", report.verdict);
+    }
+}
+
+#[test]
+fn a_host_that_was_cut_off_during_a_wider_fault_is_watched_after_its_repair() {
+    let (mut lab, mut insight) = (Lab::new(10, 0), Insight::new());
+    watch(&mut lab, &mut insight, 30);
+    let pairs = || (0..100).map(|pair| (pair / 10, pair % 10)).filter(|(from, to)| from != to);
+    lab.lossy.extend(pairs());
+    watch(&mut lab, &mut insight, 40);
+    lab.failing.extend((0..9).map(|source| (source, 9, Failure::Timeout)));
+    assert_eq!(watch(&mut lab, &mut insight, 40).open.len(), 2);
+    lab.failing.clear();
+    lab.lossy.retain(|(from, to)| *from == 9 || *to == 9);
+    let report = watch(&mut lab, &mut insight, 50);
+    let culprits: Vec<_> = report.open.iter().map(|open| open.culprit.to_string()).collect();
+    assert_eq!(culprits, ["host-0009"], "{}", report.verdict);
+}

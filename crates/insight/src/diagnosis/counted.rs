@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use canary_core::{Snapshot, Time};
 
 use crate::evidence::counts::Counts;
+use crate::evidence::ended::KnownOutages;
 use crate::evidence::matrix::Matrix;
 use crate::evidence::{Evidence, Layer};
 use crate::incident::assess::Scene;
@@ -36,8 +37,6 @@ pub(super) struct Counted {
     since: BTreeMap<Layer, Time>,
     /// The pairs of the causes that go on.
     lossy: BTreeMap<Layer, Vec<Lossy>>,
-    /// The pairs that do not count, and when they were last broken.
-    left_out: BTreeMap<(Layer, Block), Time>,
     pub(super) findings: Vec<Finding>,
 }
 
@@ -47,6 +46,7 @@ impl Counted {
     pub(super) fn update(
         &mut self,
         broken: &[Block],
+        known: &KnownOutages,
         matrix: &Matrix,
         tracker: &Tracker,
         snapshot: &Snapshot,
@@ -56,17 +56,13 @@ impl Counted {
             return;
         }
         self.holds = (snapshot.now.time + MODEL.step, outages);
-        self.leave_out(broken, matrix);
         let before = std::mem::take(&mut self.findings);
         (self.causes, self.lossy) = Default::default();
         let mut delays = Vec::new();
         for layer in LAYERS {
-            let left_out = self.left_out.keys().filter(|(of, _)| *of == layer);
-            let ways = left_out.flat_map(|(_, block)| block.directions());
-            let broken: Vec<_> = ways.flat_map(|(from, to)| [(from, to), (to, from)]).collect();
             let evidence = &Evidence::of_nodes(matrix, layer);
             let since = self.since.get(&layer).copied().unwrap_or_default();
-            let Some(counts) = &Counts::of(evidence, since, &broken) else { continue };
+            let Some(counts) = &Counts::of(evidence, since, broken, known) else { continue };
             let (groups, incumbents) = (&Groups::of(evidence), &mut tracker.incumbents(layer));
             // Pairs that always lose large packets have an incident that ends when they arrive.
             incumbents.retain(|cause| {
@@ -108,27 +104,6 @@ impl Counted {
         if let Some(ended) = closed.map(|found| time(found).end).max() {
             let needed = recent.iter().map(|found| time(found).start);
             self.since.insert(layer, needed.fold(ended, Time::min));
-        }
-    }
-
-    /// Finds the pairs that do not count. The failures of an outage are forgotten, so after its
-    /// repair its pairs would look as if a wider fault had spared them. They stay out while the
-    /// attempts of that fault count and the outage is in the window.
-    fn leave_out(&mut self, broken: &[Block], matrix: &Matrix) {
-        self.left_out.retain(|(layer, block), at| {
-            let mut faults = self.lossy.get(layer).into_iter().flatten();
-            let mut causes = self.causes.get(layer).into_iter().flatten();
-            let was_around = |found: &RatedCause| {
-                self.stated.get(layer).is_some_and(|stated| stated.contains(&found.cause))
-                    && block.share_in(&found.block) >= 0.5
-            };
-            !matrix.is_renumbered
-                && matrix.now().since(*at) < MODEL.window
-                && (faults.any(|fault| fault.is_open && fault.block.mostly_overlaps(block))
-                    || causes.any(was_around))
-        });
-        for block in broken {
-            self.left_out.extend(LAYERS.map(|layer| ((layer, block.clone()), matrix.now())));
         }
     }
 

@@ -6,9 +6,12 @@ use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::attempts::Flawed;
+use crate::evidence::ended::KnownOutages;
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, empty};
+use crate::limits::RATED_CAUSES_MAX;
 use crate::model::{Layer, MODEL, STEPS};
+use crate::search::block::Block;
 
 /// A number for each step of the window, the oldest first.
 pub(crate) type Steps = [f32; STEPS];
@@ -26,6 +29,9 @@ pub(crate) struct Counts<'a> {
     pub(crate) per_pair: Vec<Steps>,
     /// By source: the targets whose attempts count.
     pub(crate) measured: Vec<FixedBitSet>,
+    /// By source: targets whose attempts do not count in some steps, because of an outage. Each step
+    /// has one bit, and each target is in one set at most.
+    pub(crate) gaps: Vec<Vec<(FixedBitSet, u128)>>,
     /// Old bots, and how much less often than others they are measured.
     old_bots: (FixedBitSet, f32),
     /// By source: the target and the step of each attempt that went wrong.
@@ -39,7 +45,8 @@ impl<'a> Counts<'a> {
     pub(crate) fn of(
         evidence: &'a Evidence<'a>,
         since: Time,
-        broken: &[(&FixedBitSet, &FixedBitSet)],
+        broken: &[Block],
+        outages: &KnownOutages,
     ) -> Option<Self> {
         let is_of_layer = |flawed: &Flawed| flawed.layer() == evidence.layer;
         let mut nodes = evidence.matrix.nodes();
@@ -53,18 +60,29 @@ impl<'a> Counts<'a> {
             since: since.max(start),
             per_pair: Vec::new(),
             measured: vec![FixedBitSet::new(); matrix.len()],
+            gaps: vec![Vec::new(); matrix.len()],
             old_bots: (empty(matrix), 1.0),
             bad: vec![Vec::new(); matrix.len()],
             untimed: vec![Vec::new(); matrix.len()],
         };
+        let steps = |time: Range<Time>| {
+            (counts.step(time.start)..=counts.step(time.end)).fold(0, |all, step| all | 1 << step)
+        };
+        let outages = outages.times(evidence).map(|(block, time)| (block, steps(time)));
+        let outages: Vec<_> = outages.collect();
         for (source, node) in
             matrix.nodes().filter(|(source, _)| evidence.witnesses.contains(*source))
         {
             let mut measured = &node.row_data.known & &evidence.witnesses;
             measured.grow(matrix.len());
             measured.remove(source);
-            let broken = broken.iter().filter(|(from, _)| from.contains(source));
-            broken.for_each(|(_, to)| measured.difference_with(to));
+            let broken = broken.iter().flat_map(|block| block.peers_of(source));
+            broken.for_each(|peers| measured.difference_with(peers));
+            for (block, steps) in &outages {
+                for peers in block.peers_of(source) {
+                    add_gap(&mut counts.gaps[source], peers & &measured, *steps);
+                }
+            }
             counts.measured[source] = measured;
             let of = |layer| {
                 counts
@@ -115,23 +133,58 @@ impl<'a> Counts<'a> {
                 && flawed.layer() == layer
                 && self.measured[source].contains(flawed.target as usize)
         };
-        // An attempt at the very end of a step belongs to it, as in the span of its frame.
-        let step = |at: Time| {
-            ((at.micros() - self.start.micros() - 1) / MODEL.step.as_micros() as u64) as usize
-        };
-        all.filter(counts).map(move |flawed| (flawed, step(flawed.at).min(STEPS - 1)))
+        let all = all.filter(counts).map(|flawed| (flawed, self.step(flawed.at)));
+        all.filter(move |(flawed, step)| {
+            let mut gaps = self.gaps[source].iter();
+            !gaps.any(|(of, steps)| steps >> step & 1 == 1 && of.contains(flawed.target as usize))
+        })
+    }
+
+    /// An attempt at the very end of a step belongs to it, as in the span of its frame.
+    fn step(&self, at: Time) -> usize {
+        let step = at.since(self.start).as_micros().saturating_sub(1) / MODEL.step.as_micros();
+        (step as usize).min(STEPS - 1)
     }
 
     /// The number of pairs with the targets that are in both sets. Old bots count less.
-    pub(crate) fn pairs(&self, targets: &FixedBitSet, among: &FixedBitSet) -> f32 {
+    fn pairs(&self, targets: &FixedBitSet, among: &FixedBitSet) -> f32 {
         let (old_bots, weight) = &self.old_bots;
         let is_counted = |old_bot: &Index| targets.contains(*old_bot) && among.contains(*old_bot);
         let old = if *weight < 1.0 { old_bots.ones().filter(is_counted).count() } else { 0 };
         targets.intersection_count(among) as f32 - old as f32 * (1.0 - weight)
     }
 
+    /// Adds the attempts of a source to reach the targets that are in both sets.
+    pub(crate) fn add(&self, sums: &mut Steps, source: Index, [to, among]: [&FixedBitSet; 2]) {
+        let (pairs, attempts) = (self.pairs(to, among), &self.per_pair[source]);
+        if pairs <= 0.0 {
+            return;
+        }
+        let mut pairs = [pairs; STEPS];
+        for (targets, steps) in self.gaps[source].iter().filter(|(of, _)| !of.is_disjoint(to)) {
+            let broken = self.pairs(to, &(targets & among));
+            (0..STEPS).filter(|step| steps >> step & 1 == 1).for_each(|step| pairs[step] -= broken);
+        }
+        (0..STEPS).for_each(|step| sums[step] += attempts[step] * pairs[step]);
+    }
+
     /// The time of these steps.
     pub(crate) fn time(&self, steps: &Range<usize>) -> Range<Time> {
         self.start + MODEL.step * steps.start as u32..self.start + MODEL.step * steps.end as u32
     }
+}
+
+/// Adds steps to the gaps of these targets. Each set costs every search time, so there are only few.
+fn add_gap(gaps: &mut Vec<(FixedBitSet, u128)>, mut targets: FixedBitSet, steps: u128) {
+    if gaps.len() >= RATED_CAUSES_MAX {
+        return;
+    }
+    for (mut known, earlier) in std::mem::take(gaps) {
+        let common = &known & &targets;
+        known.difference_with(&common);
+        targets.difference_with(&common);
+        gaps.extend([(known, earlier), (common, earlier | steps)]);
+    }
+    gaps.push((targets, steps));
+    gaps.retain(|(targets, _)| !targets.is_clear());
 }

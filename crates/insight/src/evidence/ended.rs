@@ -5,13 +5,15 @@
 //! cause is ignored until that pair is measured again.
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
+use crate::evidence::Evidence;
 use crate::evidence::matrix::{Failing, Index, Matrix};
 use crate::limits::{ATTEMPT, ENDED_KEPT, ENDED_MAX, HOLD};
+use crate::model::{Layer, MODEL};
 use crate::search::block::Block;
 use crate::search::cause::Cause;
 
@@ -160,7 +162,7 @@ impl KnownOutages {
     pub(crate) fn update(&mut self, open: &[(Block, Time)], matrix: &Matrix) {
         // Attempts fail a little before the first known one, and end a turn after the last.
         let (now, turn) = (matrix.now(), matrix.pair_interval() + ATTEMPT);
-        self.0.retain(|(_, time)| now.since(*time.end()) < ENDED_KEPT);
+        self.0.retain(|(_, time)| now.since(*time.end()) < MODEL.window);
         for (block, since) in open {
             let is_same = |(known, time): &(Block, RangeInclusive<Time>)| {
                 known == block && time.contains(&now)
@@ -171,6 +173,14 @@ impl KnownOutages {
         }
         let excess = self.0.len().saturating_sub(ENDED_MAX);
         self.0.drain(..excess);
+    }
+
+    /// The times in which their pairs show nothing in a layer, the latest first.
+    pub(crate) fn times(&self, of: &Evidence<'_>) -> impl Iterator<Item = (&Block, Range<Time>)> {
+        // An attempt that was answered is slow or fast, however close to an outage.
+        let margin = (of.matrix.pair_interval() + ATTEMPT) * u32::from(of.layer == Layer::Slow);
+        let all = self.0.iter().rev();
+        all.map(move |(block, time)| (block, *time.start() + margin..time.end().back(margin)))
     }
 
     /// Whether one of them explains a failure of this pair, or of the opposite one, at this time.

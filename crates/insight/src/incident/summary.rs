@@ -169,7 +169,8 @@ fn lasting_share(node: &Node, targets: &FixedBitSet, evidence: &Evidence<'_>) ->
     (1.0 - 3.0 * recovered.count() as f64 / failing.count().max(1) as f64).max(0.0)
 }
 
-fn by_frequency(failures: impl Iterator<Item = Failure>) -> Vec<(Failure, usize)> {
+/// Counts failures by kind. The most frequent comes first.
+pub(crate) fn by_frequency(failures: impl Iterator<Item = Failure>) -> Vec<(Failure, usize)> {
     let mut kinds: BTreeMap<Failure, usize> = BTreeMap::new();
     failures.for_each(|kind| *kinds.entry(kind).or_default() += 1);
     let mut kinds: Vec<_> = kinds.into_iter().collect();

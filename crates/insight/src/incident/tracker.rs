@@ -112,7 +112,7 @@ impl Tracker {
         mut findings: Vec<Finding>,
         now: Now,
         turn: Duration,
-        fate: impl Fn(&Finding) -> Fate,
+        fate: impl Fn(&Finding, &Incident) -> Fate,
     ) {
         self.join_outages(&mut findings, now.time);
         // If there is no room for all findings, keep the most severe.
@@ -127,12 +127,14 @@ impl Tracker {
         for key in unseen {
             let Some(tracked) = self.tracked.get(&key) else { continue };
             let gone = now.time.since(tracked.seen_at);
-            let fate = match tracked.incident {
+            let fate = match &tracked.incident {
                 None => Fate::Over,
                 Some(_) if self.became_outage(&tracked.finding) => Fate::Episode,
-                Some(_) => match fate(&tracked.finding) {
+                Some(incident) => match fate(&tracked.finding, incident) {
                     // No loss explains a long outage.
-                    Fate::Episode if tracked.seen_at.since(tracked.found_at) > MODEL.pause_max => {
+                    Fate::Episode
+                        if tracked.seen_at.since(tracked.found_at) > MODEL.episode_max =>
+                    {
                         Fate::Over
                     }
                     fate => fate,
@@ -169,9 +171,8 @@ impl Tracker {
     fn has_successor(&self, of: &Tracked, keys: &BTreeSet<String>) -> bool {
         let layer = |tracked: &Tracked| tracked.finding.cause.as_ref().map(|(layer, _)| *layer);
         keys.iter().filter_map(|key| self.tracked.get(key)).any(|other| {
-            other.incident.is_some()
+            other.incident.as_ref().zip(of.incident.as_ref()).is_some_and(|(a, b)| a.overlaps(b))
                 && (layer(of).is_none() || layer(other) <= layer(of))
-                && other.finding.pairs.overlap(&of.finding.pairs)
         })
     }
 

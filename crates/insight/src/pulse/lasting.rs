@@ -73,7 +73,7 @@ pub(super) fn find(
             // Bursts from the time of an incident belong to it.
             let has_result = mesh.is_open(edge)
                 && loss < LOSS_OF_PROBES
-                && counts(index).count() == edge.counts.len();
+                && counts(index).count() >= edge.counts.len().min(Bursts::COUNT);
             let by_loss = (loss * Bursts::PACKETS as f64).powi(Bursts::COUNT as i32);
             Trials::one(has_result.then(|| is_bad(edge)), by_loss.max(MODEL.pulse_by_chance.0))
         };

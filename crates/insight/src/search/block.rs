@@ -105,6 +105,12 @@ impl Block {
         there.into_iter().chain(back).chain(self.parts.iter().map(|(part, others)| (part, others)))
     }
 
+    /// The other ends of the pairs of a node, in whichever direction.
+    pub(crate) fn peers_of(&self, node: Index) -> impl Iterator<Item = &FixedBitSet> {
+        let ways = self.directions().flat_map(|(from, to)| [(from, to), (to, from)]);
+        ways.filter(move |(own, _)| own.contains(node)).map(|(_, peers)| peers)
+    }
+
     /// Whether at least half of the pairs of the smaller block are in the other one, too.
     pub(crate) fn mostly_overlaps(&self, other: &Self) -> bool {
         2 * self.common(other) >= self.common(self).min(other.common(other))

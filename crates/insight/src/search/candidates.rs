@@ -7,7 +7,7 @@ use fixedbitset::FixedBitSet;
 
 use super::{Explained, partition};
 use crate::evidence::matrix::Index;
-use crate::evidence::{Evidence, empty};
+use crate::evidence::{Evidence, Layer, empty};
 use crate::limits::CANDIDATES_MAX;
 use crate::model::MODEL;
 use crate::search::block::Block;
@@ -38,7 +38,9 @@ pub(super) fn candidates(
     causes.extend(unexplained.paths());
     causes.extend(labelled(evidence, groups, &unexplained));
     // A few nodes that reach no other cannot tell whether the others reach each other.
-    if 2 * evidence.witnesses.count_ones(..) > evidence.all.count_ones(..) {
+    if evidence.layer == Layer::Large
+        || 2 * evidence.witnesses.count_ones(..) > evidence.all.count_ones(..)
+    {
         causes.extend(Cause::shared(evidence, groups));
         let islands = partition::cause(&partition::islands(evidence), evidence);
         causes.extend(islands.filter(|cause| matches!(cause, Cause::Shared { .. })));
@@ -160,7 +162,7 @@ fn labelled(evidence: &Evidence<'_>, groups: &Groups, unexplained: &Unexplained)
     causes
 }
 
-/// Nodes that most witnesses lost at the same moment, and that did not refuse connections: one cut
+/// Nodes that most witnesses lost at the same moment, and whose hosts did not refuse: one cut
 /// is more likely than many deaths.
 fn together(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
     let mut failures = vec![(Vec::new(), 0); evidence.len()];
@@ -173,7 +175,7 @@ fn together(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
     let mut lost: Vec<(Time, Index)> = Vec::new();
     for (target, (mut firsts, refused)) in failures.into_iter().enumerate() {
         let failed = firsts.len();
-        if refused * 2 >= failed {
+        if failed == 0 || refused * 2 >= failed && !evidence.rejected.contains(target) {
             continue;
         }
         let median = *firsts.select_nth_unstable(failed / 2).1;
@@ -187,7 +189,7 @@ fn together(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
     }
     lost.sort_unstable();
     let mut causes = Vec::new();
-    for run in lost.chunk_by(|(one, _), (other, _)| other.since(*one) <= MODEL.together) {
+    for run in lost.chunk_by(|(one, _), (other, _)| other.since(*one) <= evidence.together()) {
         if run.len() < 2 {
             continue;
         }

@@ -12,12 +12,13 @@ use crate::model::{MODEL, STEPS, evidence};
 use crate::search::block::Block;
 
 /// The explanation of the attempts without the cause that is tested.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Background {
     /// The share of attempts that go wrong by chance.
     pub(crate) chance: f64,
-    /// By source: the targets that no other cause covers.
+    /// By source: the targets that no other cause covers, and the remaining ones.
     pub(crate) free: Vec<FixedBitSet>,
+    covered: Vec<FixedBitSet>,
     /// Other causes, each with the targets that it covers by source.
     others: Vec<(Fit, Vec<FixedBitSet>)>,
 }
@@ -70,13 +71,18 @@ impl Fit {
             sums.bad[step] += f32::from(is_bad);
             sums.all[step] += 1.0;
         }
-        let background = Background { chance, free: Vec::new(), others: Vec::new() };
+        let background = Background { chance, ..Background::default() };
         background.test(&(sums, Sums::NONE, [0.0; STEPS]), turn)
     }
 
     /// The same with a share of its effect.
     pub(crate) fn weakened(&self, share: f64) -> Self {
         Self { rates: self.rates.iter().map(|rate| rate * share as f32).collect(), ..self.clone() }
+    }
+
+    /// The same in these steps only.
+    pub(crate) fn within(&self, steps: u128) -> Self {
+        Self { active: self.active & steps, ..Self::default() }
     }
 
     pub(crate) fn has(&self, step: impl Into<usize>) -> bool {
@@ -106,7 +112,8 @@ impl Fit {
         self.health < MODEL.explains / 2.0 || self.is_recent && self.health < self.health_in_pause
     }
 
-    fn quiet(&self) -> Duration {
+    /// The time since its last sign.
+    pub(crate) fn quiet(&self) -> Duration {
         MODEL.step * (STEPS - self.steps().end) as u32
     }
 }
@@ -128,7 +135,8 @@ impl Background {
             }
             others.push((fit.clone(), covered));
         }
-        Self { chance, free, others }
+        let covered = counts.measured.iter().zip(&free).map(|(all, free)| all ^ free).collect();
+        Self { chance, free, covered, others }
     }
 
     /// The share of attempts that each other cause makes go wrong in the time of `fit`, with its
@@ -158,29 +166,13 @@ impl Background {
     fn sums(&self, counts: &Counts<'_>, block: &Block) -> (Sums, Sums, Steps) {
         let (mut free, mut covered, mut explained) = (Sums::NONE, Sums::NONE, [0.0; STEPS]);
         let mut untimed = [[0.0; STEPS]; 2];
-        let add = |sums: &mut [f32], attempts: &[f32], pairs: f32| {
-            if pairs > 0.0 {
-                sums.iter_mut().zip(attempts).for_each(|(sum, attempts)| *sum += attempts * pairs);
-            }
-        };
+        let mut of_others = vec![[0.0; STEPS]; self.others.len()];
         for (from, to) in block.directions() {
             for source in from.intersection(&counts.evidence.witnesses) {
-                let attempts = &counts.per_pair[source];
-                let free_pairs = counts.pairs(to, &self.free[source]);
-                add(&mut free.all, attempts, free_pairs);
-                for (fit, targets) in &self.others {
-                    let pairs = counts.pairs(to, &targets[source]);
-                    if pairs > 0.0 {
-                        let steps = explained.iter_mut().zip(attempts).zip(&fit.rates);
-                        steps.for_each(|((sum, all), rate)| *sum += all * pairs * rate);
-                    }
-                }
-                if !self.others.is_empty() {
-                    add(
-                        &mut covered.all,
-                        attempts,
-                        counts.pairs(to, &counts.measured[source]) - free_pairs,
-                    );
+                counts.add(&mut free.all, source, [to, &self.free[source]]);
+                counts.add(&mut covered.all, source, [to, &self.covered[source]]);
+                for (sums, (_, targets)) in of_others.iter_mut().zip(&self.others) {
+                    counts.add(sums, source, [to, &targets[source]]);
                 }
                 let [free_untimed, covered_untimed] = &mut untimed;
                 for (attempts, [free, covered]) in [
@@ -199,6 +191,9 @@ impl Background {
         }
         for (step, explained) in explained.iter_mut().enumerate() {
             let before = covered.all[step];
+            let others = of_others.iter().zip(&self.others);
+            *explained =
+                others.filter_map(|(all, (fit, _))| Some(all[step] * fit.rates.get(step)?)).sum();
             for (sums, untimed) in [&mut free, &mut covered].into_iter().zip(&untimed) {
                 sums.all[step] =
                     (sums.all[step] - untimed[step]).max(sums.bad[step].min(sums.all[step]));

@@ -75,6 +75,16 @@ impl Groups {
         Self { by_label: groups, all: all.clone(), present, has_bridges }
     }
 
+    /// Whether no label makes a group.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.by_label.is_empty()
+    }
+
+    /// Whether these nodes may be behind one switch: no label tells them apart.
+    pub(crate) fn are_alike(&self, nodes: &FixedBitSet) -> bool {
+        self.iter().all(|group| nodes.is_subset(&group.nodes) || nodes.is_disjoint(&group.nodes))
+    }
+
     /// All groups.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Group> {
         self.by_label.iter()

@@ -55,6 +55,10 @@ pub(super) fn improve(
             let targets = &left & &targets[source];
             left.difference_with(&targets);
             targets.ones().for_each(|target| add(source, target, attempts * of_good));
+            for (broken, steps) in &counts.gaps[source] {
+                let nats = -fit.within(*steps).sum(&counts.per_pair[source]) as f32 * of_good;
+                broken.intersection(&targets).for_each(|target| add(source, target, nats));
+            }
             for (attempts, nats) in [(&counts.bad, of_bad), (&counts.untimed, 0.0)] {
                 for (target, step) in &attempts[source] {
                     if fit.has(*step) && targets.contains(*target as usize) {

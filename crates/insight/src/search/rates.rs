@@ -50,7 +50,9 @@ impl Search<'_> {
         // A cause between several groups also fits the sum of a few causes, each of one group.
         if found.iter().any(|found| found.cause.is_between_unnamed_groups()) {
             let apart = self.search(*chance, false);
-            if self.value(&apart, *chance) > self.value(&found, *chance) {
+            // In a mesh with labels, such groups must win by more than the error of the model.
+            let misfit = if self.groups.is_empty() { 0.0 } else { MODEL.misfit.1 };
+            if self.value(&apart, *chance) > self.value(&found, *chance) * (1.0 - misfit) {
                 found = apart;
             }
         }

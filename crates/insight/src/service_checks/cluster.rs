@@ -128,7 +128,7 @@ impl Cluster {
     pub(super) fn explain(
         &self,
         finding: &mut Finding,
-        checks: &[&ServiceCheck],
+        checks: &[ServiceCheck],
         is_for_all: bool,
         lasting: Duration,
     ) {

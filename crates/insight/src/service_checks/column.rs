@@ -1,174 +1,220 @@
-//! The recent results of services that fail: columns for the same test as the attempts of pairs.
+//! The recent results of one check: a column for the same test as the attempts of pairs.
+//!
+//! Its causes are sets of hosts: all, those with a label, or any others. Each has a price. The
+//! service itself is blamed until the cause of fewer hosts leads it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
 
-use canary_core::{CheckState, CheckedBy, NodeName, ServiceCheck, Time};
+use canary_core::{CheckResult, CheckState, CheckedBy, Failure, NodeName, Record, Time};
 
-use crate::limits::{CHECK_RESULTS_MAX, CHECKS_EXACT, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX};
+use crate::limits::{
+    CHECK_ATTEMPT, CHECK_RESULTS_MAX, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, TIME_ERROR,
+};
 use crate::model::MODEL;
 use crate::search::fit::Fit;
 
-/// The recent results of each service that has a failure among them.
-#[derive(Debug, Default)]
-pub(super) struct RecentResults {
-    columns: BTreeMap<ServiceCheck, Column>,
-    now: Time,
+/// The hosts that a cause affects; `None` for all.
+type Hosts = Option<BTreeSet<NodeName>>;
+
+fn has(hosts: &Hosts, host: &NodeName) -> bool {
+    hosts.as_ref().is_none_or(|hosts| hosts.contains(host))
 }
 
+#[derive(Debug)]
+struct Host {
+    record: Arc<Record>,
+    /// The time of its latest result.
+    measured: Time,
+    /// Its latest failure.
+    failure: Option<CheckResult>,
+}
+
+/// The results of a check that has failed lately, and their best cause.
 #[derive(Debug, Default)]
-struct Column {
-    /// The time of the latest result of each host.
-    latest: BTreeMap<NodeName, Time>,
-    /// Each result with its host, and whether it is a failure.
-    results: VecDeque<(Time, NodeName, bool)>,
-    /// The latest time at which the same hosts had kept failing, and all others had kept working.
-    settled_at: Option<Time>,
-    /// These hosts, while all of them still fail.
-    settled_on: BTreeSet<NodeName>,
+pub(super) struct Column {
+    hosts: BTreeMap<NodeName, Host>,
+    /// Each result with its host, and whether it is a failure. The oldest comes first.
+    results: Vec<(Time, NodeName, bool)>,
+    blamed: Hosts,
+    pub(super) fit: Fit,
+    /// By how many nats the cause is better than that of any other hosts.
+    pub(super) lead: f64,
+    /// Whether one of its hosts began to fail after one had recovered. No single outage does this.
+    pub(super) comes_and_goes: bool,
 }
 
 impl Column {
-    /// The test of a fault for the hosts that it `is_of`.
-    fn fit(&self, is_of: impl Fn(&NodeName) -> bool, chance: f64, now: Time) -> Fit {
-        let results = self.results.iter().filter(|(_, host, _)| is_of(host));
-        Fit::of(results.map(|(at, _, failed)| (*at, *failed)), chance, CHECKS_MISSING_MAX, now)
+    /// Adds the new results, and tests the causes again. `None` if no fault is left.
+    /// `is_flaky` is whether any check of the same server has shown that.
+    pub(super) fn read(mut self, by: &CheckedBy, is_flaky: bool, now: Time) -> Option<Self> {
+        let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
+        if !fails && self.results.iter().all(|(.., failed)| !failed) {
+            return None;
+        }
+        self.hosts.retain(|_, host| now.since(host.measured) < MODEL.window);
+        for (record, result) in &by.results {
+            let known = self.hosts.get_mut(&record.name);
+            if known.as_ref().is_none_or(|host| result.at > host.measured + TIME_ERROR / 2) {
+                let failed = result.state.is_failed();
+                let failure = failed.then(|| result.clone()).or_else(|| known?.failure.take());
+                let host = Host { record: Arc::clone(record), measured: result.at, failure };
+                self.hosts.insert(record.name.clone(), host);
+                self.results.push((result.at, record.name.clone(), failed));
+            }
+        }
+        self.results.sort_by_key(|(at, ..)| *at);
+        let old = self.results.partition_point(|(at, ..)| now.since(*at) >= MODEL.window);
+        self.results.drain(..old.max(self.results.len().saturating_sub(CHECK_RESULTS_MAX)));
+        self.search(self.candidates(by, is_flaky), now);
+        self.fit = self.test(&self.select(&self.blamed), 0..self.results.len(), now);
+        self.comes_and_goes = self.has_returned();
+        // The evidence of an ended fault must not choose the culprit of the next one.
+        let has_ended = self.fit.nats >= MODEL.opens
+            && self.fit.is_over()
+            && self.fit.quiet() >= MODEL.forgotten_after;
+        (fails || !has_ended).then_some(self)
     }
 
-    fn is_over(&self, is_of: impl Fn(&NodeName) -> bool, now: Time) -> bool {
-        let fit = self.fit(is_of, MODEL.fails_by_chance.0, now);
-        fit.nats <= 0.0 || fit.is_over()
+    /// Whether the cause is the service itself, and not the network of some hosts.
+    pub(super) fn blames_service(&self) -> bool {
+        self.blamed.is_none()
     }
 
-    /// Tests whether the fault has settled on the hosts that fail now. Then earlier failures of
-    /// other hosts had another cause, and are forgotten.
-    fn settle(&mut self, by: &CheckedBy, now: Time) {
-        let failing = by.results.iter().filter(|(_, result)| result.state.is_failed());
-        let failing: BTreeSet<_> = failing.map(|(host, _)| &host.name).collect();
-        let latest = self.results.iter().rev();
-        let alike = latest.take_while(|(_, host, failed)| *failed == failing.contains(host));
-        let alike = alike.enumerate().filter(|(_, (.., failed))| *failed);
-        // The hosts were chosen because they fail, so the first failure of each is no evidence.
-        let failures: Vec<_> = alike.map(|(position, _)| position).collect();
-        let bad = failures.len().saturating_sub(failing.len());
-        let (bad, all) = (bad as f64, failures.get(bad).map_or(0.0, |position| *position as f64));
-        // The evidence against failures that hit all hosts at random.
-        let nats = |count: f64| count * (all.max(1.0) / count.max(1.0)).ln();
-        if nats(bad) + nats(all - bad) >= MODEL.lead_sure
-            && self.is_over(|host| !failing.contains(host), now)
-        {
-            self.settled_at = Some(now);
-            self.settled_on = failing.iter().copied().cloned().collect();
-            self.results.retain(|(_, host, failed)| !failed || failing.contains(host));
-        } else if !self.settled_on.iter().all(|host| failing.contains(host)) {
-            self.settled_on.clear();
+    /// Whether the service fails for one host after the other.
+    pub(super) fn is_flaky(&self) -> bool {
+        self.blames_service() && self.comes_and_goes
+    }
+
+    /// The hosts that have shown the cause, each with its latest failure. Empty if it is over.
+    pub(super) fn failures(&self, by: &CheckedBy) -> Vec<(&Record, &CheckResult)> {
+        let own = || by.results.iter().filter(|(host, _)| has(&self.blamed, &host.name));
+        let failing = || own().map(|(_, result)| result).filter(|result| result.state.is_failed());
+        // Hosts notice a repair one after the other. Failures from before it show nothing.
+        let recovered = own().filter(|(_, result)| result.has_recovered);
+        let recovered = recovered.map(|(_, result)| result.since + TIME_ERROR).max();
+        let since = if self.comes_and_goes && self.fit.nats > 0.0 && !self.fit.is_over() {
+            self.results.first().map(|(at, ..)| *at)
+        } else {
+            let goes_on = failing().any(|result| Some(result.at) > recovered);
+            failing().map(|result| result.since.back(TIME_ERROR)).min().filter(|_| goes_on)
+        };
+        let all = self.hosts.values().filter(|host| has(&self.blamed, &host.record.name));
+        let all = all.filter_map(|host| Some((&*host.record, host.failure.as_ref()?)));
+        all.filter(|(_, failure)| since.is_some_and(|since| failure.at >= since)).collect()
+    }
+
+    /// Blames the best cause if it leads the present one. It may explain all results, or follow the
+    /// present one. Then the earlier results are forgotten.
+    fn search(&mut self, prices: BTreeMap<Hosts, f64>, now: Time) {
+        let (all, present) = (self.results.len(), self.select(&self.blamed));
+        let change = MODEL.episode + prices.get(&self.blamed).copied().unwrap_or_default();
+        let causes: Vec<_> =
+            prices.into_iter().map(|(hosts, price)| (self.select(&hosts), hosts, price)).collect();
+        let is_outside = |own: &[bool], index: usize| self.results[index].2 && !own[index];
+        let narrowed = causes.iter().map(|(own, ..)| (0..all).rfind(|at| is_outside(own, *at)));
+        let widened = (0..all).find(|index| is_outside(&present, *index));
+        let changes: BTreeSet<_> = narrowed.flatten().map(|last| last + 1).chain(widened).collect();
+        let before = |start| self.test(&present, 0..start, now).nats - change;
+        let starts: Vec<_> =
+            changes.into_iter().map(|start| (start, before(start))).chain([(0, 0.0)]).collect();
+        let rate = |(own, hosts, price): (Vec<bool>, Hosts, f64)| {
+            let values = starts.iter().map(|(start, before)| {
+                (before + self.test(&own, *start..all, now).nats - price, *start)
+            });
+            Some((hosts, values.max_by(|a, b| a.0.total_cmp(&b.0))?))
+        };
+        let mut rated: BTreeMap<_, _> = causes.into_iter().filter_map(rate).collect();
+        let (value, _) = rated.remove(&self.blamed).unwrap_or_default();
+        let rival = rated.into_iter().max_by(|(_, a), (_, b)| a.0.total_cmp(&b.0));
+        self.lead = value - rival.as_ref().map_or(0.0, |(_, (value, _))| *value);
+        if let Some((hosts, (_, start))) = rival.filter(|_| self.lead <= -MODEL.lead) {
+            (self.blamed, self.lead) = (hosts, -self.lead);
+            self.results.drain(..start);
         }
     }
-}
 
-impl RecentResults {
-    pub(super) fn is_empty(&self) -> bool {
-        self.columns.is_empty()
-    }
-
-    /// Adds the results that are new.
-    pub(super) fn read(&mut self, checks: &BTreeMap<ServiceCheck, CheckedBy>, now: Time) {
-        let mut before = std::mem::take(&mut self.columns);
-        self.now = now;
-        for (check, by) in checks {
-            let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
-            let column = before.remove(check).or_else(|| fails.then(Column::default));
-            let Some(Column { mut latest, mut results, settled_at, settled_on }) = column else {
-                continue;
-            };
-            latest.retain(|_, at| now.since(*at) < MODEL.window);
-            for (host, result) in &by.results {
-                let is_new = |at: &Time| result.at > *at + CHECKS_EXACT / 2;
-                if result.state != CheckState::Unmeasured
-                    && latest.get(&host.name).is_none_or(is_new)
-                {
-                    latest.insert(host.name.clone(), result.at);
-                    results.push_back((result.at, host.name.clone(), result.state.is_failed()));
+    /// The causes with their prices: all hosts, those that are blamed, fail now or have failed, and
+    /// the groups of their labels.
+    fn candidates(&self, by: &CheckedBy, is_flaky: bool) -> BTreeMap<Hosts, f64> {
+        let failing = by.results.iter().filter(|(_, result)| result.state.is_failed());
+        let failed = self.results.iter().filter(|(.., failed)| *failed);
+        let sets: [BTreeSet<_>; 3] = [
+            failing.map(|(host, _)| host.name.clone()).collect(),
+            failed.map(|(_, host, _)| host.clone()).collect(),
+            self.blamed.clone().unwrap_or_default(),
+        ];
+        let mut causes = BTreeMap::new();
+        for hosts in sets.into_iter().filter(|hosts| !hosts.is_empty()) {
+            let (some, all) = (hosts.len() as f64, self.hosts.len().max(hosts.len()) as f64);
+            let first = hosts.iter().find_map(|host| self.hosts.get(host));
+            for (key, value) in first.iter().flat_map(|host| host.record.labels.iter()) {
+                let group = self.hosts.values().map(|host| &host.record);
+                let group = group.filter(|host| host.labels.value(key) == Some(value));
+                let group: BTreeSet<_> = group.map(|host| host.name.clone()).collect();
+                if some > 1.0 && group.is_superset(&hosts) {
+                    let price = 1.0 + (all / group.len() as f64).ln();
+                    causes.insert(Some(group), price);
                 }
             }
-            results.retain(|(at, ..)| now.since(*at) < CLOSE_AFTER_MAX);
-            results.drain(..results.len().saturating_sub(CHECK_RESULTS_MAX));
-            if fails || results.iter().any(|(.., failed)| *failed) {
-                let mut column = Column { latest, results, settled_at, settled_on };
-                column.settle(by, now);
-                self.columns.insert(check.clone(), column);
-            }
+            // The number of hosts, and then which of them.
+            let which = [some, all - some].map(|part| part * (all / part.max(1.0)).ln());
+            let price = all.ln() + if some > 1.0 { which.iter().sum() } else { 0.0 };
+            causes.entry(Some(hosts)).or_insert(price);
         }
-    }
-
-    /// The test of a fault of a service for the hosts that it `is_of`.
-    fn fit(&self, check: &ServiceCheck, is_of: impl Fn(&NodeName) -> bool, chance: f64) -> Fit {
-        self.columns
-            .get(check)
-            .map(|column| column.fit(is_of, chance, self.now))
-            .unwrap_or_default()
-    }
-
-    fn of(&self, check: &ServiceCheck) -> impl Iterator<Item = &(Time, NodeName, bool)> {
-        self.columns.get(check).into_iter().flat_map(|column| &column.results)
-    }
-
-    /// The evidence in nats that a service fails for these hosts more often than for the others.
-    /// Without hosts, the evidence that it fails more often than a healthy one.
-    pub(super) fn evidence(&self, check: &ServiceCheck, hosts: Option<&[&NodeName]>) -> f64 {
-        let is_own = |host: &NodeName| hosts.is_none_or(|hosts| hosts.binary_search(&host).is_ok());
-        let (bad, all) = self.count(check, |host| !is_own(host));
-        let chance = f64::from(bad) / f64::from(all.max(1)) * MODEL.unevenness;
-        self.fit(check, is_own, chance.clamp(MODEL.fails_by_chance.0, MODEL.fails_by_chance.1)).nats
-    }
-
-    /// The lead in nats of a fault of these hosts over one that hits all hosts alike.
-    pub(super) fn lead(&self, check: &ServiceCheck, hosts: &[&NodeName]) -> f64 {
-        let nats = |is_own: bool| {
-            let is_of = |host: &NodeName| hosts.binary_search(&host).is_ok() == is_own;
-            self.fit(check, is_of, MODEL.fails_by_chance.0).nats
-        };
-        // If the other hosts fail as well, that takes a second cause.
-        nats(true) + (nats(false) - MODEL.opens).max(0.0) - self.evidence(check, None)
-    }
-
-    /// Whether a host is one of those on which the fault of a service has settled.
-    pub(super) fn is_settled_on(&self, check: &ServiceCheck, host: &NodeName) -> bool {
-        self.columns.get(check).is_some_and(|column| column.settled_on.contains(host))
-    }
-
-    /// Whether the fault of a service was on the same hosts at this time, or later.
-    pub(super) fn has_settled(&self, check: &ServiceCheck, since: Time) -> bool {
-        self.columns.get(check).is_some_and(|column| column.settled_at >= Some(since))
-    }
-
-    /// Whether a service that failed at times has shown some hosts that it is healthy.
-    pub(super) fn is_over(&self, check: &ServiceCheck, is_of: impl Fn(&NodeName) -> bool) -> bool {
-        self.columns.get(check).is_none_or(|column| column.is_over(is_of, self.now))
-    }
-
-    /// The evidence in nats that the fault of a service moves between hosts: one begins to fail
-    /// after another has recovered. A single outage never looks like this, wherever it is.
-    /// Only hosts that it `is_of` count.
-    pub(super) fn moves(&self, check: &ServiceCheck, is_of: impl Fn(&NodeName) -> bool) -> f64 {
-        let (mut failing, mut recovered, mut moves) = (BTreeSet::new(), None, 0);
-        for (at, host, failed) in self.of(check) {
-            if !failed && failing.remove(host) {
-                recovered.get_or_insert((at, host));
-            } else if *failed && is_of(host) && failing.insert(host) {
-                let before = recovered.take_if(|(since, other)| *since < at && *other != host);
-                moves += u32::from(before.is_some());
-            }
+        causes.retain(|hosts, _| {
+            *hosts == self.blamed || !self.hosts.keys().all(|host| has(hosts, host))
+        });
+        // A server that answers with errors does so for any client. Otherwise a service rarely fails
+        // for some hosts while it works for others, unless it has shown that it comes and goes.
+        let mut since_failure = self.results.iter().skip_while(|(.., failed)| !failed);
+        if is_flaky || self.is_answered() {
+            causes.values_mut().for_each(|price| *price += MODEL.flaky_service);
+        } else if since_failure.any(|(.., failed)| !failed) {
+            causes.insert(None, MODEL.flaky_service);
         }
-        f64::from(moves) * -MODEL.healthy.0.ln()
+        causes.entry(None).or_default();
+        causes
     }
 
-    /// How many results of some hosts are failures, and how many they have.
-    pub(super) fn count(
-        &self,
-        check: &ServiceCheck,
-        is_of: impl Fn(&NodeName) -> bool,
-    ) -> (u32, u32) {
-        let results = self.of(check).filter(|(_, host, _)| is_of(host));
-        results.fold((0, 0), |(bad, all), (.., failed)| (bad + u32::from(*failed), all + 1))
+    /// Whether the server itself has answered the latest failed attempt.
+    pub(super) fn is_answered(&self) -> bool {
+        let failures = self.hosts.values().filter_map(|host| host.failure.as_ref());
+        failures.max_by_key(|result| result.at).is_some_and(|result| {
+            result.status.is_some()
+                || matches!(result.state, CheckState::Failed(Failure::Tls | Failure::Protocol))
+        })
+    }
+
+    /// Whether one of the blamed hosts began to fail soon after one had recovered, and not long before
+    /// the latest failure.
+    fn has_returned(&self) -> bool {
+        let (mut failing, mut recovered, mut returned) = (BTreeSet::new(), Vec::new(), None);
+        for (at, host, failed) in self.results.iter().filter(|(_, host, _)| has(&self.blamed, host))
+        {
+            if !failed {
+                recovered.extend(failing.remove(host).then_some(*at));
+                continue;
+            }
+            let is_before = |end: &Time| (CHECK_ATTEMPT..CLOSE_AFTER_MAX).contains(&at.since(*end));
+            returned = match failing.insert(host) && recovered.iter().rev().any(is_before) {
+                true => Some(*at),
+                false => returned.filter(|returned| at.since(*returned) < CLOSE_AFTER_MAX),
+            };
+        }
+        returned.is_some()
+    }
+
+    /// For each result, whether it is of one of these hosts.
+    fn select(&self, hosts: &Hosts) -> Vec<bool> {
+        self.results.iter().map(|(_, host, _)| has(hosts, host)).collect()
+    }
+
+    /// Tests the selected results in a range.
+    fn test(&self, selected: &[bool], range: Range<usize>, now: Time) -> Fit {
+        let results = range.filter(|index| selected[*index]).map(|index| &self.results[index]);
+        let results = results.map(|(at, _, failed)| (*at, *failed));
+        Fit::of(results, MODEL.fails_by_chance.0, CHECKS_MISSING_MAX, now)
     }
 }

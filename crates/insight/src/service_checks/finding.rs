@@ -4,10 +4,13 @@ use std::collections::BTreeSet;
 
 use canary_core::{CheckKind, Failure, Snapshot};
 
-use super::{Checks, Failing, Scope, cluster};
+use super::failing::{Failing, Scope};
+use super::{Checks, cluster};
 use crate::incident::finding::{Finding, wall};
-use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
+use crate::incident::{Confidence, Culprit, Group, Kind, Severity, Subkind};
 use crate::limits::{CHECKS_MISSING_MAX, HOLD};
+use crate::model::MODEL;
+use crate::search::fit::Fit;
 use crate::text::{Sentence, count, list};
 
 impl Failing<'_> {
@@ -108,7 +111,12 @@ pub(super) fn finding(
     };
     let is_open = all.len() == 1 && first.kind() == CheckKind::Closed;
     let happened = if is_open { "been open" } else { "failed" };
-    let sentence = Sentence::new(format!("{subject} {have} {happened} for {hosts_text}"), advice);
+    let at_times = match first.scope {
+        Scope::Host | Scope::Label(_) | Scope::Way if first.column.comes_and_goes => " at times",
+        _ => "",
+    };
+    let sentence =
+        Sentence::new(format!("{subject} {have} {happened}{at_times} for {hosts_text}"), advice);
     let culprit = match &first.scope {
         Scope::Host if first.measured > 1 => Culprit::Node(hosts[0].clone()),
         Scope::Label(label) => Culprit::Nodes(Group {
@@ -140,14 +148,24 @@ pub(super) fn finding(
     );
     finding.subkind = Some(Subkind::CheckFailed);
     finding.key = key;
-    if hosts.len() > 1 || first.scope == Scope::AtTimes {
+    if hosts.len() > 1 {
         finding.severity = Severity::Critical;
     }
     let is_known = |one: &&Failing<'_>| one.missing == 0 && !one.may_follow(checks);
     // Until then, a fault of the service looks like one of the first hosts that measured it, or the
     // cause was not measured yet.
-    finding.is_due = now.time.since(since) >= CHECKS_MISSING_MAX
-        || all.iter().all(is_known)
-        || all.iter().any(|one| one.scope == Scope::AtTimes && is_known(one));
+    finding.is_due = now.time.since(since) >= CHECKS_MISSING_MAX || all.iter().all(is_known);
+    finding.is_due &= all.iter().any(|one| one.is_shown(now.time));
+    // Checks that fail together are no independent evidence.
+    if all.iter().all(|one| one.column.fit.nats < MODEL.opens + MODEL.lead_sure) {
+        finding.doubt(Confidence::Medium, "only few measurements show it");
+    }
+    if all.iter().all(|one| one.hosts.len() < one.measured && one.column.lead < MODEL.lead) {
+        finding.doubt(Confidence::Medium, "it is not clear yet for which hosts it fails");
+    }
+    if first.column.comes_and_goes {
+        let (Fit { bad, all, .. }, check) = (&first.column.fit, first.check);
+        finding.evidence.push(format!("{bad} of {all:.0} recent results of {check} are failures"));
+    }
     finding
 }

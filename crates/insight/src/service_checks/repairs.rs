@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canary_core::{CheckResult, CheckedBy, NodeName, ServiceCheck, Snapshot, Time, Wall};
+use canary_core::{CheckResult, CheckedBy, NodeName, Record, Snapshot, Time, Wall};
 
-use super::{Checks, Failing, cut_off};
+use super::failing::{Failing, is_about};
+use super::{Checks, cut_off};
 use crate::evidence::Layer;
 use crate::incident::finding::Finding;
 use crate::incident::{Kind, Subkind};
@@ -24,10 +25,6 @@ pub(super) struct Repairs {
     /// The latest cut that may separate living hosts from their name server: its key, when it
     /// began, and when it was found last.
     cut: Option<(String, Wall, Time)>,
-    /// The findings about services that fail at times, each with its checks.
-    pub(super) at_times: BTreeMap<String, (Finding, BTreeSet<ServiceCheck>)>,
-    /// When such findings ended lately.
-    pub(super) at_times_ended: BTreeMap<String, Time>,
 }
 
 impl Repairs {
@@ -53,16 +50,6 @@ impl Repairs {
         self.faults
             .values()
             .any(|(began, _)| is_about(*began, at) || (at.back(MODEL.window)..at).contains(began))
-    }
-
-    /// Ends the findings about services that failed at times, if the fault of each check `is_over`.
-    pub(super) fn end_at_times(&mut self, is_over: impl Fn(&ServiceCheck) -> bool, now: Time) {
-        self.at_times.retain(|key, (_, own)| {
-            let has_ended = own.iter().all(&is_over);
-            self.at_times_ended.extend(has_ended.then(|| (key.clone(), now)));
-            !has_ended
-        });
-        self.at_times_ended.retain(|_, at| now.since(*at) < ENDED_KEPT);
     }
 
     /// Makes failing look-ups the evidence of a fault that they cross. A bot repeats them some time
@@ -98,28 +85,23 @@ impl Repairs {
         snapshot: &Snapshot,
     ) -> bool {
         let needed: Vec<_> = checks.iter().filter(|(check, _)| failing.needs(check)).collect();
-        let is_later = |host: &&NodeName| {
+        let is_later = |(Record { name: host, .. }, failure): &(&Record, &CheckResult)| {
             // Until this host has measured a needed service again, others show when it came back.
             let recovered = needed.iter().flat_map(|(_, by)| {
                 let is_failed = result_of(host, by).is_some_and(|own| own.state.is_failed());
                 let results =
-                    by.results.iter().filter(move |(of, _)| is_failed || of.name == **host);
+                    by.results.iter().filter(move |(of, _)| is_failed || of.name == *host);
                 results.map(|(_, result)| result)
             });
             let recovered = recovered.filter(|result| result.has_recovered);
             // This bot may have started after the fault, or have been on the other side of it.
             let returned = snapshot.member(host).map(|member| member.since);
             let repairs = recovered.map(|result| result.since).chain(returned);
-            let repaired = repairs.chain(self.hosts.get(*host).copied()).max();
-            let result = checks.get(failing.check).and_then(|by| result_of(host, by));
-            result.is_some_and(|result| repaired.is_none_or(|at| result.at > at + CHECK_ATTEMPT))
+            let repaired = repairs.chain(self.hosts.get(host).copied()).max();
+            repaired.is_none_or(|at| failure.at > at + CHECK_ATTEMPT)
         };
-        failing.hosts.iter().any(is_later)
+        failing.failed.iter().any(is_later)
     }
-}
-
-pub(super) fn is_about(one: Wall, other: Wall) -> bool {
-    one.since(other).max(other.since(one)) < CHECKS_MISSING_MAX
 }
 
 fn result_of<'a>(host: &NodeName, by: &'a CheckedBy) -> Option<&'a CheckResult> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use canary_core::{NodeName, Record, ServiceCheck, Snapshot, Target, Wall};
+use canary_core::{NodeName, Record, Snapshot, Target, Wall};
 
 use super::Silence;
 use crate::Report;
@@ -124,10 +124,7 @@ impl Cover<'_> {
     /// Whether each check of an incident is covered, runs on a covered node, or fails only for such.
     fn has_checks(&self, incident: &Incident) -> bool {
         let checks = self.snapshot.checks();
-        // The evidence has a line for each check, which begins with it.
-        let named = incident.evidence.iter().filter_map(|line| {
-            checks.get_key_value(&line.split(' ').next()?.parse::<ServiceCheck>().ok()?)
-        });
+        let named = incident.checks().filter_map(|check| checks.get_key_value(&check));
         let mut covered = named.map(|(check, by)| {
             let failed = by.results.iter().filter(|(_, result)| result.state.is_failed());
             let hosts = failed.map(|(host, _)| self.has(host)).reduce(|all, one| all && one);

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use canary_core::limits::LARGE_EVERY_LOST;
 use canary_core::{
-    CellNews, Delay, FailingPorts, Failure, FailureDetail, Flaw, Incarnation, Instance, Lost,
-    NodeName, PortShare, Row, State, Time, Unmeasured, Version, unmeasured,
+    CellNews, DatedTrace, Delay, FailingPorts, Failure, FailureDetail, Flaw, Incarnation, Instance,
+    Lost, NodeName, PortShare, Row, State, Time, TraceEnd, Unmeasured, Version, unmeasured,
 };
 use fixedbitset::FixedBitSet;
 
@@ -51,6 +51,9 @@ pub(crate) struct RowData {
     unframed: Vec<Flawed>,
     /// Nodes to which the same source ports fail every time, and for how long they have.
     pub(crate) same_ports: Vec<(u32, Duration, PortShare)>,
+    /// Nodes to which its traces are refused, and whether a firewall reported that. A host without a
+    /// bot sends no such report.
+    pub(crate) refusals: Vec<(NodeName, bool)>,
     /// Nodes to which it is much slower than usual, and how much longer each way takes.
     pub(crate) delays: Vec<(u32, Option<Delay>)>,
     /// Frames in a row in which most cells were old.
@@ -214,6 +217,12 @@ impl RowData {
             slower.filter_map(|pair| Some((target(pair.place as usize)?, pair.delay))).collect();
         let same = |FailingPorts { place, lasting, share }| Some((target(place)?, lasting, share));
         self.same_ports = row.failing_ports().filter_map(same).collect();
+        let refusal = |dated: DatedTrace| match dated.trace.end {
+            TraceEnd::Rejected(_) => Some((dated.target, true)),
+            TraceEnd::Refused => Some((dated.target, false)),
+            _ => None,
+        };
+        self.refusals = row.routes(now).into_iter().filter_map(refusal).collect();
         let (span, count, wake_ups) = match (counted, estimate) {
             (Some(counted), _) => {
                 let flawed = |(position, age, flaw): (u32, Duration, Flaw)| {

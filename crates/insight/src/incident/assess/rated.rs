@@ -10,7 +10,7 @@ use crate::evidence::matrix::Node;
 use crate::incident::finding::{Finding, key};
 use crate::incident::summary::{FailureSummary, Rates};
 use crate::incident::{Confidence, Culprit, Kind};
-use crate::model::{MODEL, evidence};
+use crate::model::{MODEL, STEPS, evidence};
 use crate::search::block::Block;
 use crate::search::cause::Cause;
 use crate::search::lateness::Lateness;
@@ -95,7 +95,7 @@ impl Scene<'_> {
         let nodes = self.evidence.all.count_ones(..) as f64;
         let groups = MODEL.unnamed_groups;
         let nats = found.fit.bad * (groups / (groups - 1.0)).ln() - nodes * groups.ln();
-        self.groups.iter().next().is_none() && nats < MODEL.opens + MODEL.lead_sure
+        self.groups.is_empty() && nats < MODEL.opens + MODEL.lead_sure
     }
 
     /// The finding that blames the network. Its confidence is the lead of the cause.
@@ -175,15 +175,14 @@ fn one_way(
     counts: &Counts<'_>,
 ) -> Option<Cause> {
     let sums = block.directions().map(|(from, to)| {
-        let (mut bad, mut all) = (0.0, 0.0);
+        let (mut bad, mut all) = (0.0, [0.0; STEPS]);
         for source in from.ones() {
             let is_of =
                 |(target, step): &&(u32, u8)| to.contains(*target as usize) && fit.has(*step);
             bad += counts.bad[source].iter().filter(is_of).count() as f64;
-            let pairs = counts.pairs(to, &counts.measured[source]);
-            all += fit.sum(&counts.per_pair[source]) * f64::from(pairs);
+            counts.add(&mut all, source, [to, &counts.measured[source]]);
         }
-        (bad, all, from, to)
+        (bad, fit.sum(&all), from, to)
     });
     let [there, back] = <[_; 2]>::try_from(sums.collect::<Vec<_>>()).ok()?;
     let ((bad, all, from, to), other) =

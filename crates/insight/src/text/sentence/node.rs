@@ -114,6 +114,9 @@ impl Case<'_> {
                     {
                         "the proxy in front of it answers, the bot behind it is down"
                     }
+                    (Kind::BotDown, _) if self.evidence.rejected.contains(index) => {
+                        "a firewall rejects the packets, so the bot may be up or down"
+                    }
                     (Kind::BotDown, _) => "the bot is down, the host is up",
                     _ => own.unwrap_or(match summary.failure_detail {
                         Some(FailureDetail::Accepted) => {
