@@ -129,6 +129,7 @@ pub(super) fn world(case: &Case, rng: &mut Rng) -> World {
         let zones: Vec<_> = case.sites[..case.hosts()].iter().map(|(zone, _)| *zone).collect();
         world.add_routers(&zones, case.seed);
         world.routers().cores = cores;
+        world.routers().reports_refusals = case.seed.is_multiple_of(2);
     }
     (0..case.hosts()).for_each(|host| add(case, host, &mut world, rng));
     world

@@ -84,6 +84,8 @@ pub struct Routers {
     pub silent: BTreeSet<Router>,
     /// How many answers a router sends a second, to all hosts together.
     pub answers_max: Option<f64>,
+    /// Whether firewalls refuse a connection with an ICMP message, and not with a TCP reset.
+    pub reports_refusals: bool,
     /// The zone of each host. Later hosts are in the last one.
     zones: Vec<usize>,
     answers: BTreeMap<Router, Bucket>,
@@ -206,6 +208,7 @@ impl World {
             rejecting: BTreeSet::new(),
             silent: BTreeSet::new(),
             answers_max: None,
+            reports_refusals: false,
             zones: zones.to_vec(),
             answers: BTreeMap::new(),
             rng: Rng::with_seed(seed),
@@ -258,6 +261,7 @@ impl World {
         };
         let (now, is_cut_off) = (self.now, self.hosts[from.0].silent);
         let beyond = self.failure_beyond_routers(from, to);
+        let is_blocked = self.blocked(from, to).is_some();
         let routers = self.routers();
         let port = flow.map_or_else(|| routers.any_port(), |flow| flow.source_port);
         let packet = Packet { from, to, port };
@@ -268,6 +272,10 @@ impl World {
         };
         let end = stopped.unwrap_or(match routers.failure(packet).or(beyond) {
             Some(Failure::Timeout | Failure::Unreachable) => TraceEnd::Silent,
+            Some(Failure::Refused) if is_blocked && routers.reports_refusals => {
+                let router = hops.iter().flatten().next_back();
+                TraceEnd::Rejected(router.map_or(address_of(to).ip(), |hop| hop.address))
+            }
             Some(Failure::Refused) => TraceEnd::Refused,
             _ => TraceEnd::Reached,
         });
