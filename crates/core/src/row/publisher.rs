@@ -1,9 +1,12 @@
 //! Publishes the own row: as a whole in a frame, and urgent changes in a patch.
 
+mod budget;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::budget::{likely_nodes, time_to_send, unanswered};
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::per_member::PerMember;
@@ -11,8 +14,8 @@ use crate::context::{Context, Timer};
 use crate::detector::liveness::Status;
 use crate::limits::{
     FIRSTS_PUSHED_MAX, JUMP_INTERVAL, NEIGHBOURS_MAX, NEWS_PAUSE, PATCH_INTERVAL, PATCHES,
-    PATCHES_MAX, ROSTER_FRAME_INTERVAL, ROSTER_PAUSES_MAX, ROSTER_WAIT_MAX, ROW_RATE_SHARE,
-    UNANSWERED_LISTED, YOUNG, YOUNG_EXTENSION_MAX,
+    PATCHES_MAX, ROSTER_FRAME_INTERVAL, ROSTER_PAUSES_MAX, ROSTER_WAIT_MAX, UNANSWERED_LISTED,
+    YOUNG, YOUNG_EXTENSION_MAX,
 };
 use crate::measure::baseline::Slower;
 use crate::measure::loss_direction::Lost;
@@ -685,20 +688,4 @@ impl Publisher {
         }
         Some(push_since)
     }
-}
-
-/// The time in which gossip may send this many bytes of whole rows.
-fn time_to_send(bytes: usize, cx: &Context) -> Duration {
-    Duration::from_secs_f64(bytes as f64 / (cx.config.gossip_rate_max as f64 * ROW_RATE_SHARE))
-}
-
-/// How many of the present members have not answered yet.
-fn unanswered(cx: &Context) -> usize {
-    cx.members.present() - cx.members.present_known()
-}
-
-/// Estimated number of nodes in the mesh. A peer that sends names which never answer can raise it
-/// by [`UNANSWERED_LISTED`] at most. First samples then arrive a few seconds late.
-fn likely_nodes(cx: &Context) -> usize {
-    1 + cx.members.present_known() + unanswered(cx).min(UNANSWERED_LISTED)
 }
