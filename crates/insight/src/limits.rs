@@ -144,8 +144,8 @@ pub(crate) const SOON_HOLD: Duration = Duration::from_secs(60);
 /// A service outside the mesh that fails is stated after this time even if some hosts have not measured
 /// it since. By then each host has measured it twice, and has published that.
 pub(crate) const CHECKS_MISSING_MAX: Duration = Duration::from_secs(30);
-/// The most results of one such service that are counted: those of two minutes, if all bots measure it.
-pub(crate) const CHECK_RESULTS_MAX: usize = 2_400;
+/// The most results of one such service that are counted: those of six minutes, if all bots measure it.
+pub(crate) const CHECK_RESULTS_MAX: usize = 7_200;
 /// How often all results of such services are read while none fails. They change no more often, and
 /// reading them doubles the cost of an observation.
 pub(crate) const CHECKS_READ: Duration = Duration::from_secs(10);

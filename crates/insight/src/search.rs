@@ -91,23 +91,15 @@ impl Search<'_> {
             let whole = self.with_best_nodes(best, &explained);
             let value =
                 |parts: &[ScoredCause]| parts.iter().map(|part| part.score.value).sum::<f64>();
-            let coincidence = if self.is_lost_at_once(&whole.cause) { MODEL.episode } else { 0.0 };
             let is_better_in_parts = parts.len() > 1
                 && parts.iter().all(ScoredCause::is_accepted)
-                && value(&parts) >= whole.score.value + coincidence;
+                && value(&parts) >= whole.score.value;
             let chosen = if is_better_in_parts { parts } else { vec![whole] };
             chosen.iter().for_each(|found| mark(self.evidence, &found.cause, &mut explained));
             found.extend(chosen);
         }
         self.prune(&mut found);
         found
-    }
-
-    /// Whether the smaller side of a block fell silent, and may be behind one switch. Faults of its
-    /// single nodes would have begun at the same moment by chance.
-    fn is_lost_at_once(&self, cause: &Cause) -> bool {
-        let Cause::Block(block) = cause else { return false };
-        block.silent_side(self.evidence).is_some_and(|side| self.groups.are_alike(side))
     }
 
     /// The cause that explains the remaining pairs best, if it is better than chance.

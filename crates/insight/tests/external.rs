@@ -1,5 +1,7 @@
 //! Tests incidents about services outside the mesh.
 
+mod changes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -94,19 +94,6 @@ fn a_closed_incident_does_not_choose_the_culprit_of_the_next_fault() {
 }
 
 #[test]
-fn two_silent_hosts_are_one_incident_unless_time_or_a_label_tells_them_apart() {
-    for (second, apart, incidents) in [(2, 1, 1), (2, 20, 2), (12, 1, 2)] {
-        let (mut lab, mut insight) = (Lab::new(18, 3), Insight::new());
-        watch(&mut lab, &mut insight, 10);
-        lab.lose(1, Failure::Timeout);
-        watch(&mut lab, &mut insight, apart);
-        lab.lose(second, Failure::Timeout);
-        let report = watch(&mut lab, &mut insight, 30);
-        assert_eq!((report.open.len(), report.closed.len()), (incidents, 0), "{}", report.verdict);
-    }
-}
-
-#[test]
 fn a_host_that_was_cut_off_during_a_wider_fault_is_watched_after_its_repair() {
     let (mut lab, mut insight) = (Lab::new(10, 0), Insight::new());
     watch(&mut lab, &mut insight, 30);

@@ -109,7 +109,9 @@ impl Fit {
 
     /// Whether it is active now, or comes and goes and has just been active.
     pub(crate) fn goes_on(&self) -> bool {
-        self.health < MODEL.explains / 2.0 || self.is_recent && self.health < self.health_in_pause
+        self.health < MODEL.explains / 2.0
+            && (self.is_recent || self.quiet() < MODEL.forgotten_after)
+            || self.is_recent && self.health < self.health_in_pause
     }
 
     /// The time since its last sign.

@@ -80,11 +80,6 @@ impl Groups {
         self.by_label.is_empty()
     }
 
-    /// Whether these nodes may be behind one switch: no label tells them apart.
-    pub(crate) fn are_alike(&self, nodes: &FixedBitSet) -> bool {
-        self.iter().all(|group| nodes.is_subset(&group.nodes) || nodes.is_disjoint(&group.nodes))
-    }
-
     /// All groups.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Group> {
         self.by_label.iter()

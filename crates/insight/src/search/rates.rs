@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use fixedbitset::FixedBitSet;
+
 use crate::evidence::counts::Counts;
 use crate::evidence::matrix::Index;
 use crate::limits::{CANDIDATES_MAX, RATED_CAUSES_MAX, REGROUPED_MAX};
@@ -46,12 +48,13 @@ impl Search<'_> {
     /// The causes, the best first. `chance` is the share of attempts that go wrong without a cause.
     /// It is estimated again.
     pub(crate) fn explain(&self, chance: &mut f64) -> Vec<RatedCause> {
-        let mut found = self.search(*chance, true);
+        let mut found = self.search(*chance, &[]);
         // A cause between several groups also fits the sum of a few causes, each of one group.
-        if found.iter().any(|found| found.cause.is_between_unnamed_groups()) {
-            let apart = self.search(*chance, false);
-            // In a mesh with labels, such groups must win by more than the error of the model.
-            let misfit = if self.groups.is_empty() { 0.0 } else { MODEL.misfit.1 };
+        let shared = found.iter().find(|found| found.cause.is_between_unnamed_groups());
+        if let Some(RatedCause { cause: Cause::Shared { parts, .. }, .. }) = shared {
+            let apart = self.search(*chance, &parts[..parts.len() - 1]);
+            // Within the error of the model, such groups win only in a mesh without labels.
+            let misfit = if self.groups.is_empty() { -MODEL.misfit.1 } else { MODEL.misfit.1 };
             if self.value(&apart, *chance) > self.value(&found, *chance) * (1.0 - misfit) {
                 found = apart;
             }
@@ -85,9 +88,15 @@ impl Search<'_> {
         Background::new(self.counts, chance, causes)
     }
 
-    /// Takes one cause after the other. Causes between groups without a label need `may_share`.
-    fn search(&self, chance: f64, may_share: bool) -> Vec<RatedCause> {
-        let mut found: Vec<RatedCause> = Vec::new();
+    /// Takes one cause after the other. If there are groups to keep `apart`, it begins with a cause
+    /// for each, and takes none between several groups without a label.
+    fn search(&self, chance: f64, apart: &[FixedBitSet]) -> Vec<RatedCause> {
+        let (mut found, evidence, may_share) = (Vec::new(), self.counts.evidence, apart.is_empty());
+        for group in apart {
+            let cause = Cause::between(group, &evidence.all.difference(group).collect(), evidence);
+            let background = self.background(&found, chance);
+            found.extend(cause.map(|cause| self.rate(cause, &background)));
+        }
         let best =
             |found: &[RatedCause]| self.best(&self.background(found, chance), found, may_share);
         while found.iter().filter(|found| !found.fit.is_over()).count() < RATED_CAUSES_MAX
@@ -105,11 +114,19 @@ impl Search<'_> {
         found
     }
 
+    /// Tests one cause, without its rivals.
+    fn rate(&self, cause: Cause, background: &Background) -> RatedCause {
+        let block = cause.block(self.counts.evidence);
+        let fit = background.fit(self.counts, &block);
+        let value = fit.nats - cause.price(self.counts.evidence, self.groups);
+        RatedCause { cause, block, fit, value, lead: value, rival: None, is_within_another: false }
+    }
+
     /// The evidence of these causes together, without their prices.
     fn value(&self, found: &[RatedCause], chance: f64) -> f64 {
         let of = |(position, one): (usize, &RatedCause)| {
-            let fit = self.background(&found[..position], chance).fit(self.counts, &one.block);
-            fit.nats - one.cause.price(self.counts.evidence, self.groups) + self.bonus(one)
+            let background = self.background(&found[..position], chance);
+            self.rate(one.cause.clone(), &background).value + self.bonus(one)
         };
         found.iter().enumerate().map(of).sum()
     }
@@ -132,21 +149,7 @@ impl Search<'_> {
             let is_new =
                 !rated.contains_key(&cause) && taken.iter().all(|taken| taken.cause != cause);
             if is_new && (may_share || !cause.is_between_unnamed_groups()) {
-                let block = cause.block(evidence);
-                let fit = background.fit(self.counts, &block);
-                let value = fit.nats - cause.price(evidence, self.groups);
-                rated.insert(
-                    cause.clone(),
-                    RatedCause {
-                        cause,
-                        block,
-                        fit,
-                        value,
-                        lead: value,
-                        rival: None,
-                        is_within_another: false,
-                    },
-                );
+                rated.insert(cause.clone(), self.rate(cause, background));
             }
         };
         self.candidates(background).into_iter().for_each(|cause| rate(&mut rated, cause));
@@ -246,7 +249,7 @@ impl Search<'_> {
         let nodes = heaviest(
             of_nodes.iter().copied().enumerate().filter(|_| evidence.present.count_ones(..) > 2),
         );
-        let weight = |nodes: &fixedbitset::FixedBitSet| {
+        let weight = |nodes: &FixedBitSet| {
             nodes.ones().map(|node| of_nodes[node]).sum::<f32>() / nodes.count_ones(..) as f32
         };
         let groups = heaviest(self.groups.iter().map(|group| (group, weight(&group.nodes))));

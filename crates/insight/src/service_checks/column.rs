@@ -38,6 +38,12 @@ pub(super) struct Column {
     /// Each result with its host, and whether it is a failure. The oldest comes first.
     results: Vec<(Time, NodeName, bool)>,
     blamed: Hosts,
+    /// When the next search is due.
+    due: Time,
+    /// The first failure that the test counts.
+    began: Option<Time>,
+    /// When the cause followed one of fewer hosts.
+    spread: Time,
     pub(super) fit: Fit,
     /// By how many nats the cause is better than that of any other hosts.
     pub(super) lead: f64,
@@ -67,8 +73,17 @@ impl Column {
         self.results.sort_by_key(|(at, ..)| *at);
         let old = self.results.partition_point(|(at, ..)| now.since(*at) >= MODEL.window);
         self.results.drain(..old.max(self.results.len().saturating_sub(CHECK_RESULTS_MAX)));
-        self.search(self.candidates(by, is_flaky), now);
+        if now >= self.due {
+            // The pause grows with the results, so that the cost does not.
+            self.due = now + MODEL.step * self.results.len() as u32 / CHECK_RESULTS_MAX as u32;
+            self.search(self.candidates(by, is_flaky), now);
+        }
         self.fit = self.test(&self.select(&self.blamed), 0..self.results.len(), now);
+        let first = now.back(MODEL.window - MODEL.step * self.fit.steps().start as u32);
+        let counts = |(at, host, failed): &&(Time, _, bool)| {
+            *failed && *at >= first && has(&self.blamed, host)
+        };
+        self.began = self.results.iter().find(counts).map(|(at, ..)| *at);
         self.comes_and_goes = self.has_returned();
         // The evidence of an ended fault must not choose the culprit of the next one.
         let has_ended = self.fit.nats >= MODEL.opens
@@ -89,20 +104,27 @@ impl Column {
 
     /// The hosts that have shown the cause, each with its latest failure. Empty if it is over.
     pub(super) fn failures(&self, by: &CheckedBy) -> Vec<(&Record, &CheckResult)> {
-        let own = || by.results.iter().filter(|(host, _)| has(&self.blamed, &host.name));
-        let failing = || own().map(|(_, result)| result).filter(|result| result.state.is_failed());
-        // Hosts notice a repair one after the other. Failures from before it show nothing.
-        let recovered = own().filter(|(_, result)| result.has_recovered);
-        let recovered = recovered.map(|(_, result)| result.since + TIME_ERROR).max();
-        let since = if self.comes_and_goes && self.fit.nats > 0.0 && !self.fit.is_over() {
-            self.results.first().map(|(at, ..)| *at)
+        let mut own =
+            by.results.iter().filter(|(host, _)| has(&self.blamed, &host.name)).peekable();
+        // Hosts whose latest results were good may leave the check to others.
+        let since = if self.comes_and_goes && own.peek().is_some() && !self.fit.is_over() {
+            self.began
         } else {
-            let goes_on = failing().any(|result| Some(result.at) > recovered);
-            failing().map(|result| result.since.back(TIME_ERROR)).min().filter(|_| goes_on)
+            let failing = own.map(|(_, result)| result).filter(|result| result.state.is_failed());
+            failing.map(|result| result.since.back(TIME_ERROR)).min()
         };
-        let all = self.hosts.values().filter(|host| has(&self.blamed, &host.record.name));
-        let all = all.filter_map(|host| Some((&*host.record, host.failure.as_ref()?)));
-        all.filter(|(_, failure)| since.is_some_and(|since| failure.at >= since)).collect()
+        let heard = by.results.iter().map(|(host, _)| host).chain(&by.others);
+        let heard: BTreeSet<_> = heard.map(|host| &host.name).collect();
+        let own = heard.into_iter().filter(|host| has(&self.blamed, host));
+        let own = own.filter_map(|host| self.hosts.get(host));
+        let own = own.filter_map(|host| Some((&*host.record, host.failure.as_ref()?)));
+        own.filter(|(_, failure)| since.is_some_and(|since| failure.at >= since)).collect()
+    }
+
+    /// When the cause began, if its hosts have failed in a row since this time.
+    pub(super) fn since(&self, in_a_row: Time) -> Time {
+        let earlier = self.began.filter(|_| self.comes_and_goes);
+        earlier.map_or(in_a_row, |began| began.min(in_a_row)).max(self.spread)
     }
 
     /// Blames the best cause if it leads the present one. It may explain all results, or follow the
@@ -130,6 +152,9 @@ impl Column {
         let rival = rated.into_iter().max_by(|(_, a), (_, b)| a.0.total_cmp(&b.0));
         self.lead = value - rival.as_ref().map_or(0.0, |(_, (value, _))| *value);
         if let Some((hosts, (_, start))) = rival.filter(|_| self.lead <= -MODEL.lead) {
+            if let Some(first) = (start..all).find(|at| start > 0 && is_outside(&present, *at)) {
+                self.spread = self.results[first].0;
+            }
             (self.blamed, self.lead) = (hosts, -self.lead);
             self.results.drain(..start);
         }

@@ -63,7 +63,7 @@ impl<'a> Failing<'a> {
         snapshot: &Snapshot,
     ) -> Option<Self> {
         let failed = column.failures(by);
-        let since = failed.iter().map(|(_, result)| result.since).min()?;
+        let since = column.since(failed.iter().map(|(_, result)| result.since).min()?);
         let hosts: Vec<_> = failed.iter().map(|(host, _)| &host.name).collect();
         let works = by.results.iter().filter(|(_, result)| !result.state.is_failed());
         let spared = works.clone().filter(|(host, result)| {
@@ -75,7 +75,12 @@ impl<'a> Failing<'a> {
             1 => Scope::Host,
             _ if column.is_flaky() && works.count() > 0 => Scope::AtTimes,
             _ if spared.is_empty() => Scope::Service,
-            _ if column.blames_service() && column.is_answered() => Scope::AtTimes,
+            _ if column.blames_service()
+                && column.is_answered()
+                && spared.len() * MODEL.nearly > hosts.len() =>
+            {
+                Scope::AtTimes
+            }
             _ => common(&labels, &spared).map_or(Scope::Way, Scope::Label),
         };
         let kinds = failed.iter().filter_map(|(_, result)| match result.state {
@@ -108,6 +113,8 @@ impl<'a> Failing<'a> {
         let Column { fit, lead, comes_and_goes, .. } = self.column;
         let is_decided = match self.scope {
             Scope::AtTimes => *comes_and_goes && *lead >= 0.0,
+            // Whichever hosts they are, the culprit is the same.
+            Scope::Way => true,
             _ => self.hosts.len() == self.measured || !self.column.blames_service(),
         };
         fit.nats >= MODEL.opens_failing
