@@ -101,6 +101,11 @@ impl Fit {
         active.map(|(_, number)| f64::from(*number)).sum()
     }
 
+    /// Whether it had more than one episode.
+    pub(crate) fn has_returned(&self) -> bool {
+        self.steps().len() > self.active.count_ones() as usize
+    }
+
     /// Whether the cause has ended. A cause that comes and goes needs a pause that it never had.
     pub(crate) fn is_over(&self) -> bool {
         let pause = if self.quiet() < MODEL.pause_max { self.health_in_pause } else { 0.0 };

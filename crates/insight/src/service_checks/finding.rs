@@ -82,6 +82,9 @@ pub(super) fn finding(
         _ if all.iter().all(|one| one.kind() == CheckKind::NameServer) => {
             (format!("the name servers {}", names.join(", ")), "have")
         }
+        _ if all.iter().all(|one| one.check.host() == first.check.host()) => {
+            (format!("{} of {}", count(all.len(), "check"), first.check.host()), "have")
+        }
         _ => (count(all.len(), "check"), "have"),
     };
     let (hosts_text, advice) = match &first.scope {

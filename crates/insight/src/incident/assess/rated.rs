@@ -86,6 +86,9 @@ impl Scene<'_> {
         };
         // Pairs that have not worked since they began to fail are the subject of another layer.
         let goes_on = lasted >= MODEL.lasts && fit.goes_on() && (is_slow || 2.0 * failing < bad);
+        // Recoveries are published at once, and counts later. So they show the end of an outage first.
+        let is_repaired = failed > MODEL.fails_by_chance.1 && failing == 0.0 && !fit.has_returned();
+        let goes_on = goes_on && !is_repaired;
         finding.is_due = matters && goes_on;
         finding
     }
