@@ -212,3 +212,15 @@ fn a_group_that_is_slow_now_and_then_is_one_incident() {
     // It may close after the first episode, but then it is known to come back.
     assert!(report.open.len() == 1 && report.events.len() <= 3, "{:#?}", report.events);
 }
+
+#[test]
+fn an_outage_that_ended_while_this_bot_was_paused_is_no_present_loss() {
+    let (mut lab, mut insight) = (Lab::new(6, 0), Insight::new());
+    (lab.published_every, lab.counted) = (20, Some(Vec::new()));
+    watch(&mut lab, &mut insight, 40);
+    let failed = |second| [(1, 2, second * 1000), (2, 1, second * 1000)];
+    lab.counted = Some((lab.seconds..lab.seconds + 40).flat_map(failed).collect());
+    (0..40).for_each(|_| drop(lab.second()));
+    let report = watch(&mut lab, &mut insight, 40);
+    assert!(report.events.is_empty(), "{:?}", report.events);
+}

@@ -60,7 +60,7 @@ struct Tracked {
     finding: Finding,
     /// `None` until the incident is opened.
     incident: Option<Arc<Incident>>,
-    /// The latest state in which it explained the most pairs. It is remembered in this state.
+    /// The latest state in which it explained the most pairs or checks. It is remembered in this state.
     worst: Option<Arc<Incident>>,
     reopened: u32,
     /// The longest pause after which it came back. Very long ones do not count.
@@ -330,7 +330,9 @@ impl Tracker {
             Some(_) => None,
         };
         tracked.incident = Some(Arc::clone(&incident));
-        let extent = |incident: &Incident| (incident.severity, incident.pairs.explained);
+        let extent = |incident: &Incident| {
+            (incident.severity, incident.pairs.explained, incident.checks().count())
+        };
         if tracked.worst.as_ref().is_none_or(|worst| extent(worst) <= extent(&incident)) {
             tracked.worst = Some(Arc::clone(&incident));
         }

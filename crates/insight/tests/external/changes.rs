@@ -73,3 +73,12 @@ fn a_fault_that_spreads_is_a_new_alert_and_one_that_shrinks_is_none() {
         assert_eq!(sent, expected);
     }
 }
+
+#[test]
+fn a_closed_incident_has_all_its_checks_although_they_recovered_one_by_one() {
+    let (mut outside, checks) = (mesh(5), ["http://db.test/", DB[0]]);
+    outside.watch(30, &checks, |_, _| TIMEOUT);
+    outside.watch(10, &checks, |_, check| if check == DB[0] { TIMEOUT } else { WORKS });
+    let closed = outside.watch(30, &checks, |_, _| WORKS).closed;
+    assert!(closed[0].summary.starts_with("2 checks of db.test have failed"), "{closed:?}");
+}
