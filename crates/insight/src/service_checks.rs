@@ -107,6 +107,10 @@ impl Services {
             }
             let fault = findings.iter_mut().find(|fault| one.crosses(fault, snapshot.now));
             let Some(fault) = fault else { return true };
+            // Few connections fail under such a loss, so these failures may have another cause.
+            if fault.kind == Kind::GroupLossy && fault.subkind.is_none() {
+                explained.remove(one.check);
+            }
             let hosts = count(one.hosts.len(), "host");
             fault.evidence.push(format!("{} fails for {hosts}, too", one.check));
             repairs.update(&[one.hosts.iter().copied().cloned().collect()], snapshot.now.time);
