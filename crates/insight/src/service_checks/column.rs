@@ -1,7 +1,7 @@
 //! The recent results of one check: a column for the same test as the attempts of pairs.
 //!
 //! Its causes are sets of hosts: all, those with a label, or any others. Each has a price. The
-//! service itself is blamed until the cause of fewer hosts leads it.
+//! service itself is blamed until a smaller set explains the results clearly better.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -42,7 +42,7 @@ pub(super) struct Column {
     due: Time,
     /// The first failure that the test counts.
     began: Option<Time>,
-    /// When the cause followed one of fewer hosts.
+    /// When the fault last spread to further hosts.
     spread: Time,
     pub(super) fit: Fit,
     /// By how many nats the cause is better than that of any other hosts.
@@ -53,7 +53,7 @@ pub(super) struct Column {
 
 impl Column {
     /// Adds the new results, and tests the causes again. `None` if no fault is left.
-    /// `is_flaky` is whether any check of the same server has shown that.
+    /// `is_flaky` is whether any check of the same server fails at times.
     pub(super) fn read(mut self, by: &CheckedBy, is_flaky: bool, now: Time) -> Option<Self> {
         let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
         if !fails && self.results.iter().all(|(.., failed)| !failed) {
@@ -127,8 +127,8 @@ impl Column {
         earlier.map_or(in_a_row, |began| began.min(in_a_row)).max(self.spread)
     }
 
-    /// Blames the best cause if it leads the present one. It may explain all results, or follow the
-    /// present one. Then the earlier results are forgotten.
+    /// Blames the best cause if it is clearly better than the present one. If the new cause began
+    /// later, the earlier results are forgotten.
     fn search(&mut self, prices: BTreeMap<Hosts, f64>, now: Time) {
         let (all, present) = (self.results.len(), self.select(&self.blamed));
         let change = MODEL.episode + prices.get(&self.blamed).copied().unwrap_or_default();
