@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use canary_core::{CheckKind, CheckedBy, Failure, NodeName, ServiceCheck, Snapshot, Time};
 
 use self::column::Column;
-use self::failing::{Failing, Lacking, Scope};
+use self::failing::{Failing, Lacking, Scope, is_mild_loss};
 use self::finding::finding;
 use self::lasting::{Lasting, works};
 use self::repairs::Repairs;
@@ -107,8 +107,8 @@ impl Services {
             }
             let fault = findings.iter_mut().find(|fault| one.crosses(fault, snapshot.now));
             let Some(fault) = fault else { return true };
-            // Few connections fail under such a loss, so these failures may have another cause.
-            if fault.kind == Kind::GroupLossy && fault.subkind.is_none() {
+            // Further results may show more failures than it explains.
+            if is_mild_loss(fault) {
                 explained.remove(one.check);
             }
             let hosts = count(one.hosts.len(), "host");

@@ -101,6 +101,11 @@ impl Fit {
         active.map(|(_, number)| f64::from(*number)).sum()
     }
 
+    /// Whether so many attempts went wrong that a cause with this rate cannot be the only one.
+    pub(crate) fn exceeds(&self, rate: f64) -> bool {
+        self.rate > rate && evidence(self.bad, self.all, self.rate, rate) >= MODEL.opens
+    }
+
     /// Whether it had more than one episode.
     pub(crate) fn has_returned(&self) -> bool {
         self.steps().len() > self.active.count_ones() as usize

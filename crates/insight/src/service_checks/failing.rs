@@ -139,6 +139,7 @@ impl<'a> Failing<'a> {
             _ if fault.failure == Some(Failure::Timeout) && self.failure == Failure::Refused => {
                 false
             }
+            _ if is_mild_loss(fault) && self.column.fit.exceeds(MODEL.fails_often) => false,
             Some((Layer::Failing, _)) => true,
             // A mild loss never becomes an incident, so it must not hide one.
             Some((Layer::Lossy, _)) if fault.subkind.is_none() => is_silent && fault.is_due,
@@ -171,11 +172,6 @@ impl<'a> Failing<'a> {
                 Culprit::Groups { .. } => is_within(sources) || is_within(targets),
                 _ => false,
             }
-    }
-
-    /// Whether the server itself has answered.
-    fn is_answered(&self) -> bool {
-        self.status.is_some() || matches!(self.failure, Failure::Tls | Failure::Protocol)
     }
 
     /// Whether it fails because a name is not resolved.
@@ -217,7 +213,9 @@ impl<'a> Failing<'a> {
                 && self.needs(other.check)
                 && self.hosts.iter().all(|host| other.hosts.contains(host))
         };
-        self.kind() != CheckKind::Gateway && !self.is_answered() && is_within(&lacking.gateway)
+        self.kind() != CheckKind::Gateway
+            && !self.column.is_answered()
+            && is_within(&lacking.gateway)
             || self.is_nameless() && is_within(names)
             || failing.iter().any(is_lookup)
     }
@@ -237,7 +235,7 @@ impl<'a> Failing<'a> {
     /// Checks with the same key have one cause. Those of one address have the key of the first.
     pub(super) fn key(&self, checks: &Checks, snapshot: &Snapshot) -> String {
         // A server that answers may fail for each of its names for another reason.
-        let is_dead = !self.is_answered() && !self.is_nameless();
+        let is_dead = !self.column.is_answered() && !self.is_nameless();
         let own = addresses(self.check, checks, snapshot);
         let is_beside = |other: &&ServiceCheck| {
             is_connection(other)
@@ -256,6 +254,11 @@ impl<'a> Failing<'a> {
             _ => format!("checks {}", first.unwrap_or(self.check)),
         }
     }
+}
+
+/// Whether a fault is a loss between many hosts under which few connections fail.
+pub(super) fn is_mild_loss(fault: &Finding) -> bool {
+    fault.kind == Kind::GroupLossy && fault.subkind.is_none()
 }
 
 /// The addresses of a service, as some hosts have resolved them.

@@ -82,3 +82,26 @@ fn a_closed_incident_has_all_its_checks_although_they_recovered_one_by_one() {
     let closed = outside.watch(30, &checks, |_, _| WORKS).closed;
     assert!(closed[0].summary.starts_with("2 checks of db.test have failed"), "{closed:?}");
 }
+
+#[test]
+fn a_mild_loss_on_all_paths_explains_only_rare_failures_of_a_service() {
+    fn one_in(times: u64, at: u64, host: usize) -> bool {
+        (stable_hash([at as u8, host as u8].into_iter()) >> 20).is_multiple_of(times)
+    }
+    let table: [(Fails, &[&str]); 4] = [
+        (|at, host| one_in(12, at, host), &[]),
+        (|at, host| one_in(2, at, host), DB),
+        (|_, host| host < 3, &["zone=0"]),
+        (|_, host| host == 4, &["host-0004"]),
+    ];
+    for (fails, expected) in table {
+        let mut outside = mesh(9);
+        outside.lab.lossy.extend((0..9).flat_map(|a| (0..9).map(move |b| (a, b))));
+        assert!(only(&outside.watch(60, DB, |_, _| WORKS)).culprit.is_shared());
+        let last = play(&mut outside, 200, fails).pop().unwrap();
+        let all = last.open.iter().chain(&last.closed);
+        let of_checks = all.filter(|incident| incident.subkind == Some(Subkind::CheckFailed));
+        let culprits: Vec<_> = of_checks.map(|incident| incident.culprit.to_string()).collect();
+        assert_eq!(culprits, expected);
+    }
+}
