@@ -172,6 +172,21 @@ fn two_machines_at_one_address_are_named_as_such() {
 }
 
 #[test]
+fn a_bot_that_has_just_outlived_refusals_may_be_alive_behind_the_next_ones() {
+    for (pause, may_be_alive) in [(2, true), (120, false)] {
+        let (mut lab, mut insight) = settled(12, 3);
+        bar(&mut lab, 4, Failure::Refused, Failure::Timeout);
+        watch(&mut lab, &mut insight, 3);
+        lab.failing.clear();
+        watch(&mut lab, &mut insight, pause);
+        lab.lose(4, Failure::Refused);
+        let report = watch(&mut lab, &mut insight, 200);
+        assert_eq!(report.verdict.contains("same address"), may_be_alive, "{}", report.verdict);
+        assert_eq!(report.open[0].confidence < Confidence::High, may_be_alive);
+    }
+}
+
+#[test]
 fn groups_are_named_by_all_their_labels() {
     let (mut lab, mut insight) = settled(12, 3);
     lab.failing.extend(

@@ -12,7 +12,7 @@ use canary_core::{MemberView, NodeName, Record, RosterId, Row, RowState, Snapsho
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::attempts::Flawed;
-use crate::limits::ATTEMPT;
+use crate::limits::{ATTEMPT, PROPAGATION};
 use crate::model::MODEL;
 
 mod estimate;
@@ -62,8 +62,10 @@ pub(crate) struct Node {
     /// Whether its row is evidence of failures: the node is alive, its row advances and is current,
     /// and the results in it are recent.
     pub(crate) is_witness: bool,
-    /// When this bot noticed its latest restart.
-    pub(crate) restarted_at: Time,
+    /// When this bot first saw its present process.
+    restarted_at: Time,
+    /// The latest time in which its address refused a node that reaches it again.
+    refused: Range<Time>,
     /// Whether its row advances.
     pub(crate) is_heard: bool,
     /// Whether the node is expected: it is present, or missing.
@@ -193,6 +195,11 @@ impl Matrix {
             // An old bot measures each pair rarely. That is no fault, but its results are
             // still old.
             node.is_behind = is_behind && can_gossip;
+            for (target, refused) in std::mem::take(&mut node.row_data.ended_refusals) {
+                if let Some(Some(target)) = self.nodes.get_mut(target) {
+                    target.refused = refused;
+                }
+            }
         }
     }
 
@@ -241,7 +248,7 @@ impl Matrix {
             if free == self.nodes.len() {
                 self.nodes.push(None);
             }
-            self.nodes[free] = Some(Node::new(Arc::clone(record)));
+            self.nodes[free] = Some(Node::new(Arc::clone(record), snapshot.now.time));
             self.index.insert(name.clone(), free);
         }
         self.is_renumbered = has_changed;
@@ -347,7 +354,7 @@ impl Matrix {
 }
 
 impl Node {
-    fn new(record: Arc<Record>) -> Self {
+    fn new(record: Arc<Record>, now: Time) -> Self {
         Self {
             record,
             status: Status::Alive,
@@ -356,7 +363,8 @@ impl Node {
             row_state: RowState::Silent,
             can_gossip: true,
             is_witness: false,
-            restarted_at: Time::ZERO,
+            restarted_at: now,
+            refused: Range::default(),
             is_heard: false,
             expected: false,
             evidence_at: Time::ZERO,
@@ -365,6 +373,14 @@ impl Node {
             interval: Duration::ZERO,
             row_data: RowData::default(),
         }
+    }
+
+    /// Whether its address refused connections while its bot ran, shortly before this time or later.
+    /// Then a refusal does not show that the bot is down. Restarts of old bots are not known.
+    pub(crate) fn outlives_refusals(&self, since: Option<Time>) -> bool {
+        self.can_gossip
+            && self.refused.start > self.restarted_at + PROPAGATION
+            && since.is_some_and(|since| since < self.refused.end + MODEL.pause_max)
     }
 
     /// The name.

@@ -1,5 +1,6 @@
 //! The contents of the row of one node, read frame by frame.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::limits::LARGE_EVERY_LOST;
@@ -38,6 +39,8 @@ pub(crate) struct RowData {
     pub(crate) large_lost: Vec<Failing>,
     /// Nodes that it failed to reach lately, and reaches again, in ascending order.
     pub(crate) recovered: Vec<Recovered>,
+    /// Those that had refused, each with the time of that. The matrix takes them after each reading.
+    pub(super) ended_refusals: Vec<(Index, Range<Time>)>,
     /// None of them recovered before this time.
     first_recovered: Time,
     /// When its certificate expires.
@@ -328,16 +331,20 @@ impl RowData {
         let is_large = |failing: &Failing| failing.detail.is_some_and(FailureDetail::is_large_lost);
         let large_lost = failing.filter(is_large);
         let failing = failing.filter(|failing| !is_large(failing));
-        let did_fail = follow(&mut self.failing, target, failing);
+        let before = follow(&mut self.failing, target, failing);
         // A failure only hides that large packets are lost, so that is no news after it.
-        if !follow(&mut self.large_lost, target, large_lost) && large_lost.is_some() && !did_fail {
+        let was_bad = follow(&mut self.large_lost, target, large_lost).or(before).is_some();
+        if large_lost.is_some() && !was_bad {
             self.unframed.push(Flawed { at: attempted, target, flaw: None });
         }
         if failing.is_some() {
             if let Ok(position) = self.recovered_at(target) {
                 self.recovered.remove(position);
             }
-        } else if did_fail && cell.state != State::Unknown {
+        } else if let Some(before) = before.filter(|_| cell.state != State::Unknown) {
+            if before.kind.is_refusal() {
+                self.ended_refusals.push((index, before.first..attempted));
+            }
             let recovered = Recovered { target, at: attempted };
             self.first_recovered = self.first_recovered.min(attempted);
             match self.recovered_at(target) {
@@ -348,9 +355,10 @@ impl RowData {
     }
 }
 
-/// Updates a list of pairs that fail in some way. Returns whether this pair was in it.
-fn follow(list: &mut Vec<Failing>, target: u32, now: Option<Failing>) -> bool {
+/// Updates a list of pairs that fail in some way. Returns the former entry of this pair.
+fn follow(list: &mut Vec<Failing>, target: u32, now: Option<Failing>) -> Option<Failing> {
     let position = list.binary_search_by_key(&target, |failing| failing.target);
+    let before = position.ok().map(|position| list[position]);
     match (now, position) {
         // The pair worked in between, so the failures are not in a row.
         (Some(now), Ok(position)) if list[position].is_intermittent() => list[position] = now,
@@ -362,5 +370,5 @@ fn follow(list: &mut Vec<Failing>, target: u32, now: Option<Failing>) -> bool {
         (None, Ok(position)) => drop(list.remove(position)),
         (None, Err(_)) => {}
     }
-    position.is_ok()
+    before
 }

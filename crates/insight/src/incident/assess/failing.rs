@@ -106,6 +106,7 @@ impl Scene<'_> {
             && (passes(MODEL.fails_by_chance.1) || passes(self.chance(&block, noise)));
         let is_silent = kind == Kind::Partition && block.silent_side(evidence).is_some();
         let is_refused = kind == Kind::HostCutOff && summary.main() == Some(Failure::Refused);
+        let node = cause.node().and_then(|node| evidence.matrix.node(node));
         for (applies, confidence_max, why) in [
             (
                 found.margin < MODEL.explains_failing,
@@ -144,6 +145,12 @@ impl Scene<'_> {
                 is_silent,
                 Confidence::Medium,
                 "no results arrive from one side, so its nodes may be down instead",
+            ),
+            (
+                kind == Kind::BotDown
+                    && node.is_some_and(|node| node.outlives_refusals(summary.since)),
+                Confidence::Medium,
+                "its address has also refused connections while the bot was running",
             ),
             (
                 is_refused,

@@ -84,6 +84,8 @@ impl Case<'_> {
         let (main, summary) = (self.summary.main(), self.summary);
         let index = self.evidence.matrix.index(name).unwrap_or_default();
         let own = self.own_trouble(index);
+        let node = self.evidence.matrix.node(index);
+        let outlives_refusals = node.is_some_and(|node| node.outlives_refusals(summary.since));
         match (self.kind, self.subkind) {
             (Kind::InboundBroken, Some(Subkind::NoNewConnections)) => {
                 // Only half of its pairs lead to it. A full table drops connections, and refuses none.
@@ -106,6 +108,9 @@ impl Case<'_> {
             }
             (Kind::BotDown | Kind::NodeUnreachable, _) => {
                 let why = match (self.kind, main) {
+                    (Kind::BotDown, _) if outlives_refusals => {
+                        "the bot is down, or a firewall or another machine with the same address answers"
+                    }
                     (Kind::BotDown, Some(Failure::Identity)) => {
                         "another node answers at its address: its bot is gone"
                     }
@@ -134,13 +139,17 @@ impl Case<'_> {
                 format!("{name} has reached no other node"),
                 "all others are down, or a firewall refuses its connections",
             ),
+            (Kind::HostCutOff, _) if outlives_refusals => Sentence::new(
+                format!("{name} has been cut off"),
+                inbound_advice(Some(Failure::Refused)),
+            ),
             (Kind::HostCutOff, _) => Sentence::new(
                 format!("{name} has been cut off"),
                 "it reaches no other node; look at its network first, nothing is known of the others",
             ),
             (Kind::InboundBroken, _) => {
                 let is_heard = self.evidence.is_alive_since(index, summary.since);
-                let has_tried = self.evidence.matrix.node(index).is_some_and(|node| {
+                let has_tried = node.is_some_and(|node| {
                     summary
                         .since
                         .is_some_and(|since| node.row_data.attempted_at > since + ALIVE_AFTER)
@@ -180,7 +189,7 @@ impl Case<'_> {
                 )
             }
             (_, Some(Subkind::AddressConflict)) => {
-                let target = self.evidence.matrix.node(index).map(|node| node.record.target.host());
+                let target = node.map(|node| node.record.target.host());
                 Sentence::new(
                     format!(
                         "two machines have answered at {}, the address of {name},",
