@@ -65,6 +65,11 @@ impl Diagnosis {
         let broken: Vec<_> = outages.iter().map(|(block, _)| block).chain(huge).cloned().collect();
         found.failing = failing;
         found.others = self.hard(Layer::Large, &mut causes, matrix, tracker, snapshot).0;
+        for (_, ended) in self.ended.unconfirmed(matrix) {
+            for (finding, (_, block, _)) in found.failing.iter_mut().zip(&blocks) {
+                finding.is_due &= !block.mostly_overlaps(ended);
+            }
+        }
         let blocks = blocks.into_iter().map(|(cause, block, _)| (cause, block)).collect();
         self.ended.update(matrix, &open, blocks, snapshot.now.time);
         self.counted.update(&broken, &self.outages, matrix, tracker, snapshot);
@@ -128,7 +133,13 @@ impl Diagnosis {
                 let score = cause.block(&evidence).weigh(&evidence, &[]);
                 score.bad > score.good
             });
-            if still_fails { Fate::Replaced } else { self.counted.fate(*layer, cause, matrix) }
+            let is_unconfirmed =
+                || self.ended.unconfirmed(matrix).iter().any(|(of, _)| *of == cause);
+            match self.counted.fate(*layer, cause, matrix) {
+                _ if still_fails => Fate::Replaced,
+                Fate::Over if *layer == Layer::Failing && is_unconfirmed() => Fate::Unconfirmed,
+                fate => fate,
+            }
         }
     }
 

@@ -277,3 +277,24 @@ fn each_fault_is_one_alert_although_senders_are_killed_and_the_mesh_is_cut() {
     }
     assert!(broken.is_empty(), "{} of {runs} runs:\n{}", broken.len(), broken.join("\n\n"));
 }
+
+#[test]
+fn a_cut_that_is_repaired_host_by_host_is_one_alert_until_the_last_one_is_back() {
+    let mut broken = Vec::new();
+    for seed in 0..12 {
+        let (mut run, mut is_one) = (Run::new(seed), true);
+        for host in run.cause(Fault::Partition) {
+            run.cut_off.clear();
+            run.pass(90);
+            is_one &= run.shown(|_| true) == 1;
+            run.note(&format!("bot-{} is back", host.0));
+            (0..run.world.len()).for_each(|other| run.world.cut(host, HostId(other), false));
+        }
+        let has_ended = run.pass_until(60, |run| run.shown(|_| true) == 0);
+        let began: usize = run.alerts.values().map(|alert| alert.began).sum();
+        if !is_one || !has_ended || began != 1 {
+            broken.push(format!("seed {seed}\n{}", run.log.join("\n")));
+        }
+    }
+    assert!(broken.is_empty(), "{}\n{} runs", broken.join("\n\n"), broken.len());
+}

@@ -12,7 +12,7 @@ use fixedbitset::FixedBitSet;
 
 use crate::evidence::Evidence;
 use crate::evidence::matrix::{Failing, Index, Matrix};
-use crate::limits::{ATTEMPT, ENDED_KEPT, ENDED_MAX, HOLD};
+use crate::limits::{ALERT_REPLACED, ATTEMPT, ENDED_KEPT, ENDED_MAX, HOLD};
 use crate::model::{Layer, MODEL};
 use crate::search::block::Block;
 use crate::search::cause::Cause;
@@ -46,16 +46,32 @@ struct Ended {
     is_back: bool,
 }
 
+impl Ended {
+    fn outdates(&self, source: Index, failing: &Failing) -> bool {
+        let covers = |block: &Block| block.covers(source, failing.target as usize);
+        failing.latest < self.at && covers(&self.block) && !self.spared.iter().any(covers)
+    }
+}
+
 impl EndedCauses {
     /// Whether a failure is outdated: its cause ended after the latest known attempt.
     pub(crate) fn is_outdated(&self, source: Index, failing: &Failing) -> bool {
-        let target = failing.target as usize;
-        let is_of = |ended: &Ended| {
-            failing.latest < ended.at
-                && ended.block.covers(source, target)
-                && !ended.spared.iter().any(|block| block.covers(source, target))
+        self.ended.iter().any(|ended| ended.outdates(source, failing))
+    }
+
+    /// The causes that have just ended, although some of their pairs with present nodes have not been
+    /// measured again. The repair may be partial.
+    pub(crate) fn unconfirmed(&self, matrix: &Matrix) -> Vec<(&Cause, &Block)> {
+        let is_present = |index| matrix.node(index).is_some_and(|node| node.status.is_present());
+        let is_awaited = |ended: &&Ended| {
+            matrix.nodes().filter(|(_, node)| node.is_witness).any(|(source, node)| {
+                let mut failing = node.row_data.failing.iter();
+                failing.any(|pair| ended.outdates(source, pair) && is_present(pair.target as usize))
+            })
         };
-        self.ended.iter().any(is_of)
+        let recent =
+            self.ended.iter().filter(|ended| matrix.now().since(ended.at) < ALERT_REPLACED);
+        recent.filter(is_awaited).map(|ended| (&ended.cause, &ended.block)).collect()
     }
 
     /// Whether a stated cause has ended. Then the search has to find it again like any other.

@@ -61,13 +61,19 @@ impl FailureSummary {
 
 /// Sums up the failing pairs of a block.
 pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummary {
-    let mut all: Vec<&Bad> = Vec::new();
+    let (mut all, mut firsts): (Vec<&Bad>, _) = (Vec::new(), Vec::new());
     for (from, to) in block.directions() {
         for source in from.intersection(&evidence.witnesses) {
-            all.extend(evidence.bad[source].iter().filter(|bad| to.contains(bad.target)));
+            let own = evidence.bad[source].iter().filter(|bad| to.contains(bad.target));
+            let Some(Node { silence, .. }) = evidence.matrix.node(source) else { continue };
+            // The first row after a silence does not show how long its pairs have failed.
+            firsts.extend(own.clone().map(|bad| bad.first).filter(|at| !silence.contains(at)));
+            all.extend(own);
         }
     }
-    let mut firsts: Vec<_> = all.iter().map(|bad| bad.first).collect();
+    if firsts.is_empty() {
+        firsts.extend(all.iter().map(|bad| bad.first));
+    }
     firsts.sort_unstable();
     // One of the pairs may have been broken long before by another cause.
     let earliest = firsts

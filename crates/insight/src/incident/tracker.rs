@@ -32,6 +32,8 @@ const REPLACED: &str = " Another incident explains it now.";
 pub(crate) enum Fate {
     /// It is closed, unless it comes back soon.
     Over,
+    /// It seems to be over, but some of its pairs have not been measured again.
+    Unconfirmed,
     /// Another cause explains its pairs.
     Replaced,
     /// It was one episode of an open incident.
@@ -130,6 +132,7 @@ impl Tracker {
             let fate = match &tracked.incident {
                 None => Fate::Over,
                 Some(_) if self.became_outage(&tracked.finding) => Fate::Episode,
+                Some(_) if self.has_remainder(tracked, &keys) => Fate::Replaced,
                 Some(incident) => match fate(&tracked.finding, incident) {
                     // No loss explains a long outage.
                     Fate::Episode
@@ -147,7 +150,6 @@ impl Tracker {
                 {
                     self.close(&key, REPLACED, now);
                 }
-                Fate::Replaced => {}
                 Fate::Episode => self.close(&key, REPLACED, now),
                 Fate::Undecided if gone < MODEL.undecided_max => {
                     let (mut finding, seen_at) = (tracked.finding.clone(), tracked.seen_at);
@@ -159,8 +161,8 @@ impl Tracker {
                 }
                 Fate::Undecided => self.close(&key, "", now),
                 Fate::Over if gone >= close_after(tracked) => self.close(&key, "", now),
-                Fate::Over if gone >= GAP => self.seems_over(&key),
-                Fate::Over => {}
+                Fate::Over | Fate::Unconfirmed if gone >= GAP => self.seems_over(&key),
+                Fate::Over | Fate::Unconfirmed | Fate::Replaced => {}
             }
         }
         self.closed.retain(|(at, ..)| now.time.since(*at) < CLOSED_KEPT);
@@ -173,6 +175,17 @@ impl Tracker {
         keys.iter().filter_map(|key| self.tracked.get(key)).any(|other| {
             other.incident.as_ref().zip(of.incident.as_ref()).is_some_and(|(a, b)| a.overlaps(b))
                 && (layer(of).is_none() || layer(other) <= layer(of))
+        })
+    }
+
+    /// Whether one of the findings with these keys is what a partial repair has left of an outage.
+    fn has_remainder(&self, of: &Tracked, keys: &BTreeSet<String>) -> bool {
+        let Some(whole) = &of.worst else { return false };
+        keys.iter().filter_map(|key| self.tracked.get(key)).any(|part| {
+            [of, part].iter().all(|both| matches!(both.finding.cause, Some((Layer::Failing, _))))
+                && part.incident.as_ref().is_none_or(|part| part.opened > whole.opened)
+                && part.since <= whole.opened
+                && whole.pairs.cover(&part.finding.pairs)
         })
     }
 

@@ -15,8 +15,8 @@ use crate::search::cause::Cause;
 use crate::search::groups::Group;
 
 impl Search<'_> {
-    /// Extends a stated block to all other nodes, and a path to both directions, if that explains
-    /// the evidence as well. Some pairs had not been measured when it was stated.
+    /// Extends a stated block to all other nodes but bridges, and a path to both directions, if that
+    /// explains the evidence as well. Some pairs had not been measured when it was stated.
     pub(super) fn extended(&self, stated: ScoredCause, explained: &Explained) -> ScoredCause {
         let whole = match stated.cause {
             Cause::Block(ref block) if !self.groups.has_name(block.sides().1) => {
@@ -30,9 +30,10 @@ impl Search<'_> {
         if whole == stated.cause {
             return stated;
         }
-        let mut extended = self.score(whole.clone(), explained);
+        let mut extended = self.without_bridges(self.score(whole, explained), explained);
+        let whole = &extended.cause;
         // It is the same cause, so it pays only the price of a stated one.
-        if !self.incumbents.contains(&whole) {
+        if !self.incumbents.contains(whole) {
             extended.score.value +=
                 (1.0 - MODEL.incumbent_price) * whole.price(self.evidence, self.groups);
         }
