@@ -60,14 +60,18 @@ impl EndedCauses {
     }
 
     /// The causes that have just ended, although some of their pairs with present nodes have not been
-    /// measured again. The repair may be partial.
+    /// measured again. The repair may be partial. Rows that are known to be late do not count.
     pub(crate) fn unconfirmed(&self, matrix: &Matrix) -> Vec<(&Cause, &Block)> {
         let is_present = |index| matrix.node(index).is_some_and(|node| node.status.is_present());
         let is_awaited = |ended: &&Ended| {
-            matrix.nodes().filter(|(_, node)| node.is_witness).any(|(source, node)| {
-                let mut failing = node.row_data.failing.iter();
-                failing.any(|pair| ended.outdates(source, pair) && is_present(pair.target as usize))
-            })
+            matrix.nodes().filter(|(_, node)| node.is_witness && node.row_holds).any(
+                |(source, node)| {
+                    let mut failing = node.row_data.failing.iter();
+                    failing.any(|pair| {
+                        ended.outdates(source, pair) && is_present(pair.target as usize)
+                    })
+                },
+            )
         };
         let recent =
             self.ended.iter().filter(|ended| matrix.now().since(ended.at) < ALERT_REPLACED);
