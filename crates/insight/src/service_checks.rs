@@ -61,7 +61,7 @@ impl Services {
             let flaky: BTreeSet<_> = flaky.map(|(check, _)| check.host().to_owned()).collect();
             for (check, by) in &checks {
                 let column = before.remove(check).unwrap_or_default();
-                let column = column.read(by, flaky.contains(check.host()), now);
+                let column = column.read(by, flaky.contains(check.host()), snapshot);
                 self.columns.extend(column.map(|column| (check.clone(), column)));
             }
             self.lasting.read(&checks, snapshot);
@@ -143,8 +143,8 @@ impl Services {
             }
             findings.push(finding);
         }
-        // These failures are no evidence of anything else.
-        columns.retain(|check, _| !explained.contains(check));
+        let explained = columns.iter_mut().filter(|(check, _)| explained.contains(check));
+        explained.for_each(|(_, column)| column.clear());
     }
 }
 

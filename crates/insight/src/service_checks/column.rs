@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use canary_core::{CheckResult, CheckState, CheckedBy, Failure, NodeName, Record, Time};
+use canary_core::{CheckResult, CheckState, CheckedBy, Failure, NodeName, Record, Snapshot, Time};
 
 use crate::limits::{
     CHECK_ATTEMPT, CHECK_RESULTS_MAX, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, TIME_ERROR,
@@ -54,7 +54,13 @@ pub(super) struct Column {
 impl Column {
     /// Adds the new results, and tests the causes again. `None` if no fault is left.
     /// `is_flaky` is whether any check of the same server fails at times.
-    pub(super) fn read(mut self, by: &CheckedBy, is_flaky: bool, now: Time) -> Option<Self> {
+    pub(super) fn read(
+        mut self,
+        by: &CheckedBy,
+        is_flaky: bool,
+        snapshot: &Snapshot,
+    ) -> Option<Self> {
+        let now = snapshot.now.time;
         let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
         if !fails && self.results.iter().all(|(.., failed)| !failed) {
             return None;
@@ -67,7 +73,10 @@ impl Column {
                 let failure = failed.then(|| result.clone()).or_else(|| known?.failure.take());
                 let host = Host { record: Arc::clone(record), measured: result.at, failure };
                 self.hosts.insert(record.name.clone(), host);
-                self.results.push((result.at, record.name.clone(), failed));
+                // A host that was lost may have failed for the same reason.
+                if snapshot.member(&record.name).is_none_or(|member| result.at > member.since) {
+                    self.results.push((result.at, record.name.clone(), failed));
+                }
             }
         }
         self.results.sort_by_key(|(at, ..)| *at);
@@ -90,6 +99,11 @@ impl Column {
             && self.fit.is_over()
             && self.fit.quiet() >= MODEL.forgotten_after;
         (fails || !has_ended).then_some(self)
+    }
+
+    /// Forgets the results that it has read, because another fault explains them.
+    pub(super) fn clear(&mut self) {
+        *self = Self { hosts: std::mem::take(&mut self.hosts), ..Self::default() };
     }
 
     /// Whether the cause is the service itself, and not the network of some hosts.

@@ -154,12 +154,18 @@ impl<'a> Failing<'a> {
         };
         can_explain
             && match &fault.culprit {
-                // The last witness of a silent node may have lost its own link instead.
+                // The last witness of a lost node may be cut off or refused itself.
                 Culprit::Node(_)
-                    if fault.kind == Kind::NodeUnreachable
+                    if matches!(fault.kind, Kind::NodeUnreachable | Kind::BotDown)
                         && sources.len() + targets.len() == 2 =>
                 {
-                    is_silent && fault.since.is_some_and(|at| is_about(at, wall(self.since, now)))
+                    let began = wall(self.failed[0].1.since, now);
+                    let is_alike = if fault.kind == Kind::BotDown {
+                        fault.failure == Some(self.failure)
+                    } else {
+                        is_silent
+                    };
+                    is_alike && fault.since.is_some_and(|at| is_about(at, began))
                 }
                 Culprit::Node(node) => {
                     let is_large = matches!(fault.cause, Some((Layer::Large, _)));
