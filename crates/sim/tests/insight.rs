@@ -135,6 +135,11 @@ fn the_side_effects_of_a_fault_are_no_incidents() {
         (30_708, "all paths lose large packets, and a row fills several"),
         (30_737, "one of two paths is measured long after the repair"),
         (30_943, "few probes do not show the zones of hosts without labels"),
+        (80_172, "checks fail whenever the only path of a mesh does"),
+        (80_503, "hosts come back with the checks that failed while they were lost"),
+        (80_891, "a firewall refuses the only peer and the checks"),
+        (61_144, "a packet is lost by chance after a faint fault"),
+        (87_561, "the same after an incident has closed"),
         (8_800_217, "late frames make clocks seem behind"),
     ] {
         let (missed, _, lines) = replay(seed);

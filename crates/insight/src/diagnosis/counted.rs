@@ -31,8 +31,8 @@ pub(super) struct Counted {
     /// The share of attempts that go wrong by chance, in each layer.
     chance: BTreeMap<Layer, f64>,
     causes: BTreeMap<Layer, Vec<RatedCause>>,
-    /// Those of them that are or were incidents.
-    stated: BTreeMap<Layer, BTreeSet<Cause>>,
+    /// The causes that are or were incidents, with the time when they were open last.
+    stated: BTreeMap<Layer, BTreeMap<Cause, Time>>,
     /// Since when attempts count.
     since: BTreeMap<Layer, Time>,
     /// The pairs of the causes that go on.
@@ -94,13 +94,13 @@ impl Counted {
     ) {
         let (layer, now) = (counts.evidence.layer, counts.evidence.matrix.now());
         let stated = self.stated.entry(layer).or_default();
-        stated.retain(|cause| causes.iter().any(|found| found.cause == *cause));
-        stated.extend(open.iter().cloned());
+        stated.retain(|_, at| now.since(*at) < MODEL.window);
+        stated.extend(open.iter().map(|cause| (cause.clone(), now)));
         let time = |found: &&RatedCause| counts.time(&found.fit.steps());
         let (old, recent): (Vec<_>, Vec<_>) = causes.iter().partition(|found| {
             !open.contains(&found.cause) && now.since(time(found).end) >= MODEL.forgotten_after
         });
-        let closed = old.iter().filter(|found| stated.contains(&found.cause));
+        let closed = old.iter().filter(|found| stated.contains_key(&found.cause));
         if let Some(ended) = closed.map(|found| time(found).end).max() {
             let needed = recent.iter().map(|found| time(found).start);
             self.since.insert(layer, needed.fold(ended, Time::min));
@@ -119,9 +119,19 @@ impl Counted {
         };
         // A long queue also loses packets, and that is the worse news.
         let follows = !is_open && is_due(&self.findings, Layer::Lossy, &found.cause) == Some(true);
+        // Old evidence and one flaw by chance open nothing. To come back, a cause needs as much new
+        // evidence as it needed to begin.
+        let is_present = match self.stated.get(&layer).and_then(|stated| stated.get(&found.cause)) {
+            Some(at) => {
+                let closed_for =
+                    scene.snapshot.now.time.since(*at) + scene.snapshot.publish_interval;
+                found.fit.latest(closed_for).any(|nats| nats >= MODEL.opens)
+            }
+            None => found.fit.latest(MODEL.forgotten_after).any(|nats| nats >= MODEL.explains),
+        };
         let finding = scene.rated(found, summary, counts).filter(|_| !follows);
-        let finding =
-            finding.map(|finding| Finding { is_due: finding.is_due || is_open, ..finding });
+        let finding = finding
+            .map(|finding| Finding { is_due: finding.is_due && is_present || is_open, ..finding });
         let is_open = finding.as_ref().is_some_and(|finding| finding.is_due);
         let lossy = Lossy { block: found.block.clone(), pairs, share, is_open };
         self.lossy.entry(layer).or_default().push(lossy);

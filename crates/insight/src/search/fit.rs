@@ -41,8 +41,9 @@ pub(crate) struct Fit {
     /// The attempts in that time, and those that went wrong.
     pub(crate) all: f64,
     pub(crate) bad: f64,
-    /// The evidence for it, in nats.
+    /// The evidence for it in nats, and that of each step.
     pub(crate) nats: f64,
+    by_step: Vec<f64>,
     /// The evidence for health since its last sign, and in the longest of its earlier pauses.
     health: f64,
     health_in_pause: f64,
@@ -122,6 +123,15 @@ impl Fit {
         self.health < MODEL.explains / 2.0
             && (self.is_recent || self.quiet() < MODEL.forgotten_after)
             || self.is_recent && self.health < self.health_in_pause
+    }
+
+    /// The evidence of the last step, of the last two, and so on for this time.
+    pub(crate) fn latest(&self, time: Duration) -> impl Iterator<Item = f64> {
+        let steps = self.by_step.iter().rev().take(time.div_duration_f64(MODEL.step) as usize);
+        steps.scan(0.0, |sum, nats| {
+            *sum += nats;
+            Some(*sum)
+        })
     }
 
     /// The time since its last sign.
@@ -282,7 +292,7 @@ fn episodes(nats: &[f64; STEPS]) -> Fit {
         on = (before.0 + nats, before.1 | 1 << step);
         off = if on.0 > off.0 { on } else { off };
     }
-    let mut fit = Fit { nats: off.0, active: off.1, ..Fit::default() };
+    let mut fit = Fit { nats: off.0, active: off.1, by_step: nats.to_vec(), ..Fit::default() };
     let (mut step, mut shown, mut again) = (fit.steps().start, 0.0, 0.0);
     while step < STEPS {
         let is_active = fit.has(step);

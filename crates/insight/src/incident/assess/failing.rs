@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use canary_core::limits::LARGE_EVERY_LOST;
 use canary_core::{Failure, FailureDetail};
 use fixedbitset::FixedBitSet;
 
@@ -107,6 +108,7 @@ impl Scene<'_> {
         let is_silent = kind == Kind::Partition && block.silent_side(evidence).is_some();
         let is_refused = kind == Kind::HostCutOff && summary.main() == Some(Failure::Refused);
         let node = cause.node().and_then(|node| evidence.matrix.node(node));
+        let turns = if evidence.layer == Layer::Large { 3 * LARGE_EVERY_LOST } else { 3 };
         for (applies, confidence_max, why) in [
             (
                 found.margin < MODEL.explains_failing,
@@ -128,7 +130,7 @@ impl Scene<'_> {
             (
                 !is_clear
                     && !self.groups.has_name(block.sides().0)
-                    && lasting.unwrap_or_default() < turn * 3,
+                    && lasting.unwrap_or_default() < turn * turns,
                 Confidence::Medium,
                 "these pairs have been measured only a few times",
             ),
