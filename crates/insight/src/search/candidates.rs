@@ -47,7 +47,6 @@ pub(super) fn candidates(
     }
     causes.extend(together(evidence, &unexplained));
     causes.extend(alike(evidence, &unexplained));
-    causes.extend(heavy(evidence, &unexplained));
     causes.retain(|cause| !matches!(cause, Cause::Block(block) if groups.is_of_one(block)));
     causes
 }
@@ -203,22 +202,6 @@ fn together(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
         }
     }
     causes
-}
-
-/// The nodes with the most bad pairs, against all others. This finds groups whose pairs are bad
-/// only now and then: [`alike`] misses them.
-fn heavy(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Option<Cause> {
-    let weights: Vec<_> =
-        unexplained.to.iter().zip(&unexplained.from).map(|(to, from)| to + from).collect();
-    let most = weights.iter().copied().fold(0.0, f64::max);
-    let mut side = empty(evidence.matrix);
-    for (index, _) in weights.iter().enumerate().filter(|(_, weight)| **weight > most / 2.0) {
-        side.set(index, true);
-    }
-    let mut rest = evidence.all.clone();
-    rest.difference_with(&side);
-    let is_worth = side.count_ones(..) > 1 && rest.count_ones(..) > 1;
-    is_worth.then_some(Cause::Block(Block::between(side, rest)))
 }
 
 /// Blocks of sources that fail to reach the same targets.
