@@ -178,8 +178,11 @@ impl AlertPlanner {
             }
             let Some(alert) = self.alerts.get_mut(&id) else { continue };
             // If another incident explains its pairs now, they still fail, so its end would be wrong
-            // news.
-            let explains = |other: &Arc<Incident>| other.overlaps(incident);
+            // news. A fault that began later does not show that.
+            let explains = |other: &Arc<Incident>| {
+                other.overlaps(incident)
+                    && incident.closed.is_none_or(|at| other.since.back(ALERT_REPLACED) <= at)
+            };
             // The other incident opens some seconds later.
             let is_recent =
                 incident.closed.is_some_and(|closed| report.now.wall.back(ALERT_REPLACED) < closed);

@@ -39,6 +39,8 @@ pub(crate) const CANDIDATES_MAX: usize = 16;
 pub(crate) const BRIDGES_MAX: usize = 32;
 /// The most groups on the larger side of a block that are reported separately.
 pub(crate) const PARTS_MAX: usize = 3;
+/// How often the side of a block may change while the search looks for the best explanation.
+pub(crate) const REFINEMENTS_MAX: usize = 16;
 /// A label with more values than this identifies nodes rather than groups.
 pub(crate) const GROUPS_MAX: usize = 64;
 /// The most groups of all labels. Keys are read in order of their names, and a key with too many

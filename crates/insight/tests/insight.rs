@@ -6,6 +6,7 @@ mod cluster;
 mod culprits;
 mod external;
 mod notes;
+mod partial;
 mod quality;
 mod quorum;
 mod refused;

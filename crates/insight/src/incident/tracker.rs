@@ -32,7 +32,7 @@ const REPLACED: &str = " Another incident explains it now.";
 pub(crate) enum Fate {
     /// It is closed, unless it comes back soon.
     Over,
-    /// It seems to be over, but some of its pairs have not been measured again.
+    /// Most of its pairs work, and the others have not been measured again.
     Unconfirmed,
     /// Another cause explains its pairs.
     Replaced,
@@ -161,7 +161,7 @@ impl Tracker {
                 }
                 Fate::Undecided => self.close(&key, "", now),
                 Fate::Over if gone >= close_after(tracked) => self.close(&key, "", now),
-                Fate::Over | Fate::Unconfirmed if gone >= GAP => self.seems_over(&key),
+                Fate::Over if gone >= GAP => self.seems_over(&key),
                 Fate::Over | Fate::Unconfirmed | Fate::Replaced => {}
             }
         }
@@ -179,12 +179,14 @@ impl Tracker {
     }
 
     /// Whether one of the findings with these keys is what a partial repair has left of an outage.
+    /// A less severe one is not: the alert would stay open for it, and hide the next outage.
     fn has_remainder(&self, of: &Tracked, keys: &BTreeSet<String>) -> bool {
         let Some(whole) = &of.worst else { return false };
         keys.iter().filter_map(|key| self.tracked.get(key)).any(|part| {
             [of, part].iter().all(|both| matches!(both.finding.cause, Some((Layer::Failing, _))))
                 && part.incident.as_ref().is_none_or(|part| part.opened > whole.opened)
-                && part.since <= whole.opened
+                && (whole.since.back(ALERT_REPLACED)..=whole.opened).contains(&part.since)
+                && part.finding.severity == whole.severity
                 && whole.pairs.cover(&part.finding.pairs)
         })
     }

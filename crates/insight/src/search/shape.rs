@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use fixedbitset::FixedBitSet;
 
 use super::{Explained, ScoredCause, Search, mark};
+use crate::evidence::contradiction;
 use crate::evidence::matrix::Index;
-use crate::limits::{BRIDGES_MAX, CANDIDATES_MAX, PARTS_MAX};
+use crate::limits::{BRIDGES_MAX, CANDIDATES_MAX, PARTS_MAX, REFINEMENTS_MAX};
 use crate::model::MODEL;
 use crate::search::block::Block;
 use crate::search::cause::Cause;
@@ -81,6 +82,7 @@ impl Search<'_> {
     /// the other side becomes all other nodes without the bridges, if that scores better: some rows
     /// may not show all failures yet.
     pub(super) fn with_best_nodes(&self, found: ScoredCause, explained: &Explained) -> ScoredCause {
+        let found = self.with_best_side(found, explained);
         let found = self.without_bridges(found, explained);
         let Cause::Block(block) = &found.cause else { return found };
         let (side, _) = block.sides();
@@ -176,5 +178,75 @@ impl Search<'_> {
             }
         }
         parts
+    }
+
+    /// Chooses the nodes on the smaller side of a block so that it explains the evidence best. A
+    /// side with a label stays as it is.
+    fn with_best_side(&self, found: ScoredCause, explained: &Explained) -> ScoredCause {
+        let mut best = found;
+        for _ in 0..REFINEMENTS_MAX {
+            let Cause::Block(block) = &best.cause else { break };
+            let (side, _) = block.sides();
+            if self.groups.has_name(side) {
+                break;
+            }
+            let moves = self.moves(block, explained);
+            let most = moves.iter().max_by(|(_, one), (_, other)| one.total_cmp(other));
+            let moved = |nodes: &[(Index, f64)]| {
+                let mut side = side.clone();
+                nodes.iter().for_each(|(node, _)| side.toggle(*node));
+                let rest = self.evidence.all.difference(&side).count();
+                let is_block = side.count_ones(..) > 1 && rest > 1;
+                let block = is_block.then(|| block.with_side(&side, &self.evidence.all))?;
+                let moved = self.score(Cause::Block(block), explained);
+                (moved.score.value > best.score.value).then_some(moved)
+            };
+            // Move all nodes at once. If that is no improvement, move only the most promising one.
+            let better = moved(&moves).or_else(|| moved(&[*most?]));
+            let Some(better) = better else { break };
+            best = ScoredCause { margin: best.margin, ..better };
+        }
+        best
+    }
+
+    /// Nodes that should be on the other side of a block, and by how much each move would improve
+    /// the score. This is an estimate from the sums over each node's pairs.
+    fn moves(&self, block: &Block, explained: &Explained) -> Vec<(Index, f64)> {
+        let evidence = self.evidence;
+        let (side, _) = block.sides();
+        let rest = evidence.all.difference(side).collect();
+        let began = block.began(evidence);
+        // Arrays have two values: for pairs with the rest, and for pairs with the side.
+        let outwards = f64::from(block.both || *side == block.from);
+        let inwards = f64::from(block.both || *side == block.to);
+        let (leaving, arriving) = ([outwards, inwards], [inwards, outwards]);
+        // The evidence that the pairs of each node are broken.
+        let mut broken = vec![[0.0; 2]; evidence.len()];
+        // The evidence against that if all of these pairs were good.
+        let mut good = [0.0; 2];
+        for source in evidence.witnesses.ones() {
+            let here = usize::from(side.contains(source));
+            let against = contradiction();
+            let says = if evidence.works(source, began).is_some() { against } else { 0.0 };
+            good[here] += says * arriving[here];
+            for (there, nodes) in [&rest, side].into_iter().enumerate() {
+                let works = evidence.contradicting(source, nodes, began) as f64;
+                broken[source][there] -= works * against * leaving[there];
+            }
+            for bad in &evidence.bad[source] {
+                let there = usize::from(side.contains(bad.target));
+                let weight = if explained[source].contains(bad.target) { 0.0 } else { bad.weight };
+                broken[source][there] += weight * leaving[there];
+                broken[bad.target][here] += (weight + says) * arriving[here];
+            }
+        }
+        let gain = |node: Index| {
+            let [with_rest, with_side] = [0, 1].map(|other| broken[node][other] - good[other]);
+            // Each node on the side adds to the price.
+            let gain = with_rest - with_side - evidence.name_price() / 2.0;
+            let gain = if side.contains(node) { -gain } else { gain };
+            (gain > 0.0).then_some((node, gain))
+        };
+        evidence.all.ones().filter_map(gain).collect()
     }
 }

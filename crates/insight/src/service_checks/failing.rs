@@ -162,6 +162,7 @@ impl<'a> Failing<'a> {
                     let began = wall(self.failed[0].1.since, now);
                     let is_alike = if fault.kind == Kind::BotDown {
                         fault.failure == Some(self.failure)
+                            && now.wall.since(began) < MODEL.undecided_max
                     } else {
                         is_silent
                     };
@@ -178,6 +179,11 @@ impl<'a> Failing<'a> {
                 Culprit::Groups { .. } => is_within(sources) || is_within(targets),
                 _ => false,
             }
+    }
+
+    /// Whether the server itself has answered. One host that differs does not change this.
+    fn is_answered(&self) -> bool {
+        self.status.is_some() || matches!(self.failure, Failure::Tls | Failure::Protocol)
     }
 
     /// Whether it fails because a name is not resolved.
@@ -219,9 +225,7 @@ impl<'a> Failing<'a> {
                 && self.needs(other.check)
                 && self.hosts.iter().all(|host| other.hosts.contains(host))
         };
-        self.kind() != CheckKind::Gateway
-            && !self.column.is_answered()
-            && is_within(&lacking.gateway)
+        self.kind() != CheckKind::Gateway && !self.is_answered() && is_within(&lacking.gateway)
             || self.is_nameless() && is_within(names)
             || failing.iter().any(is_lookup)
     }
@@ -241,7 +245,7 @@ impl<'a> Failing<'a> {
     /// Checks with the same key have one cause. Those of one address have the key of the first.
     pub(super) fn key(&self, checks: &Checks, snapshot: &Snapshot) -> String {
         // A server that answers may fail for each of its names for another reason.
-        let is_dead = !self.column.is_answered() && !self.is_nameless();
+        let is_dead = !self.is_answered() && !self.is_nameless();
         let own = addresses(self.check, checks, snapshot);
         let is_beside = |other: &&ServiceCheck| {
             is_connection(other)

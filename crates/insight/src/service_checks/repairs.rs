@@ -18,7 +18,7 @@ use crate::model::MODEL;
 #[derive(Debug, Default)]
 pub(super) struct Repairs {
     pub(super) hosts: BTreeMap<NodeName, Time>,
-    /// For each fault in which connections between bots fail: when it first began, and was found last.
+    /// For each fault in which connections between bots fail: when it began, and was found last.
     faults: BTreeMap<String, (Wall, Time)>,
     /// When connections failed last on something that all paths share.
     shared: Option<Time>,
@@ -40,7 +40,7 @@ impl Repairs {
                 self.cut = fault.since.map(|since| (fault.key.clone(), since, now));
             }
             if let Some(since) = fault.since.filter(|_| fails && fault.is_due) {
-                self.faults.entry(fault.key.clone()).or_insert((since, now)).1 = now;
+                self.faults.insert(fault.key.clone(), (since, now));
             }
         }
     }

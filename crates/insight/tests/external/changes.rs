@@ -105,3 +105,11 @@ fn a_mild_loss_on_all_paths_explains_only_rare_failures_of_a_service() {
         assert_eq!(culprits, expected);
     }
 }
+
+#[test]
+fn the_dead_bot_of_the_only_peer_does_not_hide_a_service_that_keeps_refusing() {
+    let mut outside = mesh(2);
+    outside.lab.lose(1, Failure::Refused);
+    let open = outside.watch(150, DB, |_, _| CheckState::Failed(Failure::Refused)).open;
+    assert!(open.iter().any(|incident| incident.subkind == Some(Subkind::CheckFailed)));
+}
