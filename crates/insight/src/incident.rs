@@ -387,10 +387,13 @@ impl Incident {
         own.map_or_else(|| self.kind.as_str(), Subkind::as_str)
     }
 
-    /// Its failing checks. The evidence has a line for each, which begins with it.
+    /// Its failing checks. The evidence has a line for each, which begins with it. The first word
+    /// of other lines has no scheme.
     pub(crate) fn checks(&self) -> impl Iterator<Item = ServiceCheck> {
         let lines = self.evidence.iter().filter(|_| self.subkind == Some(Subkind::CheckFailed));
-        lines.filter_map(|line| line.split(' ').next()?.parse().ok())
+        lines.filter_map(|line| {
+            line.split(' ').next().filter(|word| word.contains(':'))?.parse().ok()
+        })
     }
 
     /// Whether both incidents have a pair or a check in common.

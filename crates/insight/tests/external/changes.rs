@@ -84,6 +84,18 @@ fn a_closed_incident_has_all_its_checks_although_they_recovered_one_by_one() {
 }
 
 #[test]
+fn a_closed_incident_has_all_its_checks_although_one_failed_at_times_later() {
+    let (mut outside, checks) = (mesh(5), ["http://db.test/", DB[0]]);
+    outside.watch(30, &checks, |_, _| TIMEOUT);
+    for turn in 0..6 {
+        let fails = |host: usize, check: &str| check == DB[0] && (host + turn).is_multiple_of(2);
+        outside.watch(10, &checks, |host, check| if fails(host, check) { TIMEOUT } else { WORKS });
+    }
+    let closed = outside.watch(120, &checks, |_, _| WORKS).closed;
+    assert!(closed.iter().any(|one| one.summary.starts_with("2 checks of")), "{closed:?}");
+}
+
+#[test]
 fn a_mild_loss_on_all_paths_explains_only_rare_failures_of_a_service() {
     fn one_in(times: u64, at: u64, host: usize) -> bool {
         (stable_hash([at as u8, host as u8].into_iter()) >> 20).is_multiple_of(times)
