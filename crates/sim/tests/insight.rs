@@ -140,6 +140,7 @@ fn the_side_effects_of_a_fault_are_no_incidents() {
         (80_891, "a firewall refuses the only peer and the checks"),
         (61_144, "a packet is lost by chance after a faint fault"),
         (87_561, "the same after an incident has closed"),
+        (84_400, "some pairs lose large packets in a row at one of several routers"),
         (8_800_217, "late frames make clocks seem behind"),
     ] {
         let (missed, _, lines) = replay(seed);

@@ -35,7 +35,7 @@ pub(super) struct Counted {
     stated: BTreeMap<Layer, BTreeMap<Cause, Time>>,
     /// Since when attempts count.
     since: BTreeMap<Layer, Time>,
-    /// The pairs of the causes that go on.
+    /// The pairs of the causes that go on, or have left failing pairs behind.
     lossy: BTreeMap<Layer, Vec<Lossy>>,
     pub(super) findings: Vec<Finding>,
 }
@@ -75,6 +75,21 @@ impl Counted {
             for found in causes.iter().filter(|found| !found.fit.is_over()) {
                 let is_open = incumbents.contains(&found.cause);
                 self.add(found, is_open, Scene { evidence, groups, snapshot }, counts);
+            }
+            // Large packets are tried again only after some turns, so failing pairs outlast their cause.
+            let has_remains = |found: &&RatedCause| {
+                layer == Layer::Large
+                    && found.fit.is_over()
+                    && found.fit.quiet() < MODEL.forgotten_after
+            };
+            for found in causes.iter().filter(has_remains) {
+                let (block, pairs) = (found.block.clone(), summarize_rates(found, counts).pairs);
+                self.lossy.entry(layer).or_default().push(Lossy {
+                    block,
+                    pairs,
+                    share: 0.0,
+                    is_open: false,
+                });
             }
             if layer == Layer::Lossy {
                 delays.extend(causes.iter().map(|loss| delay_of(loss, counts)));

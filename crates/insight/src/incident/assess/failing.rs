@@ -85,7 +85,9 @@ impl Scene<'_> {
         // If a target accepts connections, only the next attempts show whether large packets hang.
         let turn = evidence.matrix.pair_interval() + ATTEMPT;
         let is_around = |lossy: &Lossy| {
-            lossy.is_open && lossy.pairs > 2 * score.bad && lossy.block.mostly_overlaps(&block)
+            (lossy.is_open || evidence.layer == Layer::Large)
+                && lossy.pairs > 2 * score.bad
+                && lossy.block.mostly_overlaps(&block)
         };
         let wait = match cause {
             _ if is_clear => Duration::ZERO,
