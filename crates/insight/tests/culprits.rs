@@ -187,6 +187,17 @@ fn a_bot_that_has_just_outlived_refusals_may_be_alive_behind_the_next_ones() {
 }
 
 #[test]
+fn refusals_are_remembered_while_only_timeouts_of_their_node_are_known() {
+    let (mut lab, mut insight) = settled(12, 3);
+    bar(&mut lab, 0, Failure::Refused, Failure::Timeout);
+    watch(&mut lab, &mut insight, 3);
+    lab.failing.clear();
+    watch(&mut lab, &mut insight, 2);
+    bar(&mut lab, 0, Failure::Timeout, Failure::Timeout);
+    contains(&watch(&mut lab, &mut insight, 20), &["no new connection", "same address"]);
+}
+
+#[test]
 fn groups_are_named_by_all_their_labels() {
     let (mut lab, mut insight) = settled(12, 3);
     lab.failing.extend(

@@ -93,7 +93,7 @@ impl Case<'_> {
                     *kind == Failure::Refused && 4 * pairs > summary.pairs
                 };
                 let advice = own.unwrap_or_else(|| match main {
-                    _ if summary.kinds.iter().any(is_refused) => {
+                    _ if outlives_refusals || summary.kinds.iter().any(is_refused) => {
                         inbound_advice(Some(Failure::Refused))
                     }
                     Some(Failure::Timeout | Failure::Unreachable) => {
