@@ -178,10 +178,11 @@ impl AlertPlanner {
             }
             let Some(alert) = self.alerts.get_mut(&id) else { continue };
             // If another incident explains its pairs now, they still fail, so its end would be wrong
-            // news. A fault that began later does not show that.
+            // news. A fault that began later must explain all of them.
             let explains = |other: &Arc<Incident>| {
-                other.overlaps(incident)
-                    && incident.closed.is_none_or(|at| other.since.back(ALERT_REPLACED) <= at)
+                let is_later =
+                    incident.closed.is_some_and(|at| other.since.back(ALERT_REPLACED) > at);
+                other.overlaps(incident) && (!is_later || other.pairs.cover(&incident.pairs))
             };
             // The other incident opens some seconds later.
             let is_recent =
