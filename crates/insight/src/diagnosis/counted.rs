@@ -136,17 +136,17 @@ impl Counted {
         let follows = !is_open && is_due(&self.findings, Layer::Lossy, &found.cause) == Some(true);
         // Old evidence and one flaw by chance open nothing. To come back, a cause needs as much new
         // evidence as it needed to begin.
-        let is_present = match self.stated.get(&layer).and_then(|stated| stated.get(&found.cause)) {
+        let is_recent = match self.stated.get(&layer).and_then(|stated| stated.get(&found.cause)) {
             Some(at) => {
                 let closed_for =
                     scene.snapshot.now.time.since(*at) + scene.snapshot.publish_interval;
-                found.fit.latest(closed_for).any(|nats| nats >= MODEL.opens)
+                found.fit.recent_nats(closed_for) >= MODEL.opens
             }
-            None => found.fit.latest(MODEL.forgotten_after).any(|nats| nats >= MODEL.explains),
+            None => found.fit.recent_nats(MODEL.forgotten_after) >= MODEL.explains,
         };
         let finding = scene.rated(found, summary, counts).filter(|_| !follows);
         let finding = finding
-            .map(|finding| Finding { is_due: finding.is_due && is_present || is_open, ..finding });
+            .map(|finding| Finding { is_due: finding.is_due && is_recent || is_open, ..finding });
         let is_open = finding.as_ref().is_some_and(|finding| finding.is_due);
         let lossy = Lossy { block: found.block.clone(), pairs, share, is_open };
         self.lossy.entry(layer).or_default().push(lossy);

@@ -125,13 +125,10 @@ impl Fit {
             || self.is_recent && self.health < self.health_in_pause
     }
 
-    /// The evidence of the last step, of the last two, and so on for this time.
-    pub(crate) fn latest(&self, time: Duration) -> impl Iterator<Item = f64> {
+    /// The evidence that it goes on now, from the attempts of at most this time.
+    pub(crate) fn recent_nats(&self, time: Duration) -> f64 {
         let steps = self.by_step.iter().rev().take(time.div_duration_f64(MODEL.step) as usize);
-        steps.scan(0.0, |sum, nats| {
-            *sum += nats;
-            Some(*sum)
-        })
+        steps.rev().fold(0.0, |sum, nats| f64::max(sum + nats, 0.0))
     }
 
     /// The time since its last sign.
