@@ -65,6 +65,7 @@ impl Diagnosis {
         let broken: Vec<_> = outages.iter().map(|(block, _)| block).chain(huge).cloned().collect();
         found.failing = failing;
         found.others = self.hard(Layer::Large, &mut causes, matrix, tracker, snapshot).0;
+        // The remainder of a repaired outage is only known once its pairs are measured again.
         for (_, ended) in self.ended.unconfirmed(matrix) {
             for (finding, (_, block, _)) in found.failing.iter_mut().zip(&blocks) {
                 finding.is_due &= !block.mostly_overlaps(ended);

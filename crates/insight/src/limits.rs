@@ -106,8 +106,8 @@ pub(crate) const ALERT_OPEN_MIN: Duration = Duration::from_secs(60);
 /// Bots do not close an incident at the same moment. An alert that another bot has ended is sent
 /// again if this bot still sees the incident after this time.
 pub(crate) const ALERT_DISAGREED: Duration = Duration::from_secs(300);
-/// When an incident is replaced by a worse one, its alert stays open for this long. By then the other
-/// incident is open.
+/// How long an incident and its alert wait for the incident that replaces them. The times of the two
+/// may differ by as much.
 pub(crate) const ALERT_REPLACED: Duration = Duration::from_secs(30);
 /// How long bots remember that an alert has ended.
 pub(crate) const ALERT_REMEMBERED: Duration = Duration::from_secs(3600);

@@ -64,7 +64,7 @@ pub(crate) struct Node {
     pub(crate) is_witness: bool,
     /// When this bot first saw its present process.
     restarted_at: Time,
-    /// The latest time in which its address refused a node that reaches it again.
+    /// The latest ended period in which its address refused connections.
     refused: Range<Time>,
     /// Whether its row advances.
     pub(crate) is_heard: bool,
@@ -377,7 +377,7 @@ impl Node {
 
     /// Whether its address refused connections while its bot ran, shortly before this time or later.
     /// Then a refusal does not show that the bot is down. Restarts of old bots are not known.
-    pub(crate) fn outlives_refusals(&self, since: Option<Time>) -> bool {
+    pub(crate) fn refused_while_running(&self, since: Option<Time>) -> bool {
         self.can_gossip
             && self.refused.start > self.restarted_at + PROPAGATION
             && since.is_some_and(|since| since < self.refused.end + MODEL.pause_max)

@@ -39,9 +39,9 @@ pub(crate) struct RowData {
     pub(crate) large_lost: Vec<Failing>,
     /// Nodes that it failed to reach lately, and reaches again, in ascending order.
     pub(crate) recovered: Vec<Recovered>,
-    /// Those that had refused, each with the time of that. The matrix takes them after each reading.
+    /// Nodes that refused it and answer again, with the period. The matrix empties this list.
     pub(super) ended_refusals: Vec<(Index, Range<Time>)>,
-    /// None of them recovered before this time.
+    /// No node of `recovered` recovered before this time.
     first_recovered: Time,
     /// When its certificate expires.
     pub(crate) expires: Option<u64>,

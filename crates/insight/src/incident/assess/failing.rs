@@ -152,7 +152,7 @@ impl Scene<'_> {
             ),
             (
                 kind == Kind::BotDown
-                    && node.is_some_and(|node| node.outlives_refusals(summary.since)),
+                    && node.is_some_and(|node| node.refused_while_running(summary.since)),
                 Confidence::Medium,
                 "its address has also refused connections while the bot was running",
             ),

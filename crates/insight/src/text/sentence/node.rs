@@ -85,7 +85,8 @@ impl Case<'_> {
         let index = self.evidence.matrix.index(name).unwrap_or_default();
         let own = self.own_trouble(index);
         let node = self.evidence.matrix.node(index);
-        let outlives_refusals = node.is_some_and(|node| node.outlives_refusals(summary.since));
+        let refused_while_running =
+            node.is_some_and(|node| node.refused_while_running(summary.since));
         match (self.kind, self.subkind) {
             (Kind::InboundBroken, Some(Subkind::NoNewConnections)) => {
                 // Only half of its pairs lead to it. A full table drops connections, and refuses none.
@@ -93,7 +94,7 @@ impl Case<'_> {
                     *kind == Failure::Refused && 4 * pairs > summary.pairs
                 };
                 let advice = own.unwrap_or_else(|| match main {
-                    _ if outlives_refusals || summary.kinds.iter().any(is_refused) => {
+                    _ if refused_while_running || summary.kinds.iter().any(is_refused) => {
                         inbound_advice(Some(Failure::Refused))
                     }
                     Some(Failure::Timeout | Failure::Unreachable) => {
@@ -108,7 +109,7 @@ impl Case<'_> {
             }
             (Kind::BotDown | Kind::NodeUnreachable, _) => {
                 let why = match (self.kind, main) {
-                    (Kind::BotDown, _) if outlives_refusals => {
+                    (Kind::BotDown, _) if refused_while_running => {
                         "the bot is down, or a firewall or another machine with the same address answers"
                     }
                     (Kind::BotDown, Some(Failure::Identity)) => {
@@ -139,7 +140,7 @@ impl Case<'_> {
                 format!("{name} has reached no other node"),
                 "all others are down, or a firewall refuses its connections",
             ),
-            (Kind::HostCutOff, _) if outlives_refusals => Sentence::new(
+            (Kind::HostCutOff, _) if refused_while_running => Sentence::new(
                 format!("{name} has been cut off"),
                 inbound_advice(Some(Failure::Refused)),
             ),
