@@ -142,7 +142,10 @@ impl Case<'_> {
             ),
             (Kind::HostCutOff, _) if refused_while_running => Sentence::new(
                 format!("{name} has been cut off"),
-                inbound_advice(Some(Failure::Refused)),
+                format!(
+                    "{}; nothing is known of the others",
+                    inbound_advice(Some(Failure::Refused))
+                ),
             ),
             (Kind::HostCutOff, _) => Sentence::new(
                 format!("{name} has been cut off"),
