@@ -80,7 +80,7 @@ impl Pulses {
         let (now, mesh) = (snapshot.now, self.sources.mesh());
         let locations = locate::Locations::of(&mesh);
         let watched = self.breaks.find(&locations, &period, now);
-        self.lasting = lasting::find(&locations, &self.explanations, &self.lasting);
+        self.lasting = lasting::find(&locations, &self.explanations, &self.lasting, snapshot);
         self.findings =
             findings::of_repeats(self.breaks.recent(), &self.explanations, period.end, snapshot);
         self.findings.extend(self.lasting.iter().filter_map(|lasting| lasting.finding(snapshot)));

@@ -140,12 +140,20 @@ fn the_side_effects_of_a_fault_are_no_incidents() {
         (80_891, "a firewall refuses the only peer and the checks"),
         (61_144, "a packet is lost by chance after a faint fault"),
         (87_561, "the same after an incident has closed"),
+        (82_633, "a beat is lost by chance after a low loss"),
+        (92_002, "the same in a WAN that always loses some"),
         (84_400, "some pairs lose large packets in a row at one of several routers"),
         (8_800_217, "late frames make clocks seem behind"),
     ] {
         let (missed, _, lines) = replay(seed);
         assert!(missed.is_empty(), "{effect}: {missed:?}\n{lines}");
     }
+}
+
+#[test]
+fn the_usual_loss_of_a_wan_is_not_blamed_on_an_unlucky_host() {
+    let (missed, lines) = Scores::default().add(&Case::draw(91_082).healthy());
+    assert!(missed.is_empty(), "{missed:?}\n{}", lines.join("\n"));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::pulse::{Bursts, ZONE};
+use canary_core::pulse::{BEAT, Bursts, ZONE};
 use canary_core::{Snapshot, Time};
 
 use super::findings::{Explanations, finding};
@@ -14,6 +14,7 @@ use super::words;
 use crate::incident::finding::{Finding, wall};
 use crate::incident::{Confidence, Subkind};
 use crate::model::MODEL;
+use crate::search::fit::Fit;
 use crate::text::{Sentence, count, list};
 
 /// A lower loss is not reported: it harms few programs, and the window is too short for it.
@@ -40,6 +41,8 @@ pub(super) struct Lasting {
     symptom: Symptom,
     located: Located,
     since: Option<Time>,
+    /// Whether it may open an incident now.
+    is_due: bool,
 }
 
 /// The faults that no incident of the probes explains. Those found `before` need less evidence.
@@ -47,6 +50,7 @@ pub(super) fn find(
     locations: &Locations<'_>,
     explanations: &Explanations,
     before: &[Lasting],
+    snapshot: &Snapshot,
 ) -> Vec<Lasting> {
     let mesh = locations.mesh;
     let explained: Vec<_> = mesh
@@ -89,17 +93,20 @@ pub(super) fn find(
             let is_known = before
                 .iter()
                 .any(|of| (of.symptom, &of.located.location) == (symptom, &located.location));
-            let mut since = None;
+            let (mut since, mut is_due) = (None, true);
             let is_clear = if symptom == Symptom::Loss {
                 let all = located.edges.iter().flat_map(|edge| counts(*edge));
-                let Some((begun, rate)) = present_loss(all) else { continue };
+                let loss = present_loss(all, located.rate_elsewhere, snapshot);
+                let Some((begun, rate, fit)) = loss else { continue };
+                // A healthy network may lose as much on all connections.
+                is_due = fit.goes_on() && fit.nats.min(located.contrast) >= MODEL.opens;
                 (since, located.rate) = (Some(begun), rate);
                 rate >= LOSS_MIN && located.lead >= MODEL.lead_sure
             } else {
                 located.rate >= 1.0 - MODEL.misfit.1
             };
             if is_known || is_clear && located.value >= MODEL.opens {
-                found.push(Lasting { symptom, located, since });
+                found.push(Lasting { symptom, located, since, is_due });
             }
         }
     }
@@ -133,14 +140,24 @@ fn causes(locations: &Locations<'_>, mut trials: Vec<Trials>) -> impl Iterator<I
     std::iter::from_fn(next).take(CAUSES_MAX)
 }
 
-/// The begin and the rate of a loss. `None` if it was a single moment, or is over.
-fn present_loss<'a>(counts: impl Iterator<Item = &'a Count> + Clone) -> Option<(Time, f64)> {
+/// The begin, the rate and the test of a loss beyond `chance`. `None` if it was a single moment, or
+/// is over.
+fn present_loss<'a>(
+    counts: impl Iterator<Item = &'a Count> + Clone,
+    chance: f64,
+    snapshot: &Snapshot,
+) -> Option<(Time, f64, Fit)> {
+    // The beats of one second count as one attempt, so that the rates are those of probes.
+    let (now, beat) = (snapshot.now.time, BEAT.as_secs_f64());
+    let attempts = counts.clone().map(|count| (count.period.end, count.lost, count.beats * beat));
+    let fit = Fit::of(attempts, chance / beat, snapshot.publish_interval, now);
+    let began = now.back(MODEL.window - MODEL.step * fit.steps().start as u32);
+    let counts = counts.filter(|count| count.period.end >= began);
     let lossy = || counts.clone().filter(|count| count.lost > 0.0).map(|count| &count.period);
     let (first, last) = (lossy().min_by_key(|of| of.end)?, lossy().max_by_key(|of| of.start)?);
     let (lost, beats) = sum(counts.clone().filter(|count| count.period.end >= first.end));
-    let (_, clean) = sum(counts.clone().filter(|count| count.period.start > last.start));
-    let is_over = clean * lost / (beats - clean) >= MODEL.closes;
-    (last.start >= first.end + MODEL.lasts && !is_over).then_some((first.start, lost / beats))
+    let lasts = last.start >= first.end + MODEL.lasts && fit.nats > 0.0 && !fit.is_over();
+    lasts.then_some((first.start, lost / beats, fit))
 }
 
 impl Lasting {
@@ -199,6 +216,7 @@ impl Lasting {
                 count(edges.len(), "path")
             )],
             unchanged_for: PROBES_FIRST,
+            is_due: self.is_due,
             ..finding(
                 subkind,
                 location,

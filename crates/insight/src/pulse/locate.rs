@@ -44,6 +44,10 @@ pub(super) struct Located {
     pub(super) value: f64,
     /// Its lead over the best other location that explains most of the same results.
     pub(super) lead: f64,
+    /// The share of the results of all other connections that are bad.
+    pub(super) rate_elsewhere: f64,
+    /// The evidence that these two shares differ.
+    pub(super) contrast: f64,
     /// Whether about as many of its connections are affected as its rate predicts.
     pub(super) is_even: bool,
 }
@@ -122,7 +126,24 @@ impl<'a> Locations<'a> {
             edges.iter().map(|edge| 1.0 - (1.0 - rate).powf(trials[*edge].all)).sum();
         let is_even = sum(&edges, |of| of.bad.min(1.0)) >= MODEL.most * predicted;
         let (location, direction) = (self.location(&best.shape), best.direction);
-        Some(Located { location, direction, edges, rate, value, lead: value - rival, is_even })
+        let own = (bad, sum(&edges, |of| of.all));
+        let both = trials.iter().fold((0.0, 0.0), |sum, of| (sum.0 + of.bad, sum.1 + of.all));
+        let elsewhere = (both.0 - own.0, both.1 - own.1);
+        let share = |(bad, all): (f64, f64)| {
+            (bad / all.max(1.0)).clamp(MODEL.pulse_by_chance.0, 1.0 - MODEL.misfit.1)
+        };
+        let fitted = |of: (f64, f64)| likelihood(of.0, of.1, share(of));
+        Some(Located {
+            location,
+            direction,
+            edges,
+            rate,
+            value,
+            lead: value - rival,
+            rate_elsewhere: share(elsewhere),
+            contrast: fitted(own) + fitted(elsewhere) - fitted(both),
+            is_even,
+        })
     }
 
     fn list(&self) -> Vec<Candidate<'a>> {

@@ -57,20 +57,20 @@ impl Sums {
 }
 
 impl Fit {
-    /// Tests results without another cause: the time of each, and whether it is bad.
+    /// Tests results without another cause: for each time, the bad ones and all.
     pub(crate) fn of(
-        results: impl Iterator<Item = (Time, bool)>,
+        results: impl Iterator<Item = (Time, f64, f64)>,
         chance: f64,
         turn: Duration,
         now: Time,
     ) -> Self {
         let number = |at: Time| at.micros() / MODEL.step.as_micros() as u64;
         let mut sums = Sums::NONE;
-        for (at, is_bad) in results {
+        for (at, bad, all) in results {
             let age = number(now).saturating_sub(number(at)) as usize;
             let step = (STEPS - 1).saturating_sub(age);
-            sums.bad[step] += f32::from(is_bad);
-            sums.all[step] += 1.0;
+            sums.bad[step] += bad as f32;
+            sums.all[step] += all as f32;
         }
         let background = Background { chance, ..Background::default() };
         background.test(&(sums, Sums::NONE, [0.0; STEPS]), turn)

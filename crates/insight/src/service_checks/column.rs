@@ -253,7 +253,7 @@ impl Column {
     /// Tests the selected results in a range.
     fn test(&self, selected: &[bool], range: Range<usize>, now: Time) -> Fit {
         let results = range.filter(|index| selected[*index]).map(|index| &self.results[index]);
-        let results = results.map(|(at, _, failed)| (*at, *failed));
+        let results = results.map(|(at, _, failed)| (*at, f64::from(*failed), 1.0));
         Fit::of(results, MODEL.fails_by_chance.0, CHECKS_MISSING_MAX, now)
     }
 }
