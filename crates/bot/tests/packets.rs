@@ -363,7 +363,7 @@ fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
         };
         let named =
             wait(secs(25), || bots.iter().all(|bot| open(bot).first().is_some_and(is_right)));
-        assert!(named.is_some(), "{kind}: {:?}", open(&bots[0]));
+        assert!(named.is_some(), "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
         let incident = open(&bots[0]).remove(0);
         assert!(incident["summary"].as_str().unwrap().ends_with(says), "{incident}");
         assert!(
@@ -388,7 +388,7 @@ fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
         repair(&lab, &mut victim, *host);
         bots.insert(usize::from(*host) - 1, victim);
         let closed = wait(secs(60), || bots.iter().all(|bot| open(bot).is_empty()));
-        assert!(closed.is_some(), "{kind}: {:?}", open(&bots[0]));
+        assert!(closed.is_some(), "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
     }
     assert_eq!(status(&lab, &bots[0]).0, Some(0));
 }

@@ -25,6 +25,8 @@ use crate::search::groups::Groups;
 pub(crate) struct Diagnosis {
     ended: EndedCauses,
     outages: KnownOutages,
+    /// The causes of failing pairs that the latest observation found, and that had no incident.
+    unopened: Vec<(Cause, Block, Time)>,
     counted: Counted,
 }
 
@@ -56,6 +58,8 @@ impl Diagnosis {
         let outages: Vec<_> =
             outages.map(|(_, (_, block, since))| (block.clone(), *since)).collect();
         self.outages.update(&outages, matrix);
+        self.unopened =
+            blocks.iter().filter(|(cause, ..)| !open.contains(cause)).cloned().collect();
         // Very many pairs that fail are no sample of a loss, even before their incident opens.
         let is_huge = |Pairs { explained, contradicting, .. }: &Pairs| {
             *explained > COMPARED_PAIRS_MAX.max(contradicting * MODEL.nearly)
@@ -79,6 +83,19 @@ impl Diagnosis {
             doubt_coincidences(findings, matrix.pair_interval().max(MODEL.together));
         }
         found
+    }
+
+    /// Records the outages whose incidents have just opened. They may be repaired before the next
+    /// observation, which must not take their remains for another fault.
+    pub(crate) fn record_opened(&mut self, matrix: &Matrix, tracker: &Tracker) {
+        let open = tracker.incumbents(Layer::Failing);
+        let opened = self.unopened.drain(..).filter(|(cause, ..)| open.contains(cause));
+        let (times, causes): (Vec<_>, Vec<_>) =
+            opened.map(|(cause, block, since)| ((block.clone(), since), (cause, block))).unzip();
+        if !causes.is_empty() {
+            self.outages.update(&times, matrix);
+            self.ended.update(matrix, &open, causes, matrix.now());
+        }
     }
 
     /// The findings of a layer of pairs that fail each time, and their causes with their pairs and

@@ -194,6 +194,7 @@ impl Insight {
             false => fate(gone),
         };
         self.tracker.update(findings, snapshot.now, turn, fate);
+        self.diagnosis.record_opened(&self.matrix, &self.tracker);
         let open = self.tracker.open();
         let counted = Counted::of(&self.matrix, self.diagnosis.ended(), &open);
         let verdict = verdict::problem_text(&open, &counted, snapshot);
