@@ -33,8 +33,10 @@ struct Mesh {
 }
 
 impl Mesh {
-    fn start(seed: u64, hosts: usize) -> Self {
-        let mut world = World::new(seed, Config::default(), Link::default());
+    fn start(seed: u64, hosts: usize, probe_seconds: u64) -> Self {
+        let config =
+            Config { probe_interval: Duration::from_secs(probe_seconds), ..Config::default() };
+        let mut world = World::new(seed, config, Link::default());
         world.start_pulses(seed);
         world.add_bots(hosts);
         let bots = (0..hosts).map(|_| Default::default()).collect();
@@ -89,7 +91,7 @@ fn play(seed: u64) -> Result<(), String> {
     let (mut outages, mut hosts) = (OUTAGES, [2, 3, 3, 4, 4]);
     rng.shuffle(&mut outages);
     rng.shuffle(&mut hosts);
-    let mut mesh = Mesh::start(seed, rng.usize(5..=9));
+    let mut mesh = Mesh::start(seed, rng.usize(5..=9), 3);
     mesh.until(rng.u64(3..40), |_| false);
     for (outage, victim) in outages.into_iter().zip(hosts.map(HostId)) {
         let earliest = mesh.world.wall().back(Duration::from_secs(5));
@@ -125,9 +127,10 @@ fn each_outage_is_one_incident_that_ends_with_its_repair() {
 fn an_outage_that_is_almost_long_enough_for_an_incident_is_no_loss() {
     let play = |seed| {
         let mut rng = Rng::with_seed(seed);
-        let (mut mesh, outage) = (Mesh::start(seed, rng.usize(3..=9)), rng.choice(OUTAGES)?);
+        let turn = rng.u64(3..=20);
+        let (mut mesh, outage) = (Mesh::start(seed, rng.usize(3..=9), turn), rng.choice(OUTAGES)?);
         mesh.until(rng.u64(20..40), |_| false);
-        for (is_broken, seconds) in [(true, rng.u64(7..=12)), (false, 30)] {
+        for (is_broken, seconds) in [(true, rng.u64(8..=10 + turn)), (false, 30 + turn)] {
             mesh.set(outage, HostId(2), is_broken);
             mesh.until(seconds, |_| false);
         }

@@ -84,8 +84,10 @@ impl Scene<'_> {
             Layer::Slow => slow.saturating_sub(usual).mul_f64(bad) >= SLOW_MIN,
             _ => exceeds(bad, MODEL.healthy.1 * exposed) || exceeds(failed, MODEL.healthy.0),
         };
+        // An outage that was just too short for an incident does not show that failures come back.
+        let lasts = MODEL.lasts + self.evidence.together() * u32::from(2.0 * failed > bad);
         // Pairs that have not worked since they began to fail are the subject of another layer.
-        let goes_on = lasted >= MODEL.lasts && fit.goes_on() && (is_slow || 2.0 * failing < bad);
+        let goes_on = lasted >= lasts && fit.goes_on() && (is_slow || 2.0 * failing < bad);
         // Recoveries are published at once, and counts later. So they show the end of an outage first.
         let is_repaired = failed > MODEL.fails_by_chance.1 && failing == 0.0 && !fit.has_returned();
         let goes_on = goes_on && !is_repaired;
