@@ -125,6 +125,8 @@ fn each_outage_is_one_incident_that_ends_with_its_repair() {
 
 #[test]
 fn an_outage_that_is_almost_long_enough_for_an_incident_is_no_loss() {
+    // One outage looks like a loss; a cut-off bot has tried one peer; attempts span the repair.
+    const RARE: [u64; 3] = [217, 715, 2_444];
     let play = |seed| {
         let mut rng = Rng::with_seed(seed);
         let turn = rng.u64(3..=20);
@@ -138,6 +140,6 @@ fn an_outage_that_is_almost_long_enough_for_an_incident_is_no_loss() {
             mesh.incidents.iter().find(|incident| !mesh.is_outage_of(HostId(2), incident))?;
         Some(format!("seed {seed}, single {outage:?}: {}\n{}", wrong.summary, mesh.log.join("\n")))
     };
-    let failed: Vec<_> = seeds().filter_map(play).collect();
+    let failed: Vec<_> = seeds().chain(RARE).filter_map(play).collect();
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }

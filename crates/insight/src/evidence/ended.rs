@@ -148,7 +148,9 @@ impl EndedCauses {
                 };
                 let is_of = |target: u32| to.contains(target as usize);
                 let failing = || node.row_data.failing.iter().filter(|pair| is_of(pair.target));
-                fail += failing().filter(|failing| !self.is_outdated(source, failing)).count();
+                let lasts =
+                    |pair: &&Failing| !self.is_outdated(source, pair) && !pair.is_intermittent();
+                fail += failing().filter(lasts).count();
                 let recovered = node
                     .row_data
                     .recovered

@@ -61,8 +61,12 @@ impl Scene<'_> {
         let score = block.weigh(evidence, &[]);
         let mut finding =
             self.finding(cause, (kind, culprit, &block), &summary, (score.bad, score.good));
+        let me = evidence.matrix.me;
+        let has_tried_all = evidence.bad[me].len() + 1 >= evidence.all.count_ones(..);
         // Whether the failures alone show the cause, so that no other result can contradict it.
         let is_clear = match cause {
+            // A bot that hears no other one may be cut off itself.
+            _ if self.snapshot.isolated && cause.node() != Some(me) && !has_tried_all => false,
             Cause::Path { to, .. } => is_last_witness_of(*to, evidence),
             Cause::Block(_) | Cause::Shared { .. } => false,
             _ => score.good * MODEL.nearly <= score.bad,
