@@ -2,6 +2,9 @@
 
 mod counted;
 
+use std::ops::Range;
+use std::time::Duration;
+
 use canary_core::{Snapshot, Time};
 
 use self::counted::Counted;
@@ -13,7 +16,7 @@ use crate::incident::assess::Scene;
 use crate::incident::assess::failing::Noise;
 use crate::incident::finding::{Finding, doubt_coincidences};
 use crate::incident::tracker::{Fate, Tracker};
-use crate::limits::COMPARED_PAIRS_MAX;
+use crate::limits::{ATTEMPT, COMPARED_PAIRS_MAX};
 use crate::model::MODEL;
 use crate::search::Search;
 use crate::search::block::Block;
@@ -28,6 +31,8 @@ pub(crate) struct Diagnosis {
     /// The causes of failing pairs that the latest observation found, and that had no incident.
     unopened: Vec<(Cause, Block, Time)>,
     counted: Counted,
+    /// For how long this bot has stood still in all, and when it last did so for a whole attempt.
+    stalled: (Duration, Range<Time>),
 }
 
 /// The findings of one observation.
@@ -163,8 +168,13 @@ impl Diagnosis {
 
     /// Forgets the attempts that failed in an outage, so that they do not look like a loss of packets
     /// after it. Also forgets those behind a cut: only the last ones arrive, after its repair, and
-    /// they do not show what happened there.
-    pub(crate) fn forget_explained(&self, matrix: &mut Matrix) {
+    /// they do not show what happened there. A time in which this bot stood still is an outage, too.
+    pub(crate) fn forget_explained(&mut self, matrix: &mut Matrix, snapshot: &Snapshot) {
+        let before = std::mem::replace(&mut self.stalled.0, snapshot.stalled);
+        let (stall, now) = (snapshot.stalled.saturating_sub(before), snapshot.now.time);
+        if stall >= ATTEMPT {
+            self.stalled.1 = now.back(stall + ATTEMPT)..now + ATTEMPT;
+        }
         let silence = |index| Some(matrix.node(index)?.silence.clone());
         let nodes = if self.outages.is_empty() { 0 } else { matrix.len() };
         let (me, silences): (_, Vec<_>) = (matrix.me, (0..nodes).map(silence).collect());
@@ -175,6 +185,7 @@ impl Diagnosis {
                     && self.outages.explain(me, node, at)
             };
             flawed.layer() != Layer::Slow && self.outages.explain(source, target, at)
+                || target == me && flawed.failure().is_some() && self.stalled.1.contains(&at)
                 || was_behind_cut(source) && was_behind_cut(target)
         });
     }

@@ -153,7 +153,7 @@ impl Insight {
 
     fn explain(&mut self, snapshot: &Snapshot) -> Report {
         self.matrix.read(snapshot);
-        self.diagnosis.forget_explained(&mut self.matrix);
+        self.diagnosis.forget_explained(&mut self.matrix, snapshot);
         let mut findings = incident::assess::unreliable(&self.matrix);
         findings.extend(self.clocks.findings());
         let mut cut_off: Vec<_> = reported::alone::cut_off(snapshot).into_iter().collect();

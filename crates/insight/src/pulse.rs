@@ -25,8 +25,8 @@ use self::lasting::Lasting;
 use self::sources::Sources;
 pub use self::view::{Break, BreakKind, Fact, FactKind, Location, View};
 pub use self::words::{hindrance_text, idle_text};
-use crate::incident::Incident;
 use crate::incident::finding::{Finding, wall};
+use crate::incident::{Id, Incident};
 
 /// The pause between two judgements grows with the mesh, so that their cost does not.
 const PAUSE_PER_NODE: Duration = Duration::from_millis(10);
@@ -67,7 +67,10 @@ impl Pulses {
             self.judged = Some(until);
             self.judge(since..until, snapshot);
         }
-        self.findings.iter().for_each(|own| findings::add(own, all));
+        for own in &mut self.findings {
+            own.is_due |= open.iter().any(|incident| incident.id == Id::of(&own.key));
+            findings::add(own, all);
+        }
         all.iter_mut().for_each(|finding| findings::add_counters(finding, &self.sources, now));
     }
 

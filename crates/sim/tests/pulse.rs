@@ -126,3 +126,34 @@ fn loss_restarts_and_a_starved_host_cause_no_break() {
     }
     assert_eq!(mesh.breaks(), [""; 0]);
 }
+
+#[test]
+fn a_low_loss_is_remembered_without_the_time_after_its_repair() {
+    let mut mesh = Mesh::start(Link::default());
+    let percent = |text: &str| text.split(' ').nth(1).unwrap().parse::<f64>().unwrap();
+    mesh.lose(0.007, |_, to| to == 2);
+    let during = percent(&mesh.watch(200).open[0].summary);
+    mesh.world.impair(Vec::new());
+    let after = percent(&mesh.watch(150).closed[0].summary);
+    assert!(after >= 0.85 * during, "{during} %, then {after} %");
+}
+
+#[test]
+fn a_bot_that_often_stands_still_sees_a_fault_of_its_own_host() {
+    let mut mesh = Mesh::start(Link::default());
+    let mut rng = fastrand::Rng::with_seed(1);
+    for second in 1..=120 {
+        for from in (1..HOSTS).map(HostId) {
+            mesh.world.refuse(from, HostId(0), rng.f64() < 0.2);
+        }
+        if second % 20 == 0 {
+            mesh.world.pause(HostId(0));
+            mesh.world.run(Duration::from_secs(6));
+            mesh.world.resume(HostId(0));
+        }
+        mesh.watch(1);
+    }
+    let report = mesh.watch(1);
+    let culprits: Vec<_> = report.open.iter().map(|of| of.culprit.to_string()).collect();
+    assert_eq!(culprits, ["h0"], "{}", report.verdict);
+}

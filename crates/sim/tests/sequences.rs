@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use canary_core::{Config, Failure};
 use canary_insight::{Culprit, Incident, Insight, Kind, Report};
-use canary_sim::{HostId, Link, World};
+use canary_sim::{Clock, HostId, Link, World};
 use fastrand::Rng;
 
 const RUNS: u64 = 20;
@@ -39,6 +39,7 @@ impl Mesh {
         let mut world = World::new(seed, config, Link::default());
         world.start_pulses(seed);
         world.add_bots(hosts);
+        world.ids().for_each(|id| world.set_clock(id, Clock { ahead_micros: 0, drift_ppm: 0 }));
         let bots = (0..hosts).map(|_| Default::default()).collect();
         Self { world, bots, incidents: Vec::new(), log: Vec::new() }
     }

@@ -44,8 +44,6 @@ pub(crate) struct Matrix {
     pub(crate) freed: Vec<Index>,
     pair_interval: Duration,
     publish_interval: Duration,
-    /// For how long this bot has stood still in all.
-    stalled: Duration,
 }
 
 /// One node, and the contents of its row.
@@ -64,7 +62,7 @@ pub(crate) struct Node {
     /// Whether its row is evidence of failures: the node is alive, its row advances and is current,
     /// and the results in it are recent.
     pub(crate) is_witness: bool,
-    /// When this bot first saw its present process, or itself went on after standing still.
+    /// When this bot first saw its present process.
     restarted_at: Time,
     /// The latest ended period in which its address refused connections.
     refused: Range<Time>,
@@ -133,8 +131,6 @@ impl Matrix {
         self.forget_rosters(snapshot);
         let now = snapshot.now.time;
         let present = self.present(snapshot);
-        let has_stood_still = snapshot.stalled >= self.stalled + ATTEMPT;
-        self.stalled = snapshot.stalled;
         let own = Observed {
             record: &snapshot.me,
             status: Status::Alive,
@@ -174,7 +170,7 @@ impl Matrix {
                     Pace { source: index, ..if can_gossip { pace } else { pace_of_old_bots } };
                 node.row_data.read(row, record.succession(), &positions, &present, now, pace);
             }
-            if node.record.instance != record.instance || index == self.me && has_stood_still {
+            if node.record.instance != record.instance {
                 node.restarted_at = now;
             }
             node.record = Arc::clone(record);

@@ -96,10 +96,10 @@ pub(super) fn find(
             let (mut since, mut is_due) = (None, true);
             let is_clear = if symptom == Symptom::Loss {
                 let all = located.edges.iter().flat_map(|edge| counts(*edge));
-                let loss = present_loss(all, located.rate_elsewhere, snapshot);
-                let Some((begun, rate, fit)) = loss else { continue };
+                let Some((begun, rate)) = present_loss(all.clone()) else { continue };
                 // A healthy network may lose as much on all connections.
-                is_due = fit.goes_on() && fit.nats.min(located.contrast) >= MODEL.opens;
+                is_due = located.contrast >= MODEL.opens
+                    && goes_on(all, located.rate_elsewhere, snapshot);
                 (since, located.rate) = (Some(begun), rate);
                 rate >= LOSS_MIN && located.lead >= MODEL.lead_sure
             } else {
@@ -140,24 +140,25 @@ fn causes(locations: &Locations<'_>, mut trials: Vec<Trials>) -> impl Iterator<I
     std::iter::from_fn(next).take(CAUSES_MAX)
 }
 
-/// The begin, the rate and the test of a loss beyond `chance`. `None` if it was a single moment, or
-/// is over.
-fn present_loss<'a>(
-    counts: impl Iterator<Item = &'a Count> + Clone,
-    chance: f64,
-    snapshot: &Snapshot,
-) -> Option<(Time, f64, Fit)> {
-    // The beats of one second count as one attempt, so that the rates are those of probes.
-    let (now, beat) = (snapshot.now.time, BEAT.as_secs_f64());
-    let attempts = counts.clone().map(|count| (count.period.end, count.lost, count.beats * beat));
-    let fit = Fit::of(attempts, chance / beat, snapshot.publish_interval, now);
-    let began = now.back(MODEL.window - MODEL.step * fit.steps().start as u32);
-    let counts = counts.filter(|count| count.period.end >= began);
+/// The begin and the rate of a loss. `None` if it was a single moment, or is over.
+fn present_loss<'a>(counts: impl Iterator<Item = &'a Count> + Clone) -> Option<(Time, f64)> {
     let lossy = || counts.clone().filter(|count| count.lost > 0.0).map(|count| &count.period);
     let (first, last) = (lossy().min_by_key(|of| of.end)?, lossy().max_by_key(|of| of.start)?);
     let (lost, beats) = sum(counts.clone().filter(|count| count.period.end >= first.end));
-    let lasts = last.start >= first.end + MODEL.lasts && fit.nats > 0.0 && !fit.is_over();
-    lasts.then_some((first.start, lost / beats, fit))
+    let (_, clean) = sum(counts.clone().filter(|count| count.period.start > last.start));
+    let rate = lost / (beats - clean);
+    let is_over = clean * rate >= MODEL.closes;
+    (last.start >= first.end + MODEL.lasts && !is_over).then_some((first.start, rate))
+}
+
+/// Whether the test of the probes finds a loss beyond `chance` that goes on. The beats of one second
+/// count as one attempt, so that the rates are those of probes.
+fn goes_on<'a>(counts: impl Iterator<Item = &'a Count>, chance: f64, snapshot: &Snapshot) -> bool {
+    let beat = BEAT.as_secs_f64();
+    let attempts = counts.map(|count| (count.period.end, count.lost, count.beats * beat));
+    let chance = MODEL.pulse_by_chance.1.min(chance / beat);
+    let fit = Fit::of(attempts, chance, snapshot.publish_interval, snapshot.now.time);
+    fit.nats >= MODEL.opens && fit.goes_on()
 }
 
 impl Lasting {

@@ -71,7 +71,12 @@ impl Scene<'_> {
             Layer::Large => "lost large packets after earlier ones had arrived",
             Layer::Failing | Layer::Lossy => "lost a packet or failed",
         };
-        finding.evidence.push(format!("{} of {:.0} probes {what}", fit.bad, fit.all.max(fit.bad)));
+        let when = if fit.has_returned() { ", without the calm times in between" } else { "" };
+        finding.evidence.push(format!(
+            "{} of {:.0} probes {what}{when}",
+            fit.bad,
+            fit.all.max(fit.bad)
+        ));
         let exceeds = |share: f64, healthy: f64| {
             share > healthy
                 && evidence(share * fit.all, fit.all, share.min(0.99), healthy) >= MODEL.lead
