@@ -11,11 +11,11 @@ use self::counted::Counted;
 use crate::evidence::ended::{EndedCauses, KnownOutages};
 use crate::evidence::matrix::Matrix;
 use crate::evidence::{Evidence, Layer};
-use crate::incident::Pairs;
 use crate::incident::assess::Scene;
 use crate::incident::assess::failing::Noise;
 use crate::incident::finding::{Finding, doubt_coincidences};
 use crate::incident::tracker::{Fate, Tracker};
+use crate::incident::{Confidence, Pairs};
 use crate::limits::{ATTEMPT, COMPARED_PAIRS_MAX};
 use crate::model::MODEL;
 use crate::search::Search;
@@ -28,7 +28,7 @@ use crate::search::groups::Groups;
 pub(crate) struct Diagnosis {
     ended: EndedCauses,
     outages: KnownOutages,
-    /// The causes of failing pairs that the latest observation found, and that had no incident.
+    /// The causes of failing pairs that the latest observation was sure of, without an incident.
     unopened: Vec<(Cause, Block, Time)>,
     counted: Counted,
     /// For how long this bot has stood still in all, and when it last did so for a whole attempt.
@@ -63,8 +63,9 @@ impl Diagnosis {
         let outages: Vec<_> =
             outages.map(|(_, (_, block, since))| (block.clone(), *since)).collect();
         self.outages.update(&outages, matrix);
-        self.unopened =
-            blocks.iter().filter(|(cause, ..)| !open.contains(cause)).cloned().collect();
+        let is_unopened = |(cause, ..): &&(Cause, _, _)| !open.contains(cause);
+        let sure = failing.iter().zip(&blocks).filter(|of| of.0.confidence == Confidence::High);
+        self.unopened = sure.map(|(_, found)| found).filter(is_unopened).cloned().collect();
         // Very many pairs that fail are no sample of a loss, even before their incident opens.
         let is_huge = |Pairs { explained, contradicting, .. }: &Pairs| {
             *explained > COMPARED_PAIRS_MAX.max(contradicting * MODEL.nearly)
@@ -91,7 +92,8 @@ impl Diagnosis {
     }
 
     /// Records the outages whose incidents have just opened. They may be repaired before the next
-    /// observation, which must not take their remains for another fault.
+    /// observation, which must not take their remains for another fault. A doubtful one that is
+    /// over so soon may have been a run of bad luck on a lossy link, so its failures still count.
     pub(crate) fn record_opened(&mut self, matrix: &Matrix, tracker: &Tracker) {
         let open = tracker.incumbents(Layer::Failing);
         let opened = self.unopened.drain(..).filter(|(cause, ..)| open.contains(cause));
