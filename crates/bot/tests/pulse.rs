@@ -94,6 +94,16 @@ fn breaks_pauses_and_cut_connections_are_distinguished_and_recorded() {
     let blames_paused =
         |of: &Value| of["kind"] == "stalled" && of["location"]["nodes"] == Value::from(["host-2"]);
     assert!(!all["breaks"].as_array().unwrap().iter().any(blames_paused), "{all:#}");
+
+    // Both ends have recorded the break by now, each with its own estimate of the time.
+    for bot in &bots {
+        let own = pulse(bot)["breaks"].as_array().unwrap().clone();
+        let past = get_json(bot.api(), "/api/v2/history?source=host-1&target=host-3&from=-1h");
+        let past = past.unwrap()["breaks"].as_array().unwrap().clone();
+        for found in own.iter().filter(|of| of["location"] == stalled["location"]) {
+            assert!(past.contains(found), "{}: {found:#} is not in {past:#?}", bot.name());
+        }
+    }
 }
 
 #[test]

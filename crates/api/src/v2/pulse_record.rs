@@ -16,7 +16,7 @@ use crate::json::{Break, Event, PulseFact, PulseLocation};
 
 /// A fact that goes on is recorded again after this time. A crash loses so much of it.
 const RECORDED_EVERY: Duration = Duration::from_secs(900);
-/// Two bots give times to the same break that differ by less than this.
+/// Two bots give times to the same break that differ by at most this.
 const SAME_BREAK: Duration = Duration::from_millis(300);
 /// The most sentences that the pulse adds to an answer about its facts.
 const REMARKS_MAX: usize = 3;
@@ -186,14 +186,14 @@ impl PastPulse {
                 (overlaps(&span) && (is_of_service || found.location.concerns(sides, snapshot)))
                     .then_some((span, found))
             });
-        let mut breaks: Vec<_> = breaks.collect();
-        breaks.sort_by(|(one, a), (other, b)| {
-            (&a.kind, &a.location, one.start).cmp(&(&b.kind, &b.location, other.start))
-        });
-        breaks.dedup_by(|(later, b), (first, a)| {
-            (&a.kind, &a.location) == (&b.kind, &b.location)
-                && later.start.since(first.start) < SAME_BREAK
-        });
+        // Of the copies of a break, the first is kept: that which this bot shows everywhere else.
+        let mut known: BTreeMap<_, BTreeSet<Wall>> = BTreeMap::new();
+        let is_new = |(span, found): &(Range<Wall>, Break)| {
+            let times = known.entry((found.kind.clone(), found.location.clone())).or_default();
+            let next = times.range(span.start.back(SAME_BREAK)..).next();
+            next.is_none_or(|next| next.since(span.start) > SAME_BREAK) && times.insert(span.start)
+        };
+        let mut breaks: Vec<_> = breaks.filter(is_new).collect();
         breaks.sort_by_key(|(span, _)| span.start);
 
         let stored = with("\"pulse\":")
