@@ -177,9 +177,8 @@ impl Case<'_> {
             PathsFailing => fault.is_some() || is_unmeasured(incident),
             NodeFailing => fault.is_some(),
             NodeUnreachable => fault.is_some() && !was_cut_off,
-            BotDown | Host | Busy | HostCutOff | Check | Other | Break | PartialBreak | Paused => {
-                false
-            }
+            BotDown | Host | Busy | HostCutOff | Check | Other => false,
+            Break | PartialBreak | LowLoss | Paused => false,
         };
         let mut causes = self.incidents.iter().filter(is_cause);
         // A break has the most exact time, unless probes failed in a longer fault.
@@ -239,6 +238,7 @@ impl Case<'_> {
         };
         let is_open = |incident: &&&Incident| match incident.kind {
             Degraded | Check | PartialBreak => true,
+            LowLoss => self.fault.is_none(),
             PathsFailing | NodeFailing | NodeUnreachable | HostCutOff => {
                 self.fault.is_none() && !has_own_times(incident)
             }

@@ -541,3 +541,26 @@ async fn a_node_that_measured_or_was_reached_was_not_dead() {
     unmeasure(&api, ago(600)..ago(500), |source, _| source == "owl");
     assert_eq!(api.get("/api/v2/matrix?at=22:04").await["nodes"][1]["state"], "dead");
 }
+
+#[tokio::test]
+async fn a_low_loss_without_an_incident_prevents_the_acquittal_of_its_paths() {
+    let summary = "About 0.5 % of the packets are lost: look at the links and queues there.";
+    let doubt = "Unknown: the probes between duck and owl show no fault, but about 0.5 % of the packets are lost: look at the links and queues there.";
+    for (scope, nodes, from, is_affected) in [
+        ("everywhere", &[][..], "-20m", true),
+        ("node", &["owl"], "-20m", true),
+        ("node", &["goose"], "-20m", false),
+        ("everywhere", &[], "-4m", false),
+    ] {
+        let (api, [since, until]) = (api(), [ago(900), ago(600)].map(crate::v2::time));
+        let note = serde_json::json!({ "pulse": {
+            "kind": "loss", "location": { "scope": scope, "nodes": nodes },
+            "since": since, "until": until, "summary": summary,
+        } });
+        api.mesh.past.lock().unwrap().push(stored(ago(600), note));
+        let past = api.get(&format!("/api/v2/history?source=duck&target=owl&from={from}")).await;
+        let answer = past["answer"].as_str().unwrap();
+        let is_acquitted = answer.starts_with("Not the network");
+        assert_eq!((answer == doubt, is_acquitted), (is_affected, !is_affected), "{answer}");
+    }
+}

@@ -219,17 +219,22 @@ impl PastPulse {
         own.map(|(span, _)| span.clone()).collect()
     }
 
-    /// The breaks that bear on the answer, the longest first.
+    /// The breaks and losses that bear on the answer, the longest first.
     pub(super) fn incidents(&self) -> Vec<Incident> {
-        let incidents = self.breaks.iter().filter_map(|(span, found)| {
+        let breaks = self.breaks.iter().filter_map(|(span, found)| {
             let kind = match found.known_kind() {
                 Some(BreakKind::Stalled | BreakKind::Cut) => IncidentKind::Break,
                 Some(BreakKind::MachinePaused) => IncidentKind::Paused,
                 Some(BreakKind::ProcessPaused) => return None,
                 _ => IncidentKind::PartialBreak,
             };
+            Some((kind, span, &found.summary))
+        });
+        let losses = self.facts.iter().filter(|(_, fact)| fact.is(FactKind::Loss));
+        let losses = losses.map(|(span, fact)| (IncidentKind::LowLoss, span, &fact.summary));
+        let incidents = breaks.chain(losses).filter_map(|(kind, span, summary)| {
             // The summary continues a sentence, and does not begin with a name.
-            let mut summary = found.summary.clone();
+            let mut summary = summary.clone();
             summary.get_mut(..1)?.make_ascii_lowercase();
             Some(Incident { kind, since: span.start, until: Some(span.end), summary })
         });

@@ -173,6 +173,8 @@ pub enum IncidentKind {
     Break,
     /// A single break of some of them.
     PartialBreak,
+    /// Held connections at such a location lose packets, perhaps too few for an incident.
+    LowLoss,
     /// A single pause of a whole machine of the pair.
     Paused,
     /// One host of the pair does not reach a checked service that may be on the other one.
