@@ -7,10 +7,11 @@ mod past;
 mod play;
 mod truth;
 
-use std::collections::BTreeSet;
-use std::fmt;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
+use std::sync::{Mutex, mpsc};
 use std::time::Duration;
+use std::{fmt, thread};
 
 use canary_history::Answer;
 use canary_insight::{Confidence, Incident};
@@ -18,7 +19,7 @@ use canary_insight::{Confidence, Incident};
 pub use self::case::Case;
 use self::case::Pattern;
 use self::past::Past;
-use self::play::Life;
+use self::play::{Life, Observer};
 use self::truth::{Expected, Truth};
 
 /// An incident that opens later than this after the repair is not merely late: all results of the
@@ -86,12 +87,29 @@ pub struct Scores {
     pub blamed: Share,
 }
 
+/// All that the bots of one case have reported and recorded.
+struct Played {
+    observers: Vec<Observer>,
+    watched: Duration,
+    past: Past,
+}
+
+impl Played {
+    fn of(case: &Case) -> Self {
+        let mut past = Past::new(case);
+        let (observers, watched) = play::play(case, &Truth::of(case).heard, &mut past);
+        Self { observers, watched, past }
+    }
+}
+
 impl Scores {
     /// Plays a case and adds its scores. Returns what was missed, and all incidents as text.
     pub fn add(&mut self, case: &Case) -> (BTreeSet<&'static str>, Vec<String>) {
-        let truth = Truth::of(case);
-        let mut past = Past::new(case);
-        let (observers, watched) = play::play(case, &truth.heard, &mut past);
+        self.add_played(case, Played::of(case))
+    }
+
+    fn add_played(&mut self, case: &Case, played: Played) -> (BTreeSet<&'static str>, Vec<String>) {
+        let (Played { observers, watched, past }, truth) = (played, Truth::of(case));
         let lives = &observers[0].lives;
         let mut missed = BTreeSet::new();
         let mut count = |is_miss: bool, what| {
@@ -232,32 +250,56 @@ impl fmt::Display for Scores {
     }
 }
 
-/// Plays these cases. Prints each miss with the command that replays it, and then the scores. With
-/// `script`, it prints all incidents, too.
+/// Plays these cases on all cores. Prints each miss with the command that replays it, in the order
+/// of the cases, and then the scores. With `script`, it prints all incidents, too.
 ///
 /// # Errors
 ///
 /// If `out` cannot be written.
+///
+/// # Panics
+///
+/// If a simulation does.
 pub fn run(
-    cases: impl Iterator<Item = Case>,
+    cases: impl Iterator<Item = Case> + Send,
     script: bool,
     out: &mut impl Write,
 ) -> io::Result<Scores> {
-    let mut scores = Scores::default();
-    for case in cases {
-        let (missed, lines) = scores.add(&case);
-        if !missed.is_empty() || script {
-            let missed = if missed.is_empty() { vec!["nothing"] } else { Vec::from_iter(missed) };
-            writeln!(out, "missed: {}\n  {case}", missed.join(", "))?;
-            let healthy = if case.faults.is_empty() { " --healthy" } else { "" };
-            writeln!(
-                out,
-                "  replay: canary-sim --generate 1 --seed {}{healthy} --script",
-                case.seed
-            )?;
+    let (cases, mut scores) = (Mutex::new(cases.enumerate()), Scores::default());
+    let next = || cases.lock().ok()?.next();
+    thread::scope(|scope| {
+        let (sender, results) = mpsc::channel();
+        for sender in vec![sender; thread::available_parallelism().map_or(1, usize::from)] {
+            scope.spawn(move || {
+                std::iter::from_fn(next)
+                    .all(|(number, case)| sender.send((number, Played::of(&case), case)).is_ok())
+            });
         }
-        lines.iter().filter(|_| script).try_for_each(|line| writeln!(out, "  {line}"))?;
-    }
+        let (mut texts, mut printed) = (BTreeMap::new(), 0);
+        for (number, played, case) in results {
+            let (missed, lines) = scores.add_played(&case, played);
+            texts.insert(number, describe(&case, missed, script.then_some(lines)));
+            while let Some(text) = texts.remove(&printed) {
+                out.write_all(text.as_bytes())?;
+                printed += 1;
+            }
+        }
+        io::Result::Ok(())
+    })?;
     write!(out, "{scores}")?;
     Ok(scores)
+}
+
+/// The lines about a case. There are none without a miss or a script.
+fn describe(case: &Case, missed: BTreeSet<&str>, script: Option<Vec<String>>) -> String {
+    let missed = match (missed.is_empty(), &script) {
+        (true, None) => return String::new(),
+        (true, Some(_)) => "nothing".to_owned(),
+        (false, _) => Vec::from_iter(missed).join(", "),
+    };
+    let healthy = if case.faults.is_empty() { " --healthy" } else { "" };
+    let replay = format!("replay: canary-sim --generate 1 --seed {}{healthy} --script", case.seed);
+    let mut lines = vec![format!("missed: {missed}"), case.to_string(), replay];
+    lines.extend(script.unwrap_or_default());
+    lines.join("\n  ") + "\n"
 }
