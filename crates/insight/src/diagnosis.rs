@@ -28,7 +28,7 @@ use crate::search::groups::Groups;
 pub(crate) struct Diagnosis {
     ended: EndedCauses,
     outages: KnownOutages,
-    /// The causes of failing pairs that the latest observation was sure of, without an incident.
+    /// The outages that the latest observation found with high confidence, and that had no incident.
     unopened: Vec<(Cause, Block, Time)>,
     counted: Counted,
     /// For how long this bot has stood still in all, and when it last did so for a whole attempt.
@@ -92,8 +92,8 @@ impl Diagnosis {
     }
 
     /// Records the outages whose incidents have just opened. They may be repaired before the next
-    /// observation, which must not take their remains for another fault. A doubtful one that is
-    /// over so soon may have been a run of bad luck on a lossy link, so its failures still count.
+    /// observation, which must not take their remains for another fault. This needs high
+    /// confidence: on a lossy link, several attempts in a row can fail by chance.
     pub(crate) fn record_opened(&mut self, matrix: &Matrix, tracker: &Tracker) {
         let open = tracker.incumbents(Layer::Failing);
         let opened = self.unopened.drain(..).filter(|(cause, ..)| open.contains(cause));

@@ -259,7 +259,7 @@ impl fmt::Display for Scores {
 ///
 /// # Panics
 ///
-/// If a simulation does.
+/// If a simulation panics.
 pub fn run(
     cases: impl Iterator<Item = Case> + Send,
     script: bool,

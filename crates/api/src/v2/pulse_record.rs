@@ -186,7 +186,7 @@ impl PastPulse {
                 (overlaps(&span) && (is_of_service || found.location.concerns(sides, snapshot)))
                     .then_some((span, found))
             });
-        // Of the copies of a break, the first is kept: that which this bot shows everywhere else.
+        // Several bots record each break. The copy in this bot's view comes first, and is kept.
         let mut known: BTreeMap<_, BTreeSet<Wall>> = BTreeMap::new();
         let is_new = |(span, found): &(Range<Wall>, Break)| {
             let times = known.entry((found.kind.clone(), found.location.clone())).or_default();
@@ -219,7 +219,7 @@ impl PastPulse {
         own.map(|(span, _)| span.clone()).collect()
     }
 
-    /// The breaks and losses that bear on the answer, the longest first.
+    /// The breaks and losses that affect the answer, the longest first.
     pub(super) fn incidents(&self) -> Vec<Incident> {
         let breaks = self.breaks.iter().filter_map(|(span, found)| {
             let kind = match found.known_kind() {
