@@ -5,6 +5,7 @@ pub mod brief;
 mod case;
 mod past;
 mod play;
+mod transcript;
 mod truth;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,7 @@ use canary_insight::{Confidence, Incident};
 pub use self::case::Case;
 use self::case::Pattern;
 use self::past::Past;
+pub use self::play::Detail;
 use self::play::{Life, Observer};
 use self::truth::{Expected, Truth};
 
@@ -95,9 +97,9 @@ struct Played {
 }
 
 impl Played {
-    fn of(case: &Case) -> Self {
+    fn play(case: &Case, detail: Detail) -> Self {
         let mut past = Past::new(case);
-        let (observers, watched) = play::play(case, &Truth::of(case).heard, &mut past);
+        let (observers, watched) = play::play(case, &Truth::of(case).heard, &mut past, detail);
         Self { observers, watched, past }
     }
 }
@@ -105,7 +107,7 @@ impl Played {
 impl Scores {
     /// Plays a case and adds its scores. Returns what was missed, and all incidents as text.
     pub fn add(&mut self, case: &Case) -> (BTreeSet<&'static str>, Vec<String>) {
-        self.add_played(case, Played::of(case))
+        self.add_played(case, Played::play(case, Detail::Script))
     }
 
     fn add_played(&mut self, case: &Case, played: Played) -> (BTreeSet<&'static str>, Vec<String>) {
@@ -179,7 +181,12 @@ impl Scores {
         }
         let answers =
             answers.into_iter().map(|asked| format!("history: {}", asked.finding.sentence));
-        (missed, lives.iter().flat_map(|life| script(life, &truth)).chain(answers).collect())
+        let mut lines: Vec<_> = lives.iter().flat_map(|life| script(life, &truth)).collect();
+        lines.extend(answers);
+        for transcript in observers.into_iter().filter_map(|observer| observer.transcript) {
+            lines.extend(transcript.lines);
+        }
+        (missed, lines)
     }
 
     /// Whether all scores reach their goals.
@@ -251,7 +258,7 @@ impl fmt::Display for Scores {
 }
 
 /// Plays these cases on all cores. Prints each miss with the command that replays it, in the order
-/// of the cases, and then the scores. With `script`, it prints all incidents, too.
+/// of the cases, and then the scores.
 ///
 /// # Errors
 ///
@@ -262,7 +269,7 @@ impl fmt::Display for Scores {
 /// If a simulation panics.
 pub fn run(
     cases: impl Iterator<Item = Case> + Send,
-    script: bool,
+    detail: Detail,
     out: &mut impl Write,
 ) -> io::Result<Scores> {
     let (cases, mut scores) = (Mutex::new(cases.enumerate()), Scores::default());
@@ -271,14 +278,16 @@ pub fn run(
         let (sender, results) = mpsc::channel();
         for sender in vec![sender; thread::available_parallelism().map_or(1, usize::from)] {
             scope.spawn(move || {
-                std::iter::from_fn(next)
-                    .all(|(number, case)| sender.send((number, Played::of(&case), case)).is_ok())
+                std::iter::from_fn(next).all(|(number, case)| {
+                    sender.send((number, Played::play(&case, detail), case)).is_ok()
+                })
             });
         }
         let (mut texts, mut printed) = (BTreeMap::new(), 0);
         for (number, played, case) in results {
             let (missed, lines) = scores.add_played(&case, played);
-            texts.insert(number, describe(&case, missed, script.then_some(lines)));
+            let script = (detail != Detail::Misses).then_some(lines);
+            texts.insert(number, describe(&case, missed, script));
             while let Some(text) = texts.remove(&printed) {
                 out.write_all(text.as_bytes())?;
                 printed += 1;

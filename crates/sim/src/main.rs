@@ -4,7 +4,7 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use canary_sim::generate::{self, Case};
+use canary_sim::generate::{self, Case, Detail};
 use canary_sim::hunt::hunt;
 use canary_sim::scenario::{ALL, Scenario};
 use canary_sim::stage::{Observers, Setup, Stage};
@@ -64,6 +64,9 @@ struct Args {
     /// With --generate: leaves out the faults
     #[arg(long, requires = "generate")]
     healthy: bool,
+    /// With --generate: prints every change of every report and alert, to compare two builds
+    #[arg(long, requires = "generate", conflicts_with = "brief")]
+    transcript: bool,
     /// With --generate: plants short breaks, pauses and cut connections instead
     #[arg(long, requires = "generate")]
     brief: bool,
@@ -123,7 +126,12 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
             return Ok(generate::brief::run(cases.map(sized), args.length, &mut out)?);
         }
         let cases = cases.map(|case| if args.healthy { case.healthy() } else { case });
-        return Ok(generate::run(cases, args.script, &mut out)?.are_good());
+        let detail = match args {
+            Args { transcript: true, .. } => Detail::Transcript,
+            Args { script: true, .. } => Detail::Script,
+            _ => Detail::Misses,
+        };
+        return Ok(generate::run(cases, detail, &mut out)?.are_good());
     }
     let loss = args.loss.unwrap_or_default() / 100.0;
     if args.cpu.is_some_and(|cpu| !(0.1..=100.0).contains(&cpu)) {

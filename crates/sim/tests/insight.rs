@@ -97,7 +97,7 @@ fn most_generated_faults_are_named_and_healthy_meshes_have_no_incident() {
     let cases = || (1..).map(Case::draw).filter(|case| case.hosts() <= 8);
     let cases = cases().take(40).chain(cases().take(3).map(Case::healthy));
     let mut misses = Vec::new();
-    let scores = generate::run(cases, false, &mut misses).unwrap();
+    let scores = generate::run(cases, generate::Detail::Misses, &mut misses).unwrap();
     let misses = String::from_utf8(misses).unwrap();
     assert!(scores.right.of >= 20 && scores.right.percent() >= 90.0, "{misses}");
     assert!(scores.single.percent() >= 85.0, "{misses}");
@@ -190,8 +190,11 @@ fn a_service_that_fails_for_seconds_again_and_again_is_named() {
 #[test]
 fn the_repair_of_an_outage_within_a_wider_loss_opens_no_further_incident() {
     let mut lines = Vec::new();
-    let scores =
-        generate::run([7_400_012, 7_400_075].map(Case::draw).into_iter(), true, &mut lines);
+    let scores = generate::run(
+        [7_400_012, 7_400_075].map(Case::draw).into_iter(),
+        generate::Detail::Script,
+        &mut lines,
+    );
     let single = scores.unwrap().single;
     assert_eq!(single.part, single.of, "{}", String::from_utf8_lossy(&lines));
 }

@@ -9,6 +9,7 @@ use fastrand::Rng;
 
 use super::case::{Case, Labelled, Location, Planted};
 use super::past::Past;
+use super::transcript::Transcript;
 use super::truth::name;
 use crate::score::pause_after;
 use crate::world::{Clock, Effect, HostId, Impairment, Router, Starvation, Wire, World};
@@ -23,6 +24,17 @@ const HEALTHY: (Duration, u64) = (Duration::from_secs(1800), 90);
 const STARVED: Starvation =
     Starvation { run: Duration::from_millis(20), every: Duration::from_millis(400) };
 const CHECKS: [&str; 2] = ["tcp:10.0.0.9:5432", "http://10.0.0.9/health"];
+
+/// How much is printed about each case.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// Only cases with a miss.
+    Misses,
+    /// All cases, with a line for each state of an incident.
+    Script,
+    /// The same, and every change of every report and alert.
+    Transcript,
+}
 
 /// One incident of one observer, from its opening to its end. Times count from the end of the
 /// warm-up.
@@ -42,6 +54,7 @@ pub(super) struct Observer {
     due: Duration,
     sequence: u64,
     pub(super) lives: Vec<Life>,
+    pub(super) transcript: Option<Transcript>,
 }
 
 impl Observer {
@@ -53,6 +66,9 @@ impl Observer {
         let report = self.insight.observe(&snapshot);
         self.due = world.elapsed() + pause_after(&report);
         self.record(&report, at);
+        if let Some(transcript) = &mut self.transcript {
+            transcript.add(&snapshot, &report, &self.insight.pulse(), at);
+        }
     }
 
     fn record(&mut self, report: &Report, at: Duration) {
@@ -83,7 +99,12 @@ impl Observer {
 
 /// Plays a case. Returns its observers, which are up to two of the hosts `among`, and for how long
 /// they watched.
-pub(super) fn play(case: &Case, among: &[usize], past: &mut Past) -> (Vec<Observer>, Duration) {
+pub(super) fn play(
+    case: &Case,
+    among: &[usize],
+    past: &mut Past,
+    detail: Detail,
+) -> (Vec<Observer>, Duration) {
     let mut rng = Rng::with_seed(case.seed);
     let mut world = world(case, &mut rng);
     let mut hosts = among.to_vec();
@@ -98,6 +119,7 @@ pub(super) fn play(case: &Case, among: &[usize], past: &mut Past) -> (Vec<Observ
         due: Duration::ZERO,
         sequence: 0,
         lives: Vec::new(),
+        transcript: (detail == Detail::Transcript).then(Transcript::new),
     };
     let mut observers: Vec<_> = hosts.iter().map(observer).collect();
     let warm_up = WARM_UP.0 + case.probe_interval * WARM_UP.1;
