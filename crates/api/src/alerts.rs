@@ -27,8 +27,8 @@ use canary_insight::{AlertMessage, Id, Incident, MessageKind, Report};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::push::request::{FailureThrottle, Link};
-use crate::server::state::Api;
+use crate::outbound::{FailureThrottle, Link};
+use crate::state::Api;
 use counts::AlertCounts;
 use message::{Place, Reporter};
 pub use receiver::{AlertProtocol, AlertReceiver};

@@ -6,7 +6,7 @@ use canary_core::NodeName;
 use canary_net::{Guard, Live, Tokens};
 
 use crate::alerts::receiver::AlertReceiver;
-use crate::push::receiver::Push;
+use crate::metrics::push::receiver::Push;
 
 /// The size of a history in memory: some days of a small mesh, and more than a day of 200 hosts.
 pub const HISTORY_MEMORY_BYTES: u64 = 8 << 20;

@@ -10,7 +10,6 @@
 
 #![allow(missing_docs, reason = "a comment would become a part of the OpenAPI document")]
 
-mod check;
 mod event;
 mod history;
 mod incident;
@@ -18,14 +17,13 @@ mod matrix;
 mod node;
 mod pair;
 mod pulse;
-mod report;
 mod route;
-mod silence;
+mod service_check;
+mod silences;
 mod verdict;
 
 use serde::{Deserialize, Serialize};
 
-pub use check::*;
 pub use event::*;
 pub use history::*;
 pub use incident::*;
@@ -33,9 +31,9 @@ pub use matrix::*;
 pub use node::*;
 pub use pair::*;
 pub use pulse::*;
-pub use report::*;
 pub use route::*;
-pub use silence::*;
+pub use service_check::*;
+pub use silences::*;
 pub use verdict::*;
 
 /// Why a request was refused (RFC 9457).

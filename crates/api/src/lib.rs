@@ -3,16 +3,18 @@
 
 mod alerts;
 mod config;
+mod etag;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod json;
 mod lost_packets;
 mod metrics;
+mod outbound;
 mod page;
 mod pair_matrix;
-mod push;
 mod server;
 mod source;
+mod state;
 #[cfg(test)]
 mod tests;
 mod v1;
@@ -20,7 +22,7 @@ mod v2;
 
 pub use alerts::{AlertProtocol, AlertReceiver};
 pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig, Metrics, MetricsLevel};
-pub use push::{Push, PushProtocol};
+pub use metrics::push::{Push, PushProtocol};
 pub use server::serve::serve;
 pub use source::{
     DetailFuture, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing, Routing, Source,

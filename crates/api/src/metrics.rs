@@ -13,6 +13,7 @@ mod of_bot;
 mod of_mesh;
 mod of_pair;
 pub(crate) mod process;
+pub(crate) mod push;
 mod share;
 
 use std::convert::Infallible;
@@ -33,9 +34,9 @@ use crate::alerts::counts::AlertCounts;
 use crate::metrics::exposition::{Exposition, Kind};
 use crate::metrics::format::Form;
 use crate::metrics::process::Process;
-use crate::push::counts::Counts;
-use crate::server::state::Api;
-use crate::server::state::Key;
+use crate::metrics::push::counts::Counts;
+use crate::state::Api;
+use crate::state::Key;
 use crate::{HistoryState, Metrics, MetricsLevel, Transport};
 pub(crate) use of_bot::is_of_process;
 

@@ -13,8 +13,8 @@ use axum::{Extension, Router};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use serde_json::Value;
 
-use crate::server::etag::tagged;
-use crate::server::state::Api;
+use crate::etag::tagged;
+use crate::state::Api;
 use crate::v2;
 
 /// The content security policy: scripts, styles and data come only from this bot. Inline scripts

@@ -2,13 +2,13 @@
 #![allow(clippy::unwrap_used)]
 
 mod calls;
-mod checks;
 mod history;
 mod known;
 mod metrics;
 mod refusals;
 mod reports;
 mod route;
+mod service_check;
 mod v1;
 mod v2;
 mod web;
@@ -31,7 +31,7 @@ use http::{Method, Request, Response, StatusCode, header};
 use serde_json::Value;
 use tower::ServiceExt as _;
 
-use crate::push::counts::Counts;
+use crate::metrics::push::counts::Counts;
 use crate::server::routes;
 use crate::v2::live::Live as Journal;
 use crate::{
@@ -283,8 +283,7 @@ impl Api {
         let config = Config { guard, content, version: "1.2.3" };
         let journal = Arc::new(Journal::default());
         let source = Arc::clone(&mesh) as Arc<dyn Source>;
-        let api =
-            crate::server::state::Api::new(config, source, Arc::clone(&journal), Arc::default());
+        let api = crate::state::Api::new(config, source, Arc::clone(&journal), Arc::default());
         let pushes = Arc::clone(&api.pushes);
         let router = routes::router(Arc::new(api));
         Self { mesh, journal, pushes, router }

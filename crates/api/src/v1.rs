@@ -16,7 +16,7 @@ use canary_core::{Attempt, MemberView, NodeName, Row, Snapshot, Wall};
 use http::header;
 use serde::Serialize;
 
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// One sample in the format of old (Go) bots. Every value is a string.
 #[derive(Debug, PartialEq, Serialize)]

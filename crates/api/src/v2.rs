@@ -6,12 +6,10 @@
 
 #![cfg_attr(test, allow(unused_qualifications, reason = "generated code names types in full"))]
 
-mod checks;
-mod episodes;
 mod events;
 mod export;
 mod headline;
-mod history;
+pub(crate) mod history;
 mod incidents;
 pub(crate) mod live;
 mod matrix;
@@ -22,17 +20,12 @@ pub(crate) mod notes;
 mod openapi;
 mod paging;
 mod pairs;
-mod past;
 mod pulse;
-pub(crate) mod pulse_record;
-mod questions;
 mod removal;
-mod report;
 mod response;
 mod route;
-pub(crate) mod silence_events;
-mod silences;
-mod stored_events;
+mod service_check;
+pub(crate) mod silences;
 mod stream;
 mod views;
 
@@ -44,11 +37,12 @@ use axum::routing::{MethodRouter, delete, get, post};
 use http::HeaderMap;
 use serde_json::Value;
 
+use crate::etag::{JSON, tagged};
 use crate::json::Problem;
-use crate::server::etag::{JSON, tagged};
-use crate::server::state::Api;
+use crate::state::Api;
+pub use history::stored_events::{marks, missing_events, open_at_end};
+use history::{questions, report};
 pub(crate) use response::{BODY_BYTES_MAX, refuse};
-pub use stored_events::{marks, missing_events, open_at_end};
 pub(crate) use views::time;
 
 /// The OpenAPI document of API v2.
@@ -68,7 +62,7 @@ fn endpoints() -> [(&'static str, MethodRouter<Arc<Api>>); 21] {
         ("/api/v2/pairs/{source}/{target}", get(pairs::pair)),
         ("/api/v2/route", get(route::route)),
         ("/api/v2/matrix", get(matrix::matrix)),
-        ("/api/v2/checks", get(checks::checks)),
+        ("/api/v2/checks", get(service_check::checks)),
         ("/api/v2/pulse", get(pulse::pulse)),
         ("/api/v2/pulse/idle-test", post(pulse::test_idle)),
         ("/api/v2/history", get(history::history)),

@@ -1,6 +1,10 @@
 //! The past of one pair.
 
+mod report;
+
 use serde::{Deserialize, Serialize, Serializer};
+
+pub use report::*;
 
 use super::{Break, Event, Gap, Incident, PulseFact};
 

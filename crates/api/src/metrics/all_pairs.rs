@@ -23,7 +23,7 @@ use crate::metrics::exposition::Exposition;
 use crate::metrics::format::Form;
 use crate::metrics::{END, gauges};
 use crate::pair_matrix::{Cell, PairMatrix};
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// The number of pairs in one piece of the response, which is about 60 kB.
 const PAIRS_PER_PIECE: usize = 512;

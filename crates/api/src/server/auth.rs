@@ -11,7 +11,7 @@ use canary_net::token::Verdict;
 use http::{HeaderMap, HeaderName, header};
 
 use crate::server::refusals::{Dialect, Refusal};
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// Carries the token when a proxy in front of the bot needs `Authorization` for itself, for example
 /// because it asks browsers for a password. The page always uses this header. Its value has the

@@ -11,12 +11,12 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
 
+use crate::etag::{JSON, tagged};
 use crate::metrics::{self, all_pairs};
 use crate::page::Listed;
-use crate::server::etag::{JSON, tagged};
 use crate::server::refusals::{Dialect, Refusal};
-use crate::server::state::{Api, STUCK_AFTER};
 use crate::server::{auth, request_counts};
+use crate::state::{Api, STUCK_AFTER};
 use crate::v1::{self, rpc};
 use crate::{page, v2};
 

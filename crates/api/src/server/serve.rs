@@ -11,10 +11,11 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::routes::router;
-use super::state::Api;
 use crate::config::Config;
+use crate::metrics::push;
 use crate::source::Source;
-use crate::{alerts, push, v2};
+use crate::state::Api;
+use crate::{alerts, v2};
 
 /// The API port may use one in this many of the file descriptors that the process may open.
 const API_PORT_SHARE: u64 = 8;
@@ -48,8 +49,8 @@ fn port_limits(proxies: Arc<[IpNet]>) -> Limits {
 async fn watch(live: Arc<v2::live::Live>, source: Arc<dyn Source>, stop: CancellationToken) {
     let mut alarm = canary_net::Alarm::default();
     let (mut recorded, mut notes) = (0, v2::notes::Notes::default());
-    let mut silences = v2::silence_events::SilenceEvents::default();
-    let mut pulse = v2::pulse_record::PulseRecorder::default();
+    let mut silences = v2::silences::events::SilenceEvents::default();
+    let mut pulse = v2::history::pulse::PulseRecorder::default();
     while !stop.is_cancelled() {
         let snapshot = source.snapshot();
         for mark in source.peer_marks() {

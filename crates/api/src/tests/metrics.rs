@@ -184,7 +184,7 @@ async fn the_reference_of_metrics_is_what_is_served() {
         let mut mesh = snapshot(second, REFUSED);
         let secured = Secured { version: 0x0304, group: 29, expires: 2_000_000_000 };
         let frame = Frame::new(1, Roster::new([]).id(), mesh.now.wall, &[]);
-        let checks = checks::of_one_bot(mesh.now);
+        let checks = service_check::of_one_bot(mesh.now);
         let frame = frame.with_secured(Some(secured)).with_checks(&checks, mesh.now.time);
         let frame = Arc::new(frame);
         mesh.own_row = Some(Arc::new(Row::new(frame, None, Duration::ZERO, mesh.now.time)));

@@ -11,7 +11,7 @@ use canary_rpc::{
 };
 use tokio::sync::Semaphore;
 
-use crate::server::state::{Api, STUCK_AFTER};
+use crate::state::{Api, STUCK_AFTER};
 use crate::v1;
 
 /// The name of the service in gRPC paths.

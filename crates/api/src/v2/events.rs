@@ -16,13 +16,14 @@ use serde_json::json;
 use utoipa::IntoParams;
 
 use super::Problem;
+use super::history::past::{events_of, period_of};
+use super::history::stored_events;
+use super::history::stored_events::{MARK_CHARS_MAX, is_label};
 use super::live::{Marked, Topic};
 use super::paging::Limit;
-use super::past::{events_of, period_of};
 use super::response::answer;
-use super::stored_events::{self, MARK_CHARS_MAX, is_label};
 use crate::json::{Event, Events, NewMark};
-use crate::server::state::Api;
+use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]

@@ -14,14 +14,14 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::Problem;
-use super::episodes::Episode;
 use super::history::Asked;
+use super::history::episodes::Episode;
+use super::history::past::{find, node, time_of};
 use super::notes::{example, route_of};
-use super::past::{find, node, time_of};
 use super::response::answer;
 use super::route::between;
 use crate::json::{Incident, NodeRoute, PairHistory, Point, RouteTrace};
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// The chart has at least this time before and after the incident, and at most a week of it.
 const MARGIN: Duration = Duration::from_secs(600);

@@ -1,5 +1,12 @@
 //! The past of one pair, and whether the network was the cause of a problem.
 
+pub(crate) mod episodes;
+pub(crate) mod past;
+pub(crate) mod pulse;
+pub(crate) mod questions;
+pub(crate) mod report;
+pub(crate) mod stored_events;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -20,20 +27,17 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::Problem;
-use super::episodes::{Episode, View};
-use super::past::{
-    FOLLOWED_FOR, OPEN_BEFORE, Past, away, followed, minutes, node, period_of, unknown,
-};
-use super::pulse_record::PastPulse;
 use super::response::answer;
-use super::stored_events;
 use super::views::{time, word};
 use crate::Recalled;
 use crate::json::{
     Culprit, Event, Gap, Incident, NoticeableFault, OrNewer, Others, PairChanged, PairHistory,
     PastMeasured, Point, Unanswered,
 };
-use crate::server::state::Api;
+use crate::state::Api;
+use episodes::{Episode, View};
+use past::{FOLLOWED_FOR, OPEN_BEFORE, Past, away, followed, minutes, node, period_of, unknown};
+use pulse::PastPulse;
 
 /// The period if the request names none.
 const USUAL_PERIOD: Duration = Duration::from_secs(3600);

@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
-use super::episodes::Episode;
-use super::past::{Past, incidents_at, incidents_of, period_of, time_of};
+use super::history::episodes::Episode;
+use super::history::past::{Past, incidents_at, incidents_of, period_of, time_of};
 use super::response::answer;
 use crate::json::{Gap, Incident, Incidents, Verdict, with_sorted_keys};
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// Which incidents.
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
-use super::past::{Past, PastCell, node, time_of};
+use super::history::past::{Past, PastCell, node, time_of};
 use super::response::{PACKED, prefers_packed};
 use super::views::{labels_of, state_code, time};
 #[cfg(test)]
@@ -24,7 +24,7 @@ use crate::json::Matrix;
 use crate::json::{Column, Head, Row, Slower};
 use crate::lost_packets::Shares;
 use crate::pair_matrix::{Cell, MeasuredTime, PairMatrix};
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// The first bytes of the packed form. The last byte is the version.
 const MAGIC: &[u8; 4] = b"CBM1";

@@ -11,7 +11,7 @@ use super::response::answer;
 use super::views::time;
 use crate::json::{JoinTarget, Mesh, States, Verdict};
 use crate::pair_matrix::pair_interval;
-use crate::server::state::Api;
+use crate::state::Api;
 
 impl Mesh {
     fn of(api: &Api, snapshot: &Snapshot) -> Self {

@@ -19,7 +19,7 @@ use super::response::answer;
 use super::views::{labels_of, time};
 use crate::json::{Counts, Measured, Node, NodeDetail, Nodes};
 use crate::pair_matrix::{self, PairMatrix};
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// The state of a node.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]

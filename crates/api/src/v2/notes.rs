@@ -8,8 +8,8 @@ use canary_core::{NodeName, Snapshot, Time, Wall};
 use canary_history::{Record, StoredEvent};
 use canary_insight::{Id, Incident as Open, Report};
 
-use super::episodes::{Episode, Note, events};
-use super::past::node;
+use super::history::episodes::{Episode, Note, events};
+use super::history::past::node;
 use super::route::between;
 use crate::Source;
 use crate::json::{Culprit, ExplainedPairs, Incident, NodeRoute, OrNewer};

@@ -6,10 +6,11 @@
 use utoipa::OpenApi;
 use utoipa::openapi::{Content, RefOr};
 
+use super::history::report;
 use super::response::PACKED;
 use super::{
-    checks, events, export, history, incidents, matrix, mesh, nodes, pairs, pulse, removal, report,
-    route, silences, stream,
+    events, export, history, incidents, matrix, mesh, nodes, pairs, pulse, removal, route,
+    service_check, silences, stream,
 };
 
 #[derive(OpenApi)]
@@ -33,7 +34,7 @@ use super::{
         pairs::pair,
         route::route,
         matrix::matrix,
-        checks::checks,
+        service_check::checks,
         pulse::pulse,
         pulse::test_idle,
         history::history,

@@ -18,7 +18,7 @@ use super::response::answer;
 use super::views::time;
 use crate::json::{Detail, Measured, Pair, PairDetail, Pairs, Phases};
 use crate::pair_matrix::{Cell, PairMatrix};
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// The state of a pair.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]

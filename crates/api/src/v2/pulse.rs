@@ -12,7 +12,7 @@ use http::{HeaderMap, StatusCode};
 use super::Problem;
 use super::response::answer;
 use crate::json::{Break, Pulse, PulseFact};
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// Short breaks, low loss, idle timeouts, and counters of hosts that rose.
 ///

@@ -13,7 +13,7 @@ use utoipa::IntoParams;
 
 use super::Problem;
 use crate::server::auth::is_operator;
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// The maximum length of the author's name in characters, because the name is part of a sentence.
 const BY_CHARS_MAX: usize = 80;

@@ -7,8 +7,8 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde::Serialize;
 
+use crate::etag::{JSON, tagged};
 use crate::json::Problem;
-use crate::server::etag::{JSON, tagged};
 
 const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");
 

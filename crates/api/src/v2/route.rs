@@ -13,12 +13,12 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::Problem;
-use super::past::{node, unknown};
+use super::history::past::{node, unknown};
 use super::response::answer;
 use super::views::time;
 use crate::Source;
 use crate::json::{NodeRoute, RouteHop, RouteTrace, RouteWay};
-use crate::server::state::Api;
+use crate::state::Api;
 
 /// A route has the published traces of so many sources, and at most so many of each.
 const ALIKE_MAX: usize = 8;

@@ -1,5 +1,7 @@
 //! Sets, lists and ends silences.
 
+pub(crate) mod events;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -17,11 +19,12 @@ use canary_insight::silences::{
 };
 use http::{HeaderMap, StatusCode};
 
+use super::Problem;
+use super::history::{past, stored_events};
 use super::removal::{Author, operator};
 use super::response::answer;
-use super::{Problem, past, stored_events};
 use crate::json::{NewSilence, Silence, Silences};
-use crate::server::state::Api;
+use crate::state::Api;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// Long enough to publish a row, and shorter than the timeout of a command.

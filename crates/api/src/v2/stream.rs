@@ -18,7 +18,7 @@ use utoipa::IntoParams;
 use super::Problem;
 use super::live::{Message, Topic, WATCHERS_MAX, spell};
 use crate::json::Verdict;
-use crate::server::state::Api;
+use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]

@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-use super::Problem;
+use crate::v2::Problem;
 
 /// A question needs memory for each day that it reads. All questions together may read so many,
 /// which is less than two months.
@@ -24,9 +24,9 @@ const DAYS_MIN: u32 = 3;
 const REPORT_DAYS: u32 = 24;
 
 /// The room of a question. Work that goes on after the head of the response keeps it.
-pub(super) type Permit = Arc<OwnedSemaphorePermit>;
+pub(crate) type Permit = Arc<OwnedSemaphorePermit>;
 
-pub(super) fn room() -> Arc<Semaphore> {
+pub(crate) fn room() -> Arc<Semaphore> {
     Arc::new(Semaphore::new(DAYS_MAX))
 }
 
@@ -46,7 +46,7 @@ fn days(request: &Request) -> Option<u32> {
 }
 
 /// Runs work in a thread of its own, until it ends or the returned future is dropped.
-pub(super) fn apart<T: Send + 'static>(
+pub(crate) fn apart<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> impl Future<Output = Option<T>> {
     let (runtime, stop) = (Handle::current(), CancellationToken::new());
@@ -60,7 +60,7 @@ pub(super) fn apart<T: Send + 'static>(
     }
 }
 
-pub(super) async fn run_apart(
+pub(crate) async fn run_apart(
     State(room): State<Arc<Semaphore>>,
     mut request: Request,
     next: Next,

@@ -11,7 +11,7 @@ use http::HeaderMap;
 use super::response::answer;
 use super::views::time;
 use crate::json::{Check, CheckOnNode, Checks};
-use crate::server::state::Api;
+use crate::state::Api;
 
 impl CheckOnNode {
     fn of(record: &Record, result: &CheckResult, snapshot: &Snapshot) -> Self {

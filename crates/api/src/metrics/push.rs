@@ -10,7 +10,6 @@ mod otlp;
 mod queue;
 pub(crate) mod receiver;
 mod remote_write;
-pub(crate) mod request;
 #[cfg(test)]
 mod tests;
 
@@ -25,14 +24,14 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::metrics::families;
-use crate::server::state::Api;
+use crate::outbound::{FailureThrottle, Link, Post, Problem, words};
+use crate::state::Api;
 use counts::Counts;
 pub use counts::PushProtocol;
 use otlp::Otlp;
 use queue::{Batch, Queue};
 pub use receiver::Push;
 use remote_write::RemoteWrite;
-use request::{FailureThrottle, Link, Post, Problem, words};
 
 /// The job name of these metrics, which a scrape would take from its configuration.
 const JOB: &str = "canary-bot";

@@ -12,23 +12,23 @@ use canary_history::{
 use canary_insight::{Kind, Severity};
 use futures_util::{StreamExt as _, stream};
 
-use super::Problem;
 use super::episodes::{Episode, View, episodes, measured};
-use super::views::time;
 use crate::json::{
     Coverage, Culprit, Gap, IncidentCounts, NodeCounts, OrNewer, PairCounts, Verdict,
 };
-use crate::server::state::Api;
+use crate::state::Api;
+use crate::v2::Problem;
+use crate::v2::views::time;
 
 /// The longest period of one request. A store rarely has more. A month has one more hour if the
 /// clocks are set back in it.
 const PERIOD_MAX: Duration = Duration::from_secs((31 * 24 + 1) * 3600);
 /// Incidents that were opened up to this time before a period may still have been open in it.
-pub(super) const OPEN_BEFORE: i64 = 7 * 24 * 60;
+pub(crate) const OPEN_BEFORE: i64 = 7 * 24 * 60;
 /// An incident is found by its id if it began at most so many minutes earlier.
 const FOUND_WITHIN: i64 = 31 * 24 * 60;
 /// An incident is opened some minutes after it began, and most are closed within an hour.
-pub(super) const FOLLOWED_FOR: i64 = 60;
+pub(crate) const FOLLOWED_FOR: i64 = 60;
 /// How many other bots are asked for the incidents of a time at which this bot did not run.
 const ASKED_MAX: usize = 3;
 /// The most nodes that are added to a matrix because rows name them. A row may invent names.
@@ -49,7 +49,7 @@ const FAILING: [Kind; 8] = [
 ];
 
 /// A time or a period from the query, which must not be in the future.
-pub(super) fn time_of(text: &str, now: Wall) -> Result<Wall, Problem> {
+pub(crate) fn time_of(text: &str, now: Wall) -> Result<Wall, Problem> {
     let refused = |why: String| Problem::bad_request(why);
     let at = when::parse(text, now).map_err(|error| refused(error.to_string()))?;
     if Minute::of(at) > Minute::of(now) {
@@ -61,7 +61,7 @@ pub(super) fn time_of(text: &str, now: Wall) -> Result<Wall, Problem> {
 
 /// A period from the query. Without a begin, it has the length `usual`. Without an end, it ends
 /// now.
-pub(super) fn period_of(
+pub(crate) fn period_of(
     from: Option<&str>,
     to: Option<&str>,
     usual: Duration,
@@ -77,24 +77,24 @@ pub(super) fn period_of(
 }
 
 /// The minutes of a period. A period that ends with a full minute does not include the next one.
-pub(super) fn minutes((from, to): (Wall, Wall)) -> RangeInclusive<Minute> {
+pub(crate) fn minutes((from, to): (Wall, Wall)) -> RangeInclusive<Minute> {
     canary_history::minutes(&(from..to))
 }
 
-pub(super) fn unknown(name: &str) -> Problem {
+pub(crate) fn unknown(name: &str) -> Problem {
     let groups = if name.contains('=') { ", and canary-bot report compares groups" } else { "" };
     let lists = "canary-bot nodes or /api/v2/nodes lists all";
     Problem::not_found(format!("no node is called {name:?}; {lists}{groups}"))
 }
 
 /// A node that this bot knows now.
-pub(super) fn node<'a>(snapshot: &'a Snapshot, name: &NodeName) -> Option<&'a Node> {
+pub(crate) fn node<'a>(snapshot: &'a Snapshot, name: &NodeName) -> Option<&'a Node> {
     let member = snapshot.member(name).map(|member| &*member.record);
     member.or(Some(&*snapshot.me).filter(|me| me.name == *name))
 }
 
 /// Says which of these nodes cannot be asked for their own records. `None` if all can.
-pub(super) fn away<'a>(
+pub(crate) fn away<'a>(
     snapshot: &Snapshot,
     names: impl IntoIterator<Item = &'a NodeName>,
 ) -> Option<String> {
@@ -103,7 +103,7 @@ pub(super) fn away<'a>(
     let away: Vec<_> = away.map(NodeName::to_string).collect();
     let [verb, whose] = if away.len() == 1 { ["does", "its"] } else { ["do", "their"] };
     (!away.is_empty()).then(|| {
-        let names = super::headline::list(&away);
+        let names = crate::v2::headline::list(&away);
         format!(
             "{names} {verb} not answer now; {whose} figures are from copies, which may have gaps"
         )
@@ -112,43 +112,43 @@ pub(super) fn away<'a>(
 
 /// The state of one pair at an earlier time.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(super) struct PastCell {
+pub(crate) struct PastCell {
     /// How the pair failed; `Some(None)` if it worked, `None` if there is no record.
-    pub(super) state: Option<Option<Failure>>,
+    pub(crate) state: Option<Option<Failure>>,
     /// The median latency of the minute.
-    pub(super) median: Option<LatencyCode>,
+    pub(crate) median: Option<LatencyCode>,
     /// The share of failed probes in the minute.
-    pub(super) loss: Option<f64>,
+    pub(crate) loss: Option<f64>,
     /// The share of the packets of this direction that were lost in the minute.
-    pub(super) lost: Option<f64>,
+    pub(crate) lost: Option<f64>,
     /// The usual latency at that time, if the median is slower.
-    pub(super) usual: Option<LatencyCode>,
+    pub(crate) usual: Option<LatencyCode>,
 }
 
 /// The mesh at an earlier time.
 #[derive(Debug)]
-pub(super) struct Past {
-    pub(super) at: Wall,
+pub(crate) struct Past {
+    pub(crate) at: Wall,
     /// The nodes of the mesh at that time, sorted by name.
-    pub(super) nodes: Vec<(NodeName, Status)>,
+    pub(crate) nodes: Vec<(NodeName, Status)>,
     /// A row for every node with a cell for every node. `None` if there is no record of the row.
-    pub(super) rows: Vec<Option<Vec<PastCell>>>,
+    pub(crate) rows: Vec<Option<Vec<PastCell>>>,
     /// The incidents that were open.
-    pub(super) open: Vec<Episode>,
+    pub(crate) open: Vec<Episode>,
     /// Whether a bot that answers has a record of the incidents.
     has_incidents: bool,
 }
 
 impl Past {
     /// Collects the records of this bot and of others.
-    pub(super) async fn at(api: &Api, at: Wall) -> Self {
+    pub(crate) async fn at(api: &Api, at: Wall) -> Self {
         let (mut past, (open, gaps)) = tokio::join!(Self::measured(api, at), reported_at(api, at));
         (past.open, past.has_incidents) = (past.confirmed(open), gaps.is_empty());
         past
     }
 
     /// The same without incidents.
-    pub(super) async fn measured(api: &Api, at: Wall) -> Self {
+    pub(crate) async fn measured(api: &Api, at: Wall) -> Self {
         let snapshot = api.source.snapshot();
         let minute = Minute::of(at);
         // The minute before has the kind of a failure that ends in this one.
@@ -330,15 +330,16 @@ impl Past {
     }
 
     /// Says which nodes of that time cannot be asked now.
-    pub(super) fn away(&self, snapshot: &Snapshot) -> Option<String> {
+    pub(crate) fn away(&self, snapshot: &Snapshot) -> Option<String> {
         away(snapshot, self.nodes.iter().map(|(name, _)| name))
     }
 
     /// The verdict of the node that answers.
-    pub(super) fn verdict(&self, snapshot: &Snapshot) -> Verdict {
+    pub(crate) fn verdict(&self, snapshot: &Snapshot) -> Verdict {
         let rows = self.nodes.iter().zip(&self.rows).filter(|(_, row)| row.is_none());
         let unrecorded: Vec<_> = rows.map(|((name, _), _)| name.to_string()).collect();
-        let unrecorded = Some(super::headline::list(&unrecorded)).filter(|names| !names.is_empty());
+        let unrecorded =
+            Some(crate::v2::headline::list(&unrecorded)).filter(|names| !names.is_empty());
         let notes = unrecorded.map(|names| format!("none of {names}")).into_iter();
         let notes: String = notes.chain(self.away(snapshot)).map(|of| format!("; {of}")).collect();
         let (ok, failed, unknown) = self.counts();
@@ -403,7 +404,7 @@ impl Past {
 }
 
 /// Collects the notes of a period from a bot's own history, and the minutes that it has.
-pub(super) async fn events_of(
+pub(crate) async fn events_of(
     api: &Api,
     bot: &NodeName,
     period: (Wall, Wall),
@@ -416,7 +417,7 @@ pub(super) async fn events_of(
 
 /// The wanted incidents in records that reach [`FOLLOWED_FOR`] beyond `end`. If one of them ended
 /// later, this adds later records of this bot.
-pub(super) async fn followed(
+pub(crate) async fn followed(
     api: &Api,
     records: &mut Vec<Record>,
     end: Wall,
@@ -443,7 +444,7 @@ pub(super) async fn followed(
 }
 
 /// The latest incident with an id that had begun at a time, its records, and how many had this id.
-pub(super) async fn find(
+pub(crate) async fn find(
     api: &Api,
     id: &str,
     at: Wall,
@@ -467,7 +468,7 @@ pub(super) async fn find(
 
 /// The incidents that were open during a part of a period, and the parts of it in which this bot
 /// recorded no measurements.
-pub(super) async fn incidents_of(api: &Api, period: (Wall, Wall)) -> (Vec<Episode>, Vec<Gap>) {
+pub(crate) async fn incidents_of(api: &Api, period: (Wall, Wall)) -> (Vec<Episode>, Vec<Gap>) {
     let snapshot = api.source.snapshot();
     let now = snapshot.now.wall;
     let mut records = events_of(api, &snapshot.me.name, period, OPEN_BEFORE).await;
@@ -477,7 +478,7 @@ pub(super) async fn incidents_of(api: &Api, period: (Wall, Wall)) -> (Vec<Episod
 }
 
 /// The incidents that were open at a time, and a gap if no bot that answers has a record of it.
-pub(super) async fn incidents_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
+pub(crate) async fn incidents_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
     match reported_at(api, at).await {
         (open, gaps) if open.is_empty() => (open, gaps),
         (open, gaps) => (Past::measured(api, at).await.confirmed(open), gaps),

@@ -6,11 +6,11 @@ use canary_core::{Now, Time, Wall};
 use canary_history::when;
 use canary_insight::silences;
 
-use super::views::time;
 use crate::json::{Event, Silence};
+use crate::v2::views::time;
 
 impl Silence {
-    pub(super) fn of(silence: &silences::Silence, now: Now) -> Self {
+    pub(crate) fn of(silence: &silences::Silence, now: Now) -> Self {
         let wall = |at: Time| {
             let ahead = at.since(now.time).as_millis() as u64;
             time(Wall::from_unix_millis(now.wall.unix_millis() + ahead).back(now.time.since(at)))

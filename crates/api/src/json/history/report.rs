@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Break, Gap};
+use crate::json::{Break, Gap};
 
 /// How good the network between two sets of nodes was in a period.
 #[derive(Debug, Deserialize, Serialize)]

@@ -19,16 +19,16 @@ use tokio::sync::watch;
 #[cfg(test)]
 use utoipa::IntoParams;
 
-use super::Problem;
 use super::episodes::Episode;
-use super::live::spell;
 use super::past::{away, events_of, incidents_of, node, period_of, unknown};
-use super::pulse_record::PastPulse;
+use super::pulse::PastPulse;
 use super::questions::{Permit, apart};
-use super::response::{CSV, EVENT_STREAM, answer, preferred};
-use super::views::time;
 use crate::json::{Break, NetworkReport, ReportDirection, ReportIncident, ReportProgress};
-use crate::server::state::Api;
+use crate::state::Api;
+use crate::v2::Problem;
+use crate::v2::live::spell;
+use crate::v2::response::{CSV, EVENT_STREAM, answer, preferred};
+use crate::v2::views::time;
 
 /// The period if the request names none.
 const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
@@ -45,7 +45,7 @@ const COUNTING: &str = "A pair is down in each second in which a probe in either
 #[cfg_attr(test, derive(IntoParams))]
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
-pub(super) struct Filter {
+pub(crate) struct Filter {
     /// One side: a node, or the nodes that have a label now, such as `zone=a`. Default: all nodes.
     source: Option<String>,
     /// The other side. Default: all nodes.
@@ -73,10 +73,10 @@ pub(super) struct Filter {
     responses(
         (status = 200, content((NetworkReport = "application/json"), (String = "text/csv"), (String = "text/event-stream"))),
         (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name or label."),
-        super::views::Refusals
+        crate::v2::views::Refusals
     )
 ))]
-pub(super) async fn report(
+pub(crate) async fn report(
     State(api): State<Arc<Api>>,
     Extension(permit): Extension<Permit>,
     headers: HeaderMap,
@@ -175,7 +175,7 @@ async fn make(
 ) -> NetworkReport {
     let mut quality =
         Quality::new(sides.each_ref().map(|side| side.nodes.clone()), period.0..period.1)
-            .with_planned(super::silences::planned_of(api, period).await);
+            .with_planned(crate::v2::silences::planned_of(api, period).await);
     let (days, sources) = (quality.days(), quality.sources());
     let (mut done, all) = (0, days.len() * sources.len());
     for day in days {

@@ -23,15 +23,15 @@ const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(60);
 const SAME_EVENT: Duration = Duration::from_secs(20);
 
 /// The maximum length of a mark in characters. A mark is a label in a graph, not a report.
-pub(super) const MARK_CHARS_MAX: usize = 200;
+pub(crate) const MARK_CHARS_MAX: usize = 200;
 
 /// Whether a text can be a mark.
-pub(super) fn is_label(text: &str) -> bool {
+pub(crate) fn is_label(text: &str) -> bool {
     (1..=MARK_CHARS_MAX).contains(&text.chars().count()) && !text.chars().any(is_invisible)
 }
 
 /// The recorded events with their times.
-pub(super) fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Event)> {
+pub(crate) fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Event)> {
     records.iter().filter_map(|record| {
         let Record::Event(stored) = record else { return None };
         let mut event: Event = serde_json::from_str(&stored.text).ok()?;

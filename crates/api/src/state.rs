@@ -9,7 +9,7 @@ use canary_net::{Guard, Stats};
 use tokio::sync::Semaphore;
 
 use crate::alerts::counts::AlertCounts;
-use crate::push::counts::Counts;
+use crate::metrics::push::counts::Counts;
 use crate::v2::live::Live;
 use crate::{Config, Content, Source};
 

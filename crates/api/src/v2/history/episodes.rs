@@ -8,8 +8,8 @@ use canary_history::{Minute, Record, Seconds, StoredEvent, when};
 use canary_insight::{Report, Subkind};
 use serde::{Deserialize, Serialize};
 
-use super::views::time;
 use crate::json::{Event, Incident, NodeRoute};
+use crate::v2::views::time;
 
 /// Two bots report the same incident with start times that differ by fewer milliseconds.
 const SAME_INCIDENT: u64 = 60_000;
@@ -18,7 +18,7 @@ const INCLUDED_AFTER: Duration = Duration::from_secs(120);
 
 /// Which state of an incident is wanted.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum View<'a> {
+pub(crate) enum View<'a> {
     /// As it was at a time.
     At(Wall),
     Worst,
@@ -29,14 +29,14 @@ pub(super) enum View<'a> {
 /// The state of an open incident between its events. It is stored like an event, but has none of
 /// its fields, so that no release lists it.
 #[derive(Debug, Deserialize, Serialize)]
-pub(super) struct Note {
-    pub(super) state: Incident,
+pub(crate) struct Note {
+    pub(crate) state: Incident,
     /// The route of one of its pairs.
-    pub(super) route: Option<NodeRoute>,
+    pub(crate) route: Option<NodeRoute>,
 }
 
 /// The incident in an event or a note.
-pub(super) fn state_of(stored: &StoredEvent) -> Option<Incident> {
+pub(crate) fn state_of(stored: &StoredEvent) -> Option<Incident> {
     match serde_json::from_str::<Event>(&stored.text) {
         Ok(event) => event.incident,
         Err(_) => Some(serde_json::from_str::<Note>(&stored.text).ok()?.state),
@@ -45,16 +45,16 @@ pub(super) fn state_of(stored: &StoredEvent) -> Option<Incident> {
 
 /// An incident from its begin to its end.
 #[derive(Debug)]
-pub(super) struct Episode {
-    pub(super) since: Wall,
-    pub(super) until: Option<Wall>,
-    pub(super) incident: Incident,
+pub(crate) struct Episode {
+    pub(crate) since: Wall,
+    pub(crate) until: Option<Wall>,
+    pub(crate) incident: Incident,
     /// When the pair of [`View::Of`] joined the incident and left it, if that was while it was open.
-    pub(super) included: [Option<Wall>; 2],
+    pub(crate) included: [Option<Wall>; 2],
 }
 
 impl Episode {
-    pub(super) fn of(incident: Incident, now: Wall) -> Option<Self> {
+    pub(crate) fn of(incident: Incident, now: Wall) -> Option<Self> {
         let time = |text: &str| when::parse(text, now).ok();
         let until = incident.closed_at.as_deref().and_then(time);
         Some(Self { since: time(&incident.since)?, until, incident, included: [None; 2] })
@@ -73,7 +73,7 @@ impl Episode {
 
     /// The incident in one sentence: as the diagnosis wrote it while it is open, and then in the
     /// past tense, without the doubts and the advice of that time.
-    pub(super) fn sentence(&self) -> String {
+    pub(crate) fn sentence(&self) -> String {
         let Self { since, until, incident, .. } = self;
         let Some(until) = *until else { return incident.summary.clone() };
         let is_same_day = when::date(until) == when::date(*since);
@@ -90,17 +90,17 @@ impl Episode {
     }
 
     /// Whether it was open at a time.
-    pub(super) fn was_open(&self, at: Wall) -> bool {
+    pub(crate) fn was_open(&self, at: Wall) -> bool {
         self.since <= at && self.until.is_none_or(|until| until > at)
     }
 
     /// Whether it was open during a part of a period.
-    pub(super) fn overlaps(&self, (from, to): (Wall, Wall)) -> bool {
+    pub(crate) fn overlaps(&self, (from, to): (Wall, Wall)) -> bool {
         self.since <= to && self.until.is_none_or(|until| until >= from)
     }
 
     /// Whether it explains the pair of these nodes, in any direction.
-    pub(super) fn concerns(&self, one: &str, other: &str) -> bool {
+    pub(crate) fn concerns(&self, one: &str, other: &str) -> bool {
         let has = |names: &[String], name: &str| names.iter().any(|known| known == name);
         let pairs = &self.incident.pairs;
         let explains = |source, target| has(&pairs.sources, source) && has(&pairs.targets, target);
@@ -110,7 +110,7 @@ impl Episode {
 
 /// The recorded incidents and those that this bot still knows, the most severe and the oldest
 /// first.
-pub(super) fn episodes(
+pub(crate) fn episodes(
     records: &[Record],
     report: &Report,
     now: Wall,
@@ -198,7 +198,7 @@ struct Sequence {
 }
 
 /// The events and notes among records.
-pub(super) fn events(records: &[Record]) -> impl Iterator<Item = &StoredEvent> {
+pub(crate) fn events(records: &[Record]) -> impl Iterator<Item = &StoredEvent> {
     records.iter().filter_map(|record| match record {
         Record::Event(event) => Some(event),
         _ => None,
@@ -206,7 +206,7 @@ pub(super) fn events(records: &[Record]) -> impl Iterator<Item = &StoredEvent> {
 }
 
 /// The minutes with measurements, each with the seconds that have none.
-pub(super) fn measured(records: &[Record]) -> BTreeMap<Minute, Seconds> {
+pub(crate) fn measured(records: &[Record]) -> BTreeMap<Minute, Seconds> {
     let mut measured = BTreeMap::new();
     for record in records {
         let Record::Row(row) = record else { continue };

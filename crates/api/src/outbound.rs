@@ -303,7 +303,7 @@ fn without_secret(receiver: &Origin, text: String) -> String {
 
 /// Returns the delay that a receiver requests: a number of seconds or a date (RFC 9110 section
 /// 10.2.3). A date is compared with the `Date` header of the response, if there is one.
-pub(super) fn retry_after(headers: &HeaderMap) -> Option<Duration> {
+pub(crate) fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     // Some chat tools give fractions of a second.
     if let Ok(seconds) = headers.get(header::RETRY_AFTER)?.to_str().ok()?.trim().parse() {
         return Duration::try_from_secs_f64(seconds).ok();
@@ -317,7 +317,7 @@ fn date(headers: &HeaderMap, name: header::HeaderName) -> Option<SystemTime> {
 }
 
 /// Returns the target of a redirect (RFC 9110 section 10.2.2).
-pub(super) fn moved_to(receiver: &Origin, headers: &HeaderMap) -> Option<Origin> {
+pub(crate) fn moved_to(receiver: &Origin, headers: &HeaderMap) -> Option<Origin> {
     let location = headers.get(header::LOCATION)?.to_str().ok()?;
     let scheme = if receiver.is_secure() { "https" } else { "http" };
     let whole = if location.starts_with("//") {

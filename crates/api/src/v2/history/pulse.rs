@@ -11,8 +11,8 @@ use canary_insight::pulse::{self, BreakKind, Fact, FactKind, Location, View};
 use serde::{Deserialize, Serialize};
 
 use super::episodes::events;
-use super::views::time;
 use crate::json::{Break, Event, PulseFact, PulseLocation};
+use crate::v2::views::time;
 
 /// A fact that goes on is recorded again after this time. A crash loses so much of it.
 const RECORDED_EVERY: Duration = Duration::from_secs(900);
@@ -57,7 +57,7 @@ impl PulseLocation {
 }
 
 impl Break {
-    pub(super) fn of(found: &pulse::Break) -> Self {
+    pub(crate) fn of(found: &pulse::Break) -> Self {
         Self {
             kind: found.kind.as_str().to_owned(),
             location: PulseLocation::of(&found.location),
@@ -72,13 +72,13 @@ impl Break {
     }
 
     /// Whether its cause is on a host.
-    pub(super) fn is_pause(&self) -> bool {
+    pub(crate) fn is_pause(&self) -> bool {
         matches!(self.known_kind(), Some(BreakKind::MachinePaused | BreakKind::ProcessPaused))
     }
 }
 
 impl PulseFact {
-    pub(super) fn of(fact: &Fact) -> Self {
+    pub(crate) fn of(fact: &Fact) -> Self {
         Self {
             kind: fact.kind.as_str().to_owned(),
             location: PulseLocation::of(&fact.location),
@@ -151,14 +151,14 @@ impl PulseRecorder {
 }
 
 /// The breaks and facts of some pairs in a period, each with its time.
-pub(super) struct PastPulse {
-    pub(super) breaks: Vec<(Range<Wall>, Break)>,
+pub(crate) struct PastPulse {
+    pub(crate) breaks: Vec<(Range<Wall>, Break)>,
     facts: Vec<(Range<Wall>, PulseFact)>,
 }
 
 impl PastPulse {
     /// Selects those of the pairs with one node on each side, from records and from the present.
-    pub(super) fn of(
+    pub(crate) fn of(
         (records, view): (&[Record], &View),
         sides: [&BTreeSet<NodeName>; 2],
         period: &Range<Wall>,
@@ -211,7 +211,7 @@ impl PastPulse {
     }
 
     /// The times in which a short break of this node would have been found.
-    pub(super) fn watched(&self, name: &NodeName) -> Vec<Range<Wall>> {
+    pub(crate) fn watched(&self, name: &NodeName) -> Vec<Range<Wall>> {
         let own = self
             .facts
             .iter()
@@ -220,7 +220,7 @@ impl PastPulse {
     }
 
     /// The breaks and losses that affect the answer, the longest first.
-    pub(super) fn incidents(&self) -> Vec<Incident> {
+    pub(crate) fn incidents(&self) -> Vec<Incident> {
         let breaks = self.breaks.iter().filter_map(|(span, found)| {
             let kind = match found.known_kind() {
                 Some(BreakKind::Stalled | BreakKind::Cut) => IncidentKind::Break,
@@ -244,7 +244,7 @@ impl PastPulse {
     }
 
     /// The facts for people, each in its latest state.
-    pub(super) fn facts(&self) -> Vec<PulseFact> {
+    pub(crate) fn facts(&self) -> Vec<PulseFact> {
         let told = self.facts.iter().map(|(_, fact)| fact).filter(|fact| !fact.summary.is_empty());
         // The states of one fact differ in their numbers, and in the plural.
         let subject =
@@ -257,7 +257,7 @@ impl PastPulse {
     }
 
     /// Appends the pauses and the facts to an answer.
-    pub(super) fn remark(&self, answer: &mut String) {
+    pub(crate) fn remark(&self, answer: &mut String) {
         let pauses = self.breaks.iter().rev().filter(|(_, found)| found.is_pause());
         let pause =
             pauses.max_by(|one, other| one.1.length_seconds.total_cmp(&other.1.length_seconds));

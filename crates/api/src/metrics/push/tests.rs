@@ -13,8 +13,8 @@ use http_body_util::{BodyExt as _, Full};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-use super::request::{moved_to, retry_after};
 use super::*;
+use crate::outbound::{moved_to, retry_after};
 
 const ROUND: Round<'_> = Round { mesh: "", node: "owl", version: "1.2.3", unix_millis: 61_000 };
 
