@@ -2,15 +2,14 @@
 
 pub(crate) mod args;
 pub(crate) mod completion;
-pub(crate) mod error;
 mod help;
+mod history;
 mod invocation;
 pub(crate) mod manual;
-mod past;
 mod pulse;
 mod setup;
 mod shared_args;
-mod silence;
+mod silences;
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -23,7 +22,6 @@ use canary_node::Prober;
 use clap::ArgMatches;
 
 use crate::cli::args::command;
-use crate::cli::error::RunError;
 use crate::cli::invocation::{
     FAILED, NAME_TAKEN, UNHEALTHY, UNKNOWN, USAGE, author, chosen, columns, drive, form, node_name,
     print, request, room, server,
@@ -34,6 +32,7 @@ use crate::client::older::Older;
 use crate::client::{AskError, Server, query};
 use crate::command::demo::Demo;
 use crate::command::doctor::FindingWriter;
+use crate::command::error::RunError;
 use crate::command::history::with_whole_times;
 use crate::command::list::{self, Form, List};
 use crate::command::probe::Ping;
@@ -43,7 +42,7 @@ use crate::command::{assets, config, credentials, demo, top};
 use crate::daemon::Ended;
 use crate::daemon::{self, log};
 use crate::render::matrix::Grid;
-use crate::render::service_checks::Services;
+use crate::render::service_check::Services;
 use crate::render::short_names::folded;
 use crate::render::text::escaped;
 use crate::settings::Settings;
@@ -97,7 +96,7 @@ pub fn main() -> ExitCode {
         Some(("check", matches)) => check(matches),
         Some(("forget", matches)) => forget(matches),
         Some(("pulse", matches)) => pulse::run(matches),
-        Some(("silence", matches)) => silence::run(matches),
+        Some(("silence", matches)) => silences::run(matches),
         Some(("probe", matches)) => probe(matches),
         Some(("doctor", matches)) => doctor(matches),
         Some(("alert", matches)) => alert_test(only_subcommand(matches)),
@@ -108,7 +107,7 @@ pub fn main() -> ExitCode {
         Some(("completion", matches)) => complete(matches),
         Some(("man", matches)) => man(matches),
         Some(("run", matches)) => start(matches, false),
-        Some((name, matches)) => past::run(name, matches).expect("the parser knows the command"),
+        Some((name, matches)) => history::run(name, matches).expect("the parser knows the command"),
         None => start(&matches, false),
     };
     result.unwrap_or_else(|error| {

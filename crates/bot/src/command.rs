@@ -5,6 +5,7 @@ pub(crate) mod config;
 pub(crate) mod credentials;
 pub(crate) mod demo;
 pub(crate) mod doctor;
+pub(crate) mod error;
 pub(crate) mod history;
 pub(crate) mod list;
 pub(crate) mod probe;

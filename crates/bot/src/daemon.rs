@@ -1,13 +1,11 @@
 //! Runs the bot as a process: starts it, serves its API, and leaves the mesh after a signal.
 
 pub(crate) mod api_source;
-pub(crate) mod certificate_expiry;
+pub(crate) mod cluster;
 pub(crate) mod diagnosis;
 pub(crate) mod history;
 pub(crate) mod kept;
-pub(crate) mod kubernetes;
 pub(crate) mod log;
-pub(crate) mod own_address;
 pub(crate) mod silences;
 pub(crate) mod systemd;
 
@@ -24,9 +22,10 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
-use self::kubernetes::Kubernetes;
+use self::cluster::Kubernetes;
 use crate::Content;
-use crate::cli::error::RunError;
+use crate::command::error::RunError;
+use crate::settings::own_address;
 use crate::settings::secrets::{Receivers, Secrets};
 use crate::settings::{Join, Settings};
 

@@ -1,13 +1,16 @@
 //! Parses settings. The result is always valid, and all mistakes are reported together.
 
 pub(crate) mod api_address;
+pub(crate) mod certificate_expiry;
 pub(crate) mod flags;
 mod lint;
 mod output;
+pub(crate) mod own_address;
 mod parse;
 pub(crate) mod secrets;
 mod security;
 pub(crate) mod sources;
+pub(crate) mod text;
 pub(crate) mod tokens;
 
 use std::collections::BTreeSet;
@@ -23,7 +26,6 @@ use canary_net::tls::{Materials, PlainText};
 use canary_node::{Check, Protocol, Seed};
 
 use crate::daemon::history::test_directory;
-use crate::daemon::own_address;
 use crate::settings::sources::{Given, Problem, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::{AlertReceiver, Content, PushProtocol};

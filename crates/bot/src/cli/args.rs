@@ -3,9 +3,10 @@
 use clap::builder::PossibleValuesParser;
 use clap::{Arg, Command, value_parser};
 
-use crate::cli::past::{self, at, period};
+use crate::cli::history;
+use crate::cli::history::{at, period};
 use crate::cli::shared_args::{form_args, group, option, pair, server_args, switch};
-use crate::cli::{pulse, setup, silence};
+use crate::cli::{pulse, setup, silences};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
 use crate::render::matrix::METRICS;
@@ -37,9 +38,9 @@ pub(crate) fn command() -> Command {
         .subcommands([running(), demonstration()])
         .subcommands(setup::commands())
         .subcommands([status(), routing()])
-.subcommands(past::commands())
+.subcommands(history::commands())
         .subcommands(asking())
-        .subcommands([pulse::command(), silence::command(), forgetting()])
+        .subcommands([pulse::command(), silences::command(), forgetting()])
         .subcommands([probing(), doctor(), alerting(), config(), certificates()])
         .subcommands([tokens(), files(), completion(), manual()])
 }

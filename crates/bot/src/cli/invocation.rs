@@ -6,9 +6,9 @@ use std::io::{self, Write as _};
 use canary_net::tls::Material;
 use clap::ArgMatches;
 
-use crate::cli::error::RunError;
 use crate::client::local_bot::{self, Access};
 use crate::client::{AskError, Server};
+use crate::command::error::RunError;
 use crate::command::list::Form;
 
 pub(super) const FAILED: u8 = 1;

@@ -7,11 +7,11 @@ use canary_api::json::Pulse;
 use clap::{ArgMatches, Command};
 use http::{Method, StatusCode};
 
-use crate::cli::error::RunError;
 use crate::cli::invocation::{print, request, room, server};
 use crate::cli::shared_args::{server_args, switch};
 use crate::client::Reply;
 use crate::client::local_bot::Access;
+use crate::command::error::RunError;
 use crate::render::short_names::folded;
 use crate::render::text::{break_lines, escaped, printable, time};
 

@@ -10,11 +10,11 @@ use clap::{Arg, ArgMatches, Command};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
-use crate::cli::error::RunError;
 use crate::cli::invocation::{chosen, drive, print, room};
 use crate::cli::shared_args::{option, switch};
 use crate::client::local_bot::{CONFIG, TOKEN};
 use crate::command::doctor::own_target;
+use crate::command::error::RunError;
 use crate::command::setup::invitation::{Invitation, InvitationError, PREFIX};
 use crate::command::setup::{self, Done, MESH_TOKEN, SetupError, VARIABLE};
 use crate::daemon::log;
@@ -225,7 +225,7 @@ fn report(Done { settings, written, status, .. }: &Done) -> String {
     };
     let page =
         crate::settings::api_address::Api::of(settings).url(match settings.api_listen.ip() {
-            any if any.is_unspecified() => crate::daemon::own_address::address(&settings.seeds),
+            any if any.is_unspecified() => crate::settings::own_address::address(&settings.seeds),
             address => address,
         });
     let mut verdict = Vec::new();

@@ -12,7 +12,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::error::RunError;
+use crate::command::error::RunError;
 use crate::daemon::diagnosis::{Explained, explain};
 use crate::daemon::{api_source, log};
 use crate::render::matrix::Grid;

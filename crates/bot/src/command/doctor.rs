@@ -3,7 +3,7 @@
 
 mod packets;
 mod pulse;
-mod routes;
+mod route;
 mod seen;
 mod ways_back;
 
@@ -22,13 +22,13 @@ use serde_json::json;
 
 use self::seen::{LARGE_LOST, Runs, Way, is_own_target, joined, offsets};
 pub(crate) use self::seen::{local, own_target, remedy, resolved};
-use crate::cli::error::RunError;
 use crate::client::AskError;
 use crate::client::local_bot;
+use crate::command::error::RunError;
 use crate::command::list::duration;
-use crate::daemon::own_address;
 use crate::render::short_names::folded;
 use crate::render::text::escaped;
+use crate::settings::own_address;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::Problem;
 use crate::settings::{Join, Settings};

@@ -11,11 +11,11 @@ use ratatui::crossterm::event::{self, Event};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::cli::error::RunError;
 use crate::client::{AskError, Server, query};
+use crate::command::error::RunError;
 use crate::command::status::Status;
 use crate::render::matrix::Grid;
-use crate::render::service_checks::Services;
+use crate::render::service_check::Services;
 use crate::render::text::escaped;
 use screen::{KeyAction, Loaded, Screen};
 

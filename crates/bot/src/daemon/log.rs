@@ -22,7 +22,7 @@ use tracing_subscriber::reload;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::settings::LogSettings;
-use crate::settings::sources::text::unquoted;
+use crate::settings::text::unquoted;
 
 /// The most lines that wait to be written. Further lines are dropped and counted.
 const LINES_WAITING_MAX: usize = 1024;

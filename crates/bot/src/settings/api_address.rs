@@ -9,7 +9,7 @@ use canary_net::Token;
 use canary_net::tls::{Material, Mode};
 
 use super::{Parser, Settings};
-use crate::daemon::own_address;
+use crate::settings::own_address;
 use crate::settings::sources::{Problem, Sources};
 use crate::settings::tokens::TokenSource;
 

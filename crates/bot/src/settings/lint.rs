@@ -10,7 +10,7 @@ use super::parse::unit_to_check;
 use crate::command::config::SECRETS;
 use crate::settings::flags::{FLAGS, FlagValues};
 use crate::settings::sources::Origin;
-use crate::settings::sources::text::{is_unreplaced, variable};
+use crate::settings::text::{is_unreplaced, variable};
 use crate::settings::tokens::TokenSource;
 
 /// Placeholders of `config init` that would be valid values.

@@ -8,7 +8,7 @@ use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::{Material, Materials, Mode};
 
 use super::{Destination, LogSettings, Parser, parse, time};
-use crate::daemon::certificate_expiry;
+use crate::settings::certificate_expiry;
 use crate::settings::sources::{Given, Problem};
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::{AlertReceiver, Content, HistoryConfig, Metrics, MetricsLevel, PushProtocol};

@@ -12,7 +12,7 @@ use canary_node::{Check, Seed};
 
 use crate::client::encoded;
 use crate::settings::flags;
-use crate::settings::sources::text::{trimmed, unquoted};
+use crate::settings::text::{trimmed, unquoted};
 
 /// Parses a duration, for settings and for arguments of commands.
 pub(crate) fn time(text: &str) -> Result<Duration, String> {

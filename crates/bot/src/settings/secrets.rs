@@ -18,8 +18,8 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
-use crate::cli::error::RunError;
-use crate::daemon::certificate_expiry::Expiry;
+use crate::command::error::RunError;
+use crate::settings::certificate_expiry::Expiry;
 use crate::settings::tokens::TokenSource;
 use crate::settings::{Destination, Settings};
 

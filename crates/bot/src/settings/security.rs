@@ -6,7 +6,7 @@ use canary_net::tls::{ClientAuth, Material, Materials, Mode, PlainText, Set, Tls
 use canary_node::Seed;
 
 use super::{Join, Parser, parse};
-use crate::daemon::certificate_expiry;
+use crate::settings::certificate_expiry;
 use crate::settings::flags;
 use crate::settings::sources::{Origin, Problem};
 use crate::settings::tokens::{Purpose, TOKEN_LENGTH_MIN, TokenSource};

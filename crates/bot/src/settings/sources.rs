@@ -2,7 +2,6 @@
 //! overrides the default.
 
 mod file;
-pub(crate) mod text;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -13,7 +12,8 @@ use clap::ArgMatches;
 use clap::parser::ValueSource;
 
 use crate::settings::flags::{FLAGS, Flag, FlagValues};
-use text::SourceKind;
+use crate::settings::text;
+use crate::settings::text::SourceKind;
 
 /// The prefix of all variables of this program.
 const PREFIX: &str = "MESH_";

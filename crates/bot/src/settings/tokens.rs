@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use canary_net::{Token, TokenError};
 
-use crate::settings::sources::text::{is_unreplaced, trimmed, unquoted};
+use crate::settings::text::{is_unreplaced, trimmed, unquoted};
 
 /// The most tokens that are valid at once. More are a mistake, and every request is compared with
 /// all of them.

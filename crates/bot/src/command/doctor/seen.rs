@@ -7,7 +7,7 @@ use canary_api::json::Nodes;
 use canary_core::{Failure, FailureDetail, Target};
 
 use super::{LINES_MAX, TARGET_TIMEOUT};
-use crate::daemon::own_address::is_here;
+use crate::settings::own_address::is_here;
 use crate::settings::{Join, Settings};
 
 /// The process that uses the mesh port.

@@ -8,7 +8,7 @@ use canary_node::WayBack;
 
 use super::seen::Way;
 use super::{FindingWriter, LINES_MAX};
-use crate::cli::error::RunError;
+use crate::command::error::RunError;
 use crate::daemon::described;
 use crate::settings::Settings;
 

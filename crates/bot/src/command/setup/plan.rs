@@ -9,9 +9,9 @@ use super::error::SetupError;
 use super::invitation::Invitation;
 use super::service;
 use crate::client::local_bot::{CONFIG, TOKEN};
-use crate::daemon::own_address;
 use crate::settings::Settings;
 use crate::settings::flags::{FLAGS, FlagValues};
+use crate::settings::own_address;
 use crate::settings::sources::{Given, Origin, Problem, Sources, written_beside};
 use crate::settings::tokens::{Purpose, TokenSource};
 

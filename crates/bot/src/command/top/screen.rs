@@ -17,7 +17,7 @@ use ratatui::widgets::{Paragraph, Sparkline};
 use crate::client::AskError;
 use crate::client::older::Older;
 use crate::render::matrix::{Cell, Grid, METRICS};
-use crate::render::service_checks::Services;
+use crate::render::service_check::Services;
 use crate::render::short_names::{Names, at_left, at_right, folded};
 use crate::render::text::{printable, summary_beside};
 

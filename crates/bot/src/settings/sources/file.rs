@@ -7,9 +7,9 @@ use std::path::Path;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue, Error};
 
-use super::text::{SourceKind, trimmed};
 use super::{Problem, did_you_mean, values};
 use crate::settings::flags::{FLAGS, Flag, FlagValues};
+use crate::settings::text::{SourceKind, trimmed};
 
 /// Largest configuration file in bytes. A larger file is refused, because it is probably not a
 /// configuration file.

@@ -140,7 +140,7 @@ fn a_key_shows_the_checks_as_columns_if_there_are_any() {
     press(&mut screen, &[KeyCode::Char('c')]);
     assert_drawn(&screen, "from \\ to");
     screen.load(Loaded {
-        services: crate::render::service_checks::tests::services(),
+        services: crate::render::service_check::tests::services(),
         ..loaded(false)
     });
     assert!(drawn(&screen).ends_with(HELP_WITH_CHECKS), "{}", drawn(&screen));

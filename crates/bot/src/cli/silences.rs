@@ -9,11 +9,11 @@ use clap::{Arg, ArgMatches, Command};
 use http::{Method, StatusCode};
 use serde_json::json;
 
-use crate::cli::error::RunError;
 use crate::cli::invocation::{author, chosen, form, print, request, room, server};
 use crate::cli::shared_args::{form_args, option, server_args, switch};
 use crate::client::local_bot::Access;
 use crate::client::{Reply, encoded};
+use crate::command::error::RunError;
 use crate::command::list::{self, List};
 use crate::daemon::log;
 use crate::render::text::{escaped, printable};
