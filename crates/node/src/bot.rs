@@ -19,13 +19,14 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use crate::channels::{Command, End, Identity};
+use crate::clock;
+use crate::clock::StallWatch;
+use crate::cluster::Platform;
 use crate::connect::resolve::Resolver;
 use crate::discovery::{Seed, discover};
-use crate::driver::channels::{Command, End, Identity};
-use crate::driver::clock::{self, StallWatch};
 use crate::driver::{Driver, NodeStats, Parts};
 use crate::old_bots::{self, Bridge, Protocol};
-use crate::platform::Platform;
 use crate::prober::Prober;
 use crate::query::history::{Historian, Mark, Recall, RecallError, Recaller};
 use crate::query::pair_details::{DescribeError, Described, Describer};
@@ -244,7 +245,7 @@ impl Builder {
             canary_net::bind(self.listen).and_then(TcpListener::from_std).map_err(listen_error)?;
         if self.listen.is_ipv6() {
             // The answers to one source port must always take the same one of several links.
-            crate::prober::tcp_info::fix_flow_label(&listener);
+            crate::connect::tcp_info::fix_flow_label(&listener);
         }
         let address = listener.local_addr().map_err(listen_error)?;
         let core = self.core(address)?;

@@ -4,6 +4,7 @@
 
 pub(crate) mod failure;
 pub(crate) mod resolve;
+pub(crate) mod tcp_info;
 pub(crate) mod tls;
 
 use std::future::Future;
@@ -137,7 +138,7 @@ pub(crate) fn open(address: SocketAddr) -> io::Result<Socket> {
     #[cfg(not(target_os = "linux"))]
     let socket = open(Type::STREAM).and_then(|new| new.set_nonblocking(true).map(|()| new))?;
     if address.is_ipv6() {
-        crate::prober::tcp_info::fix_flow_label(&socket);
+        tcp_info::fix_flow_label(&socket);
     }
     Ok(socket)
 }
@@ -181,7 +182,7 @@ fn speak_first(socket: &Socket) {
 /// proxy behaves like this: it connects to the host behind it only after that packet.
 fn complete_handshake(stream: &TcpStream) {
     #[cfg(target_os = "linux")]
-    if crate::prober::tcp_info::window(stream) == Some(0) {
+    if tcp_info::window(stream) == Some(0) {
         let _ = socket2::SockRef::from(stream).set_tcp_quickack(true);
     }
     #[cfg(not(target_os = "linux"))]

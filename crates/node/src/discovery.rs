@@ -7,8 +7,8 @@ use std::time::Duration;
 use canary_core::{Labels, Listing, Target, TargetError};
 use tokio::sync::watch;
 
+use crate::cluster::Platform;
 use crate::connect::resolve::Resolver;
-use crate::platform::Platform;
 
 /// How often a name is resolved again while it has addresses.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);

@@ -1,8 +1,6 @@
 //! The task that owns the core. It feeds inputs to the core, carries out the outputs, and publishes
 //! snapshots.
 
-pub(crate) mod channels;
-pub(crate) mod clock;
 pub(crate) mod refused_clients;
 
 use std::collections::HashMap;
@@ -21,13 +19,15 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
+use crate::channels::{Command, End, Identity};
+use crate::clock;
 use crate::discovery::Discovery;
-use crate::driver::channels::{Command, End, Identity};
+use crate::impostor::Impostor;
 use crate::old_bots;
 use crate::prober::{Probed, Prober};
 use crate::service_check::Checker;
 use crate::transport::traffic::Traffic;
-use crate::transport::{Impostor, IncomingRequest, Links, MeshService, Refused};
+use crate::transport::{IncomingRequest, Links, MeshService, Refused};
 
 /// Shortest time between two snapshots. A change in between is part of the next snapshot.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(250);

@@ -9,5 +9,5 @@ pub fn mesh_message(bytes: &[u8]) {
 /// Decodes bytes as a fast probe. If that succeeds, encoding it must return the same
 /// bytes.
 pub fn fast_probe(bytes: &[u8]) {
-    crate::prober::codec::foreign(bytes);
+    crate::transport::probe_codec::foreign(bytes);
 }

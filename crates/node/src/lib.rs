@@ -9,14 +9,17 @@
 //! in this crate exits the process, prints, or changes global state.
 
 mod bot;
+mod channels;
+mod clock;
+mod cluster;
 mod connect;
 mod discovery;
 mod driver;
 #[doc(hidden)]
 pub mod fuzz;
+mod impostor;
 mod netlink;
 mod old_bots;
-mod platform;
 mod prober;
 #[cfg(target_os = "linux")]
 mod pulse;
@@ -25,11 +28,11 @@ mod service_check;
 mod transport;
 
 pub use bot::{Bot, Builder, Reader, StartError, WayBack};
+pub use channels::End;
+pub use cluster::{Part, Platform};
 pub use discovery::Seed;
 pub use driver::NodeStats;
-pub use driver::channels::End;
 pub use old_bots::Protocol;
-pub use platform::{Part, Platform};
 pub use prober::{Once, PacketSizes, Prober, TraceError, Unmeasured};
 pub use query::history::{Historian, Mark, Recall, RecallError};
 pub use query::pair_details::{DescribeError, Described};

@@ -8,15 +8,12 @@
 //!
 //! Some probes send a request that fills a whole packet ([`large`]).
 
-pub(crate) mod codec;
 pub(crate) mod dial;
-mod ecmp;
 mod fallback;
 mod fast_probe;
 mod http2;
 mod mtu;
 mod route;
-pub(crate) mod tcp_info;
 #[cfg(test)]
 mod tests;
 
@@ -34,11 +31,11 @@ use canary_rpc::ErrorCode;
 use canary_rpc::client::CallError;
 use http::StatusCode;
 
+use crate::clock::StallWatch;
 use crate::connect::LatestFlow;
 use crate::connect::failure::{ErrorSource, error_source};
 use crate::connect::resolve::{LookupError, Resolver};
 use crate::connect::tls::SecureError;
-use crate::driver::clock::StallWatch;
 use dial::ProbeTarget;
 use fallback::Http2Fallback;
 use fast_probe::fast_probe;

@@ -23,9 +23,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 pub(crate) use self::client::Client;
 use self::counters::Counters;
-use crate::driver::channels::Command;
-use crate::driver::clock;
-use crate::platform::{Part, Platform};
+use crate::channels::Command;
+use crate::clock;
+use crate::cluster::{Part, Platform};
 use crate::prober::dial::Dialled;
 
 /// How often the driver gets a new entry for the next frame.

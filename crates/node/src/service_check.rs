@@ -30,12 +30,12 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::sync::{mpsc, watch};
 
+use crate::channels::Command;
+use crate::cluster::{Part, Platform};
 use crate::connect::connect_any;
 use crate::connect::failure::{ErrorSource, connect_error_source};
 use crate::connect::resolve::Resolver;
-use crate::driver::channels::Command;
 use crate::netlink;
-use crate::platform::{Part, Platform};
 use address_policy::{Forbidden, Purpose, allow};
 use host::{Gateway, HostConfig, NAME_SERVERS_MAX, ResolverConfig};
 use problem::{Problem, addresses, allowed, works};

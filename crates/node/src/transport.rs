@@ -4,15 +4,14 @@ mod client;
 mod detail;
 pub(crate) mod fuzz;
 mod history;
-mod impostor;
 mod port;
+pub(crate) mod probe_codec;
 mod route;
 mod server;
 pub(crate) mod traffic;
 mod wire;
 
 pub(crate) use client::{Link, Links};
-pub(crate) use impostor::Impostor;
 pub(crate) use port::{address_of, serve};
 pub(crate) use server::{IncomingRequest, MeshService, Refused, malformed};
 pub(crate) use wire::{decode_probe_response, read_probe_response};

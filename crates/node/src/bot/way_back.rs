@@ -12,9 +12,9 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::{Builder, StartError};
+use crate::channels::Identity;
+use crate::clock;
 use crate::connect::resolve::Resolver;
-use crate::driver::channels::Identity;
-use crate::driver::clock;
 use crate::transport::traffic::{Direction, Kind, Traffic};
 use crate::transport::{Links, MeshService, serve};
 

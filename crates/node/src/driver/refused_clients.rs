@@ -81,7 +81,7 @@ mod tests {
     #[test]
     fn strangers_are_reported_only_for_what_no_browser_does_and_a_proxy_as_one() {
         let me: canary_core::Target = "198.18.0.1:8081".parse().unwrap();
-        let now = crate::driver::clock::now();
+        let now = crate::clock::now();
         let name = "owl".parse().unwrap();
         let core = Core::new(Config::default(), name, me.clone(), Labels::default(), 1, now);
         let refused = [

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use super::events::QueuedEvent;
 use super::network::{Host, Network};
 use super::server::OldBotService;
-use crate::driver::clock;
+use crate::clock;
 
 /// Most messages that wait for the bridge. A push counts as one, and keeps its place until it is
 /// processed.

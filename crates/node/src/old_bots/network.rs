@@ -16,8 +16,8 @@ use tracing::{info, warn};
 
 use super::events::QueuedEvent;
 use super::samples::pages;
-use crate::driver::channels::Command;
-use crate::driver::clock;
+use crate::channels::Command;
+use crate::clock;
 use crate::transport::{IncomingRequest, Link, Links, mesh_v1 as pb};
 
 /// A host on real sockets.

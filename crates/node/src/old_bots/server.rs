@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use super::events::{Permit, QueuedEvent};
 use super::network::{Network, node};
 use super::samples;
-use crate::driver::clock;
+use crate::clock;
 use crate::transport::{address_of, malformed, mesh_v1 as pb};
 
 /// Time limit for the answer of the node that holds a joiner's name. The Go program gives up its

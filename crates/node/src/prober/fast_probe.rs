@@ -8,11 +8,12 @@ use canary_core::{BothEnds, Timing};
 use canary_net::Guard;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, ReadBuf};
 
-use super::codec::{self, ParsedResponse, ProbeRequest};
 use super::dial::{Dialled, ProbeTarget, take_lap};
 use super::{ProbeAnswer, ProbeError, Progress};
-use crate::driver::clock;
+use crate::clock;
 use crate::transport::decode_probe_response;
+use crate::transport::probe_codec;
+use crate::transport::probe_codec::{ParsedResponse, ProbeRequest};
 
 /// Initial buffer size for the answer to a fast probe: about 150 bytes and a name.
 const ANSWER_EXPECTED: usize = 256;
@@ -75,7 +76,7 @@ pub(super) async fn exchange(
             // The target sent some data before it closed. HTTP/2 finds out why.
             Ok(0) | Err(_) => return Ok(None),
         }
-        let (body, waited) = match codec::parse_response(&read) {
+        let (body, waited) = match probe_codec::parse_response(&read) {
             ParsedResponse::Part => continue,
             ParsedResponse::Another => return Ok(None),
             ParsedResponse::Whole { body, waited } => (body, waited),
@@ -100,7 +101,7 @@ pub(super) async fn exchange(
             tls: dialled.tls,
             first_request: taken,
             // The other host's clock may have changed while the request waited.
-            request: taken.checked_sub(waited).filter(|_| waited < codec::WAITED_MAX),
+            request: taken.checked_sub(waited).filter(|_| waited < probe_codec::WAITED_MAX),
             kernel: canary_net::lock(&dialled.clock).kernel,
             both_ends,
         };

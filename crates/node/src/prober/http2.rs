@@ -8,11 +8,11 @@ use canary_core::{Failure, Record, Timing};
 use canary_net::{COALESCED_BYTES_MAX, FirstError, Guard, HttpStream};
 use canary_rpc::client::{self, EMPTY_MESSAGE, Head};
 
-use super::codec::PROBE_PATH;
 use super::dial::{Dialled, ProbeTarget, take_lap};
 use super::{ProbeAnswer, ProbeError, Progress};
 use crate::connect::failure::first_failure;
 use crate::old_bots::RTT_PATH;
+use crate::transport::probe_codec::PROBE_PATH;
 use crate::transport::read_probe_response;
 
 /// Largest answer to a probe in bytes: a name and two numbers.

@@ -22,7 +22,7 @@ use super::dial::{Dialled, ProbeTarget};
 use super::fast_probe::{encode_request, exchange};
 use super::{Late, ProbeAnswer, ProbeError, Progress};
 use crate::connect::SMALL_SEGMENT;
-use crate::prober::tcp_info;
+use crate::connect::tcp_info;
 
 /// How long to wait for the acknowledgement of a large packet, in addition to two round trips. By
 /// then the kernel has sent the packet three times.

@@ -6,6 +6,8 @@
 //! links by them. The kernel allows a pair of ports once at a time, so the hops follow one after the
 //! other.
 
+pub(crate) mod ecmp;
+
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -93,7 +95,7 @@ mod system {
     use socket2::{SockRef, Socket};
     use tokio::net::TcpStream;
 
-    use super::super::ecmp::FINISH_TIMEOUT;
+    use super::super::route::ecmp::FINISH_TIMEOUT;
     use super::*;
     use crate::connect::{any_address, begin, open_from};
 

@@ -12,9 +12,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::codec::{ParsedResponse, ProbeRequest, parse_response};
 use super::fallback::FALLBACK_PROBES;
 use super::*;
+use crate::connect::tcp_info;
+use crate::transport::probe_codec::{ParsedResponse, ProbeRequest, parse_response};
 use crate::{Bot, Kind};
 
 const NAME: &str = "answers";

@@ -13,8 +13,8 @@ use tokio::time::timeout;
 use super::kernel;
 use super::wire::{BEAT, Hello, SEGMENT_BYTES_MAX, Use, Welcome};
 use crate::connect::resolve::Resolver;
+use crate::connect::tcp_info;
 use crate::prober::dial::{self, Dialled, take_lap};
-use crate::prober::tcp_info;
 
 /// The time limit for opening a connection.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);

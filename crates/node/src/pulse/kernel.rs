@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::pulse::{Reading, SocketState};
 
-use crate::prober::tcp_info;
+use crate::connect::tcp_info;
 
 // The numbers of linux/tcp_states.h and linux/ethtool.h.
 const TCP_ESTABLISHED: u8 = 1;

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use super::kernel;
 use super::wire::{BEAT, Hello, PREFACE, Use, Welcome};
-use crate::transport::Impostor;
+use crate::impostor::Impostor;
 
 /// The most connections for beats and bursts, and the most silent ones. A bot usually has three and
 /// eight. The only bot of a zone is chosen by eight others.

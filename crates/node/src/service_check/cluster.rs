@@ -16,8 +16,8 @@ use super::dns;
 use super::host::ResolverConfig;
 use super::problem::{Problem, addresses, allowed, works};
 use super::url::Request;
+use crate::cluster::Part;
 use crate::connect::resolve::Resolver;
-use crate::platform::Part;
 
 /// The ports of kubelet, and of the health of kube-proxy.
 const KUBELET_PORT: u16 = 10250;

@@ -22,7 +22,7 @@ use tower_service::Service as _;
 
 use super::server::{MeshService, SHORT_REQUEST_BYTES_MAX, late, later, long, services};
 use crate::old_bots;
-use crate::prober::codec::ProbeRequest;
+use crate::transport::probe_codec::ProbeRequest;
 
 /// Time limit from the headers of a request to its answer. It is longer than the limit for the
 /// driver, and longer than the transfer of half a megabyte on a slow path.

@@ -23,13 +23,13 @@ use canary_rpc::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::impostor::Impostor;
 use super::{MESSAGE_BYTES_MAX, detail, pb, wire};
-use crate::driver::channels::Identity;
-use crate::driver::clock;
+use crate::channels::Identity;
+use crate::clock;
+use crate::impostor::Impostor;
 use crate::old_bots;
-use crate::prober::codec;
 use crate::query::history::Historian;
+use crate::transport::probe_codec;
 use crate::transport::traffic::{Direction, Kind, Traffic};
 
 /// Most memory for the decoded elements of one message, in bytes. Entries of a few bytes become
@@ -268,7 +268,7 @@ impl MeshService {
     pub(super) fn probed(&self, arrival: Arrival, socket: BorrowedFd<'_>) -> Option<Vec<u8>> {
         let answer = wire::fast_probe_response(&self.me.borrow().me, arrival, socket);
         let body = framed(&answer);
-        let encoded = codec::encode_response(&body, arrival.elapsed())?;
+        let encoded = probe_codec::encode_response(&body, arrival.elapsed())?;
         self.count(Kind::Probe, 0, body.len() - EMPTY_MESSAGE.len());
         Some(encoded)
     }

@@ -26,8 +26,8 @@ use canary_rpc::client::message_of;
 
 use super::pb;
 use super::pb::__buffa::oneof::exchange_response::Result as ExchangeResult;
-use crate::driver::clock;
-use crate::prober::tcp_info;
+use crate::clock;
+use crate::connect::tcp_info;
 
 /// Why a peer's message was rejected. This text follows "the message is malformed: ".
 pub(crate) type Malformed = String;

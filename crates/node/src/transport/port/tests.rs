@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, watch};
 use super::super::pb;
 use super::*;
 use crate::Bot;
-use crate::driver::channels::Identity;
+use crate::channels::Identity;
 use crate::transport::IncomingRequest;
 
 fn grpc_request(path: &str) -> http::Request<()> {
@@ -109,7 +109,7 @@ fn talkative(shown: Now) -> Arc<MeshService> {
 #[tokio::test]
 async fn a_request_that_is_refused_under_load_does_not_count_as_malformed() {
     // The driver accepts one request and never answers.
-    let (service, _arrivals) = mesh_service(crate::driver::clock::now(), 1);
+    let (service, _arrivals) = mesh_service(crate::clock::now(), 1);
     let ask = || {
         let message = Bytes::from_static(&[0, 0, 0, 0, 9, 9, 1, 0, 0, 0, 0, 0, 0, 0]);
         let request = grpc_request("/mesh.v2.MeshService/IndirectProbe");
@@ -127,7 +127,7 @@ async fn a_request_that_is_refused_under_load_does_not_count_as_malformed() {
 
 #[tokio::test]
 async fn a_bot_whose_driver_is_stuck_is_not_healthy() {
-    let now = crate::driver::clock::now();
+    let now = crate::clock::now();
     for (ago, expected) in [(1, 1), (60, 2)] {
         let time = now.time.back(Duration::from_secs(ago));
         let service = talkative(Now { time, ..now });
@@ -146,11 +146,8 @@ async fn a_bot_whose_driver_is_stuck_is_not_healthy() {
 async fn answers_that_wait_to_be_read_take_bounded_memory() {
     const ASKED: u64 = 12;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, service, stop) = (
-        listener.local_addr().unwrap(),
-        talkative(crate::driver::clock::now()),
-        CancellationToken::new(),
-    );
+    let (address, service, stop) =
+        (listener.local_addr().unwrap(), talkative(crate::clock::now()), CancellationToken::new());
     let (guard, stats) = (Guard::default(), Arc::default());
     tokio::spawn(serve(listener, Arc::clone(&service), None, None, guard, stats, stop.clone()));
     let stream = TcpStream::connect(address).await.unwrap();

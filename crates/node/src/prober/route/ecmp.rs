@@ -10,13 +10,13 @@ use futures_util::future::join_all;
 use socket2::SockRef;
 use tokio::net::TcpStream;
 
-use super::Prober;
-use super::dial::ProbeTarget;
-use super::fast_probe::{encode_request, exchange};
 use crate::connect::{begin, open_from};
+use crate::prober::Prober;
+use crate::prober::dial::ProbeTarget;
+use crate::prober::fast_probe::{encode_request, exchange};
 
 /// The least time that the target gets to answer a probe on a connection that only tests the way.
-pub(super) const FINISH_TIMEOUT: Duration = Duration::from_millis(500);
+pub(crate) const FINISH_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Prober {
     /// Connects to `address` from each of the ports. For the port 0, the kernel chooses one. A port

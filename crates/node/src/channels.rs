@@ -9,7 +9,7 @@ use canary_core::{
 use tokio::sync::oneshot;
 
 use crate::discovery::Discovery;
-use crate::transport::Impostor;
+use crate::impostor::Impostor;
 
 /// A message to the driver.
 #[derive(Debug)]
