@@ -15,18 +15,18 @@ use self::wording::Wording;
 use crate::invariant;
 use crate::world::{HostId, Link, World};
 
-mod checks;
 mod expect;
 mod faults;
+mod service_check;
 mod wording;
 
-pub use checks::ten_checks;
 pub use expect::{Expect, Fault};
 pub use faults::ALL;
+pub use service_check::ten_checks;
 
 /// All faults: those of the mesh, then those of services outside it.
 pub fn all() -> impl Iterator<Item = &'static Fault> {
-    ALL.iter().chain(checks::ALL)
+    ALL.iter().chain(service_check::ALL)
 }
 
 /// The longest time from the detection of a fault until an incident names its culprit.

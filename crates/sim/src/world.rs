@@ -11,8 +11,8 @@ mod network;
 mod old_bots;
 mod pulse;
 mod release;
-mod routers;
-mod services;
+mod route;
+mod service_check;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
@@ -34,7 +34,7 @@ pub use impairment::{Effect, Impairment, SPIKES_SHARE};
 use input::Input;
 pub use old_bots::OldBot;
 pub use release::Release;
-pub use routers::{PARALLEL_LINKS, Router, Routers, Wire};
+pub use route::{PARALLEL_LINKS, Router, Routers, Wire};
 
 /// The world begins this long after the origin of its clock. This is longer than any retention.
 const EPOCH: Duration = Duration::from_secs(400 * 24 * 3600);
@@ -121,7 +121,7 @@ pub struct World {
     directions: direction::Directions,
     /// Whether new bots host old bots.
     hosts_old_bots: bool,
-    services: services::Services,
+    services: service_check::Services,
     /// `None` if the bots have no pulse.
     pulses: Option<pulse::Pulses>,
     fingerprint: Fingerprint,
@@ -154,7 +154,7 @@ impl World {
             routers: None,
             directions: direction::Directions::default(),
             hosts_old_bots: false,
-            services: services::Services::default(),
+            services: service_check::Services::default(),
             fingerprint: Fingerprint::default(),
             pulses: None,
             outputs: None,

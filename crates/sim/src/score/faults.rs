@@ -1,7 +1,7 @@
 //! All faults, and the incidents that the bots should report for them.
 
 mod large;
-mod routers;
+mod route;
 
 use std::time::Duration;
 
@@ -300,14 +300,14 @@ pub const ALL: &[Fault] = &[
     large::PATH_ONE_WAY,
     large::NODE,
     large::ZONE,
-    routers::LINK,
-    routers::LINK_ONE_WAY,
-    routers::LINK_SILENT_ROUTERS,
-    routers::LINK_FEW_ANSWERS,
-    routers::DEAD_HOP,
-    routers::DEAD_HOP_SILENT_ROUTERS,
-    routers::DEAD_HOP_FEW_ANSWERS,
-    routers::FIREWALL,
+    route::LINK,
+    route::LINK_ONE_WAY,
+    route::LINK_SILENT_ROUTERS,
+    route::LINK_FEW_ANSWERS,
+    route::DEAD_HOP,
+    route::DEAD_HOP_SILENT_ROUTERS,
+    route::DEAD_HOP_FEW_ANSWERS,
+    route::FIREWALL,
     fault("zone cut", zone, cut_groups, join_groups),
     scarce(fault("zone cut, gossip scarce", zone, cut_groups, join_groups)),
     scarce(fault(
@@ -516,7 +516,7 @@ pub const ALL: &[Fault] = &[
             start_again(mesh, expect);
         },
     )),
-    routers::LINK_AND_PATH,
+    route::LINK_AND_PATH,
     double(fault(
         "egress and crash",
         two,
