@@ -9,10 +9,10 @@ use canary_core::{CheckKind, Failure, NodeName, Snapshot, Status, Time};
 
 use self::entry::is_plain;
 pub use self::entry::{Census, Entry, MISSING_LISTED_MAX, Missing, Phase, Problem, State};
-use crate::evidence::Layer;
 use crate::incident::finding::{Finding, key};
 use crate::incident::{Confidence, Culprit, Group, Id, Kind, Subkind};
 use crate::limits::HOLD;
+use crate::model::Layer;
 use crate::text::{Sentence, count, list};
 
 /// How long an incident about a dead node waits for Kubernetes, which may be removing the node.

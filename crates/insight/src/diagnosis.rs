@@ -1,6 +1,7 @@
 //! Explains the layers of the matrix one after the other, and tells each what the others found.
 
 mod counted;
+pub(crate) mod ended;
 
 use std::ops::Range;
 use std::time::Duration;
@@ -8,20 +9,21 @@ use std::time::Duration;
 use canary_core::{Snapshot, Time};
 
 use self::counted::Counted;
-use crate::evidence::ended::{EndedCauses, KnownOutages};
+use self::ended::{CauseWithPairs, EndedCauses};
+use crate::evidence::Evidence;
+use crate::evidence::block::Block;
 use crate::evidence::matrix::Matrix;
-use crate::evidence::{Evidence, Layer};
+use crate::evidence::outages::{KnownOutages, OpenOutage};
 use crate::incident::assess::Scene;
 use crate::incident::assess::failing::Noise;
 use crate::incident::finding::{Finding, doubt_coincidences};
 use crate::incident::tracker::{Fate, Tracker};
 use crate::incident::{Confidence, Pairs};
 use crate::limits::{ATTEMPT, COMPARED_PAIRS_MAX};
-use crate::model::MODEL;
-use crate::search::Search;
-use crate::search::block::Block;
+use crate::model::{Layer, MODEL};
+use crate::search::OutageSearch;
 use crate::search::cause::Cause;
-use crate::search::groups::Groups;
+use crate::search::groups::LabelGroups;
 
 /// The state that one observation of the matrix passes on to the next.
 #[derive(Debug, Default)]
@@ -60,8 +62,9 @@ impl Diagnosis {
         let outages = failing.iter().zip(&blocks).filter(|(finding, (cause, ..))| {
             open.contains(cause) || tracker.has_claimed(&finding.pairs)
         });
-        let outages: Vec<_> =
-            outages.map(|(_, (_, block, since))| (block.clone(), *since)).collect();
+        let outages: Vec<_> = outages
+            .map(|(_, (_, block, since))| OpenOutage { block: block.clone(), since: *since })
+            .collect();
         self.outages.update(&outages, matrix);
         let is_unopened = |(cause, ..): &&(Cause, _, _)| !open.contains(cause);
         let sure = failing.iter().zip(&blocks).filter(|of| of.0.confidence == Confidence::High);
@@ -72,16 +75,18 @@ impl Diagnosis {
         };
         let huge = failing.iter().zip(&blocks).filter(|(finding, _)| is_huge(&finding.pairs));
         let huge = huge.map(|(_, (_, block, _))| block);
-        let broken: Vec<_> = outages.iter().map(|(block, _)| block).chain(huge).cloned().collect();
+        let broken: Vec<_> =
+            outages.iter().map(|outage| &outage.block).chain(huge).cloned().collect();
         found.failing = failing;
         found.others = self.hard(Layer::Large, &mut causes, matrix, tracker, snapshot).0;
         // The remainder of a repaired outage is only known once its pairs are measured again.
-        for (_, ended) in self.ended.unconfirmed(matrix) {
+        for ended in self.ended.unconfirmed(matrix) {
             for (finding, (_, block, _)) in found.failing.iter_mut().zip(&blocks) {
-                finding.is_due &= !block.mostly_overlaps(ended);
+                finding.is_due &= !block.mostly_overlaps(&ended.block);
             }
         }
-        let blocks = blocks.into_iter().map(|(cause, block, _)| (cause, block)).collect();
+        let blocks =
+            blocks.into_iter().map(|(cause, block, _)| CauseWithPairs { cause, block }).collect();
         self.ended.update(matrix, &open, blocks, snapshot.now.time);
         self.counted.update(&broken, &self.outages, matrix, tracker, snapshot);
         found.others.extend(self.counted.findings.iter().cloned());
@@ -97,8 +102,11 @@ impl Diagnosis {
     pub(crate) fn record_opened(&mut self, matrix: &Matrix, tracker: &Tracker) {
         let open = tracker.incumbents(Layer::Failing);
         let opened = self.unopened.drain(..).filter(|(cause, ..)| open.contains(cause));
-        let (times, causes): (Vec<_>, Vec<_>) =
-            opened.map(|(cause, block, since)| ((block.clone(), since), (cause, block))).unzip();
+        let (times, causes): (Vec<_>, Vec<_>) = opened
+            .map(|(cause, block, since)| {
+                (OpenOutage { block: block.clone(), since }, CauseWithPairs { cause, block })
+            })
+            .unzip();
         if !causes.is_empty() {
             self.outages.update(&times, matrix);
             self.ended.update(matrix, &open, causes, matrix.now());
@@ -120,10 +128,10 @@ impl Diagnosis {
             layer == Layer::Failing && self.ended.is_outdated(source, failing)
                 || lossy.iter().any(|lossy| lossy.explains(source, failing, matrix))
         };
-        let Some(evidence) = &Evidence::of(matrix, layer, says_nothing) else {
+        let Some(evidence) = &Evidence::from_failures(matrix, layer, says_nothing) else {
             return Default::default();
         };
-        let groups = &Groups::of(evidence);
+        let groups = &LabelGroups::from_labels(evidence);
         let mut incumbents = tracker.incumbents(layer);
         // If the indexes refer to other nodes now, a group may have grown. So the search begins again.
         incumbents.retain(|cause| {
@@ -132,7 +140,7 @@ impl Diagnosis {
         // Traces arrive later than failures, and may show that a node is one of many behind a firewall.
         incumbents
             .retain(|cause| cause.node().is_none_or(|node| !evidence.rejected.contains(node)));
-        let causes = Search { evidence, groups, incumbents: &incumbents, worse }.explain();
+        let causes = OutageSearch { evidence, groups, incumbents: &incumbents, worse }.explain();
         let noise = Noise { lossy, found: &causes, outages: &self.outages };
         let scene = Scene { evidence, groups, snapshot };
         let findings: Vec<_> =
@@ -154,12 +162,13 @@ impl Diagnosis {
             let Some((layer, cause)) = &finding.cause else { return Fate::Over };
             let hard = if *layer == Layer::Large { Layer::Large } else { Layer::Failing };
             let is_outdated = |source, failing: &_| self.ended.is_outdated(source, failing);
-            let still_fails = Evidence::of(matrix, hard, is_outdated).is_some_and(|evidence| {
-                let score = cause.block(&evidence).weigh(&evidence, &[]);
-                score.bad > score.good
-            });
+            let still_fails =
+                Evidence::from_failures(matrix, hard, is_outdated).is_some_and(|evidence| {
+                    let score = cause.block(&evidence).weigh(&evidence, &[]);
+                    score.bad > score.good
+                });
             let is_unconfirmed =
-                || self.ended.unconfirmed(matrix).iter().any(|(of, _)| *of == cause);
+                || self.ended.unconfirmed(matrix).iter().any(|ended| ended.cause == *cause);
             match self.counted.fate(*layer, cause, matrix) {
                 _ if still_fails => Fate::Replaced,
                 Fate::Over if *layer == Layer::Failing && is_unconfirmed() => Fate::Unconfirmed,

@@ -2,9 +2,10 @@
 //! attempts that go wrong now and then: their [`counts`].
 
 pub(crate) mod attempts;
+pub(crate) mod block;
 pub(crate) mod counts;
-pub(crate) mod ended;
 pub(crate) mod matrix;
+pub(crate) mod outages;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,19 +13,18 @@ use std::time::Duration;
 use canary_core::{Failure, FailureDetail, Time};
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::matrix::{Failing, Index, Matrix, Node, Recovered};
+use crate::evidence::matrix::{FailingPair, Index, Matrix, NodeState, RecoveredPair};
 use crate::limits::{ALIVE_AFTER, ATTEMPT, HOLD, PROPAGATION};
-pub(crate) use crate::model::Layer;
-use crate::model::MODEL;
+use crate::model::{Layer, MODEL};
 
 /// The weight of a working pair against a cause, in nats.
 pub(crate) fn contradiction() -> f64 {
-    ((1.0 - MODEL.unexplained.1) / (1.0 - MODEL.fails_under_cause)).ln()
+    ((1.0 - MODEL.unexplained_max) / (1.0 - MODEL.fails_under_cause)).ln()
 }
 
 /// A failing pair of one source.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Bad {
+pub(crate) struct BadPair {
     pub(crate) target: Index,
     pub(crate) weight: f64,
     /// Failed attempts in a row.
@@ -50,7 +50,7 @@ pub(crate) struct Evidence<'a> {
     pub(crate) witnesses: FixedBitSet,
     /// The pairs that fail, by source, sorted by target. This and the following fields are only
     /// filled in the layers of pairs that fail each time.
-    pub(crate) bad: Vec<Vec<Bad>>,
+    pub(crate) bad: Vec<Vec<BadPair>>,
     /// The same as sets of targets, one for each number of failures in a row, with their weight.
     pub(crate) streaks: Vec<Vec<(u8, f64, FixedBitSet)>>,
     /// By node, if the rows of the node do not arrive: when it was lost, and whether its host
@@ -69,7 +69,7 @@ pub(crate) struct Evidence<'a> {
 
 /// Counts nodes by whether they have measured all their pairs since a given time.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Results {
+pub(crate) struct Completeness {
     /// Nodes that are present, take part in gossip, and have time to measure.
     nodes: usize,
     /// Those of them whose rows hold: no newer state of a pair is missing.
@@ -78,21 +78,21 @@ pub(crate) struct Results {
     complete: usize,
 }
 
-impl Results {
+impl Completeness {
     /// Whether nearly all nodes whose rows hold have measured all pairs.
-    pub(crate) fn are_nearly_complete(self) -> bool {
+    pub(crate) fn is_nearly_complete(self) -> bool {
         (self.current - self.complete) * MODEL.nearly <= self.current
     }
 
     /// Whether at least half of all nodes have measured all pairs.
-    pub(crate) fn are_of_half(self) -> bool {
+    pub(crate) fn is_half_complete(self) -> bool {
         self.complete * 2 >= self.nodes
     }
 }
 
 impl<'a> Evidence<'a> {
     /// The nodes of a layer, without their pairs.
-    pub(crate) fn of_nodes(matrix: &'a Matrix, layer: Layer) -> Self {
+    pub(crate) fn without_pairs(matrix: &'a Matrix, layer: Layer) -> Self {
         let (mut all, mut witnesses, mut present) = (empty(matrix), empty(matrix), empty(matrix));
         for (index, node) in matrix.nodes().filter(|(_, node)| node.expected) {
             all.insert(index);
@@ -121,23 +121,23 @@ impl<'a> Evidence<'a> {
 
     /// The evidence of a layer of pairs that fail each time; `None` if no pair does. If a failure
     /// `is_outdated`, the present state of its pair is unknown.
-    pub(crate) fn of(
+    pub(crate) fn from_failures(
         matrix: &'a Matrix,
         layer: Layer,
-        is_outdated: impl Fn(Index, &Failing) -> bool,
+        is_outdated: impl Fn(Index, &FailingPair) -> bool,
     ) -> Option<Self> {
         let is_large = layer == Layer::Large;
-        let failing = |node: &'a Node| node.row_data.bad(layer);
+        let failing = |node: &'a NodeState| node.row_data.bad(layer);
         let witnesses = || matrix.nodes().filter(|(_, node)| node.is_witness);
         witnesses().find(|(_, node)| !failing(node).is_empty())?;
-        let mut evidence = Self::of_nodes(matrix, layer);
+        let mut evidence = Self::without_pairs(matrix, layer);
         let old_bots = || matrix.nodes().filter(|(_, node)| node.expected && !node.can_gossip);
         let old_bot_interval = old_bots().map(|(_, node)| node.interval).max().unwrap_or_default();
         let by_chance =
-            if is_large { MODEL.unexplained.1 } else { evidence.by_chance(&is_outdated) };
+            if is_large { MODEL.unexplained_max } else { evidence.by_chance(&is_outdated) };
         let of_failure = (MODEL.fails_under_cause / by_chance).ln();
         for (source, node) in witnesses() {
-            let bad = |failing: &Failing| {
+            let bad = |failing: &FailingPair| {
                 let target = failing.target as usize;
                 let streak = failing.streak(node.holds_at, matrix.interval_of(target));
                 let weight = f64::from(streak.min(MODEL.streak_max)) * of_failure;
@@ -145,7 +145,7 @@ impl<'a> Evidence<'a> {
                 let (first, kind, detail) =
                     (failing.first, (!is_large).then_some(failing.kind), failing.detail);
                 let counts = lasts && target != source && evidence.all.contains(target);
-                counts.then_some(Bad { target, weight, streak, first, kind, detail })
+                counts.then_some(BadPair { target, weight, streak, first, kind, detail })
             };
             evidence.bad[source] = failing(node).iter().filter_map(bad).collect();
             let streaks = &mut evidence.streaks[source];
@@ -237,17 +237,17 @@ impl<'a> Evidence<'a> {
     }
 
     /// Estimates from all pairs how probably a pair fails by chance.
-    fn by_chance(&self, is_outdated: impl Fn(Index, &Failing) -> bool) -> f64 {
+    fn by_chance(&self, is_outdated: impl Fn(Index, &FailingPair) -> bool) -> f64 {
         let (mut fails, mut known) = (0, 0);
         for (source, node) in self.matrix.nodes().filter(|(_, node)| node.is_witness) {
             known += node.row_data.known.count_ones(..);
-            let is_bad = |failing: &&Failing| {
+            let is_bad = |failing: &&FailingPair| {
                 self.all.contains(failing.target as usize) && !is_outdated(source, failing)
             };
             fails += node.row_data.failing.iter().filter(is_bad).count();
         }
         let share = (fails + MODEL.unexplained_pairs) as f64 / known.max(1) as f64;
-        share.clamp(MODEL.unexplained.0, MODEL.unexplained.1)
+        share.clamp(MODEL.unexplained_min, MODEL.unexplained_max)
     }
 
     /// The working pairs of a source that contradict a fault which `began` at that time; `None` if
@@ -281,7 +281,7 @@ impl<'a> Evidence<'a> {
             return 0;
         }
         let recovered = self.matrix.node(source).map_or(&[][..], |node| &node.row_data.recovered);
-        let is_since = |recovered: &&Recovered| {
+        let is_since = |recovered: &&RecoveredPair| {
             targets.contains(recovered.target as usize)
                 && began.is_some_and(|began| recovered.at > began)
         };
@@ -290,7 +290,7 @@ impl<'a> Evidence<'a> {
 
     /// Since when a node has measured all its pairs, except those with old bots, as far as its
     /// row shows.
-    fn measured_since(&self, node: &Node) -> Time {
+    fn measured_since(&self, node: &NodeState) -> Time {
         let interval = node.interval.max(self.matrix.pair_interval());
         // Large packets are tried in the turn after their first loss was detected.
         let tried =
@@ -299,8 +299,8 @@ impl<'a> Evidence<'a> {
     }
 
     /// Counts the nodes that have measured all their pairs since something `began`.
-    pub(crate) fn results_since(&self, began: Option<Time>) -> Results {
-        let mut results = Results::default();
+    pub(crate) fn results_since(&self, began: Option<Time>) -> Completeness {
+        let mut results = Completeness::default();
         for (index, node) in self.matrix.nodes() {
             if self.present.contains(index) && node.can_gossip && !node.is_behind {
                 let is_complete = began.is_none_or(|began| self.measured_since(node) >= began);
@@ -317,8 +317,9 @@ impl<'a> Evidence<'a> {
     /// its rows arrive.
     pub(crate) fn is_alive_since(&self, index: Index, began: Option<Time>) -> bool {
         let now = self.matrix.now();
-        let is_late =
-            |began: Time, node: &Node| node.evidence_at > began + ALIVE_AFTER || now < began + HOLD;
+        let is_late = |began: Time, node: &NodeState| {
+            node.evidence_at > began + ALIVE_AFTER || now < began + HOLD
+        };
         self.matrix
             .node(index)
             .is_some_and(|node| node.is_heard && began.is_none_or(|began| is_late(began, node)))

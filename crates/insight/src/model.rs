@@ -60,7 +60,8 @@ pub(crate) struct Model {
     pub(crate) lead_sure: f64,
     /// No fault follows the model exactly, so this share of its evidence may be an error: usually,
     /// and at most. A cause must lead by the first to replace another, and by the second to be sure.
-    pub(crate) misfit: (f64, f64),
+    pub(crate) misfit_usual: f64,
+    pub(crate) misfit_max: f64,
     /// After this time a cause is opened without that lead, and its rival is named.
     pub(crate) undecided_max: Duration,
     /// A cause lasts at least this long. All pairs fail together in a short break, so their number
@@ -68,15 +69,18 @@ pub(crate) struct Model {
     pub(crate) lasts: Duration,
     /// The share of attempts that go wrong in a healthy mesh: at least, and at most. The second is
     /// that of a network that loses one packet in a hundred.
-    pub(crate) healthy: (f64, f64),
+    pub(crate) healthy_min: f64,
+    pub(crate) healthy_max: f64,
     /// The share of attempts that fail by chance: in a quiet mesh, and at most.
-    pub(crate) fails_by_chance: (f64, f64),
+    pub(crate) fails_by_chance_min: f64,
+    pub(crate) fails_by_chance_max: f64,
     /// How probably a pair of an outage fails.
     pub(crate) fails_under_cause: f64,
     /// How probably another pair fails: at least, and at most. It is the share of pairs that fail
     /// now, with `unexplained_pairs` added. So a failure weighs more in a large mesh, where naming
     /// its path costs more.
-    pub(crate) unexplained: (f64, f64),
+    pub(crate) unexplained_min: f64,
+    pub(crate) unexplained_max: f64,
     pub(crate) unexplained_pairs: usize,
     /// The most failures in a row that count for the shape of an outage.
     pub(crate) streak_max: u8,
@@ -101,14 +105,16 @@ pub(crate) struct Model {
     /// Pairs under one cause differ by up to this factor, so less is no sign of a second cause.
     pub(crate) unevenness: f64,
     /// Packets of an attempt whose loss causes a retransmission, and those of one direction.
-    pub(crate) packets: (f64, f64),
+    pub(crate) packets_both_ways: f64,
+    pub(crate) packets_one_way: f64,
     /// The price in nats of a service that ignores some requests, over a fault of the hosts that
     /// sent them. If it answers with errors, the fault of these hosts pays this price.
     pub(crate) flaky_service: f64,
     /// A host lacks CPU time if it wakes up late this often for each probe that suffers.
     pub(crate) starved: f64,
     /// The share of the results of a held connection that go wrong by chance: at least, and at most.
-    pub(crate) pulse_by_chance: (f64, f64),
+    pub(crate) pulse_by_chance_min: f64,
+    pub(crate) pulse_by_chance_max: f64,
     /// A cause affects at least this share of its held connections.
     pub(crate) most: f64,
 }
@@ -128,13 +134,17 @@ pub(crate) const MODEL: Model = Model {
     forgotten_after: Duration::from_secs(60),
     lead: 4.6,
     lead_sure: 9.0,
-    misfit: (0.01, 0.05),
+    misfit_usual: 0.01,
+    misfit_max: 0.05,
     undecided_max: Duration::from_secs(90),
     lasts: Duration::from_secs(8),
-    healthy: (0.01, 0.055),
-    fails_by_chance: (0.000_3, 0.5),
+    healthy_min: 0.01,
+    healthy_max: 0.055,
+    fails_by_chance_min: 0.000_3,
+    fails_by_chance_max: 0.5,
     fails_under_cause: 0.985,
-    unexplained: (0.000_2, 0.02),
+    unexplained_min: 0.000_2,
+    unexplained_max: 0.02,
     unexplained_pairs: 20,
     streak_max: 5,
     rival_share: 0.7,
@@ -146,10 +156,12 @@ pub(crate) const MODEL: Model = Model {
     rates: [0.05, 0.15, 0.4, 0.9],
     fails_often: 0.15,
     unevenness: 1.6,
-    packets: (4.0, 2.0),
+    packets_both_ways: 4.0,
+    packets_one_way: 2.0,
     flaky_service: 4.0,
     starved: 0.25,
-    pulse_by_chance: (0.000_1, 0.5),
+    pulse_by_chance_min: 0.000_1,
+    pulse_by_chance_max: 0.5,
     most: 0.75,
 };
 

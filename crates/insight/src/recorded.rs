@@ -22,8 +22,8 @@ fn excess(bad: f64, all: f64, chance: f64) -> f64 {
 /// Tests `bad` attempts among `all`. `usual` is the share that goes wrong at other times, and
 /// `tries` the number of periods from which the caller chooses the worst.
 pub fn weigh(bad: f64, all: f64, usual: f64, tries: f64) -> Weight {
-    let value = excess(bad, all, usual.clamp(MODEL.healthy.0, MODEL.healthy.1)) - tries.ln();
-    if value >= MODEL.opens && excess(bad, all, MODEL.healthy.1) >= MODEL.lead {
+    let value = excess(bad, all, usual.clamp(MODEL.healthy_min, MODEL.healthy_max)) - tries.ln();
+    if value >= MODEL.opens && excess(bad, all, MODEL.healthy_max) >= MODEL.lead {
         Weight::Fault
     } else if value >= MODEL.explains {
         Weight::Suspect
@@ -35,6 +35,6 @@ pub fn weigh(bad: f64, all: f64, usual: f64, tries: f64) -> Weight {
 /// Whether chance explains that some attempts timed out, if the share `lossy` of the others lost a
 /// packet. An attempt times out if its first packet is lost twice.
 pub fn fail_by_chance(failed: f64, all: f64, lossy: f64) -> bool {
-    let first_lost = lossy.min(MODEL.healthy.1) / 2.0;
+    let first_lost = lossy.min(MODEL.healthy_max) / 2.0;
     lossy > 0.0 && excess(failed, all, first_lost.powi(2)) < MODEL.opens_failing
 }

@@ -6,15 +6,14 @@ use std::collections::BTreeSet;
 
 use fixedbitset::FixedBitSet;
 
+use crate::evidence::Evidence;
+use crate::evidence::block::{Block, Direction, Score};
 use crate::evidence::matrix::Index;
-use crate::evidence::{Evidence, Layer};
 use crate::limits::{CAUSES_MAX, COMPARED_PAIRS_MAX};
-use crate::model::MODEL;
-use crate::search::block::{Block, Score};
+use crate::model::{Layer, MODEL};
 use crate::search::cause::Cause;
-use crate::search::groups::Groups;
+use crate::search::groups::LabelGroups;
 
-pub(crate) mod block;
 mod candidates;
 pub(crate) mod cause;
 pub(crate) mod fit;
@@ -42,19 +41,19 @@ impl ScoredCause {
 }
 
 /// The pairs that are explained: for each source, their targets.
-type Explained = Vec<FixedBitSet>;
+type ExplainedPairs = Vec<FixedBitSet>;
 
 /// The search in one layer.
-pub(crate) struct Search<'a> {
+pub(crate) struct OutageSearch<'a> {
     pub(crate) evidence: &'a Evidence<'a>,
-    pub(crate) groups: &'a Groups,
+    pub(crate) groups: &'a LabelGroups,
     /// Causes that are stated already.
     pub(crate) incumbents: &'a BTreeSet<Cause>,
     /// Causes of worse layers. The pairs that they cover need no other explanation.
     pub(crate) worse: &'a [Cause],
 }
 
-impl Search<'_> {
+impl OutageSearch<'_> {
     /// The causes, the best first.
     pub(crate) fn explain(&self) -> Vec<ScoredCause> {
         let mut explained = self.explained_by(self.worse);
@@ -103,7 +102,7 @@ impl Search<'_> {
     }
 
     /// The cause that explains the remaining pairs best, if it is better than chance.
-    fn best(&self, explained: &Explained) -> Option<ScoredCause> {
+    fn best(&self, explained: &ExplainedPairs) -> Option<ScoredCause> {
         let candidates = candidates(self.evidence, self.groups, explained);
         let mut scored: Vec<ScoredCause> =
             candidates.into_iter().map(|cause| self.score(cause, explained)).collect();
@@ -116,7 +115,7 @@ impl Search<'_> {
 
     /// Compares the cause of an open incident with its rivals again, so that its confidence follows
     /// the evidence. Very many pairs leave no doubt, and comparing would take long.
-    fn compared(&self, stated: ScoredCause, explained: &Explained) -> ScoredCause {
+    fn compared(&self, stated: ScoredCause, explained: &ExplainedPairs) -> ScoredCause {
         if stated.score.bad > COMPARED_PAIRS_MAX {
             return stated;
         }
@@ -158,13 +157,13 @@ impl Search<'_> {
     fn is_same_silent_node(&self, best: &Cause, rival: &Cause) -> bool {
         let (Cause::To(node) | Cause::Node(node)) = *best else { return false };
         let block = rival.block(self.evidence);
-        let (side, _) = block.sides();
+        let side = block.smaller_side();
         self.evidence.matrix.node(node).is_some_and(|node| !node.is_heard)
             && side.contains(node)
             && side.count_ones(..) == 1
     }
 
-    fn score(&self, cause: Cause, explained: &Explained) -> ScoredCause {
+    fn score(&self, cause: Cause, explained: &ExplainedPairs) -> ScoredCause {
         let mut score = cause.block(self.evidence).weigh(self.evidence, explained);
         let share = if self.incumbents.contains(&cause) { MODEL.incumbent_price } else { 1.0 };
         let price = share * cause.price(self.evidence, self.groups);
@@ -198,7 +197,7 @@ impl Search<'_> {
     /// How many failing pairs of a cause lead to nodes whose rows do not arrive.
     fn pairs_to_lost(&self, cause: &Cause) -> usize {
         let Evidence { bad, lost, .. } = self.evidence;
-        let of_direction = |(from, to): (&FixedBitSet, &FixedBitSet)| {
+        let of_direction = |Direction { from, to }: Direction<'_>| {
             let all = from.intersection(&self.evidence.witnesses).flat_map(|source| &bad[source]);
             all.filter(|bad| to.contains(bad.target) && lost[bad.target].is_some()).count()
         };
@@ -238,15 +237,15 @@ impl Search<'_> {
         }
     }
 
-    fn explained_by<'c>(&self, causes: impl IntoIterator<Item = &'c Cause>) -> Explained {
+    fn explained_by<'c>(&self, causes: impl IntoIterator<Item = &'c Cause>) -> ExplainedPairs {
         let mut explained = vec![FixedBitSet::new(); self.evidence.len()];
         causes.into_iter().for_each(|cause| mark(self.evidence, cause, &mut explained));
         explained
     }
 }
 
-fn mark(evidence: &Evidence<'_>, cause: &Cause, explained: &mut Explained) {
-    for (from, to) in cause.block(evidence).directions() {
+fn mark(evidence: &Evidence<'_>, cause: &Cause, explained: &mut ExplainedPairs) {
+    for Direction { from, to } in cause.block(evidence).directions() {
         for source in from.intersection(&evidence.witnesses) {
             explained[source].union_with(to);
         }

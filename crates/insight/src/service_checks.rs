@@ -17,10 +17,10 @@ use self::failing::{Failing, Lacking, Scope, is_mild_loss};
 use self::finding::finding;
 use self::lasting::{Lasting, works};
 use self::repairs::Repairs;
-use crate::evidence::Layer;
 use crate::incident::finding::Finding;
 use crate::incident::{Confidence, Culprit, Incident, Kind, Subkind};
 use crate::limits::CHECKS_READ;
+use crate::model::Layer;
 use crate::text::count;
 
 /// All checks, with their results.

@@ -9,9 +9,9 @@ use std::time::Duration;
 use canary_core::{NodeName, Snapshot, Status, Target, Unmeasured, Wall, rounded_time};
 use fixedbitset::FixedBitSet;
 
+use crate::diagnosis::ended::EndedCauses;
 use crate::evidence::empty;
-use crate::evidence::ended::EndedCauses;
-use crate::evidence::matrix::{Index, Matrix, Node};
+use crate::evidence::matrix::{Index, Matrix, NodeState};
 use crate::incident::{Culprit, Incident, Kind, Subkind};
 use crate::reported::alone;
 use crate::text;
@@ -179,7 +179,7 @@ struct Row {
 
 impl Row {
     /// Counts the results of [`canary_core::unmeasured`] over all pairs, without a call for each.
-    fn of(node: &Node, expected: &FixedBitSet, present: &FixedBitSet) -> Self {
+    fn of(node: &NodeState, expected: &FixedBitSet, present: &FixedBitSet) -> Self {
         let mut row = Self::default();
         let others = expected.count_ones(..) - 1;
         if let Some(why) = node.row_state.unmeasured() {

@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
-use canary_core::{Lost, Time};
+use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::{Evidence, Layer};
-use crate::search::block::Block;
+use crate::evidence::Evidence;
+use crate::evidence::attempts::LostPackets;
+use crate::evidence::block::{Block, Direction};
+use crate::evidence::matrix::SlowPair;
+use crate::model::Layer;
 
 /// How many lost packets must have a known direction. If both directions lose equally many, fewer
 /// than one in a thousand such samples look like a loss in one direction.
@@ -25,13 +28,13 @@ pub(crate) fn losing_side<'a>(
         return None;
     }
     let [mut by_from, mut by_to] = [0, 0];
-    for (number, (sources, targets)) in block.directions().enumerate() {
+    for (number, Direction { from: sources, to: targets }) in block.directions().enumerate() {
         for source in sources.intersection(&evidence.witnesses) {
             let Some(node) = evidence.matrix.node(source) else { continue };
-            let is_of = |(at, target, _): &&(Time, u32, Lost)| {
+            let is_of = |LostPackets { at, target, .. }: &&LostPackets| {
                 Some(*at) >= since && targets.contains(*target as usize)
             };
-            for (.., lost) in node.row_data.attempts.lost.iter().filter(is_of) {
+            for LostPackets { lost, .. } in node.row_data.attempts.lost.iter().filter(is_of) {
                 let (by_sources, by_targets) =
                     (lost.to_target.min(LOST_MIN), lost.to_source.min(LOST_MIN));
                 let is_back = number > 0;
@@ -60,11 +63,11 @@ pub(crate) fn delay<'a>(block: &'a Block, evidence: &Evidence<'_>) -> Option<One
         return None;
     }
     let (mut slow, mut known, mut by_from, mut by_to) = (0, 0, Vec::new(), Vec::new());
-    for (number, (sources, targets)) in block.directions().enumerate() {
+    for (number, Direction { from: sources, to: targets }) in block.directions().enumerate() {
         let nodes = sources.intersection(&evidence.witnesses);
         let nodes = nodes.filter_map(|source| evidence.matrix.node(source));
         let pairs = nodes.flat_map(|node| &node.row_data.delays);
-        for (_, delay) in pairs.filter(|(target, _)| targets.contains(*target as usize)) {
+        for SlowPair { delay, .. } in pairs.filter(|pair| targets.contains(pair.target as usize)) {
             slow += 1;
             let Some(delay) = delay else { continue };
             known += 1;

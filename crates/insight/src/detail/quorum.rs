@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use canary_core::{NodeName, Snapshot, Time};
 
-use crate::evidence::matrix::{Index, Node};
-use crate::evidence::{Evidence, Layer};
+use crate::evidence::Evidence;
+use crate::evidence::block::Block;
+use crate::evidence::matrix::{Index, NodeState};
 use crate::incident::{Culprit, Kind};
 use crate::limits::QUORUMS_LISTED;
-use crate::model::MODEL;
-use crate::search::block::Block;
+use crate::model::{Layer, MODEL};
 use crate::text::{count, list};
 
 /// The key of the label.
@@ -62,7 +62,7 @@ pub(crate) fn majorities(
     let matrix = evidence.matrix;
     // A bot that does not know all nodes would take a minority for all members. Of some missing nodes
     // it only knows the name.
-    let has_labels = |(_, node): (Index, &Node)| !node.record.target.is_unknown();
+    let has_labels = |(_, node): (Index, &NodeState)| !node.record.target.is_unknown();
     let knows_all = snapshot.settled && snapshot.unconfirmed == 0 && matrix.nodes().all(has_labels);
     if evidence.layer != Layer::Failing || culprit.is_shared() || !knows_all {
         return None;

@@ -4,21 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use canary_core::{Snapshot, Time};
 
-use crate::evidence::counts::Counts;
-use crate::evidence::ended::KnownOutages;
+use crate::evidence::Evidence;
+use crate::evidence::block::Block;
+use crate::evidence::counts::AttemptCounts;
 use crate::evidence::matrix::Matrix;
-use crate::evidence::{Evidence, Layer};
+use crate::evidence::outages::KnownOutages;
 use crate::incident::assess::Scene;
 use crate::incident::assess::failing::Lossy;
 use crate::incident::finding::Finding;
 use crate::incident::summary::{Rates, summarize_rates};
 use crate::incident::tracker::{Fate, Tracker};
-use crate::model::MODEL;
-use crate::search::block::Block;
+use crate::model::{Layer, MODEL};
 use crate::search::cause::Cause;
-use crate::search::fit::Fit;
-use crate::search::groups::Groups;
-use crate::search::rates::{RatedCause, Search};
+use crate::search::fit::FittedBlock;
+use crate::search::groups::LabelGroups;
+use crate::search::rates::{RateSearch, RatedCause};
 
 /// The layers of counts, the worst first.
 const LAYERS: [Layer; 3] = [Layer::Lossy, Layer::Large, Layer::Slow];
@@ -60,18 +60,21 @@ impl Counted {
         (self.causes, self.lossy) = Default::default();
         let mut delays = Vec::new();
         for layer in LAYERS {
-            let evidence = &Evidence::of_nodes(matrix, layer);
+            let evidence = &Evidence::without_pairs(matrix, layer);
             let since = self.since.get(&layer).copied().unwrap_or_default();
-            let Some(counts) = &Counts::of(evidence, since, broken, known) else { continue };
-            let (groups, incumbents) = (&Groups::of(evidence), &mut tracker.incumbents(layer));
+            let Some(counts) = &AttemptCounts::from_flaws(evidence, since, broken, known) else {
+                continue;
+            };
+            let (groups, incumbents) =
+                (&LabelGroups::from_labels(evidence), &mut tracker.incumbents(layer));
             // Pairs that always lose large packets have an incident that ends when they arrive.
             incumbents.retain(|cause| {
                 layer != Layer::Large || is_due(&before, layer, cause) == Some(true)
             });
             incumbents.retain(|cause| !matrix.is_renumbered || *cause == Cause::EVERYWHERE);
-            let chance = self.chance.entry(layer).or_insert(MODEL.healthy.1);
+            let chance = self.chance.entry(layer).or_insert(MODEL.healthy_max);
             let worse = if layer == Layer::Slow { &delays[..] } else { &[] };
-            let causes = Search { counts, groups, incumbents, worse }.explain(chance);
+            let causes = RateSearch { counts, groups, incumbents, worse }.explain(chance);
             for found in causes.iter().filter(|found| !found.fit.is_over()) {
                 let is_open = incumbents.contains(&found.cause);
                 self.add(found, is_open, Scene { evidence, groups, snapshot }, counts);
@@ -105,7 +108,7 @@ impl Counted {
         &mut self,
         causes: &[RatedCause],
         open: &BTreeSet<Cause>,
-        counts: &Counts<'_>,
+        counts: &AttemptCounts<'_>,
     ) {
         let (layer, now) = (counts.evidence.layer, counts.evidence.matrix.now());
         let stated = self.stated.entry(layer).or_default();
@@ -123,7 +126,13 @@ impl Counted {
     }
 
     /// Adds the finding of a cause that goes on.
-    fn add(&mut self, found: &RatedCause, is_open: bool, scene: Scene<'_>, counts: &Counts<'_>) {
+    fn add(
+        &mut self,
+        found: &RatedCause,
+        is_open: bool,
+        scene: Scene<'_>,
+        counts: &AttemptCounts<'_>,
+    ) {
         let (layer, summary) = (scene.evidence.layer, summarize_rates(found, counts));
         // Pairs that still fail do so by chance, too, if as many have recovered.
         let (Rates { bad, failed, failing, .. }, pairs) = (&summary.rates, summary.pairs);
@@ -167,7 +176,7 @@ impl Counted {
             let goes_on = is_due(&self.findings, layer, cause) == Some(true);
             return if goes_on { Fate::Replaced } else { Fate::Over };
         }
-        let block = cause.block(&Evidence::of_nodes(matrix, layer));
+        let block = cause.block(&Evidence::without_pairs(matrix, layer));
         // An outage was an episode of a loss of the same pairs, or of a wider one that often fails.
         let has_it = |lossy: &Lossy| {
             lossy.is_open
@@ -189,10 +198,11 @@ impl Counted {
 
 /// The slow attempts that a loss explains. A retransmission that the source did not see looks like
 /// one. A fault that only makes connections fail causes none.
-fn delay_of(loss: &RatedCause, counts: &Counts<'_>) -> (Block, Fit) {
+fn delay_of(loss: &RatedCause, counts: &AttemptCounts<'_>) -> FittedBlock {
     let Rates { bad, failed, .. } = summarize_rates(loss, counts).rates;
     let retransmitted = 1.0 - failed / bad.max(f64::EPSILON);
-    (loss.block.clone(), loss.fit.weakened((retransmitted * MODEL.packets.0).min(1.0)))
+    let fit = loss.fit.weakened((retransmitted * MODEL.packets_both_ways).min(1.0));
+    FittedBlock { block: loss.block.clone(), fit }
 }
 
 /// Whether the finding of a cause is open or due. `None` if it has no finding.

@@ -10,7 +10,7 @@ use crate::model::{Layer, MODEL};
 
 /// The time of one frame.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Span {
+pub(crate) struct FrameAttempts {
     pub(crate) from: Time,
     pub(crate) to: Time,
     /// The attempts of each pair, on average.
@@ -21,7 +21,7 @@ pub(crate) struct Span {
 
 /// An attempt that went wrong.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Flawed {
+pub(crate) struct FlawedAttempt {
     /// When it ended.
     pub(crate) at: Time,
     pub(crate) target: u32,
@@ -29,7 +29,7 @@ pub(crate) struct Flawed {
     pub(crate) flaw: Option<Flaw>,
 }
 
-impl Flawed {
+impl FlawedAttempt {
     pub(crate) fn failure(&self) -> Option<Failure> {
         if let Some(Flaw::Failed(kind)) = self.flaw { Some(kind) } else { None }
     }
@@ -44,18 +44,32 @@ impl Flawed {
     }
 }
 
+/// The packets of one pair that were lost in a known direction.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LostPackets {
+    /// The time of the frame that reported them.
+    pub(crate) at: Time,
+    pub(crate) target: u32,
+    pub(crate) lost: Lost,
+}
+
 /// The attempts of one source within the window, the oldest frame first.
 #[derive(Debug, Default)]
 pub(crate) struct RecentAttempts {
-    pub(crate) spans: VecDeque<Span>,
-    pub(crate) flawed: VecDeque<Flawed>,
-    /// Lost packets whose direction is known, with the time of their frame and their target.
-    pub(crate) lost: VecDeque<(Time, u32, Lost)>,
+    pub(crate) spans: VecDeque<FrameAttempts>,
+    pub(crate) flawed: VecDeque<FlawedAttempt>,
+    /// Lost packets whose direction is known.
+    pub(crate) lost: VecDeque<LostPackets>,
 }
 
 impl RecentAttempts {
     /// Adds the attempts of a frame, and drops the oldest frames beyond the limits.
-    pub(crate) fn add(&mut self, span: Span, flawed: Vec<Flawed>, flaws_max: usize) {
+    pub(crate) fn add(
+        &mut self,
+        span: FrameAttempts,
+        flawed: Vec<FlawedAttempt>,
+        flaws_max: usize,
+    ) {
         self.spans.push_back(span);
         self.flawed.extend(flawed);
         while let Some(oldest) =
@@ -69,14 +83,14 @@ impl RecentAttempts {
         }
         let excess = self.lost.len().saturating_sub(flaws_max);
         self.lost.drain(
-            ..excess.max(self.lost.partition_point(|(at, ..)| span.to.since(*at) > MODEL.window)),
+            ..excess.max(self.lost.partition_point(|lost| span.to.since(lost.at) > MODEL.window)),
         );
     }
 
     /// The share of its wake-ups in these times that were late; `None` if it has reported none.
     /// Each frame counts the same, because a starved source wakes up less often.
     pub(crate) fn late_share(&self, times: &[Range<Time>]) -> Option<f64> {
-        let counts = |span: &&Span| {
+        let counts = |span: &&FrameAttempts| {
             span.wake_ups.0 > 0
                 && times.iter().any(|time| span.to > time.start && span.from < time.end)
         };
@@ -98,6 +112,6 @@ impl RecentAttempts {
     /// Forgets a target, because another node gets its index.
     pub(crate) fn forget(&mut self, target: u32) {
         self.flawed.retain(|flawed| flawed.target != target);
-        self.lost.retain(|(_, of, _)| *of != target);
+        self.lost.retain(|lost| lost.target != target);
     }
 }

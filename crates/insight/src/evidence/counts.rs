@@ -5,21 +5,35 @@ use std::ops::Range;
 use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::attempts::Flawed;
-use crate::evidence::ended::KnownOutages;
+use crate::evidence::attempts::FlawedAttempt;
+use crate::evidence::block::Block;
 use crate::evidence::matrix::Index;
+use crate::evidence::outages::KnownOutages;
 use crate::evidence::{Evidence, empty};
 use crate::limits::RATED_CAUSES_MAX;
 use crate::model::{Layer, MODEL, STEPS};
-use crate::search::block::Block;
 
 /// A number for each step of the window, the oldest first.
 pub(crate) type Steps = [f32; STEPS];
 
+/// One attempt of a known source. It is small, because the searches read many of them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TargetAndStep {
+    pub(crate) target: u32,
+    pub(crate) step: u8,
+}
+
+/// An attempt that went wrong, and the step in which it ended.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FlawInStep<'a> {
+    pub(crate) flawed: &'a FlawedAttempt,
+    pub(crate) step: usize,
+}
+
 /// The attempts of all pairs in one layer: those that lost packets or failed, those that lost
 /// large packets, or the slow ones.
 #[derive(Debug)]
-pub(crate) struct Counts<'a> {
+pub(crate) struct AttemptCounts<'a> {
     pub(crate) evidence: &'a Evidence<'a>,
     /// When the first step begins.
     start: Time,
@@ -35,20 +49,20 @@ pub(crate) struct Counts<'a> {
     /// Old bots, and how much less often than others they are measured.
     old_bots: (FixedBitSet, f32),
     /// By source: the target and the step of each attempt that went wrong.
-    pub(crate) bad: Vec<Vec<(u32, u8)>>,
+    pub(crate) bad: Vec<Vec<TargetAndStep>>,
     /// The same for attempts that show nothing: one that lost a packet is neither slow nor fast.
-    pub(crate) untimed: Vec<Vec<(u32, u8)>>,
+    pub(crate) untimed: Vec<Vec<TargetAndStep>>,
 }
 
-impl<'a> Counts<'a> {
+impl<'a> AttemptCounts<'a> {
     /// `None` if no attempt went wrong. The pairs that are `broken` have an incident already.
-    pub(crate) fn of(
+    pub(crate) fn from_flaws(
         evidence: &'a Evidence<'a>,
         since: Time,
         broken: &[Block],
         outages: &KnownOutages,
     ) -> Option<Self> {
-        let is_of_layer = |flawed: &Flawed| flawed.layer() == evidence.layer;
+        let is_of_layer = |flawed: &FlawedAttempt| flawed.layer() == evidence.layer;
         let mut nodes = evidence.matrix.nodes();
         nodes.find(|(_, node)| node.row_data.attempts.flawed.iter().any(is_of_layer))?;
         let (matrix, step) = (evidence.matrix, MODEL.step.as_micros() as u64);
@@ -68,7 +82,8 @@ impl<'a> Counts<'a> {
         let steps = |time: Range<Time>| {
             (counts.step(time.start)..=counts.step(time.end)).fold(0, |all, step| all | 1 << step)
         };
-        let outages = outages.times(evidence).map(|(block, time)| (block, steps(time)));
+        let outages =
+            outages.ignored_times(evidence).map(|ignored| (ignored.block, steps(ignored.time)));
         let outages: Vec<_> = outages.collect();
         for (source, node) in
             matrix.nodes().filter(|(source, _)| evidence.witnesses.contains(*source))
@@ -87,7 +102,10 @@ impl<'a> Counts<'a> {
             let of = |layer| {
                 counts
                     .flawed(source, layer)
-                    .map(|(flawed, step)| (flawed.target, step as u8))
+                    .map(|FlawInStep { flawed, step }| TargetAndStep {
+                        target: flawed.target,
+                        step: step as u8,
+                    })
                     .collect()
             };
             let untimed = if evidence.layer == Layer::Slow { of(Layer::Lossy) } else { Vec::new() };
@@ -121,20 +139,21 @@ impl<'a> Counts<'a> {
         &self,
         source: Index,
         layer: Layer,
-    ) -> impl Iterator<Item = (&'a Flawed, usize)> {
+    ) -> impl Iterator<Item = FlawInStep<'a>> {
         let all = self
             .evidence
             .matrix
             .node(source)
             .into_iter()
             .flat_map(|node| &node.row_data.attempts.flawed);
-        let counts = move |flawed: &&Flawed| {
+        let counts = move |flawed: &&FlawedAttempt| {
             flawed.at > self.since
                 && flawed.layer() == layer
                 && self.measured[source].contains(flawed.target as usize)
         };
-        let all = all.filter(counts).map(|flawed| (flawed, self.step(flawed.at)));
-        all.filter(move |(flawed, step)| {
+        let all =
+            all.filter(counts).map(|flawed| FlawInStep { flawed, step: self.step(flawed.at) });
+        all.filter(move |FlawInStep { flawed, step }| {
             let mut gaps = self.gaps[source].iter();
             !gaps.any(|(of, steps)| steps >> step & 1 == 1 && of.contains(flawed.target as usize))
         })
@@ -155,7 +174,13 @@ impl<'a> Counts<'a> {
     }
 
     /// Adds the attempts of a source to reach the targets that are in both sets.
-    pub(crate) fn add(&self, sums: &mut Steps, source: Index, [to, among]: [&FixedBitSet; 2]) {
+    pub(crate) fn add_attempts(
+        &self,
+        sums: &mut Steps,
+        source: Index,
+        to: &FixedBitSet,
+        among: &FixedBitSet,
+    ) {
         let (pairs, attempts) = (self.pairs(to, among), &self.per_pair[source]);
         if pairs <= 0.0 {
             return;

@@ -11,15 +11,17 @@ use std::time::Duration;
 use canary_core::{MemberView, NodeName, Record, RosterId, Row, RowState, Snapshot, Status, Time};
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::attempts::Flawed;
+use crate::evidence::attempts::FlawedAttempt;
 use crate::limits::{ATTEMPT, PROPAGATION};
 use crate::model::MODEL;
 
 mod estimate;
 mod row_data;
 
-use estimate::Pace;
-pub(crate) use row_data::{Failing, Recovered, RowData};
+use estimate::SourceTiming;
+pub(crate) use row_data::{
+    FailingPair, PresentedCertificate, RecoveredPair, RowData, SamePorts, SlowPair,
+};
 
 /// The index of a node.
 pub(crate) type Index = usize;
@@ -30,7 +32,7 @@ const UNKNOWN_NODE: u32 = u32::MAX;
 /// The state of all pairs.
 #[derive(Debug, Default)]
 pub(crate) struct Matrix {
-    nodes: Vec<Option<Node>>,
+    nodes: Vec<Option<NodeState>>,
     index: BTreeMap<NodeName, Index>,
     /// The index of each node of the latest snapshot, in its order, after that of this bot.
     order: Vec<Index>,
@@ -48,7 +50,7 @@ pub(crate) struct Matrix {
 
 /// One node, and the contents of its row.
 #[derive(Debug)]
-pub(crate) struct Node {
+pub(crate) struct NodeState {
     pub(crate) record: Arc<Record>,
     pub(crate) status: Status,
     /// Until when its row is right about the state of every pair.
@@ -145,7 +147,7 @@ impl Matrix {
         };
         let others = snapshot.nodes().map(|view| Observed::of(view, snapshot));
         let old_bot = snapshot.members.iter().find(|view| !view.takes_part);
-        let pace_of = |source: Option<&MemberView>| Pace {
+        let pace_of = |source: Option<&MemberView>| SourceTiming {
             pair_interval: snapshot.pair_interval,
             behind_after: snapshot.success_valid_for(None, None),
             publish_interval: snapshot.publish_interval,
@@ -166,8 +168,10 @@ impl Matrix {
             let Some(Some(node)) = self.nodes.get_mut(index) else { continue };
             node.row_data.fit(nodes);
             if let (Some(row), Some(positions)) = (row, positions) {
-                let pace =
-                    Pace { source: index, ..if can_gossip { pace } else { pace_of_old_bots } };
+                let pace = SourceTiming {
+                    source: index,
+                    ..if can_gossip { pace } else { pace_of_old_bots }
+                };
                 node.row_data.read(row, record.succession(), &positions, &present, now, pace);
             }
             if node.record.instance != record.instance {
@@ -248,7 +252,7 @@ impl Matrix {
             if free == self.nodes.len() {
                 self.nodes.push(None);
             }
-            self.nodes[free] = Some(Node::new(Arc::clone(record), snapshot.now.time));
+            self.nodes[free] = Some(NodeState::new(Arc::clone(record), snapshot.now.time));
             self.index.insert(name.clone(), free);
         }
         self.is_renumbered = has_changed;
@@ -290,12 +294,12 @@ impl Matrix {
     }
 
     /// The node with an index.
-    pub(crate) fn node(&self, index: Index) -> Option<&Node> {
+    pub(crate) fn node(&self, index: Index) -> Option<&NodeState> {
         self.nodes.get(index)?.as_ref()
     }
 
     /// All nodes with their indexes.
-    pub(crate) fn nodes(&self) -> impl Iterator<Item = (Index, &Node)> {
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = (Index, &NodeState)> {
         self.nodes.iter().enumerate().filter_map(|(index, node)| Some((index, node.as_ref()?)))
     }
 
@@ -310,19 +314,19 @@ impl Matrix {
     }
 
     /// How often a node is measured, as a share of how often most are.
-    pub(crate) fn weight_of(&self, node: &Node) -> f64 {
+    pub(crate) fn weight_of(&self, node: &NodeState) -> f64 {
         self.pair_interval.div_duration_f64(node.interval).min(1.0)
     }
 
     /// Forgets the attempts that went wrong for a reason that is known.
-    pub(crate) fn forget_flaws(&mut self, is_explained: impl Fn(Index, &Flawed) -> bool) {
+    pub(crate) fn forget_flaws(&mut self, is_explained: impl Fn(Index, &FlawedAttempt) -> bool) {
         let restarted: Vec<_> = self
             .nodes
             .iter()
             .map(|node| node.as_ref().map_or(Time::ZERO, |node| node.restarted_at))
             .collect();
         // A restart shows nothing about the path to a node.
-        let is_of_restart = |flawed: &Flawed| {
+        let is_of_restart = |flawed: &FlawedAttempt| {
             flawed.failure().is_some()
                 && restarted.get(flawed.target as usize).is_some_and(|at| flawed.at < *at + ATTEMPT)
         };
@@ -342,7 +346,7 @@ impl Matrix {
 
     /// Whether a node has reported no attempt for two whole rows: it no longer measures. Rows that
     /// have not arrived do not count.
-    pub(crate) fn has_stopped(&self, node: &Node) -> bool {
+    pub(crate) fn has_stopped(&self, node: &NodeState) -> bool {
         let rows = self.publish_interval * 2 + self.pair_interval;
         node.holds_at.since(node.row_data.attempted_at) > rows + ATTEMPT
     }
@@ -353,7 +357,7 @@ impl Matrix {
     }
 }
 
-impl Node {
+impl NodeState {
     fn new(record: Arc<Record>, now: Time) -> Self {
         Self {
             record,

@@ -8,16 +8,17 @@ use fixedbitset::FixedBitSet;
 
 use crate::detail::quorum::majorities;
 use crate::detail::router;
-use crate::evidence::matrix::{Index, Matrix, Node};
-use crate::evidence::{Evidence, Layer};
+use crate::evidence::Evidence;
+use crate::evidence::block::Block;
+use crate::evidence::matrix::{Index, Matrix, NodeState};
 use crate::incident::finding::{Finding, key, wall};
 use crate::incident::kind::{classify, subkind_of};
 use crate::incident::summary::FailureSummary;
 use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
 use crate::limits::HOLD_REPORTED;
-use crate::search::block::Block;
+use crate::model::Layer;
 use crate::search::cause::Cause;
-use crate::search::groups::Groups;
+use crate::search::groups::LabelGroups;
 use crate::text::Sentence;
 use crate::text::sentence::Case;
 
@@ -28,7 +29,7 @@ pub(crate) mod rated;
 #[derive(Clone, Copy)]
 pub(crate) struct Scene<'a> {
     pub(crate) evidence: &'a Evidence<'a>,
-    pub(crate) groups: &'a Groups,
+    pub(crate) groups: &'a LabelGroups,
     pub(crate) snapshot: &'a Snapshot,
 }
 
@@ -122,7 +123,7 @@ fn names(nodes: &FixedBitSet, matrix: &Matrix) -> Vec<NodeName> {
 /// Findings about nodes that have no time to measure. The shape of the matrix does not show this.
 pub(crate) fn unreliable(matrix: &Matrix) -> Vec<Finding> {
     let behind = matrix.nodes().filter(|(_, node)| node.is_behind && node.expected);
-    let finding = |(_, node): (Index, &Node)| {
+    let finding = |(_, node): (Index, &NodeState)| {
         let name = node.name();
         let evidence =
             format!("most results of {name} are several probe intervals old, although it is alive");

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, Now, Time, Wall};
 
-use crate::evidence::Layer;
 use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
+use crate::model::Layer;
 use crate::search::cause::Cause;
 use crate::text::Sentence;
 

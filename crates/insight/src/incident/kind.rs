@@ -4,13 +4,14 @@
 use canary_core::{Failure, FailureDetail, Snapshot};
 use fixedbitset::FixedBitSet;
 
+use crate::evidence::block::Block;
 use crate::evidence::matrix::Index;
-use crate::evidence::{Bad, Evidence, Layer};
+use crate::evidence::{BadPair, Evidence};
 use crate::incident::summary::FailureSummary;
 use crate::incident::{Culprit, Group, Kind, Subkind};
-use crate::search::block::Block;
+use crate::model::Layer;
 use crate::search::cause::Cause;
-use crate::search::groups::{Groups, Named};
+use crate::search::groups::{LabelGroups, SideName};
 
 /// Finds the kind of problem from the shape of the cause and from the rows of the nodes concerned.
 pub(crate) fn classify(
@@ -18,7 +19,7 @@ pub(crate) fn classify(
     block: &mut Block,
     summary: &FailureSummary,
     evidence: &Evidence<'_>,
-    groups: &Groups,
+    groups: &LabelGroups,
     snapshot: &Snapshot,
 ) -> Option<(Kind, Culprit)> {
     let matrix = evidence.matrix;
@@ -83,13 +84,13 @@ pub(crate) fn classify(
             let cut = cut(given, evidence);
             let is_cut = cut.is_some();
             *block = cut.unwrap_or_else(|| given.clone());
-            let group = |side: &FixedBitSet, named: Named| {
+            let group = |side: &FixedBitSet, named: SideName| {
                 let mut nodes: Vec<_> = side.ones().filter_map(name).collect();
                 nodes.sort_unstable();
                 let (label, is_rest) = match named {
-                    Named::Label(label) | Named::LabelBut(label, _) => (Some(label), false),
-                    Named::Rest => (None, true),
-                    Named::Nodes => (None, false),
+                    SideName::Label(label) | SideName::LabelBut(label, _) => (Some(label), false),
+                    SideName::Rest => (None, true),
+                    SideName::Nodes => (None, false),
                 };
                 Group { label, is_rest, nodes }
             };
@@ -175,7 +176,7 @@ fn with_ended_bots(block: &Block, evidence: &Evidence<'_>) -> Block {
     let (Some(silent), Some(began)) = (silent, block.began(evidence)) else { return sides };
     let visible = if *silent == block.from { &mut sides.to } else { &mut sides.from };
     let pairs = visible.ones().flat_map(|source| &evidence.bad[source]);
-    let has_ended = |bad: &&Bad| {
+    let has_ended = |bad: &&BadPair| {
         bad.kind == Some(Failure::Refused) && bad.first >= began && !silent.contains(bad.target)
     };
     let ended: Vec<_> = pairs.filter(has_ended).map(|bad| bad.target).collect();

@@ -8,12 +8,12 @@ use canary_core::{Failure, FailureDetail, Flaw, LatencyCode, PortShare, Time};
 use fixedbitset::FixedBitSet;
 
 use crate::detail::ecmp;
-use crate::evidence::counts::Counts;
-use crate::evidence::matrix::Node;
-use crate::evidence::{Bad, Evidence, Layer};
+use crate::evidence::block::{Block, Direction};
+use crate::evidence::counts::AttemptCounts;
+use crate::evidence::matrix::NodeState;
+use crate::evidence::{BadPair, Evidence};
 use crate::limits::TIME_ERROR;
-use crate::model::MODEL;
-use crate::search::block::Block;
+use crate::model::{Layer, MODEL};
 use crate::search::rates::RatedCause;
 
 /// A summary of the bad pairs of a cause.
@@ -61,11 +61,11 @@ impl FailureSummary {
 
 /// Sums up the failing pairs of a block.
 pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummary {
-    let (mut all, mut firsts): (Vec<&Bad>, _) = (Vec::new(), Vec::new());
-    for (from, to) in block.directions() {
+    let (mut all, mut firsts): (Vec<&BadPair>, _) = (Vec::new(), Vec::new());
+    for Direction { from, to } in block.directions() {
         for source in from.intersection(&evidence.witnesses) {
             let own = evidence.bad[source].iter().filter(|bad| to.contains(bad.target));
-            let Some(Node { silence, .. }) = evidence.matrix.node(source) else { continue };
+            let Some(NodeState { silence, .. }) = evidence.matrix.node(source) else { continue };
             // The first row after a silence does not show how long its pairs have failed.
             firsts.extend(own.clone().map(|bad| bad.first).filter(|at| !silence.contains(at)));
             all.extend(own);
@@ -99,18 +99,17 @@ pub(crate) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
 /// Sums up the attempts that a cause made go wrong.
 pub(crate) fn summarize_rates(
     RatedCause { block, fit, .. }: &RatedCause,
-    counts: &Counts<'_>,
+    counts: &AttemptCounts<'_>,
 ) -> FailureSummary {
     let (mut all, mut pairs, mut failing) = (Vec::new(), 0, 0.0);
     let mut packet_bytes_max = None;
-    for (from, to) in block.directions() {
+    for Direction { from, to } in block.directions() {
         for source in from.intersection(&counts.evidence.witnesses) {
             let Some(node) = counts.evidence.matrix.node(source) else { continue };
             let flawed =
-                counts.flawed(source, counts.evidence.layer).filter(|(_, step)| fit.has(*step));
-            let flawed = flawed
-                .map(|(flawed, _)| flawed)
-                .filter(|flawed| to.contains(flawed.target as usize));
+                counts.flawed(source, counts.evidence.layer).filter(|flaw| fit.has(flaw.step));
+            let flawed =
+                flawed.map(|flaw| flaw.flawed).filter(|flawed| to.contains(flawed.target as usize));
             let (mut targets, mut unanswered) = (BTreeSet::new(), 0_u32);
             for flawed in flawed {
                 let bad = node.row_data.bad(counts.evidence.layer);
@@ -164,13 +163,13 @@ pub(crate) fn summarize_rates(
 
 /// The share of the failures of a source that will last. In a large mesh its window is too short to
 /// hold the next attempt of a pair, so the pairs that failed earlier and work again must show this.
-fn lasting_share(node: &Node, targets: &FixedBitSet, evidence: &Evidence<'_>) -> f64 {
+fn lasting_share(node: &NodeState, targets: &FixedBitSet, evidence: &Evidence<'_>) -> f64 {
     let (row, now, turn) = (&node.row_data, evidence.matrix.now(), evidence.matrix.pair_interval());
     let window: Duration = row.attempts.spans.iter().map(|span| span.to.since(span.from)).sum();
     if evidence.layer != Layer::Lossy || window > turn * 3 {
         return 1.0;
     }
-    let recovered = row.flickering(now, turn).filter(|(target, _)| targets.contains(*target));
+    let recovered = row.flickering(now, turn).filter(|flicker| targets.contains(flicker.target));
     let failing = row.failing.iter().filter(|pair| targets.contains(pair.target as usize));
     (1.0 - 3.0 * recovered.count() as f64 / failing.count().max(1) as f64).max(0.0)
 }

@@ -8,14 +8,13 @@ use std::time::Duration;
 use canary_core::limits::LARGE_EVERY_LOST;
 use canary_core::{Events, Now, Time, Wall};
 
-use crate::evidence::Layer;
 use crate::incident::finding::{Finding, key, wall};
 use crate::incident::{Change, Confidence, Event, Id, Incident, Kind, Pairs, Severity, Subkind};
 use crate::limits::{
     ALERT_REPLACED, CLOSE_AFTER, CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, HOLD,
     OPEN_MAX, REOPENED_WITHIN, RESUMED_WITHIN, UNSETTLED_FACTOR,
 };
-use crate::model::MODEL;
+use crate::model::{Layer, MODEL};
 use crate::search::cause::Cause;
 use crate::text::count;
 

@@ -136,8 +136,8 @@ impl Breaks {
         };
         let chances: Vec<_> = mesh.direct.iter().map(chance).collect();
         let mean = chances.iter().sum::<f64>() / chances.len().max(1) as f64;
-        let least = mean.clamp(MODEL.pulse_by_chance.0, SHARED_CHANCE_MAX);
-        chances.into_iter().map(|chance| chance.clamp(least, MODEL.pulse_by_chance.1)).collect()
+        let least = mean.clamp(MODEL.pulse_by_chance_min, SHARED_CHANCE_MAX);
+        chances.into_iter().map(|chance| chance.clamp(least, MODEL.pulse_by_chance_max)).collect()
     }
 
     fn add(

@@ -14,7 +14,7 @@ use super::words;
 use crate::incident::finding::{Finding, wall};
 use crate::incident::{Confidence, Subkind};
 use crate::model::MODEL;
-use crate::search::fit::Fit;
+use crate::search::fit::{Fit, TimedCount};
 use crate::text::{Sentence, count, list};
 
 /// A lower loss is not reported: it harms few programs, and the window is too short for it.
@@ -64,7 +64,7 @@ pub(super) fn find(
     };
     let losses = (0..mesh.direct.len()).map(|edge| {
         let (bad, all) = sum(counts(edge));
-        Trials { bad, all, chance: MODEL.pulse_by_chance.0 }
+        Trials { bad, all, chance: MODEL.pulse_by_chance_min }
     });
     let losses: Vec<_> = losses.collect();
     let mut times: Vec<_> = mesh.direct.iter().filter_map(burst_time).collect();
@@ -79,7 +79,7 @@ pub(super) fn find(
                 && loss < LOSS_OF_PROBES
                 && counts(index).count() >= edge.counts.len().min(Bursts::COUNT);
             let by_loss = (loss * Bursts::PACKETS as f64).powi(Bursts::COUNT as i32);
-            Trials::one(has_result.then(|| is_bad(edge)), by_loss.max(MODEL.pulse_by_chance.0))
+            Trials::one(has_result.then(|| is_bad(edge)), by_loss.max(MODEL.pulse_by_chance_min))
         };
         mesh.direct.iter().enumerate().map(trial).collect()
     };
@@ -103,7 +103,7 @@ pub(super) fn find(
                 (since, located.rate) = (Some(begun), rate);
                 rate >= LOSS_MIN && located.lead >= MODEL.lead_sure
             } else {
-                located.rate >= 1.0 - MODEL.misfit.1
+                located.rate >= 1.0 - MODEL.misfit_max
             };
             if is_known || is_clear && located.value >= MODEL.opens {
                 found.push(Lasting { symptom, located, since, is_due });
@@ -130,7 +130,7 @@ fn causes(locations: &Locations<'_>, mut trials: Vec<Trials>) -> impl Iterator<I
         // A shared cause is the background of further ones. The connections of any other cause are
         // left out, because they would hide such a background.
         let is_shared = matches!(located.location, Location::Everywhere | Location::Between(_));
-        let chance = (located.rate * MODEL.unevenness).min(1.0 - MODEL.misfit.1);
+        let chance = (located.rate * MODEL.unevenness).min(1.0 - MODEL.misfit_max);
         for edge in &located.edges {
             trials[*edge] =
                 if is_shared { Trials { chance, ..trials[*edge] } } else { Trials::default() };
@@ -155,9 +155,13 @@ fn present_loss<'a>(counts: impl Iterator<Item = &'a Count> + Clone) -> Option<(
 /// count as one attempt, so that the rates are those of probes.
 fn goes_on<'a>(counts: impl Iterator<Item = &'a Count>, chance: f64, snapshot: &Snapshot) -> bool {
     let beat = BEAT.as_secs_f64();
-    let attempts = counts.map(|count| (count.period.end, count.lost, count.beats * beat));
-    let chance = MODEL.pulse_by_chance.1.min(chance / beat);
-    let fit = Fit::of(attempts, chance, snapshot.publish_interval, snapshot.now.time);
+    let attempts = counts.map(|count| TimedCount {
+        at: count.period.end,
+        bad: count.lost,
+        all: count.beats * beat,
+    });
+    let chance = MODEL.pulse_by_chance_max.min(chance / beat);
+    let fit = Fit::from_counts(attempts, chance, snapshot.publish_interval, snapshot.now.time);
     fit.nats >= MODEL.opens && fit.goes_on()
 }
 

@@ -100,7 +100,7 @@ impl<'a> Locations<'a> {
             let (bad, all) = (sum(edges, |of| of.bad), sum(edges, |of| of.all));
             (bad > sum(edges, |of| of.all * of.chance)).then(|| {
                 let without: f64 = edges.iter().map(|edge| by_chance[*edge]).sum();
-                likelihood(bad, all, (bad / all).min(1.0 - MODEL.misfit.1)) - without - price
+                likelihood(bad, all, (bad / all).min(1.0 - MODEL.misfit_max)) - without - price
             })
         };
         let unnamed = self.unnamed_group(trials);
@@ -130,7 +130,7 @@ impl<'a> Locations<'a> {
         let both = trials.iter().fold((0.0, 0.0), |sum, of| (sum.0 + of.bad, sum.1 + of.all));
         let elsewhere = (both.0 - own.0, both.1 - own.1);
         let share = |(bad, all): (f64, f64)| {
-            (bad / all.max(1.0)).clamp(MODEL.pulse_by_chance.0, 1.0 - MODEL.misfit.1)
+            (bad / all.max(1.0)).clamp(MODEL.pulse_by_chance_min, 1.0 - MODEL.misfit_max)
         };
         let fitted = |of: (f64, f64)| likelihood(of.0, of.1, share(of));
         Some(Located {

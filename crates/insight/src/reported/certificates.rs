@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::{Failure, Snapshot, Wall};
 
-use crate::evidence::matrix::{Failing, Index, Matrix, Node};
+use crate::evidence::matrix::{FailingPair, Index, Matrix, NodeState, PresentedCertificate};
 use crate::expiry;
 use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Kind, Severity, Subkind};
@@ -17,7 +17,7 @@ pub(crate) fn expiring(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
     let expiring = ends(matrix).into_iter().filter(|(index, node, at)| {
         node.is_heard && !(*at <= snapshot.now.wall && is_refused(*index, matrix))
     });
-    let finding = |(_, node, at): (Index, &Node, Wall)| {
+    let finding = |(_, node, at): (Index, &NodeState, Wall)| {
         let left =
             Duration::from_millis(at.unix_millis().saturating_sub(snapshot.now.wall.unix_millis()));
         let name = node.name();
@@ -61,7 +61,7 @@ pub(crate) fn expired(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
     let expired = ends(matrix).into_iter().filter(|(index, node, at)| {
         node.expected && *at <= snapshot.now.wall && is_refused(*index, matrix)
     });
-    let finding = |(_, node, at): (Index, &Node, Wall)| {
+    let finding = |(_, node, at): (Index, &NodeState, Wall)| {
         let name = node.name();
         let sentence = Sentence::new(
             format!("the certificate of {name} has expired, and others have refused it"),
@@ -85,22 +85,24 @@ pub(crate) fn expired(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
 }
 
 /// An expired certificate is another incident than the warning before: it began later.
-fn expired_key(node: &Node) -> String {
+fn expired_key(node: &NodeState) -> String {
     format!("certificate_expired {}", node.name())
 }
 
 /// The nodes whose certificate is known, and when each expires. A node behind a proxy has none of
 /// its own, so the peers to which the proxy presented one report it.
-fn ends(matrix: &Matrix) -> Vec<(Index, &Node, Wall)> {
+fn ends(matrix: &Matrix) -> Vec<(Index, &NodeState, Wall)> {
     let mut presented = BTreeMap::new();
     let reports = matrix.nodes().filter(|(_, node)| node.is_heard);
-    for (name, expires) in reports.flat_map(|(_, node)| node.row_data.presented.iter().flatten()) {
+    for PresentedCertificate { name, expires } in
+        reports.flat_map(|(_, node)| node.row_data.presented.iter().flatten())
+    {
         // After a renewal, the peers see the new certificate one after the other.
         let latest = presented.entry(name).or_insert(*expires);
         *latest = (*expires).max(*latest);
     }
     let of_proxies: BTreeSet<_> = presented.values().collect();
-    let end = |(index, node): (Index, &'_ Node)| {
+    let end = |(index, node): (Index, &'_ NodeState)| {
         // A released bot without a certificate publishes the earliest one of its peers as its own.
         let own = node.row_data.expires.filter(|_| node.row_data.presented.is_none());
         let expires = match own {
@@ -118,13 +120,13 @@ fn ends(matrix: &Matrix) -> Vec<(Index, &Node, Wall)> {
 /// handshake with it fails. The node itself may only see that most of its connections fail, because
 /// in TLS 1.3 the refusal of a client certificate arrives after the handshake.
 fn is_refused(target: Index, matrix: &Matrix) -> bool {
-    let fails = |(source, node): (Index, &Node)| {
+    let fails = |(source, node): (Index, &NodeState)| {
         let failing = &node.row_data.failing;
         if source == target {
             failing.len() * 2 > node.row_data.known.count_ones(..)
         } else {
             let is_refused =
-                |pair: &Failing| pair.target as usize == target && pair.kind == Failure::Tls;
+                |pair: &FailingPair| pair.target as usize == target && pair.kind == Failure::Tls;
             failing.iter().any(is_refused)
         }
     };

@@ -5,20 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use canary_core::{Failure, Time};
 use fixedbitset::FixedBitSet;
 
-use super::{Explained, partition};
+use super::{ExplainedPairs, partition};
+use crate::evidence::block::Block;
 use crate::evidence::matrix::Index;
-use crate::evidence::{Evidence, Layer, empty};
+use crate::evidence::{Evidence, empty};
 use crate::limits::CANDIDATES_MAX;
-use crate::model::MODEL;
-use crate::search::block::Block;
+use crate::model::{Layer, MODEL};
 use crate::search::cause::Cause;
-use crate::search::groups::{Group, Groups};
+use crate::search::groups::{LabelGroup, LabelGroups};
 
 /// Causes that could explain some of the remaining pairs.
 pub(super) fn candidates(
     evidence: &Evidence<'_>,
-    groups: &Groups,
-    explained: &Explained,
+    groups: &LabelGroups,
+    explained: &ExplainedPairs,
 ) -> BTreeSet<Cause> {
     // A cause with less weight is neither accepted nor the rival of an accepted one.
     let least = MODEL.explains_failing * MODEL.rival_share;
@@ -76,7 +76,7 @@ struct Unexplained {
 
 impl Unexplained {
     /// Leaves out pairs whose path has less than the `least` weight in both directions together.
-    fn of(evidence: &Evidence<'_>, explained: &Explained, least: f64) -> Self {
+    fn of(evidence: &Evidence<'_>, explained: &ExplainedPairs, least: f64) -> Self {
         let mut unexplained = Self {
             targets: vec![empty(evidence.matrix); evidence.len()],
             to: vec![0.0; evidence.len()],
@@ -116,9 +116,13 @@ impl Unexplained {
 }
 
 /// Blocks between groups that share a label, and between such a group and all others.
-fn labelled(evidence: &Evidence<'_>, groups: &Groups, unexplained: &Unexplained) -> Vec<Cause> {
+fn labelled(
+    evidence: &Evidence<'_>,
+    groups: &LabelGroups,
+    unexplained: &Unexplained,
+) -> Vec<Cause> {
     let mut causes = Vec::new();
-    let weight = |group: &&Group| {
+    let weight = |group: &&LabelGroup| {
         group.nodes.ones().map(|node| unexplained.to[node] + unexplained.from[node]).sum::<f64>()
     };
     let mut weighed: Vec<_> = groups

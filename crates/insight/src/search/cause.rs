@@ -9,9 +9,9 @@
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::Evidence;
+use crate::evidence::block::Block;
 use crate::evidence::matrix::Index;
-use crate::search::block::Block;
-use crate::search::groups::Groups;
+use crate::search::groups::LabelGroups;
 
 /// A possible cause of bad pairs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,7 +46,7 @@ impl Cause {
     pub(crate) const EVERYWHERE: Self = Self::Shared { label: None, parts: Vec::new() };
 
     /// The causes that all paths share, or all paths between the groups of one label.
-    pub(crate) fn shared(evidence: &Evidence<'_>, groups: &Groups) -> Vec<Self> {
+    pub(crate) fn shared(evidence: &Evidence<'_>, groups: &LabelGroups) -> Vec<Self> {
         let by_label =
             groups.partitions().map(|(key, parts)| Self::Shared { label: Some(key), parts });
         (evidence.all.count_ones(..) > 2)
@@ -123,7 +123,7 @@ impl Cause {
 
     /// The price of the cause in the score, in nats. Naming one path of n² costs more than naming
     /// one node of n. A group with a label costs less than a group without one.
-    pub(crate) fn price(&self, evidence: &Evidence<'_>, groups: &Groups) -> f64 {
+    pub(crate) fn price(&self, evidence: &Evidence<'_>, groups: &LabelGroups) -> f64 {
         let name = evidence.name_price();
         match self {
             Self::To(_) | Self::From(_) => name + 1.0,

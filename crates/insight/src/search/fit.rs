@@ -7,9 +7,9 @@ use std::time::Duration;
 use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::counts::{Counts, Steps};
+use crate::evidence::block::{Block, Direction};
+use crate::evidence::counts::{AttemptCounts, Steps, TargetAndStep};
 use crate::model::{MODEL, STEPS, evidence};
-use crate::search::block::Block;
 
 /// The explanation of the attempts without the cause that is tested.
 #[derive(Debug, Default)]
@@ -25,9 +25,24 @@ pub(crate) struct Background {
 
 /// The attempts of some pairs.
 #[derive(Clone, Debug)]
-struct Sums {
+struct StepCounts {
     bad: Steps,
     all: Steps,
+}
+
+/// The attempts that ended at one time: those that went wrong, and all.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TimedCount {
+    pub(crate) at: Time,
+    pub(crate) bad: f64,
+    pub(crate) all: f64,
+}
+
+/// The pairs of a cause, and its effect on their attempts.
+#[derive(Debug)]
+pub(crate) struct FittedBlock {
+    pub(crate) block: Block,
+    pub(crate) fit: Fit,
 }
 
 /// How well a cause explains the attempts of its pairs.
@@ -52,28 +67,28 @@ pub(crate) struct Fit {
     is_recent: bool,
 }
 
-impl Sums {
+impl StepCounts {
     const NONE: Self = Self { bad: [0.0; STEPS], all: [0.0; STEPS] };
 }
 
 impl Fit {
     /// Tests results without another cause: for each time, the bad ones and all.
-    pub(crate) fn of(
-        results: impl Iterator<Item = (Time, f64, f64)>,
+    pub(crate) fn from_counts(
+        results: impl Iterator<Item = TimedCount>,
         chance: f64,
         turn: Duration,
         now: Time,
     ) -> Self {
         let number = |at: Time| at.micros() / MODEL.step.as_micros() as u64;
-        let mut sums = Sums::NONE;
-        for (at, bad, all) in results {
+        let mut sums = StepCounts::NONE;
+        for TimedCount { at, bad, all } in results {
             let age = number(now).saturating_sub(number(at)) as usize;
             let step = (STEPS - 1).saturating_sub(age);
             sums.bad[step] += bad as f32;
             sums.all[step] += all as f32;
         }
         let background = Background { chance, ..Background::default() };
-        background.test(&(sums, Sums::NONE, [0.0; STEPS]), turn)
+        background.test(&(sums, StepCounts::NONE, [0.0; STEPS]), turn)
     }
 
     /// The same with a share of its effect.
@@ -139,14 +154,14 @@ impl Fit {
 
 impl Background {
     pub(crate) fn new<'c>(
-        counts: &Counts<'_>,
+        counts: &AttemptCounts<'_>,
         chance: f64,
         causes: impl Iterator<Item = (&'c Block, &'c Fit)>,
     ) -> Self {
         let (mut free, mut others) = (counts.measured.clone(), Vec::new());
         for (block, fit) in causes {
             let mut covered = vec![FixedBitSet::new(); free.len()];
-            for (from, to) in block.directions() {
+            for Direction { from, to } in block.directions() {
                 for source in from.ones() {
                     covered[source] = to & &counts.measured[source];
                     free[source].difference_with(to);
@@ -182,24 +197,25 @@ impl Background {
 
     /// Sums up the attempts of a block: those of free pairs, and those of pairs that other causes
     /// cover. Also returns how many of the latter these causes make go wrong.
-    fn sums(&self, counts: &Counts<'_>, block: &Block) -> (Sums, Sums, Steps) {
-        let (mut free, mut covered, mut explained) = (Sums::NONE, Sums::NONE, [0.0; STEPS]);
+    fn sums(&self, counts: &AttemptCounts<'_>, block: &Block) -> (StepCounts, StepCounts, Steps) {
+        let (mut free, mut covered, mut explained) =
+            (StepCounts::NONE, StepCounts::NONE, [0.0; STEPS]);
         let mut untimed = [[0.0; STEPS]; 2];
         let mut of_others = vec![[0.0; STEPS]; self.others.len()];
-        for (from, to) in block.directions() {
+        for Direction { from, to } in block.directions() {
             for source in from.intersection(&counts.evidence.witnesses) {
-                counts.add(&mut free.all, source, [to, &self.free[source]]);
-                counts.add(&mut covered.all, source, [to, &self.covered[source]]);
+                counts.add_attempts(&mut free.all, source, to, &self.free[source]);
+                counts.add_attempts(&mut covered.all, source, to, &self.covered[source]);
                 for (sums, (_, targets)) in of_others.iter_mut().zip(&self.others) {
-                    counts.add(sums, source, [to, &targets[source]]);
+                    counts.add_attempts(sums, source, to, &targets[source]);
                 }
                 let [free_untimed, covered_untimed] = &mut untimed;
                 for (attempts, [free, covered]) in [
                     (&counts.bad, [&mut free.bad, &mut covered.bad]),
                     (&counts.untimed, [free_untimed, covered_untimed]),
                 ] {
-                    for (target, step) in
-                        attempts[source].iter().filter(|(target, _)| to.contains(*target as usize))
+                    for TargetAndStep { target, step } in
+                        attempts[source].iter().filter(|one| to.contains(one.target as usize))
                     {
                         let is_free = self.free[source].contains(*target as usize);
                         (if is_free { &mut *free } else { &mut *covered })[usize::from(*step)] +=
@@ -224,21 +240,25 @@ impl Background {
 
     /// The share of attempts that went wrong in free pairs, and in all pairs before the first cause
     /// began. Without such attempts, it is the highest one of a healthy mesh.
-    pub(crate) fn observed_chance(&self, counts: &Counts<'_>) -> f64 {
+    pub(crate) fn observed_chance(&self, counts: &AttemptCounts<'_>) -> f64 {
         let (free, covered, _) = self.sums(counts, &Block::across(&[], &counts.evidence.all));
         let began = self.others.iter().map(|(fit, _)| fit.steps().start).min().unwrap_or(STEPS);
         let [bad, all] = [(free.bad, covered.bad), (free.all, covered.all)]
             .map(|(free, covered)| f64::from(free.iter().chain(&covered[..began]).sum::<f32>()));
-        ((bad + 1.0) / (all + 1.0 / MODEL.healthy.1)).clamp(MODEL.healthy.0, MODEL.healthy.1)
+        ((bad + 1.0) / (all + 1.0 / MODEL.healthy_max)).clamp(MODEL.healthy_min, MODEL.healthy_max)
     }
 
     /// Finds the times and the rate with which a cause of these pairs explains the attempts best.
-    pub(crate) fn fit(&self, counts: &Counts<'_>, block: &Block) -> Fit {
+    pub(crate) fn fit(&self, counts: &AttemptCounts<'_>, block: &Block) -> Fit {
         self.test(&self.sums(counts, block), counts.evidence.matrix.pair_interval())
     }
 
     /// The same for attempts that are summed up. In one `turn`, each source makes one.
-    fn test(&self, (free, covered, explained): &(Sums, Sums, Steps), turn: Duration) -> Fit {
+    fn test(
+        &self,
+        (free, covered, explained): &(StepCounts, StepCounts, Steps),
+        turn: Duration,
+    ) -> Fit {
         let fit_with = |rate: f64| {
             let [of_bad, of_good] = [1.0, 0.0].map(|bad| self.evidence(bad, 1.0, rate, 0.0));
             let nats = std::array::from_fn(|step| {

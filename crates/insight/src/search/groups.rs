@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::Evidence;
+use crate::evidence::block::Block;
 use crate::limits::{ALL_GROUPS_MAX, GROUPS_MAX};
-use crate::search::block::Block;
 
 /// Groups by label.
 #[derive(Debug)]
-pub(crate) struct Groups {
-    by_label: Vec<Group>,
+pub(crate) struct LabelGroups {
+    by_label: Vec<LabelGroup>,
     /// Expected nodes: those that are present, and those that are missing.
     all: FixedBitSet,
     /// Those of them that are present.
@@ -23,7 +23,7 @@ pub(crate) struct Groups {
 
 /// The nodes with one label.
 #[derive(Clone, Debug)]
-pub(crate) struct Group {
+pub(crate) struct LabelGroup {
     pub(crate) label: String,
     /// The index of the label's key.
     pub(crate) key: usize,
@@ -32,7 +32,7 @@ pub(crate) struct Group {
 
 /// How a set of nodes can be named.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Named {
+pub(crate) enum SideName {
     /// All nodes with this label.
     Label(String),
     /// All nodes with this label except this many.
@@ -43,10 +43,10 @@ pub(crate) enum Named {
     Nodes,
 }
 
-impl Groups {
+impl LabelGroups {
     /// Builds the groups of all expected nodes. A label makes no group if every node has it, or if
     /// its values identify single nodes.
-    pub(crate) fn of(evidence: &Evidence<'_>) -> Self {
+    pub(crate) fn from_labels(evidence: &Evidence<'_>) -> Self {
         let (matrix, all) = (evidence.matrix, &evidence.all);
         let mut keys: BTreeMap<&str, BTreeMap<&str, FixedBitSet>> = BTreeMap::new();
         for (index, node) in matrix.nodes().filter(|(index, _)| all.contains(*index)) {
@@ -66,7 +66,7 @@ impl Groups {
             }
             for (value, nodes) in values {
                 if nodes != *all {
-                    groups.push(Group { label: format!("{key}={value}"), key: number, nodes });
+                    groups.push(LabelGroup { label: format!("{key}={value}"), key: number, nodes });
                 }
             }
         }
@@ -81,13 +81,13 @@ impl Groups {
     }
 
     /// All groups.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Group> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &LabelGroup> {
         self.by_label.iter()
     }
 
     /// The key and the groups of each label that divides all nodes into more than two groups.
     pub(crate) fn partitions(&self) -> impl Iterator<Item = (String, Vec<FixedBitSet>)> {
-        let is_whole = |groups: &&[Group]| {
+        let is_whole = |groups: &&[LabelGroup]| {
             let nodes: usize = groups.iter().map(|group| group.nodes.count_ones(..)).sum();
             groups.len() > 2 && nodes == self.all.count_ones(..)
         };
@@ -103,11 +103,11 @@ impl Groups {
     }
 
     /// Finds the cheapest way to name both sides of a block. `name` is the price of one node.
-    pub(crate) fn describe(&self, block: &Block, name: f64) -> Described {
+    pub(crate) fn describe(&self, block: &Block, name: f64) -> BlockNames {
         let (from, to) = (self.name(&block.from), self.name(&block.to));
         let (from_price, to_price) =
             (self.price(&from, &block.from, name), self.price(&to, &block.to, name));
-        let apart = Described { from, to, price: from_price + to_price };
+        let apart = BlockNames { from, to, price: from_price + to_price };
         let Some(spared) = self.spared(block) else { return apart };
         // If both cost the same, every bot must make the same choice.
         let is_from_named = match from_price.total_cmp(&to_price) {
@@ -121,20 +121,20 @@ impl Groups {
             || (self.has_bridges && spared * 3 <= rest.count_ones(..) && price < apart.price);
         match (is_rest, named.clone()) {
             (false, _) => apart,
-            (true, from) if is_from_named => Described { from, to: Named::Rest, price },
-            (true, to) => Described { from: Named::Rest, to, price },
+            (true, from) if is_from_named => BlockNames { from, to: SideName::Rest, price },
+            (true, to) => BlockNames { from: SideName::Rest, to, price },
         }
     }
 
     /// Whether a label names this set of nodes.
     pub(crate) fn has_name(&self, side: &FixedBitSet) -> bool {
-        self.name(side) != Named::Nodes
+        self.name(side) != SideName::Nodes
     }
 
     /// Whether a label names these nodes, or all others.
     pub(crate) fn are_whole(&self, side: &FixedBitSet) -> bool {
         let rest: FixedBitSet = self.all.difference(side).collect();
-        let is_rest = |group: &Group| group.nodes.ones().eq(rest.ones());
+        let is_rest = |group: &LabelGroup| group.nodes.ones().eq(rest.ones());
         self.has_name(side) || rest.count_ones(..) > 1 && self.by_label.iter().any(is_rest)
     }
 
@@ -157,10 +157,10 @@ impl Groups {
         block.from.is_disjoint(&block.to).then(|| spared.count())
     }
 
-    fn name(&self, side: &FixedBitSet) -> Named {
+    fn name(&self, side: &FixedBitSet) -> SideName {
         let size = side.count_ones(..);
         if let Some(group) = self.by_label.iter().find(|group| group.nodes == *side) {
-            return Named::Label(group.label.clone());
+            return SideName::Label(group.label.clone());
         }
         let near = self.by_label.iter().filter_map(|group| {
             let missing = group.nodes.difference(side).count();
@@ -168,26 +168,26 @@ impl Groups {
             is_near.then_some((missing, group))
         });
         match near.min_by_key(|(missing, _)| *missing) {
-            Some((missing, group)) => Named::LabelBut(group.label.clone(), missing),
-            None => Named::Nodes,
+            Some((missing, group)) => SideName::LabelBut(group.label.clone(), missing),
+            None => SideName::Nodes,
         }
     }
 
-    fn price(&self, named: &Named, side: &FixedBitSet, name: f64) -> f64 {
+    fn price(&self, named: &SideName, side: &FixedBitSet, name: f64) -> f64 {
         let label = self.label_price();
         match named {
-            Named::Label(_) => label,
-            Named::LabelBut(_, missing) => label + *missing as f64 * name,
-            Named::Rest => 0.0,
-            Named::Nodes => (1.0 + side.count_ones(..) as f64 / 2.0) * name,
+            SideName::Label(_) => label,
+            SideName::LabelBut(_, missing) => label + *missing as f64 * name,
+            SideName::Rest => 0.0,
+            SideName::Nodes => (1.0 + side.count_ones(..) as f64 / 2.0) * name,
         }
     }
 }
 
 /// The names of both sides of a block, and their price.
 #[derive(Debug)]
-pub(crate) struct Described {
-    pub(crate) from: Named,
-    pub(crate) to: Named,
+pub(crate) struct BlockNames {
+    pub(crate) from: SideName,
+    pub(crate) to: SideName,
     pub(crate) price: f64,
 }

@@ -3,11 +3,11 @@
 
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::counts::Counts;
+use crate::evidence::block::Block;
+use crate::evidence::counts::AttemptCounts;
 use crate::evidence::matrix::Index;
 use crate::limits::CANDIDATES_MAX;
 use crate::model::{Layer, MODEL};
-use crate::search::block::Block;
 use crate::search::fit::Fit;
 
 /// How late wake-ups explain the slow attempts of a cause.
@@ -16,13 +16,13 @@ pub(crate) enum Lateness {
     /// Its hosts are punctual, so the network is slow.
     None,
     /// It blames one host, which is late far more often than the others.
-    Of(Index),
+    OneHost(Index),
     /// Many hosts are late.
     Common,
 }
 
 impl Lateness {
-    pub(crate) fn of(block: &Block, fit: &Fit, counts: &Counts<'_>) -> Self {
+    pub(crate) fn classify(block: &Block, fit: &Fit, counts: &AttemptCounts<'_>) -> Self {
         if counts.evidence.layer != Layer::Slow {
             return Self::None;
         }
@@ -45,7 +45,7 @@ impl Lateness {
         match sides {
             [(_, own, _), _] if own < MODEL.starved * fit.bad / fit.all.max(fit.bad) => Self::None,
             [(1, own, Some(host)), (_, others, _)] if own * MODEL.starved > others => {
-                Self::Of(host)
+                Self::OneHost(host)
             }
             _ => Self::Common,
         }

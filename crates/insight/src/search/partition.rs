@@ -3,11 +3,12 @@
 
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::counts::Counts;
+use crate::evidence::block::Block;
+use crate::evidence::counts::{AttemptCounts, TargetAndStep};
 use crate::evidence::matrix::Index;
-use crate::evidence::{Evidence, Layer, empty};
+use crate::evidence::{Evidence, empty};
 use crate::limits::SHARED_PARTS_MAX;
-use crate::search::block::Block;
+use crate::model::Layer;
 use crate::search::cause::Cause;
 use crate::search::fit::{Background, Fit};
 
@@ -26,7 +27,7 @@ pub(super) fn of(cause: &Cause, block: &Block, nodes: usize) -> Partition {
         Cause::Shared { parts, .. } => {
             parts.iter().position(|part| part.contains(node)).unwrap_or(0)
         }
-        _ => usize::from(block.sides().0.contains(node)),
+        _ => usize::from(block.smaller_side().contains(node)),
     };
     (0..nodes).map(group).collect()
 }
@@ -36,7 +37,7 @@ pub(super) fn of(cause: &Cause, block: &Block, nodes: usize) -> Partition {
 pub(super) fn improve(
     mut groups: Partition,
     fit: &Fit,
-    counts: &Counts<'_>,
+    counts: &AttemptCounts<'_>,
     background: &Background,
 ) -> Vec<Partition> {
     let (nodes, present) = (groups.len(), &counts.evidence.all);
@@ -60,7 +61,7 @@ pub(super) fn improve(
                 broken.intersection(&targets).for_each(|target| add(source, target, nats));
             }
             for (attempts, nats) in [(&counts.bad, of_bad), (&counts.untimed, 0.0)] {
-                for (target, step) in &attempts[source] {
+                for TargetAndStep { target, step } in &attempts[source] {
                     if fit.has(*step) && targets.contains(*target as usize) {
                         add(source, *target as usize, nats - of_good);
                     }

@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::counts::Counts;
+use crate::evidence::block::Block;
+use crate::evidence::counts::{AttemptCounts, TargetAndStep};
 use crate::evidence::matrix::Index;
 use crate::limits::{CANDIDATES_MAX, RATED_CAUSES_MAX, REGROUPED_MAX};
 use crate::model::{Layer, MODEL, STEPS};
-use crate::search::block::Block;
 use crate::search::cause::Cause;
-use crate::search::fit::{Background, Fit};
-use crate::search::groups::Groups;
+use crate::search::fit::{Background, Fit, FittedBlock};
+use crate::search::groups::LabelGroups;
 use crate::search::lateness::Lateness;
 use crate::search::partition;
 
@@ -35,16 +35,16 @@ pub(crate) struct RatedCause {
 }
 
 /// The search in one layer.
-pub(crate) struct Search<'a> {
-    pub(crate) counts: &'a Counts<'a>,
-    pub(crate) groups: &'a Groups,
+pub(crate) struct RateSearch<'a> {
+    pub(crate) counts: &'a AttemptCounts<'a>,
+    pub(crate) groups: &'a LabelGroups,
     /// The causes of open incidents.
     pub(crate) incumbents: &'a BTreeSet<Cause>,
     /// Causes of a worse layer. Each has the attempts that it explains in this one.
-    pub(crate) worse: &'a [(Block, Fit)],
+    pub(crate) worse: &'a [FittedBlock],
 }
 
-impl Search<'_> {
+impl RateSearch<'_> {
     /// The causes, the best first. `chance` is the share of attempts that go wrong without a cause.
     /// It is estimated again.
     pub(crate) fn explain(&self, chance: &mut f64) -> Vec<RatedCause> {
@@ -54,7 +54,7 @@ impl Search<'_> {
         if let Some(RatedCause { cause: Cause::Shared { parts, .. }, .. }) = shared {
             let apart = self.search(*chance, &parts[..parts.len() - 1]);
             // Within the error of the model, such groups win only in a mesh without labels.
-            let misfit = if self.groups.is_empty() { -MODEL.misfit.1 } else { MODEL.misfit.1 };
+            let misfit = if self.groups.is_empty() { -MODEL.misfit_max } else { MODEL.misfit_max };
             if self.value(&apart, *chance) > self.value(&found, *chance) * (1.0 - misfit) {
                 found = apart;
             }
@@ -84,7 +84,7 @@ impl Search<'_> {
 
     fn background(&self, found: &[RatedCause], chance: f64) -> Background {
         let causes = found.iter().map(|found| (&found.block, &found.fit));
-        let causes = causes.chain(self.worse.iter().map(|(block, fit)| (block, fit)));
+        let causes = causes.chain(self.worse.iter().map(|worse| (&worse.block, &worse.fit)));
         Background::new(self.counts, chance, causes)
     }
 
@@ -133,7 +133,11 @@ impl Search<'_> {
 
     /// The cause of an open incident stays until another one leads it.
     fn bonus(&self, RatedCause { cause, fit, .. }: &RatedCause) -> f64 {
-        if self.incumbents.contains(cause) { MODEL.lead + MODEL.misfit.0 * fit.nats } else { 0.0 }
+        if self.incumbents.contains(cause) {
+            MODEL.lead + MODEL.misfit_usual * fit.nats
+        } else {
+            0.0
+        }
     }
 
     /// The cause that explains best what the background does not, if it is better than chance.
@@ -189,7 +193,8 @@ impl Search<'_> {
         let is_starved = |rated: &&RatedCause| {
             rated.value >= MODEL.opens
                 && rated.cause.node().is_some_and(|node| {
-                    Lateness::of(&rated.block, &rated.fit, self.counts) == Lateness::Of(node)
+                    Lateness::classify(&rated.block, &rated.fit, self.counts)
+                        == Lateness::OneHost(node)
                 })
         };
         let best = rated
@@ -215,7 +220,7 @@ impl Search<'_> {
 
     /// How many of the attempts that one cause explains, another one explains as well.
     fn shared(&self, one: &RatedCause, other: &RatedCause) -> usize {
-        let is_of = |rated: &RatedCause, source: Index, (target, step): (u32, u8)| {
+        let is_of = |rated: &RatedCause, source: Index, TargetAndStep { target, step }| {
             rated.fit.has(step) && rated.block.covers(source, target as usize)
         };
         let by_source = self.counts.bad.iter().enumerate();
@@ -229,7 +234,7 @@ impl Search<'_> {
         let evidence = self.counts.evidence;
         let (mut of_nodes, mut of_paths) = (vec![0.0; evidence.len()], Vec::new());
         for (source, bad) in self.counts.bad.iter().enumerate() {
-            for (target, step) in bad {
+            for TargetAndStep { target, step } in bad {
                 // Recent attempts count more, because an older cause has been found already.
                 let (target, recent) =
                     (*target as usize, (f32::from(*step) / STEPS as f32).powi(2));

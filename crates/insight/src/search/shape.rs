@@ -5,22 +5,22 @@ use std::collections::BTreeSet;
 
 use fixedbitset::FixedBitSet;
 
-use super::{Explained, ScoredCause, Search, mark};
+use super::{ExplainedPairs, OutageSearch, ScoredCause, mark};
+use crate::evidence::block::{Block, Direction};
 use crate::evidence::contradiction;
 use crate::evidence::matrix::Index;
 use crate::limits::{BRIDGES_MAX, CANDIDATES_MAX, PARTS_MAX, REFINEMENTS_MAX};
 use crate::model::MODEL;
-use crate::search::block::Block;
 use crate::search::cause::Cause;
-use crate::search::groups::Group;
+use crate::search::groups::LabelGroup;
 
-impl Search<'_> {
+impl OutageSearch<'_> {
     /// Extends a stated block to all other nodes but bridges, and a path to both directions, if that
     /// explains the evidence as well. Some pairs had not been measured when it was stated.
-    pub(super) fn extended(&self, stated: ScoredCause, explained: &Explained) -> ScoredCause {
+    pub(super) fn extended(&self, stated: ScoredCause, explained: &ExplainedPairs) -> ScoredCause {
         let whole = match stated.cause {
-            Cause::Block(ref block) if !self.groups.has_name(block.sides().1) => {
-                Cause::Block(block.with_side(block.sides().0, &self.evidence.all))
+            Cause::Block(ref block) if !self.groups.has_name(block.larger_side()) => {
+                Cause::Block(block.with_side(block.smaller_side(), &self.evidence.all))
             }
             Cause::Path { from, to, .. } => {
                 Cause::Path { from: from.min(to), to: from.max(to), both: true }
@@ -41,7 +41,7 @@ impl Search<'_> {
     }
 
     /// Removes nodes that reach the other side from a block, as long as that improves the score.
-    fn without_bridges(&self, found: ScoredCause, explained: &Explained) -> ScoredCause {
+    fn without_bridges(&self, found: ScoredCause, explained: &ExplainedPairs) -> ScoredCause {
         let mut best = found;
         for _ in 0..BRIDGES_MAX {
             let Cause::Block(block) = &best.cause else { break };
@@ -60,7 +60,7 @@ impl Search<'_> {
     fn bridge(&self, block: &Block) -> Option<Index> {
         let began = block.began(self.evidence);
         let mut works_with = vec![0; self.evidence.len()];
-        for (from, to) in block.directions() {
+        for Direction { from, to } in block.directions() {
             for source in from.intersection(&self.evidence.witnesses) {
                 for target in self
                     .evidence
@@ -81,11 +81,15 @@ impl Search<'_> {
     /// Chooses the nodes of a cause so that it explains the evidence best. If a side has a label,
     /// the other side becomes all other nodes without the bridges, if that scores better: some rows
     /// may not show all failures yet.
-    pub(super) fn with_best_nodes(&self, found: ScoredCause, explained: &Explained) -> ScoredCause {
+    pub(super) fn with_best_nodes(
+        &self,
+        found: ScoredCause,
+        explained: &ExplainedPairs,
+    ) -> ScoredCause {
         let found = self.with_best_side(found, explained);
         let found = self.without_bridges(found, explained);
         let Cause::Block(block) = &found.cause else { return found };
-        let (side, _) = block.sides();
+        let side = block.smaller_side();
         if !self.groups.has_name(side) {
             return found;
         }
@@ -100,9 +104,14 @@ impl Search<'_> {
 
     /// Splits the side of a block that has no label into groups with a label and single nodes. They
     /// may have nothing in common.
-    pub(super) fn split(&self, whole: &ScoredCause, explained: &Explained) -> Vec<ScoredCause> {
+    pub(super) fn split(
+        &self,
+        whole: &ScoredCause,
+        explained: &ExplainedPairs,
+    ) -> Vec<ScoredCause> {
         let Cause::Block(block) = &whole.cause else { return Vec::new() };
-        let (smaller, larger) = block.sides();
+        let smaller = block.smaller_side();
+        let larger = block.larger_side();
         // The larger side may be two zones, or a zone and a dead node. Then the smaller side is cut
         // from each of them.
         let is_larger = self.groups.has_name(smaller);
@@ -129,7 +138,7 @@ impl Search<'_> {
         // labels may overlap.
         let keys: BTreeSet<_> = groups.iter().map(|(_, group)| Some(group.key)).collect();
         let choices = keys.into_iter().chain([None]).map(|key| {
-            let of_key = |group: &&Group| key.is_none_or(|key| group.key == key);
+            let of_key = |group: &&LabelGroup| key.is_none_or(|key| group.key == key);
             let groups = groups.iter().map(|(_, group)| *group).filter(of_key);
             self.split_side(side, groups, is_larger, part_of, explained)
         });
@@ -147,10 +156,10 @@ impl Search<'_> {
     fn split_side<'g>(
         &self,
         side: &FixedBitSet,
-        groups: impl Iterator<Item = &'g Group>,
+        groups: impl Iterator<Item = &'g LabelGroup>,
         is_larger: bool,
         part_of: impl Fn(&FixedBitSet) -> Block,
-        explained: &Explained,
+        explained: &ExplainedPairs,
     ) -> Vec<ScoredCause> {
         let mut explained = explained.clone();
         let mut parts: Vec<ScoredCause> = Vec::new();
@@ -182,11 +191,11 @@ impl Search<'_> {
 
     /// Chooses the nodes on the smaller side of a block so that it explains the evidence best. A
     /// side with a label stays as it is.
-    fn with_best_side(&self, found: ScoredCause, explained: &Explained) -> ScoredCause {
+    fn with_best_side(&self, found: ScoredCause, explained: &ExplainedPairs) -> ScoredCause {
         let mut best = found;
         for _ in 0..REFINEMENTS_MAX {
             let Cause::Block(block) = &best.cause else { break };
-            let (side, _) = block.sides();
+            let side = block.smaller_side();
             if self.groups.has_name(side) {
                 break;
             }
@@ -211,9 +220,9 @@ impl Search<'_> {
 
     /// Nodes that should be on the other side of a block, and by how much each move would improve
     /// the score. This is an estimate from the sums over each node's pairs.
-    fn moves(&self, block: &Block, explained: &Explained) -> Vec<(Index, f64)> {
+    fn moves(&self, block: &Block, explained: &ExplainedPairs) -> Vec<(Index, f64)> {
         let evidence = self.evidence;
-        let (side, _) = block.sides();
+        let side = block.smaller_side();
         let rest = evidence.all.difference(side).collect();
         let began = block.began(evidence);
         // Arrays have two values: for pairs with the rest, and for pairs with the side.

@@ -9,9 +9,9 @@ use canary_core::{CheckKind, CheckedBy, NodeName, ServiceCheck, Snapshot, Time};
 
 use super::Checks;
 use crate::cluster::is_service;
-use crate::evidence::Layer;
 use crate::incident::finding::Finding;
 use crate::incident::{Culprit, Kind, Severity, Subkind};
+use crate::model::Layer;
 
 /// Pods of DNS and kube-proxy are replaced, and it takes time until the bots know that. So a fault
 /// that may be such a change must last this long.

@@ -13,7 +13,7 @@ use crate::limits::{
     CHECK_ATTEMPT, CHECK_RESULTS_MAX, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, TIME_ERROR,
 };
 use crate::model::MODEL;
-use crate::search::fit::Fit;
+use crate::search::fit::{Fit, TimedCount};
 
 /// The hosts that a cause affects; `None` for all.
 type Hosts = Option<BTreeSet<NodeName>>;
@@ -253,7 +253,11 @@ impl Column {
     /// Tests the selected results in a range.
     fn test(&self, selected: &[bool], range: Range<usize>, now: Time) -> Fit {
         let results = range.filter(|index| selected[*index]).map(|index| &self.results[index]);
-        let results = results.map(|(at, _, failed)| (*at, f64::from(*failed), 1.0));
-        Fit::of(results, MODEL.fails_by_chance.0, CHECKS_MISSING_MAX, now)
+        let results = results.map(|(at, _, failed)| TimedCount {
+            at: *at,
+            bad: f64::from(*failed),
+            all: 1.0,
+        });
+        Fit::from_counts(results, MODEL.fails_by_chance_min, CHECKS_MISSING_MAX, now)
     }
 }

@@ -6,11 +6,10 @@ use canary_core::{CheckResult, CheckedBy, NodeName, Record, Snapshot, Time, Wall
 
 use super::failing::{Failing, is_about};
 use super::{Checks, cut_off};
-use crate::evidence::Layer;
 use crate::incident::finding::Finding;
 use crate::incident::{Kind, Subkind};
 use crate::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX, ENDED_KEPT};
-use crate::model::MODEL;
+use crate::model::{Layer, MODEL};
 
 /// When the network of each host was broken last.
 ///

@@ -8,13 +8,13 @@ use std::ops::RangeInclusive;
 use canary_core::{Failure, FailureDetail, NodeName, PortShare};
 
 use crate::detail::one_way::{self, losing_side};
-use crate::evidence::matrix::Node;
-use crate::evidence::{Evidence, Layer};
+use crate::evidence::Evidence;
+use crate::evidence::block::Block;
+use crate::evidence::matrix::NodeState;
 use crate::incident::summary::{FailureSummary, Rates};
 use crate::incident::{Culprit, Group, Kind, Pairs, Subkind};
 use crate::limits::NAMES_LISTED;
-use crate::model::MODEL;
-use crate::search::block::Block;
+use crate::model::{Layer, MODEL};
 use crate::text::{Sentence, count, grouped, list, rounded_latency};
 
 /// If a smaller share of the probes is slow, the sentence names it.
@@ -225,7 +225,7 @@ impl Case<'_> {
     /// A share of packets, such as `about 5 % of the packets`.
     fn some_packets(&self) -> String {
         let is_one_way = losing_side(self.block, self.summary.since, self.evidence).is_some();
-        let packets = if is_one_way { MODEL.packets.1 } else { MODEL.packets.0 };
+        let packets = if is_one_way { MODEL.packets_one_way } else { MODEL.packets_both_ways };
         let percent = 100.0 * (1.0 - (1.0 - self.summary.rates.bad.min(0.99)).powf(1.0 / packets));
         let steps = [1.0, 2.0, 3.0, 5.0, 10.0, 15.0, 20.0, 30.0, 40.0, 50.0, 75.0];
         let distance = |step: &f64| (step.ln() - percent.max(0.1).ln()).abs();
@@ -441,13 +441,14 @@ impl Case<'_> {
         let matrix = self.evidence.matrix;
         let node = |name: &NodeName| matrix.node(matrix.index(name)?);
         let expected = || self.evidence.all.ones().filter_map(|index| matrix.node(index));
-        let value = |node: &Node, key: &str| node.record.labels.value(key).map(str::to_owned);
+        let value = |node: &NodeState, key: &str| node.record.labels.value(key).map(str::to_owned);
         let first = node(nodes.first()?)?;
         first.record.labels.iter().find_map(|(key, _)| {
             let values: Option<BTreeSet<_>> =
                 nodes.iter().map(|name| value(node(name)?, key)).collect();
             let values = values?;
-            let is_one = |node: &&Node| value(node, key).is_some_and(|of| values.contains(&of));
+            let is_one =
+                |node: &&NodeState| value(node, key).is_some_and(|of| values.contains(&of));
             let is_exact = number.contains(&values.len())
                 && values.len() < nodes.len()
                 && expected().filter(is_one).count() == nodes.len();

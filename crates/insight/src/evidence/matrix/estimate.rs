@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use canary_core::{CellNews, Failure, FailureDetail, Flaw, Row, Slower, State, Time, is_slow};
 
-use crate::evidence::attempts::Flawed;
+use crate::evidence::attempts::FlawedAttempt;
 
 /// How often the source of a row measures and publishes.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pace {
+pub(super) struct SourceTiming {
     pub(super) pair_interval: Duration,
     /// Results that are older than this show that the source has no time to measure.
     pub(super) behind_after: Duration,
@@ -32,14 +32,14 @@ pub(super) struct Pace {
 pub(super) struct Estimate {
     /// The time of its frame.
     span: Range<Time>,
-    pace: Pace,
+    pace: SourceTiming,
     slower: Vec<Slower>,
     pub(super) count: f64,
-    pub(super) flawed: Vec<Flawed>,
+    pub(super) flawed: Vec<FlawedAttempt>,
 }
 
 impl Estimate {
-    pub(super) fn new(row: &Row, span: Range<Time>, pace: Pace) -> Self {
+    pub(super) fn new(row: &Row, span: Range<Time>, pace: SourceTiming) -> Self {
         let slower = row.frame().slower().unwrap_or_default();
         Self { span, pace, slower, count: 0.0, flawed: Vec::new() }
     }
@@ -65,7 +65,7 @@ impl Estimate {
         self.count += attempts;
         let mut add = |flaw: Flaw, count: f64, from: Time, to: Time| {
             let at = |number: u32| to.back(to.since(from).mul_f64(f64::from(number) / count));
-            self.flawed.extend((0..count.round() as u32).map(|number| Flawed {
+            self.flawed.extend((0..count.round() as u32).map(|number| FlawedAttempt {
                 at: at(number),
                 target,
                 flaw: Some(flaw),

@@ -10,9 +10,9 @@ use canary_core::{
 };
 use fixedbitset::FixedBitSet;
 
-use super::estimate::{Estimate, Pace};
+use super::estimate::{Estimate, SourceTiming};
 use super::{Index, UNKNOWN_NODE};
-use crate::evidence::attempts::{Flawed, RecentAttempts, Span};
+use crate::evidence::attempts::{FlawedAttempt, FrameAttempts, LostPackets, RecentAttempts};
 use crate::limits::{ENDED_KEPT, PROPAGATION, REPEATED_WITHIN};
 use crate::model::{Layer, MODEL};
 
@@ -34,11 +34,11 @@ pub(crate) struct RowData {
     /// Those of them that it reached, but had no time to measure in its latest turns.
     pub(crate) overdue: FixedBitSet,
     /// Nodes that it fails to reach, in ascending order.
-    pub(crate) failing: Vec<Failing>,
+    pub(crate) failing: Vec<FailingPair>,
     /// Nodes that only its small packets reach, in ascending order.
-    pub(crate) large_lost: Vec<Failing>,
+    pub(crate) large_lost: Vec<FailingPair>,
     /// Nodes that it failed to reach lately, and reaches again, in ascending order.
-    pub(crate) recovered: Vec<Recovered>,
+    pub(crate) recovered: Vec<RecoveredPair>,
     /// Nodes that refused it and answer again, with the period. The matrix empties this list.
     pub(super) ended_refusals: Vec<(Index, Range<Time>)>,
     /// No node of `recovered` recovered before this time.
@@ -46,26 +46,26 @@ pub(crate) struct RowData {
     /// When its certificate expires.
     pub(crate) expires: Option<u64>,
     /// The same for the certificates of its peers, if it has none of its own.
-    pub(crate) presented: Option<Vec<(NodeName, u64)>>,
+    pub(crate) presented: Option<Vec<PresentedCertificate>>,
     /// Whether its release counts its attempts, and tells its own certificate from those of peers.
     pub(crate) counts_attempts: bool,
     pub(crate) attempts: RecentAttempts,
     /// Attempts that went wrong since the latest frame.
-    unframed: Vec<Flawed>,
+    unframed: Vec<FlawedAttempt>,
     /// Nodes to which the same source ports fail every time, and for how long they have.
-    pub(crate) same_ports: Vec<(u32, Duration, PortShare)>,
+    pub(crate) same_ports: Vec<SamePorts>,
     /// Nodes to which its traces are refused, and whether a firewall reported that. A host without a
     /// bot sends no such report.
     pub(crate) refusals: Vec<(NodeName, bool)>,
     /// Nodes to which it is much slower than usual, and how much longer each way takes.
-    pub(crate) delays: Vec<(u32, Option<Delay>)>,
+    pub(crate) delays: Vec<SlowPair>,
     /// Frames in a row in which most cells were old.
     behind: u8,
 }
 
 /// A pair that fails.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Failing {
+pub(crate) struct FailingPair {
     pub(crate) target: u32,
     pub(crate) kind: Failure,
     pub(crate) detail: Option<FailureDetail>,
@@ -78,13 +78,45 @@ pub(crate) struct Failing {
 
 /// A pair that works again.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Recovered {
+pub(crate) struct RecoveredPair {
     pub(crate) target: u32,
     /// Start of the first attempt that was answered.
     pub(crate) at: Time,
 }
 
-impl Failing {
+/// A pair that failed in its latest turns although its target answers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Flicker {
+    pub(crate) target: Index,
+    /// When it recovered, or when its latest attempt failed.
+    pub(crate) at: Time,
+}
+
+/// A pair in which the same source ports fail every time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SamePorts {
+    pub(crate) target: u32,
+    /// For how long they have failed.
+    pub(crate) lasting: Duration,
+    pub(crate) share: PortShare,
+}
+
+/// A pair that is much slower than usual.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SlowPair {
+    pub(crate) target: u32,
+    /// How much longer each direction takes, if that is known.
+    pub(crate) delay: Option<Delay>,
+}
+
+/// The certificate that a peer presented.
+#[derive(Clone, Debug)]
+pub(crate) struct PresentedCertificate {
+    pub(crate) name: NodeName,
+    pub(crate) expires: u64,
+}
+
+impl FailingPair {
     /// Whether another connection was answered during the latest failed attempt.
     pub(crate) fn is_intermittent(&self) -> bool {
         self.detail == Some(FailureDetail::Intermittent)
@@ -118,8 +150,8 @@ impl RowData {
         self.large_lost.retain(|failing| failing.target as usize != index);
         self.recovered.retain(|recovered| recovered.target as usize != index);
         self.attempts.forget(index as u32);
-        self.same_ports.retain(|(target, ..)| *target as usize != index);
-        self.delays.retain(|(target, _)| *target as usize != index);
+        self.same_ports.retain(|pair| pair.target as usize != index);
+        self.delays.retain(|pair| pair.target as usize != index);
     }
 
     /// Reads the cells of a row that are new.
@@ -130,7 +162,7 @@ impl RowData {
         positions: &[u32],
         present: &FixedBitSet,
         now: Time,
-        pace: Pace,
+        pace: SourceTiming,
     ) {
         if self.succession != Some(succession) {
             // This is a new process. Failures of the previous process may be over.
@@ -158,7 +190,11 @@ impl RowData {
             self.known.clear();
             self.overdue.clear();
             self.expires = row.frame().secured().map(|secured| secured.expires);
-            self.presented = row.peer_certificates();
+            self.presented = row.peer_certificates().map(|all| {
+                all.into_iter()
+                    .map(|(name, expires)| PresentedCertificate { name, expires })
+                    .collect()
+            });
         }
         let counted = row.attempts();
         self.counts_attempts = counted.is_some();
@@ -183,7 +219,11 @@ impl RowData {
             }
             self.attempted_at = self.attempted_at.max(news.attempted);
             if news.lost != Lost::default() {
-                self.attempts.lost.push_back((framed_at, target, news.lost));
+                self.attempts.lost.push_back(LostPackets {
+                    at: framed_at,
+                    target,
+                    lost: news.lost,
+                });
             }
             if let Some(estimate) = &mut estimate {
                 let before = self.failing.binary_search_by_key(&target, |failing| failing.target);
@@ -216,9 +256,14 @@ impl RowData {
             positions.get(position).copied().filter(|target| *target != UNKNOWN_NODE)
         };
         let slower = row.frame().slower().into_iter().flatten();
-        self.delays =
-            slower.filter_map(|pair| Some((target(pair.place as usize)?, pair.delay))).collect();
-        let same = |FailingPorts { place, lasting, share }| Some((target(place)?, lasting, share));
+        self.delays = slower
+            .filter_map(|pair| {
+                Some(SlowPair { target: target(pair.place as usize)?, delay: pair.delay })
+            })
+            .collect();
+        let same = |FailingPorts { place, lasting, share }| {
+            Some(SamePorts { target: target(place)?, lasting, share })
+        };
         self.same_ports = row.failing_ports().filter_map(same).collect();
         let refusal = |dated: DatedTrace| match dated.trace.end {
             TraceEnd::Rejected(_) => Some((dated.target, true)),
@@ -229,7 +274,7 @@ impl RowData {
         let (span, count, wake_ups) = match (counted, estimate) {
             (Some(counted), _) => {
                 let flawed = |(position, age, flaw): (u32, Duration, Flaw)| {
-                    Some(Flawed {
+                    Some(FlawedAttempt {
                         at: framed_at.back(age),
                         target: target(position as usize)?,
                         flaw: Some(flaw),
@@ -251,7 +296,7 @@ impl RowData {
         );
         let regular = self.known.intersection_count(present).min(answering);
         let pairs = regular as f64 + (answering - regular) as f64 * pace.old_bot_weight;
-        let span = Span {
+        let span = FrameAttempts {
             from: framed_at.back(span),
             to: framed_at,
             per_pair: (count / pairs.max(pace.old_bot_weight))
@@ -262,10 +307,11 @@ impl RowData {
         self.attempts.add(span, std::mem::take(&mut self.unframed), pace.flaws_max);
         // Ports that fail every time show what share of the attempts fails, even if no probe has
         // happened to take them.
-        for (target, _, PortShare { tried, failed }) in self.same_ports.clone() {
+        for SamePorts { target, share: PortShare { tried, failed }, .. } in self.same_ports.clone()
+        {
             let every = pace.pair_interval * tried.into() / failed.max(1).into();
             if !self.attempts.has_failed(target, every, framed_at) {
-                self.attempts.flawed.push_back(Flawed {
+                self.attempts.flawed.push_back(FlawedAttempt {
                     at: framed_at,
                     target,
                     flaw: Some(Flaw::Failed(Failure::Timeout)),
@@ -275,7 +321,7 @@ impl RowData {
     }
 
     /// The pairs that are bad now in a layer.
-    pub(crate) fn bad(&self, layer: Layer) -> &[Failing] {
+    pub(crate) fn bad(&self, layer: Layer) -> &[FailingPair] {
         if layer == Layer::Large { &self.large_lost } else { &self.failing }
     }
 
@@ -294,11 +340,14 @@ impl RowData {
         &self,
         now: Time,
         interval: Duration,
-    ) -> impl Iterator<Item = (Index, Time)> {
-        let recovered = self.recovered.iter().map(|pair| (pair.target as usize, pair.at));
+    ) -> impl Iterator<Item = Flicker> {
+        let recovered =
+            self.recovered.iter().map(|pair| Flicker { target: pair.target as usize, at: pair.at });
         let intermittent = self.failing.iter().filter(|pair| pair.is_intermittent());
-        let all = recovered.chain(intermittent.map(|pair| (pair.target as usize, pair.latest)));
-        all.filter(move |(_, at)| now.since(*at) < interval * MODEL.flicker_turns)
+        let all = recovered.chain(
+            intermittent.map(|pair| Flicker { target: pair.target as usize, at: pair.latest }),
+        );
+        all.filter(move |flicker| now.since(flicker.at) < interval * MODEL.flicker_turns)
     }
 
     fn recovered_at(&self, target: u32) -> Result<usize, usize> {
@@ -316,7 +365,7 @@ impl RowData {
         let failing = match cell.state {
             State::Failed(kind) => {
                 let published = attempted + cell.age();
-                Some(Failing {
+                Some(FailingPair {
                     target,
                     kind,
                     detail,
@@ -328,14 +377,15 @@ impl RowData {
             State::Unknown | State::Ok { .. } => None,
         };
         // Small packets arrive, so the node is reachable, whatever else is wrong.
-        let is_large = |failing: &Failing| failing.detail.is_some_and(FailureDetail::is_large_lost);
+        let is_large =
+            |failing: &FailingPair| failing.detail.is_some_and(FailureDetail::is_large_lost);
         let large_lost = failing.filter(is_large);
         let failing = failing.filter(|failing| !is_large(failing));
         let before = follow(&mut self.failing, target, failing);
         // A failure only hides that large packets are lost, so that is no news after it.
         let was_bad = follow(&mut self.large_lost, target, large_lost).or(before).is_some();
         if large_lost.is_some() && !was_bad {
-            self.unframed.push(Flawed { at: attempted, target, flaw: None });
+            self.unframed.push(FlawedAttempt { at: attempted, target, flaw: None });
         }
         if failing.is_some() {
             if let Ok(position) = self.recovered_at(target) {
@@ -345,7 +395,7 @@ impl RowData {
             if before.kind.is_refusal() {
                 self.ended_refusals.push((index, before.first..attempted));
             }
-            let recovered = Recovered { target, at: attempted };
+            let recovered = RecoveredPair { target, at: attempted };
             self.first_recovered = self.first_recovered.min(attempted);
             match self.recovered_at(target) {
                 Ok(position) => self.recovered[position] = recovered,
@@ -356,15 +406,19 @@ impl RowData {
 }
 
 /// Updates a list of pairs that fail in some way. Returns the former entry of this pair.
-fn follow(list: &mut Vec<Failing>, target: u32, now: Option<Failing>) -> Option<Failing> {
+fn follow(
+    list: &mut Vec<FailingPair>,
+    target: u32,
+    now: Option<FailingPair>,
+) -> Option<FailingPair> {
     let position = list.binary_search_by_key(&target, |failing| failing.target);
     let before = position.ok().map(|position| list[position]);
     match (now, position) {
         // The pair worked in between, so the failures are not in a row.
         (Some(now), Ok(position)) if list[position].is_intermittent() => list[position] = now,
         (Some(now), Ok(position)) => {
-            let Failing { first, published, .. } = list[position];
-            list[position] = Failing { first, published, ..now };
+            let FailingPair { first, published, .. } = list[position];
+            list[position] = FailingPair { first, published, ..now };
         }
         (Some(now), Err(position)) => list.insert(position, now),
         (None, Ok(position)) => drop(list.remove(position)),

@@ -7,17 +7,16 @@ use canary_core::{Failure, FailureDetail};
 use fixedbitset::FixedBitSet;
 
 use super::Scene;
-use crate::evidence::Layer;
-use crate::evidence::ended::KnownOutages;
-use crate::evidence::matrix::{Failing, Index, Matrix};
+use crate::evidence::block::Block;
+use crate::evidence::matrix::{FailingPair, Index, Matrix};
+use crate::evidence::outages::KnownOutages;
 use crate::incident::finding::Finding;
 use crate::incident::kind::is_last_witness_of;
 use crate::incident::summary::summarize;
 use crate::incident::{Confidence, Kind};
 use crate::limits::{ATTEMPT, HOLD, PROPAGATION, RESULTS_MISSING_MAX};
-use crate::model::MODEL;
+use crate::model::{Layer, MODEL};
 use crate::search::ScoredCause;
-use crate::search::block::Block;
 use crate::search::cause::Cause;
 
 /// Pairs in which some attempts go wrong.
@@ -34,11 +33,11 @@ pub(crate) struct Lossy {
 
 impl Lossy {
     /// Whether it makes so many failures in a row probable.
-    pub(crate) fn explains(&self, source: Index, failing: &Failing, matrix: &Matrix) -> bool {
+    pub(crate) fn explains(&self, source: Index, failing: &FailingPair, matrix: &Matrix) -> bool {
         let target = failing.target as usize;
         let Some(node) = matrix.node(source).filter(|_| self.is_open) else { return false };
         let streak = failing.streak(node.holds_at, matrix.interval_of(target));
-        let chance = self.share.min(MODEL.fails_by_chance.1);
+        let chance = self.share.min(MODEL.fails_by_chance_max);
         f64::from(streak) * -chance.ln() < MODEL.explains && self.block.covers(source, target)
     }
 }
@@ -79,12 +78,12 @@ impl Scene<'_> {
         // pairs must have shown such a cause.
         let working = block.working(evidence);
         let is_doubtful = matches!(cause, Cause::Shared { .. })
-            || noise.lossy.iter().any(|lossy| lossy.share > MODEL.healthy.0);
+            || noise.lossy.iter().any(|lossy| lossy.share > MODEL.healthy_min);
         let is_shown = !is_doubtful || working * MODEL.nearly <= score.bad;
         let is_known = is_clear
             || is_shown
-                && results.are_nearly_complete()
-                && (results.are_of_half() || self.groups.has_name(block.sides().0));
+                && results.is_nearly_complete()
+                && (results.is_half_complete() || self.groups.has_name(block.smaller_side()));
         // The attempts that could contradict the cause must have ended, and their results arrived.
         // If a target accepts connections, only the next attempts show whether large packets hang.
         let turn = evidence.matrix.pair_interval() + ATTEMPT;
@@ -110,7 +109,7 @@ impl Scene<'_> {
             |chance: f64| found.score.failures * -chance.ln() - price >= MODEL.opens_failing;
         finding.unchanged_for = HOLD;
         finding.is_due = lasting.unwrap_or_default() >= wait.max(HOLD)
-            && (passes(MODEL.fails_by_chance.1) || passes(self.chance(&block, noise)));
+            && (passes(MODEL.fails_by_chance_max) || passes(self.chance(&block, noise)));
         let is_silent = kind == Kind::Partition && block.silent_side(evidence).is_some();
         let is_refused = kind == Kind::HostCutOff && summary.main() == Some(Failure::Refused);
         let node = cause.node().and_then(|node| evidence.matrix.node(node));
@@ -135,7 +134,7 @@ impl Scene<'_> {
             (score.good * MODEL.nearly > score.bad, Confidence::Medium, "some of its pairs work"),
             (
                 !is_clear
-                    && !self.groups.has_name(block.sides().0)
+                    && !self.groups.has_name(block.smaller_side())
                     && lasting.unwrap_or_default() < turn * turns,
                 Confidence::Medium,
                 "these pairs have been measured only a few times",
@@ -181,9 +180,9 @@ impl Scene<'_> {
         };
         let large: Vec<_> =
             noise.found.iter().filter(is_large).map(|found| found.cause.block(evidence)).collect();
-        let mut ends: FixedBitSet = block.sides().0.clone();
-        if block.sides().1.count_ones(..) == 1 {
-            ends.union_with(block.sides().1);
+        let mut ends: FixedBitSet = block.smaller_side().clone();
+        if block.larger_side().count_ones(..) == 1 {
+            ends.union_with(block.larger_side());
         }
         // Pairs that failed, and all pairs: in the whole mesh, and those with one of these ends.
         let [mut everywhere, mut near] = [(0, 0); 2];
@@ -200,10 +199,11 @@ impl Scene<'_> {
                 .filter(|target| !is_explained(target));
             let flickers =
                 node.row_data.flickering(evidence.matrix.now(), evidence.matrix.pair_interval());
-            let flickers = flickers.filter(|(target, at)| {
-                evidence.layer == Layer::Failing && !noise.outages.explain(source, *target, *at)
+            let flickers = flickers.filter(|flicker| {
+                evidence.layer == Layer::Failing
+                    && !noise.outages.explain(source, flicker.target, flicker.at)
             });
-            for target in failing.chain(flickers.map(|(target, _)| target)) {
+            for target in failing.chain(flickers.map(|flicker| flicker.target)) {
                 everywhere.0 += 1;
                 near.0 += usize::from(ends.contains(source) || ends.contains(target));
             }
@@ -218,9 +218,12 @@ impl Scene<'_> {
         let around = noise.lossy.iter().filter(|lossy| lossy.block.mostly_overlaps(block));
         let rates = around.map(|lossy| lossy.share);
         // A large packet is not repeated at once, so one loss shows less.
-        let least =
-            if evidence.layer == Layer::Large { MODEL.healthy.0 } else { MODEL.fails_by_chance.0 };
+        let least = if evidence.layer == Layer::Large {
+            MODEL.healthy_min
+        } else {
+            MODEL.fails_by_chance_min
+        };
         let shares = [everywhere, near].map(|(failed, all)| failed as f64 / all.max(1) as f64);
-        rates.chain(shares).fold(least, f64::max).min(MODEL.fails_by_chance.1)
+        rates.chain(shares).fold(least, f64::max).min(MODEL.fails_by_chance_max)
     }
 }

@@ -4,14 +4,13 @@ use canary_core::limits::SLOW_MIN;
 
 use super::{Scene, observer_key};
 use crate::detail::one_way::losing_side;
-use crate::evidence::Layer;
-use crate::evidence::counts::Counts;
-use crate::evidence::matrix::Node;
+use crate::evidence::block::{Block, Direction};
+use crate::evidence::counts::{AttemptCounts, TargetAndStep};
+use crate::evidence::matrix::NodeState;
 use crate::incident::finding::{Finding, key};
 use crate::incident::summary::{FailureSummary, Rates};
 use crate::incident::{Confidence, Culprit, Kind};
-use crate::model::{MODEL, STEPS, evidence};
-use crate::search::block::Block;
+use crate::model::{Layer, MODEL, STEPS, evidence};
 use crate::search::cause::Cause;
 use crate::search::lateness::Lateness;
 use crate::search::rates::RatedCause;
@@ -22,12 +21,12 @@ impl Scene<'_> {
         &self,
         found: &RatedCause,
         summary: FailureSummary,
-        counts: &Counts<'_>,
+        counts: &AttemptCounts<'_>,
     ) -> Option<Finding> {
         let (host, is_confirmed) =
-            match (Lateness::of(&found.block, &found.fit, counts), found.cause.node()) {
+            match (Lateness::classify(&found.block, &found.fit, counts), found.cause.node()) {
                 (Lateness::None, _) => return self.of_network(found, summary, counts),
-                (Lateness::Of(host), _) => (host, true),
+                (Lateness::OneHost(host), _) => (host, true),
                 (Lateness::Common, Some(host)) => (host, false),
                 // Many busy hosts are no incident, but they do not show that an open one is over.
                 (Lateness::Common, None) => {
@@ -55,13 +54,14 @@ impl Scene<'_> {
         found: &RatedCause,
         (kind, culprit, block): (Kind, Culprit, &Block),
         summary: &FailureSummary,
-        counts: &Counts<'_>,
+        counts: &AttemptCounts<'_>,
     ) -> Finding {
         let Rates { bad, failed, failing, lasted, slow, usual, .. } = summary.rates;
         let RatedCause { cause, fit, .. } = found;
         let is_slow = self.evidence.layer == Layer::Slow;
-        let sources =
-            block.directions().flat_map(|(from, to)| from.ones().map(move |source| (source, to)));
+        let sources = block
+            .directions()
+            .flat_map(|Direction { from, to }| from.ones().map(move |source| (source, to)));
         let all: usize =
             sources.map(|(source, to)| to.intersection_count(&counts.measured[source])).sum();
         let pairs = (summary.pairs.min(all), all.saturating_sub(summary.pairs));
@@ -83,18 +83,20 @@ impl Scene<'_> {
         };
         // A loss in one direction hits fewer packets of an attempt.
         let is_one_way = !is_slow && losing_side(block, summary.since, self.evidence).is_some();
-        let exposed = if is_one_way { MODEL.packets.1 / MODEL.packets.0 } else { 1.0 };
+        let exposed =
+            if is_one_way { MODEL.packets_one_way / MODEL.packets_both_ways } else { 1.0 };
         let matters = match self.evidence.layer {
             Layer::Large => true,
             Layer::Slow => slow.saturating_sub(usual).mul_f64(bad) >= SLOW_MIN,
-            _ => exceeds(bad, MODEL.healthy.1 * exposed) || exceeds(failed, MODEL.healthy.0),
+            _ => exceeds(bad, MODEL.healthy_max * exposed) || exceeds(failed, MODEL.healthy_min),
         };
         // An outage that was just too short for an incident does not show that failures come back.
         let lasts = MODEL.lasts + self.evidence.together() * u32::from(2.0 * failed > bad);
         // Pairs that have not worked since they began to fail are the subject of another layer.
         let goes_on = lasted >= lasts && fit.goes_on() && (is_slow || 2.0 * failing < bad);
         // Recoveries are published at once, and counts later. So they show the end of an outage first.
-        let is_repaired = failed > MODEL.fails_by_chance.1 && failing == 0.0 && !fit.has_returned();
+        let is_repaired =
+            failed > MODEL.fails_by_chance_max && failing == 0.0 && !fit.has_returned();
         let goes_on = goes_on && !is_repaired;
         finding.is_due = matters && goes_on;
         finding
@@ -113,7 +115,7 @@ impl Scene<'_> {
         &self,
         found: &RatedCause,
         mut summary: FailureSummary,
-        counts: &Counts<'_>,
+        counts: &AttemptCounts<'_>,
     ) -> Option<Finding> {
         let (cause, lasted) = (&found.cause, summary.rates.lasted);
         let (_, both_ways, _) = self.classify(cause, &summary)?;
@@ -128,13 +130,13 @@ impl Scene<'_> {
         // Only their own rows show whether hosts are starved, and to which group without a label
         // they belong.
         let has_no_label = match cause {
-            Cause::Block(block) => !self.groups.has_name(block.sides().0),
+            Cause::Block(block) => !self.groups.has_name(block.smaller_side()),
             _ => cause.is_between_unnamed_groups(),
         };
         let is_known = !is_slow && !has_no_label || is_reported(found, counts);
         // Groups that are free to take any shape also fit the errors of the model.
         let misfit =
-            if cause.is_between_unnamed_groups() { MODEL.misfit.1 * found.value } else { 0.0 };
+            if cause.is_between_unnamed_groups() { MODEL.misfit_max * found.value } else { 0.0 };
         let is_decided =
             found.lead >= MODEL.lead + misfit && is_known || lasted >= MODEL.undecided_max;
         // The attempts of one source come in batches, so a wider fault hits some sources harder.
@@ -145,7 +147,7 @@ impl Scene<'_> {
         if found.lead < MODEL.lead {
             finding.doubt(Confidence::Low, &format!("{rival} explains it almost as well"));
             finding.sentence.insert(&format!("it may be {rival} instead"));
-        } else if found.lead < MODEL.lead_sure + MODEL.misfit.1 * found.value {
+        } else if found.lead < MODEL.lead_sure + MODEL.misfit_max * found.value {
             finding.doubt(Confidence::Medium, &format!("{rival} is possible, but less likely"));
         }
         if found.value < MODEL.opens + MODEL.lead_sure {
@@ -182,24 +184,25 @@ fn fault_of(culprit: &Culprit) -> String {
 /// firewall or a resolver can do this, a link cannot.
 fn one_way(
     RatedCause { cause, block, fit, .. }: &RatedCause,
-    counts: &Counts<'_>,
+    counts: &AttemptCounts<'_>,
 ) -> Option<Cause> {
-    let sums = block.directions().map(|(from, to)| {
+    let sums = block.directions().map(|Direction { from, to }| {
         let (mut bad, mut all) = (0.0, [0.0; STEPS]);
         for source in from.ones() {
-            let is_of =
-                |(target, step): &&(u32, u8)| to.contains(*target as usize) && fit.has(*step);
+            let is_of = |TargetAndStep { target, step }: &&TargetAndStep| {
+                to.contains(*target as usize) && fit.has(*step)
+            };
             bad += counts.bad[source].iter().filter(is_of).count() as f64;
-            counts.add(&mut all, source, [to, &counts.measured[source]]);
+            counts.add_attempts(&mut all, source, to, &counts.measured[source]);
         }
         (bad, fit.sum(&all), from, to)
     });
     let [there, back] = <[_; 2]>::try_from(sums.collect::<Vec<_>>()).ok()?;
     let ((bad, all, from, to), other) =
         if there.0 > back.0 { (there, back) } else { (back, there) };
-    let rate = (bad / all.max(1.0)).clamp(MODEL.healthy.1, 0.9);
-    let is_spared = other.0 <= other.1 * MODEL.healthy.1
-        && evidence(other.0, other.1, rate, MODEL.healthy.0) < -MODEL.opens;
+    let rate = (bad / all.max(1.0)).clamp(MODEL.healthy_max, 0.9);
+    let is_spared = other.0 <= other.1 * MODEL.healthy_max
+        && evidence(other.0, other.1, rate, MODEL.healthy_min) < -MODEL.opens;
     match cause {
         Cause::Path { .. } if is_spared => {
             Some(Cause::Path { from: from.minimum()?, to: to.minimum()?, both: false })
@@ -212,12 +215,13 @@ fn one_way(
 }
 
 /// Whether the hosts on the smaller side of a cause have published what they saw of it.
-fn is_reported(found: &RatedCause, counts: &Counts<'_>) -> bool {
+fn is_reported(found: &RatedCause, counts: &AttemptCounts<'_>) -> bool {
     let time = counts.time(&found.fit.steps());
     let later = [time.start + MODEL.step * 2..counts.evidence.matrix.now()];
-    let nodes = found.block.sides().0.ones().filter_map(|node| counts.evidence.matrix.node(node));
+    let nodes =
+        found.block.smaller_side().ones().filter_map(|node| counts.evidence.matrix.node(node));
     let mut present = nodes.filter(|node| node.status.is_present() && node.can_gossip);
-    present.all(|Node { row_data, .. }| match row_data.counts_attempts {
+    present.all(|NodeState { row_data, .. }| match row_data.counts_attempts {
         true => row_data.attempts.late_share(&later).is_some(),
         false => row_data.framed_at >= later[0].start,
     })

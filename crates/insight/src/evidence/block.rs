@@ -21,6 +21,13 @@ pub(crate) struct Block {
     parts: Vec<(FixedBitSet, FixedBitSet)>,
 }
 
+/// The pairs of a block in one direction: from each of some sources to each of some targets.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Direction<'a> {
+    pub(crate) from: &'a FixedBitSet,
+    pub(crate) to: &'a FixedBitSet,
+}
+
 /// How well a cause explains the evidence, in nats.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Score {
@@ -59,13 +66,18 @@ impl Block {
         Self::new(from, to, true)
     }
 
-    /// The smaller side and the larger one.
-    pub(crate) fn sides(&self) -> (&FixedBitSet, &FixedBitSet) {
-        if self.to.count_ones(..) <= self.from.count_ones(..) {
-            (&self.to, &self.from)
-        } else {
-            (&self.from, &self.to)
-        }
+    /// The side with fewer nodes. If both have as many, it is `to`.
+    pub(crate) fn smaller_side(&self) -> &FixedBitSet {
+        if self.is_to_smaller() { &self.to } else { &self.from }
+    }
+
+    /// The side that is not the smaller one.
+    pub(crate) fn larger_side(&self) -> &FixedBitSet {
+        if self.is_to_smaller() { &self.from } else { &self.to }
+    }
+
+    fn is_to_smaller(&self) -> bool {
+        self.to.count_ones(..) <= self.from.count_ones(..)
     }
 
     /// The same kind of block with these nodes on its smaller side, against all others.
@@ -82,7 +94,7 @@ impl Block {
     /// The same kind of block with these nodes in place of its larger side.
     pub(crate) fn with_larger_side(&self, side: &FixedBitSet) -> Self {
         match (self.both, self.to.count_ones(..) <= self.from.count_ones(..)) {
-            (true, _) => Self::between(side.clone(), self.sides().0.clone()),
+            (true, _) => Self::between(side.clone(), self.smaller_side().clone()),
             (false, true) => Self { from: side.clone(), ..self.clone() },
             (false, false) => Self { to: side.clone(), ..self.clone() },
         }
@@ -99,15 +111,18 @@ impl Block {
     }
 
     /// Sources and targets of each direction. No source occurs twice.
-    pub(crate) fn directions(&self) -> impl Iterator<Item = (&FixedBitSet, &FixedBitSet)> {
-        let back = self.both.then_some((&self.to, &self.from));
-        let there = self.parts.is_empty().then_some((&self.from, &self.to));
-        there.into_iter().chain(back).chain(self.parts.iter().map(|(part, others)| (part, others)))
+    pub(crate) fn directions(&self) -> impl Iterator<Item = Direction<'_>> {
+        let back = self.both.then_some(Direction { from: &self.to, to: &self.from });
+        let there = self.parts.is_empty().then_some(Direction { from: &self.from, to: &self.to });
+        there
+            .into_iter()
+            .chain(back)
+            .chain(self.parts.iter().map(|(from, to)| Direction { from, to }))
     }
 
     /// The other ends of the pairs of a node, in whichever direction.
     pub(crate) fn peers_of(&self, node: Index) -> impl Iterator<Item = &FixedBitSet> {
-        let ways = self.directions().flat_map(|(from, to)| [(from, to), (to, from)]);
+        let ways = self.directions().flat_map(|Direction { from, to }| [(from, to), (to, from)]);
         ways.filter(move |(own, _)| own.contains(node)).map(|(_, peers)| peers)
     }
 
@@ -125,13 +140,13 @@ impl Block {
     fn common(&self, other: &Self) -> usize {
         let ways =
             self.directions().flat_map(|one| other.directions().map(move |other| (one, other)));
-        ways.map(|((a, b), (c, d))| a.intersection_count(c) * b.intersection_count(d)).sum()
+        ways.map(|(a, b)| a.from.intersection_count(b.from) * a.to.intersection_count(b.to)).sum()
     }
 
     /// Whether it covers a pair.
     pub(crate) fn covers(&self, source: Index, target: Index) -> bool {
         let is_within =
-            |(from, to): (&FixedBitSet, &FixedBitSet)| from.contains(source) && to.contains(target);
+            |Direction { from, to }: Direction<'_>| from.contains(source) && to.contains(target);
         self.directions().any(is_within)
     }
 
@@ -144,7 +159,7 @@ impl Block {
             return None;
         }
         let mut firsts = Vec::new();
-        for (from, to) in self.directions() {
+        for Direction { from, to } in self.directions() {
             for source in from.intersection(&evidence.witnesses) {
                 let bad = &evidence.bad[source];
                 let some = bad.iter().step_by(bad.len() / SAMPLED + 1);
@@ -164,7 +179,7 @@ impl Block {
     pub(crate) fn weigh(&self, evidence: &Evidence<'_>, explained: &[FixedBitSet]) -> Score {
         let mut score = Score::default();
         let began = self.began(evidence);
-        for (from, to) in self.directions() {
+        for Direction { from, to } in self.directions() {
             for source in from.intersection(&evidence.witnesses) {
                 for (streak, weight, targets) in &evidence.streaks[source] {
                     let bad = targets.intersection_count(to);
@@ -184,7 +199,9 @@ impl Block {
 
     /// How many of its pairs worked when they were measured last, however long ago that was.
     pub(crate) fn working(&self, evidence: &Evidence<'_>) -> usize {
-        let sources = self.directions().flat_map(|(from, to)| from.ones().map(move |at| (at, to)));
+        let sources = self
+            .directions()
+            .flat_map(|Direction { from, to }| from.ones().map(move |at| (at, to)));
         sources.map(|(source, to)| evidence.contradicting(source, to, None)).sum()
     }
 
