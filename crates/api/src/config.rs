@@ -1,4 +1,4 @@
-//! The settings of the API port, of the metrics and of the history.
+//! The settings of the API port and of the history.
 
 use std::path::PathBuf;
 
@@ -6,6 +6,7 @@ use canary_core::NodeName;
 use canary_net::{Guard, Live, Tokens};
 
 use crate::alerts::receiver::AlertReceiver;
+use crate::metrics::config::Metrics;
 use crate::metrics::push::receiver::Push;
 
 /// The size of a history in memory: some days of a small mesh, and more than a day of 200 hosts.
@@ -23,44 +24,6 @@ pub struct HistoryConfig {
 impl Default for HistoryConfig {
     fn default() -> Self {
         Self { directory: None, bytes_max: HISTORY_MEMORY_BYTES }
-    }
-}
-
-/// How much detail `/metrics` has about each pair. The number of series grows with the number of
-/// pairs, and the metrics database has to store all of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum MetricsLevel {
-    /// No series of pairs, only of the bot and its mesh.
-    Off,
-    /// Counters, the time of the last success, and sums of the phases.
-    Pairs,
-    /// Also histograms.
-    #[default]
-    Histograms,
-}
-
-/// The content of `/metrics` and `/metrics/mesh`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Metrics {
-    /// How much detail each pair has.
-    pub level: MetricsLevel,
-    /// Whether only three bots report each node in `/metrics`, and not all. With many nodes this
-    /// saves most series of [`MetricsLevel::Off`].
-    pub nodes_shared: bool,
-    /// Whether to add the families of old (Go) bots: `node_count`, and with histograms also `rtt`.
-    pub legacy: bool,
-    /// The maximum number of pairs that have series in `/metrics/mesh`.
-    pub pairs_max: usize,
-}
-
-impl Default for Metrics {
-    fn default() -> Self {
-        Self {
-            level: MetricsLevel::default(),
-            nodes_shared: false,
-            legacy: true,
-            pairs_max: 10_000,
-        }
     }
 }
 

@@ -6,6 +6,7 @@ mod config;
 mod etag;
 #[doc(hidden)]
 pub mod fuzz;
+mod html;
 pub mod json;
 mod lost_packets;
 mod metrics;
@@ -17,11 +18,13 @@ mod source;
 mod state;
 #[cfg(test)]
 mod tests;
+mod token;
 mod v1;
 mod v2;
 
 pub use alerts::{AlertProtocol, AlertReceiver};
-pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig, Metrics, MetricsLevel};
+pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig};
+pub use metrics::config::{Metrics, MetricsLevel};
 pub use metrics::push::{Push, PushProtocol};
 pub use server::serve::serve;
 pub use source::{

@@ -7,6 +7,7 @@
 //! uses little memory.
 
 pub(crate) mod all_pairs;
+pub(crate) mod config;
 pub(crate) mod exposition;
 pub(crate) mod format;
 mod of_bot;
@@ -14,6 +15,7 @@ mod of_mesh;
 mod of_pair;
 pub(crate) mod process;
 pub(crate) mod push;
+pub(crate) mod push_counts;
 mod share;
 
 use std::convert::Infallible;
@@ -23,22 +25,39 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use canary_core::{BUCKETS_SECONDS, Histogram, MemberView, Pair, Snapshot, Status};
+use canary_core::{BUCKETS_SECONDS, Histogram, MemberView, NodeName, Pair, Snapshot, Status};
 use canary_insight::Report;
 use canary_insight::silences::Silence;
 use canary_net::Guard;
 use canary_rpc::messages::exposition::MetricFamily;
 use http::{HeaderMap, header};
+use tokio::sync::Semaphore;
 
 use crate::alerts::counts::AlertCounts;
 use crate::metrics::exposition::{Exposition, Kind};
 use crate::metrics::format::Form;
 use crate::metrics::process::Process;
-use crate::metrics::push::counts::Counts;
-use crate::state::Api;
-use crate::state::Key;
+use crate::metrics::push_counts::Counts;
+use crate::state::{Api, Key};
 use crate::{HistoryState, Metrics, MetricsLevel, Transport};
 pub(crate) use of_bot::is_of_process;
+
+/// The maximum number of concurrent scrapes whose families are written whole. Each of them holds
+/// megabytes until the client has read the response.
+pub(crate) const WHOLE_SCRAPES_MAX: usize = 2;
+
+/// All that the metrics are made from.
+pub(crate) struct Exporter {
+    pub(crate) api: Arc<Api>,
+    pub(crate) metrics: Metrics,
+    pub(crate) pins: Vec<(NodeName, NodeName)>,
+    /// Limits the scrapes whose families are written whole.
+    pub(crate) whole_scrapes: Arc<Semaphore>,
+    /// The counters of each push receiver.
+    pub(crate) pushes: Arc<[Arc<Counts>]>,
+    /// `None` if the bot sends no alerts.
+    pub(crate) alerts: Option<Arc<AlertCounts>>,
+}
 
 /// The data of one scrape.
 #[derive(Debug)]
@@ -62,11 +81,12 @@ struct Scrape {
 }
 
 impl Scrape {
-    fn new(api: &Api) -> Self {
+    fn new(exporter: &Exporter) -> Self {
+        let api = &exporter.api;
         let snapshot = api.source.snapshot();
         let reports = |member| share::reports(&snapshot, member);
         let reported =
-            api.metrics.nodes_shared.then(|| snapshot.members.iter().map(reports).collect());
+            exporter.metrics.nodes_shared.then(|| snapshot.members.iter().map(reports).collect());
         Self {
             reported,
             snapshot,
@@ -82,10 +102,10 @@ impl Scrape {
                 .collect(),
             guard: api.guard.clone(),
             process: Process::read(),
-            metrics: api.metrics,
+            metrics: exporter.metrics,
             version: api.version,
-            pushes: api.pushes.clone(),
-            alerts: api.alerts.clone(),
+            pushes: exporter.pushes.clone(),
+            alerts: exporter.alerts.clone(),
             history: api.source.history(),
             pulse: api.source.pulse(),
             silences: api.source.silences(),
@@ -125,13 +145,14 @@ impl Scrape {
     }
 }
 
-pub(crate) async fn metrics(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
+pub(crate) async fn metrics(State(exporter): State<Arc<Exporter>>, headers: HeaderMap) -> Response {
     let form = Form::wanted(&headers);
     // A protobuf family has to be one message, so it is written whole. The semaphore limits the
     // memory.
     let whole = form == Form::Protobuf;
-    let turn = if whole { Arc::clone(&api.whole_scrapes).acquire_owned().await.ok() } else { None };
-    let pieces = Arc::new(Scrape::new(&api)).pieces(form, whole).map(move |piece| {
+    let turn =
+        if whole { Arc::clone(&exporter.whole_scrapes).acquire_owned().await.ok() } else { None };
+    let pieces = Arc::new(Scrape::new(&exporter)).pieces(form, whole).map(move |piece| {
         let _turn = &turn;
         Bytes::from(piece.finish())
     });
@@ -146,8 +167,10 @@ pub(crate) async fn metrics(State(api): State<Arc<Api>>, headers: HeaderMap) -> 
 
 /// The same metrics for push receivers. Each item has the families of some nodes, and is made when
 /// the receiver needs it.
-pub(crate) fn families(api: &Api) -> impl Iterator<Item = Vec<MetricFamily>> + Send + use<> {
-    Arc::new(Scrape::new(api)).pieces(Form::Protobuf, false).map(Exposition::into_families)
+pub(crate) fn families(
+    exporter: &Exporter,
+) -> impl Iterator<Item = Vec<MetricFamily>> + Send + use<> {
+    Arc::new(Scrape::new(exporter)).pieces(Form::Protobuf, false).map(Exposition::into_families)
 }
 
 /// The end marker of an OpenMetrics response.

@@ -14,6 +14,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use serde_json::Value;
 
 use crate::etag::tagged;
+use crate::html::escape;
 use crate::state::Api;
 use crate::v2;
 
@@ -320,8 +321,4 @@ fn text(value: &Value) -> String {
         html.push_str(&if position % 2 == 1 { format!("<code>{part}</code>") } else { part });
     }
     html
-}
-
-pub(crate) fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

@@ -1,6 +1,7 @@
-//! The API port: routes, tokens, refusals and the state that handlers share.
+//! The API port: its start, routes, tokens and refusals.
 
 pub(crate) mod auth;
+pub(crate) mod parts;
 pub(crate) mod refusals;
 pub(crate) mod request_counts;
 pub(crate) mod routes;

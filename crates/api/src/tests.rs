@@ -31,7 +31,8 @@ use http::{Method, Request, Response, StatusCode, header};
 use serde_json::Value;
 use tower::ServiceExt as _;
 
-use crate::metrics::push::counts::Counts;
+use crate::metrics::push_counts::Counts;
+use crate::server::parts::Parts;
 use crate::server::routes;
 use crate::v2::live::Live as Journal;
 use crate::{
@@ -283,9 +284,9 @@ impl Api {
         let config = Config { guard, content, version: "1.2.3" };
         let journal = Arc::new(Journal::default());
         let source = Arc::clone(&mesh) as Arc<dyn Source>;
-        let api = crate::state::Api::new(config, source, Arc::clone(&journal), Arc::default());
-        let pushes = Arc::clone(&api.pushes);
-        let router = routes::router(Arc::new(api));
+        let parts = Parts::new(config, source, Arc::clone(&journal), Arc::default());
+        let pushes = Arc::clone(&parts.exporter.pushes);
+        let router = routes::router(parts);
         Self { mesh, journal, pushes, router }
     }
 

@@ -32,6 +32,7 @@ mod views;
 use std::sync::Arc;
 
 use axum::Router;
+use axum::extract::FromRef;
 use axum::response::Response;
 use axum::routing::{MethodRouter, delete, get, post};
 use http::HeaderMap;
@@ -42,14 +43,34 @@ use crate::json::Problem;
 use crate::state::Api;
 pub use history::stored_events::{marks, missing_events, open_at_end};
 use history::{questions, report};
+use live::Live;
 pub(crate) use response::{BODY_BYTES_MAX, refuse};
 pub(crate) use views::time;
 
 /// The OpenAPI document of API v2.
 pub const OPENAPI: &str = include_str!("../../../docs/openapi.json");
 
+/// The state of the handlers. Each extracts the parts that it needs.
+#[derive(Clone)]
+struct HandlerState {
+    api: Arc<Api>,
+    live: Arc<Live>,
+}
+
+impl FromRef<HandlerState> for Arc<Api> {
+    fn from_ref(state: &HandlerState) -> Self {
+        Self::clone(&state.api)
+    }
+}
+
+impl FromRef<HandlerState> for Arc<Live> {
+    fn from_ref(state: &HandlerState) -> Self {
+        Self::clone(&state.live)
+    }
+}
+
 /// Every endpoint.
-fn endpoints() -> [(&'static str, MethodRouter<Arc<Api>>); 21] {
+fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 21] {
     [
         ("/api/v2/verdict", get(incidents::verdict)),
         ("/api/v2/incidents", get(incidents::incidents)),
@@ -76,11 +97,12 @@ fn endpoints() -> [(&'static str, MethodRouter<Arc<Api>>); 21] {
 }
 
 /// The routes of API v2.
-pub(crate) fn router() -> Router<Arc<Api>> {
+pub(crate) fn router(api: Arc<Api>, live: Arc<Live>) -> Router<Arc<Api>> {
     let router = endpoints()
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler));
     let apart = axum::middleware::from_fn_with_state(questions::room(), questions::run_apart);
+    let router = router.with_state(HandlerState { api, live });
     router.layer(apart).layer(axum::middleware::from_fn(response::negotiate))
 }
 

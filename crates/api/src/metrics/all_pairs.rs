@@ -21,9 +21,8 @@ use http::{HeaderMap, StatusCode, header};
 
 use crate::metrics::exposition::Exposition;
 use crate::metrics::format::Form;
-use crate::metrics::{END, gauges};
+use crate::metrics::{END, Exporter, gauges};
 use crate::pair_matrix::{Cell, PairMatrix};
-use crate::state::Api;
 
 /// The number of pairs in one piece of the response, which is about 60 kB.
 const PAIRS_PER_PIECE: usize = 512;
@@ -297,15 +296,15 @@ impl Piece {
 }
 
 /// The latest results of all pairs. Scrape this path on one bot only.
-pub(crate) async fn metrics(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
+pub(crate) async fn metrics(State(exporter): State<Arc<Exporter>>, headers: HeaderMap) -> Response {
     // The response has only gauges, so protobuf would add nothing to the text.
     let form = match Form::wanted(&headers) {
         Form::Protobuf => Form::OpenMetrics,
         form => form,
     };
     let (snapshot, pairs_max, pins) =
-        (api.source.snapshot(), api.metrics.pairs_max, api.pins.clone());
-    let turn = Arc::clone(&api.whole_scrapes).acquire_owned().await.ok();
+        (exporter.api.source.snapshot(), exporter.metrics.pairs_max, exporter.pins.clone());
+    let turn = Arc::clone(&exporter.whole_scrapes).acquire_owned().await.ok();
     // A mesh of 1000 nodes has a million pairs. A blocking thread keeps the bot responsive.
     let chosen = tokio::task::spawn_blocking(move || Mesh::of(snapshot, pairs_max, &pins)).await;
     let Ok(mesh) = chosen.map(Arc::new) else {

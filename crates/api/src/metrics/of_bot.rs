@@ -13,7 +13,7 @@ use crate::HistoryState;
 use crate::alerts::counts::AlertCounts;
 use crate::metrics::exposition::{Exposition, Kind};
 use crate::metrics::process::Process;
-use crate::metrics::push::counts::Counts;
+use crate::metrics::push_counts::Counts;
 
 /// Whether a counter belongs to the process, and therefore continues when a bot restarts in the
 /// same process.

@@ -5,7 +5,6 @@
 //! with a growing delay. Samples that the receiver rejects are dropped. Metrics count all of this.
 
 mod clock;
-pub(crate) mod counts;
 mod otlp;
 mod queue;
 pub(crate) mod receiver;
@@ -23,11 +22,11 @@ use canary_rpc::messages::exposition::MetricFamily;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use crate::metrics::families;
+use crate::metrics::push_counts::Counts;
+pub use crate::metrics::push_counts::PushProtocol;
+use crate::metrics::{Exporter, families};
 use crate::outbound::{FailureThrottle, Link, Post, Problem, words};
 use crate::state::Api;
-use counts::Counts;
-pub use counts::PushProtocol;
 use otlp::Otlp;
 use queue::{Batch, Queue};
 pub use receiver::Push;
@@ -97,17 +96,22 @@ fn bound(seconds: f64) -> String {
 
 /// Reads the metrics regularly and sends them until `stop`. It then marks its series as ended, if
 /// the receiver accepts that immediately.
-pub(crate) async fn run(api: Arc<Api>, push: Push, counts: Arc<Counts>, stop: CancellationToken) {
+pub(crate) async fn run(
+    exporter: Arc<Exporter>,
+    push: Push,
+    counts: Arc<Counts>,
+    stop: CancellationToken,
+) {
     let outbox = Outbox::new(counts);
     let mut writer = Writer::new(push.protocol);
-    let delivering = deliver(&push, api.version, &outbox);
+    let delivering = deliver(&push, exporter.api.version, &outbox);
     tokio::pin!(delivering);
     tokio::select! {
         () = stop.cancelled() => {}
-        () = collect(&api, &push, &mut writer, &outbox) => {}
+        () = collect(&exporter, &push, &mut writer, &outbox) => {}
         () = &mut delivering => {}
     }
-    let farewell = writer.batches(&api, std::iter::empty());
+    let farewell = writer.batches(&exporter.api, std::iter::empty());
     let mut left =
         outbox.change(|queue| farewell.into_iter().map(|batch| queue.put(batch)).sum::<u64>());
     outbox.news.notify_one();
@@ -166,14 +170,14 @@ impl Outbox {
     }
 }
 
-async fn collect(api: &Api, push: &Push, writer: &mut Writer, outbox: &Outbox) {
+async fn collect(exporter: &Exporter, push: &Push, writer: &mut Writer, outbox: &Outbox) {
     // A random delay spreads the requests of bots that started at the same time.
     let begin = tokio::time::Instant::now() + push.interval.mul_f64(fastrand::f64());
     let mut turn = tokio::time::interval_at(begin, push.interval);
     turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         turn.tick().await;
-        let batches = writer.batches(api, families(api));
+        let batches = writer.batches(&exporter.api, families(exporter));
         let lost: u64 =
             outbox.change(|queue| batches.into_iter().map(|batch| queue.put(batch)).sum());
         give_up(push, outbox, lost);

@@ -12,8 +12,9 @@ use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
 
 use crate::etag::{JSON, tagged};
-use crate::metrics::{self, all_pairs};
+use crate::metrics::{self, Exporter, all_pairs};
 use crate::page::Listed;
+use crate::server::parts::Parts;
 use crate::server::refusals::{Dialect, Refusal};
 use crate::server::{auth, request_counts};
 use crate::state::{Api, STUCK_AFTER};
@@ -49,7 +50,7 @@ fn open() -> Vec<Endpoint> {
 
 /// The paths that need a token, with the format of their refusals. API v2 has its own list, from
 /// which its OpenAPI document is generated. gRPC methods are listed by reflection.
-fn authenticated() -> Vec<(Dialect, Endpoint)> {
+fn authenticated(exporter: &Arc<Exporter>) -> Vec<(Dialect, Endpoint)> {
     let v1 = |path, about, handler| (Dialect::V1, endpoint(path, about, handler));
     let text = |path, about, handler| (Dialect::Text, endpoint(path, about, handler));
     vec![
@@ -63,17 +64,22 @@ fn authenticated() -> Vec<(Dialect, Endpoint)> {
             "The names of all present nodes, in the format of old (Go) bots",
             get(v1::nodes),
         ),
-        text("/metrics", "This bot's own pairs and health, for Prometheus", get(metrics::metrics)),
+        text(
+            "/metrics",
+            "This bot's own pairs and health, for Prometheus",
+            get(metrics::metrics).with_state(Arc::clone(exporter)),
+        ),
         text(
             "/metrics/mesh",
             "The last values of all pairs, for a Prometheus that scrapes one bot alone",
-            get(all_pairs::metrics),
+            get(all_pairs::metrics).with_state(Arc::clone(exporter)),
         ),
         v1("/version", "The version of the program", get(program_version)),
     ]
 }
 
-pub(crate) fn router(api: Arc<Api>) -> Router {
+pub(crate) fn router(parts: Parts) -> Router {
+    let Parts { api, exporter, live } = parts;
     let (calls, health) = rpc::services(&api);
     let behind_token = |dialect, routes: Router<Arc<Api>>| {
         routes.layer(from_fn_with_state((Arc::clone(&api), dialect), auth::require_token))
@@ -89,7 +95,7 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
         .route_service("/grpc.reflection.v1.ServerReflection/{method}", calls.clone())
         .route_service("/grpc.reflection.v1alpha.ServerReflection/{method}", calls);
     let packed = CompressionLayer::new().quality(GZIP);
-    let second = v2::router()
+    let second = v2::router(Arc::clone(&api), live)
         .method_not_allowed_fallback(no_such_method(Dialect::Problem))
         .route("/api/v2/", any(no_such_path_of_v2))
         .route("/api/v2/{*path}", any(no_such_path_of_v2))
@@ -100,7 +106,7 @@ pub(crate) fn router(api: Arc<Api>) -> Router {
         .merge(behind_token(Dialect::Call, calls))
         .merge(behind_token(Dialect::Problem, second))
         .merge(behind_token(Dialect::V1, Router::new().fallback(no_such_path)));
-    for (dialect, Endpoint { path, about, handler }) in authenticated() {
+    for (dialect, Endpoint { path, about, handler }) in authenticated(&exporter) {
         listed.push(Listed { path, about, is_open: false });
         let route = Router::new().route(path, handler).layer(packed.clone());
         let route = route.method_not_allowed_fallback(no_such_method(dialect));

@@ -10,11 +10,11 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
+use super::parts::Parts;
 use super::routes::router;
 use crate::config::Config;
 use crate::metrics::push;
 use crate::source::Source;
-use crate::state::Api;
 use crate::{alerts, v2};
 
 /// The API port may use one in this many of the file descriptors that the process may open.
@@ -87,16 +87,20 @@ pub async fn serve(
     let live = Arc::new(v2::live::Live::default());
     let watching = canary_net::spawn(watch(Arc::clone(&live), Arc::clone(&source), stop.clone()));
     let (pushes, alerts) = (config.content.pushes.clone(), config.content.alerts.clone());
-    let api = Arc::new(Api::new(config, source, live, Arc::clone(&port)));
+    let parts = Parts::new(config, source, live, Arc::clone(&port));
     let mut pushing = tokio::task::JoinSet::new();
-    for (push, counts) in pushes.into_iter().zip(api.pushes.iter()) {
-        let push: Boxed<_> =
-            Box::pin(push::run(Arc::clone(&api), push, Arc::clone(counts), stop.clone()));
+    for (push, counts) in pushes.into_iter().zip(parts.exporter.pushes.iter()) {
+        let push: Boxed<_> = Box::pin(push::run(
+            Arc::clone(&parts.exporter),
+            push,
+            Arc::clone(counts),
+            stop.clone(),
+        ));
         pushing.spawn(push);
     }
-    if let Some((receiver, counts)) = alerts.zip(api.alerts.clone()) {
+    if let Some((receiver, counts)) = alerts.zip(parts.exporter.alerts.clone()) {
         let alerts: Boxed<_> = Box::pin(alerts::run(
-            Arc::clone(&api),
+            Arc::clone(&parts.api),
             receiver,
             counts,
             listener.local_addr().ok(),
@@ -104,7 +108,7 @@ pub async fn serve(
         ));
         pushing.spawn(alerts);
     }
-    let router = router(api);
+    let router = router(parts);
     let service = move |mut request: Accepted| {
         let peer = request
             .extensions()

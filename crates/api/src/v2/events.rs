@@ -19,7 +19,7 @@ use super::Problem;
 use super::history::past::{events_of, period_of};
 use super::history::stored_events;
 use super::history::stored_events::{MARK_CHARS_MAX, is_label};
-use super::live::{Marked, Topic};
+use super::live::{Live, Marked, Topic};
 use super::paging::Limit;
 use super::response::answer;
 use crate::json::{Event, Events, NewMark};
@@ -64,6 +64,7 @@ const AFTER_MAX: u64 = (1 << 53) - 1;
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/events", params(Filter), responses((status = 200, body = Events), super::views::Refusals)))]
 pub(super) async fn events(
     State(api): State<Arc<Api>>,
+    State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
@@ -75,9 +76,9 @@ pub(super) async fn events(
     if from.is_some() || to.is_some() {
         let now = api.source.snapshot().now.wall;
         let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
-        return Ok(answer(&headers, &recorded(&api, period, after, &topics, limit).await));
+        return Ok(answer(&headers, &recorded(&api, &live, period, after, &topics, limit).await));
     }
-    let stored = api.live.after(after);
+    let stored = live.after(after);
     let wanted = stored.iter().filter(|event| topics.contains(&Topic::of(event)));
     let events: Vec<Event> = wanted.take(limit).map(|event| Event::clone(event)).collect();
     let next_after = events.last().map_or(after, |event| event.sequence);
@@ -100,6 +101,7 @@ fn with_sorted_keys<S: Serializer>(events: &[Event], serializer: S) -> Result<S:
 /// The events of a period, as they were recorded.
 async fn recorded(
     api: &Api,
+    live: &Live,
     (from, to): (Wall, Wall),
     after: u64,
     topics: &[Topic],
@@ -108,7 +110,7 @@ async fn recorded(
     let me = api.source.snapshot().me.name.clone();
     let events = events_of(api, &me, (from, to), 0).await;
     // The history has no events of paths, because it has their changes with the measurements.
-    let paths = api.live.after(after).into_iter().filter(|event| Topic::of(event) == Topic::Pair);
+    let paths = live.after(after).into_iter().filter(|event| Topic::of(event) == Topic::Pair);
     let paths =
         paths.filter_map(|event| Some((when::parse(&event.at, to).ok()?, Event::clone(&event))));
     let is_wanted = |(at, event): &(Wall, Event)| {
@@ -142,6 +144,7 @@ async fn recorded(
 ))]
 pub(super) async fn mark(
     State(api): State<Arc<Api>>,
+    State(live): State<Arc<Live>>,
     body: Result<Json<NewMark>, JsonRejection>,
 ) -> Result<Response, Problem> {
     let Json(NewMark { text }) = body?;
@@ -152,7 +155,7 @@ pub(super) async fn mark(
         let detail = format!("text must be one line with 1 to {MARK_CHARS_MAX} characters");
         return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, detail));
     }
-    match api.live.mark(text.clone(), api.source.snapshot().now.wall) {
+    match live.mark(text.clone(), api.source.snapshot().now.wall) {
         Marked::Set(event) => {
             api.source.spread_mark(&text);
             Ok((StatusCode::CREATED, Json(Event::clone(&event))).into_response())

@@ -140,7 +140,7 @@ pub(super) async fn incident_route(
 
 /// Any text as HTML.
 fn text(text: &str) -> String {
-    crate::page::escape(&text.chars().filter(|c| !is_invisible(*c)).collect::<String>())
+    crate::html::escape(&text.chars().filter(|c| !is_invisible(*c)).collect::<String>())
 }
 
 fn wall(time: &str) -> Wall {

@@ -5,6 +5,7 @@ pub(crate) mod past;
 pub(crate) mod pulse;
 pub(crate) mod questions;
 pub(crate) mod report;
+pub(crate) mod silences;
 pub(crate) mod stored_events;
 
 use std::collections::BTreeMap;

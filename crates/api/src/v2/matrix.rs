@@ -17,6 +17,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
 use super::history::past::{Past, PastCell, node, time_of};
+use super::live::Live;
 use super::response::{PACKED, prefers_packed};
 use super::views::{labels_of, state_code, time};
 #[cfg(test)]
@@ -259,6 +260,7 @@ impl Shown {
 ))]
 pub(super) async fn matrix(
     State(api): State<Arc<Api>>,
+    State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
@@ -269,7 +271,7 @@ pub(super) async fn matrix(
         None => {
             let matrix = PairMatrix::of(Arc::clone(&snapshot));
             let shares = (metric == Metric::Packets).then(|| {
-                canary_net::lock(&api.live.lost)
+                canary_net::lock(&live.lost)
                     .shares(matrix.nodes().len(), |name| matrix.index_of(name))
             });
             Shown::Now(matrix, shares)

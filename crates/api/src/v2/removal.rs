@@ -12,8 +12,8 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::Problem;
-use crate::server::auth::is_operator;
 use crate::state::Api;
+use crate::token::is_operator;
 
 /// The maximum length of the author's name in characters, because the name is part of a sentence.
 const BY_CHARS_MAX: usize = 80;

@@ -2,9 +2,7 @@
 
 pub(crate) mod events;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +10,7 @@ use axum::Json;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::response::Response;
-use canary_core::{NodeName, Record, Snapshot, Wall, is_invisible};
+use canary_core::{Wall, is_invisible};
 use canary_history::when;
 use canary_insight::silences::{
     self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node,
@@ -20,7 +18,7 @@ use canary_insight::silences::{
 use http::{HeaderMap, StatusCode};
 
 use super::Problem;
-use super::history::{past, stored_events};
+use super::history::silences::nodes;
 use super::removal::{Author, operator};
 use super::response::answer;
 use crate::json::{NewSilence, Silence, Silences};
@@ -182,30 +180,4 @@ pub(super) async fn end(
     let silence = silence.ok_or_else(|| Problem::not_found(unknown))?;
     add(&api, silences::Silence { ended, ..silence }).await;
     Ok(StatusCode::NO_CONTENT)
-}
-
-fn nodes(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<Record>> {
-    snapshot.nodes().map(|member| &member.record).chain([&snapshot.me])
-}
-
-/// The recorded silences of a period, each with the nodes that it covers.
-pub(super) async fn planned_of(
-    api: &Api,
-    period: (Wall, Wall),
-) -> Vec<(Range<Wall>, BTreeSet<NodeName>)> {
-    let snapshot = api.source.snapshot();
-    let before = i64::try_from(LENGTH_MAX.as_secs() / 60).unwrap_or_default();
-    let records = past::events_of(api, &snapshot.me.name, period, before).await;
-    let mut periods: BTreeMap<String, (Range<Wall>, Vec<String>)> = BTreeMap::new();
-    for silence in stored_events::events(&records).filter_map(|(_, event)| event.silence) {
-        let [from, until] = [&silence.from, &silence.until].map(|at| when::parse(at, period.1));
-        let (Ok(from), Ok(until)) = (from, until) else { continue };
-        let (known, _) = periods.entry(silence.id).or_insert((from..until, silence.covers));
-        known.end = known.end.min(until);
-    }
-    let with_nodes = |(range, covers): (Range<Wall>, Vec<String>)| {
-        let is_covered = |node: &&Arc<Record>| covers.iter().any(|one| covers_node(one, node));
-        (range, nodes(&snapshot).filter(is_covered).map(|node| node.name.clone()).collect())
-    };
-    periods.into_values().filter(|(range, _)| !range.is_empty()).map(with_nodes).collect()
 }

@@ -16,7 +16,7 @@ use tokio::sync::broadcast::error::RecvError;
 use utoipa::IntoParams;
 
 use super::Problem;
-use super::live::{Message, Topic, WATCHERS_MAX, spell};
+use super::live::{Live, Message, Topic, WATCHERS_MAX, spell};
 use crate::json::Verdict;
 use crate::state::Api;
 
@@ -85,6 +85,7 @@ impl Watcher {
 ))]
 pub(super) async fn stream(
     State(api): State<Arc<Api>>,
+    State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
@@ -96,8 +97,8 @@ pub(super) async fn stream(
             format!("{WATCHERS_MAX} others watch this bot; watch another one"),
         )
     };
-    let permit = Arc::clone(&api.live.permits).try_acquire_owned().map_err(full)?;
-    let receiver = api.live.messages.subscribe();
+    let permit = Arc::clone(&live.permits).try_acquire_owned().map_err(full)?;
+    let receiver = live.messages.subscribe();
     let snapshot = api.source.snapshot();
     let mut first = String::from("retry: 2000\n");
     first.push_str(&spell(
@@ -107,7 +108,7 @@ pub(super) async fn stream(
     ));
     let last: Option<u64> =
         headers.get("last-event-id").and_then(|id| id.to_str().ok()).and_then(|id| id.parse().ok());
-    let missed = last.map(|last| api.live.after(last)).unwrap_or_default();
+    let missed = last.map(|last| live.after(last)).unwrap_or_default();
     let repeated = missed.last().map_or(0, |event| event.sequence);
     for event in missed {
         let topic = Topic::of(&event);

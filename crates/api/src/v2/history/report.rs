@@ -175,7 +175,7 @@ async fn make(
 ) -> NetworkReport {
     let mut quality =
         Quality::new(sides.each_ref().map(|side| side.nodes.clone()), period.0..period.1)
-            .with_planned(crate::v2::silences::planned_of(api, period).await);
+            .with_planned(crate::v2::history::silences::planned_of(api, period).await);
     let (days, sources) = (quality.days(), quality.sources());
     let (mut done, all) = (0, days.len() * sources.len());
     for day in days {

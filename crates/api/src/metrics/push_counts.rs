@@ -24,7 +24,7 @@ impl PushProtocol {
 
     /// Whether a delivery that got this status may be retried. OTLP lists the codes. Remote write
     /// retries after server errors and 429.
-    pub(super) fn is_temporary(self, status: StatusCode) -> bool {
+    pub(crate) fn is_temporary(self, status: StatusCode) -> bool {
         match self {
             Self::RemoteWrite => {
                 status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS
@@ -33,7 +33,7 @@ impl PushProtocol {
         }
     }
 
-    pub(super) fn describe(self, headers: &mut HeaderMap) {
+    pub(crate) fn describe(self, headers: &mut HeaderMap) {
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"));
         let encoding = match self {
             Self::RemoteWrite => {

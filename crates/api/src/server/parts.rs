@@ -1,0 +1,44 @@
+//! Builds the state of the API port from its configuration.
+
+use std::sync::Arc;
+
+use canary_net::Stats;
+use tokio::sync::Semaphore;
+
+use crate::config::{Config, Content};
+use crate::metrics::push_counts::Counts;
+use crate::metrics::{Exporter, WHOLE_SCRAPES_MAX};
+use crate::source::Source;
+use crate::state::{Api, Requests};
+use crate::v2::live::Live;
+
+/// The state that all handlers share, and the state that only the metrics or API v2 need.
+pub(crate) struct Parts {
+    pub(crate) api: Arc<Api>,
+    pub(crate) exporter: Arc<Exporter>,
+    pub(crate) live: Arc<Live>,
+}
+
+impl Parts {
+    pub(crate) fn new(
+        config: Config,
+        source: Arc<dyn Source>,
+        live: Arc<Live>,
+        port: Arc<Stats>,
+    ) -> Self {
+        let Config { guard, content, version } = config;
+        let Content { metrics, operators, page: has_page, pins, pushes, alerts, history: _ } =
+            content;
+        let requests = Requests::default();
+        let api = Arc::new(Api { source, guard, operators, has_page, version, requests, port });
+        let exporter = Arc::new(Exporter {
+            api: Arc::clone(&api),
+            metrics,
+            pins,
+            whole_scrapes: Arc::new(Semaphore::new(WHOLE_SCRAPES_MAX)),
+            pushes: pushes.iter().map(|push| Arc::new(Counts::new(push.protocol))).collect(),
+            alerts: alerts.map(|_| Arc::default()),
+        });
+        Self { api, exporter, live }
+    }
+}
