@@ -26,10 +26,9 @@ use crate::cli::invocation::{
     FAILED, NAME_TAKEN, UNHEALTHY, UNKNOWN, USAGE, author, chosen, columns, drive, form, node_name,
     print, request, room, server,
 };
-use crate::client::local_bot;
 use crate::client::local_bot::Access;
 use crate::client::older::Older;
-use crate::client::{AskError, Server, query};
+use crate::client::{AskError, Server, local_bot};
 use crate::command::demo::Demo;
 use crate::command::doctor::FindingWriter;
 use crate::command::error::RunError;
@@ -39,17 +38,17 @@ use crate::command::probe::Ping;
 use crate::command::route::PairRoute;
 use crate::command::status::Status;
 use crate::command::{assets, config, credentials, demo, top};
-use crate::daemon::Ended;
-use crate::daemon::{self, log};
+use crate::daemon::error::DaemonError;
+use crate::daemon::{self, Ended, log};
 use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
 use crate::render::short_names::folded;
-use crate::render::text::escaped;
-use crate::settings::Settings;
-use crate::settings::flags;
-use crate::settings::secrets::Secrets;
+use crate::settings::secrets::{Secrets, SecretsError};
 use crate::settings::sources::{Problem, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
+use crate::settings::{Settings, flags};
+use crate::text::escaped;
+use crate::url::query;
 
 /// The liveness probe of the chart for an API with TLS. Released programs cannot check such a bot.
 /// They print their help and succeed, so a pinned image starts.
@@ -209,7 +208,7 @@ fn probe(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let (materials, tokens) = credentials(matches, is_shared, are_known)?;
     let tls = match is_shared {
         true => Set::shared(&tokens, PlainText::Refuse)
-            .map_err(|error| RunError::Secrets(error.to_string()))?,
+            .map_err(|error| SecretsError(error.to_string()))?,
         false if chosen(matches, "tls").is_some() => Set::default(),
         false => materials.load().map_err(AskError::from)?,
     };
@@ -460,8 +459,8 @@ fn start(matches: &ArgMatches, checks: bool) -> Result<ExitCode, RunError> {
     }
     let json = settings.log.json;
     let ended = {
-        let _logs = log::start(settings.log).map_err(RunError::Thread)?;
-        drive(daemon::run(settings))
+        let _logs = log::start(settings.log).map_err(DaemonError::Thread)?;
+        drive(async { Ok(daemon::run(settings).await?) })
     };
     match ended {
         Ok(Ended::Well) => Ok(ExitCode::SUCCESS),

@@ -19,14 +19,14 @@ use canary_net::tls::{Material, Materials, Mode, TlsError};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Collected, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::client::older::Older;
-use crate::render::text::printable;
 use crate::settings::flags;
 use crate::settings::tokens::{TOKEN_FILE_BYTES_MAX, TokenSource};
+use crate::text::printable;
+use crate::url::{encoded, query};
 
 /// The longest time until a response is complete, and its largest size.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -562,30 +562,11 @@ fn with_scheme(text: &str) -> String {
     }
 }
 
-/// A path with a query. Parameters without a value are left out.
-pub(crate) fn query(path: &str, parameters: &[(&str, Option<&str>)]) -> String {
-    let given = parameters.iter().filter_map(|(name, value)| Some((name, (*value)?)));
-    let given: Vec<_> = given.map(|(name, value)| format!("{name}={}", encoded(value))).collect();
-    if given.is_empty() { path.to_owned() } else { format!("{path}?{}", given.join("&")) }
-}
-
-/// Percent-encodes a part of a URL: every byte except unreserved characters (RFC 3986).
-pub(crate) fn encoded(text: &str) -> String {
-    const RESERVED: &AsciiSet =
-        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-    utf8_percent_encode(text, RESERVED).to_string()
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-
-    #[test]
-    fn values_of_a_query_are_encoded() {
-        assert_eq!(encoded("a b&c=é/~"), "a%20b%26c%3D%C3%A9%2F~");
-    }
 
     #[test]
     fn a_server_is_named_as_people_write_it() {

@@ -1,4 +1,5 @@
-//! The commands that people run, each in a file of its name. The bot itself is in `daemon`.
+//! The commands that people run, each in a file of its name. `error` and `inspect` are shared. The
+//! bot itself is in `daemon`.
 
 pub(crate) mod assets;
 pub(crate) mod config;
@@ -7,6 +8,7 @@ pub(crate) mod demo;
 pub(crate) mod doctor;
 pub(crate) mod error;
 pub(crate) mod history;
+pub(crate) mod inspect;
 pub(crate) mod list;
 pub(crate) mod probe;
 pub(crate) mod report;

@@ -3,6 +3,7 @@
 pub(crate) mod api_source;
 pub(crate) mod cluster;
 pub(crate) mod diagnosis;
+pub(crate) mod error;
 pub(crate) mod history;
 pub(crate) mod kept;
 pub(crate) mod log;
@@ -23,11 +24,10 @@ use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
 use self::cluster::Kubernetes;
+use self::error::DaemonError;
 use crate::Content;
-use crate::command::error::RunError;
-use crate::settings::own_address;
-use crate::settings::secrets::{Receivers, Secrets};
-use crate::settings::{Join, Settings};
+use crate::settings::secrets::{Receivers, Secrets, SecretsError};
+use crate::settings::{Join, Settings, own_address};
 
 /// The longest time to wait until a generated token is written.
 const STDOUT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -57,17 +57,17 @@ struct Signals {
 
 /// Runs the bot until a signal arrives, or until it ends by itself. If no address is configured,
 /// the bot starts again when the address of this host changes.
-pub(crate) async fn run(mut settings: Settings) -> Result<Ended, RunError> {
+pub(crate) async fn run(mut settings: Settings) -> Result<Ended, DaemonError> {
     raise_file_limit();
     let mut signals = Signals {
-        terminate: signal(SignalKind::terminate()).map_err(RunError::Signal)?,
-        interrupt: signal(SignalKind::interrupt()).map_err(RunError::Signal)?,
+        terminate: signal(SignalKind::terminate()).map_err(DaemonError::Signal)?,
+        interrupt: signal(SignalKind::interrupt()).map_err(DaemonError::Signal)?,
     };
     toggle_debug_by_signal()?;
     for warning in &settings.warnings {
         warn!("{warning}");
     }
-    if settings.api_tokens.load().map_err(RunError::Secrets)?.is_empty() {
+    if settings.api_tokens.load().map_err(SecretsError)?.is_empty() {
         settings.api_tokens.given.push(new_token()?);
         warn!(
             "a token for the API was generated and ends with this process; give one by --token-file"
@@ -97,16 +97,16 @@ async fn run_at(
     settings: Settings,
     cluster: &Kubernetes,
     signals: &mut Signals,
-) -> Result<Stop, RunError> {
+) -> Result<Stop, DaemonError> {
     // Install this handler first: a program that writes certificates may send the signal at once.
-    let hangup = signal(SignalKind::hangup()).map_err(RunError::Signal)?;
+    let hangup = signal(SignalKind::hangup()).map_err(DaemonError::Signal)?;
     let (mode, client_auth) = (settings.tls.mode, settings.tls.client_auth);
     let again = settings.clone();
     let (secrets, guards, Receivers { pushes, alerts, checks_trusted }) = Secrets::load(&settings)?;
     let has_mesh_token = !guards.mesh.tokens.get().is_empty();
     let address = settings.api_listen;
-    let api = canary_net::bind(address).map_err(|source| RunError::Api { address, source })?;
-    let api_address = api.local_addr().map_err(|source| RunError::Api { address, source })?;
+    let api = canary_net::bind(address).map_err(|source| DaemonError::Api { address, source })?;
+    let api_address = api.local_addr().map_err(|source| DaemonError::Api { address, source })?;
     let is_stored = settings.content.history.directory.is_some();
     let builder = described(&settings, guards.mesh).wait_for_stored_members(is_stored);
     let builder = builder.platform(cluster.platform());
@@ -149,19 +149,19 @@ async fn run_at(
         Content { pushes, alerts, operators: guards.operators, ..settings.content },
         stop.clone(),
     );
-    let mut serving = run_apart("api", serving).map_err(RunError::Thread)?;
+    let mut serving = run_apart("api", serving).map_err(DaemonError::Thread)?;
     let mut watching =
-        run_apart("secrets", secrets.watch(hangup, stop.clone())).map_err(RunError::Thread)?;
+        run_apart("secrets", secrets.watch(hangup, stop.clone())).map_err(DaemonError::Thread)?;
     let _feeding = run_apart("watchdog", systemd::feed(bot.reader(), stop.clone()))
-        .map_err(RunError::Thread)?;
+        .map_err(DaemonError::Thread)?;
     if cluster.is_there() {
         let following =
             stop.clone().run_until_cancelled_owned(cluster.clone().follow(bot.reader()));
-        run_apart("kubernetes", following).map(drop).map_err(RunError::Thread)?;
+        run_apart("kubernetes", following).map(drop).map_err(DaemonError::Thread)?;
     }
     systemd::ready();
     let mut moving =
-        run_apart("address", own_address(again, stop.clone())).map_err(RunError::Thread)?;
+        run_apart("address", own_address(again, stop.clone())).map_err(DaemonError::Thread)?;
     let leave = async |bot: Bot| {
         info!("leaving the mesh");
         systemd::stopping();
@@ -171,10 +171,10 @@ async fn run_at(
         _ = signals.terminate.recv() => leave(bot).await,
         _ = signals.interrupt.recv() => leave(bot).await,
         end = bot.ended() => end,
-        _ = &mut serving => return Err(RunError::Died("api")),
-        _ = &mut watching => return Err(RunError::Died("secrets")),
+        _ = &mut serving => return Err(DaemonError::Died("api")),
+        _ = &mut watching => return Err(DaemonError::Died("secrets")),
         moved = &mut moving => {
-            let address = moved.ok().flatten().ok_or(RunError::Died("address"))?;
+            let address = moved.ok().flatten().ok_or(DaemonError::Died("address"))?;
             warn!(from = %me.target, to = %address, "this host has another address: the bot starts again there");
             // Peers that are still reachable learn that the bot leaves. The others find the new
             // incarnation by themselves.
@@ -201,7 +201,7 @@ async fn run_at(
             );
             Ok(Stop::Ended(Ended::NameTaken))
         }
-        End::Failed => Err(RunError::Failed),
+        End::Failed => Err(DaemonError::Failed),
     }
 }
 
@@ -294,8 +294,8 @@ pub(crate) fn run_apart<T: Send + 'static>(
 }
 
 /// From now on, each SIGUSR1 raises the log level, or lowers it again.
-pub(crate) fn toggle_debug_by_signal() -> Result<(), RunError> {
-    let mut usr1 = signal(SignalKind::user_defined1()).map_err(RunError::Signal)?;
+pub(crate) fn toggle_debug_by_signal() -> Result<(), DaemonError> {
+    let mut usr1 = signal(SignalKind::user_defined1()).map_err(DaemonError::Signal)?;
     tokio::spawn(async move {
         while usr1.recv().await.is_some() {
             log::toggle_debug();
@@ -305,11 +305,11 @@ pub(crate) fn toggle_debug_by_signal() -> Result<(), RunError> {
 }
 
 /// Generates a token and prints it for the operator.
-pub(crate) fn new_token() -> Result<Token, RunError> {
+pub(crate) fn new_token() -> Result<Token, DaemonError> {
     if is_null() {
-        return Err(RunError::Unread);
+        return Err(DaemonError::Unread);
     }
-    let token = Token::generate().map_err(|error| RunError::Token(error.to_string()))?;
+    let token = Token::generate().map_err(|error| DaemonError::Token(error.to_string()))?;
     let line = format!("token: {}", token.reveal());
     let (done, written) = std::sync::mpsc::channel();
     let writing = move || {
@@ -319,10 +319,10 @@ pub(crate) fn new_token() -> Result<Token, RunError> {
     std::thread::Builder::new()
         .name("stdout".to_owned())
         .spawn(writing)
-        .map_err(RunError::Thread)?;
+        .map_err(DaemonError::Thread)?;
     // If stdout is not read, the bot must report this instead of hanging at its start.
     let late = |_| Err(io::Error::new(io::ErrorKind::TimedOut, "it is not read"));
-    written.recv_timeout(STDOUT_TIMEOUT).unwrap_or_else(late).map_err(RunError::Unwritten)?;
+    written.recv_timeout(STDOUT_TIMEOUT).unwrap_or_else(late).map_err(DaemonError::Unwritten)?;
     Ok(token)
 }
 

@@ -9,6 +9,8 @@ mod daemon;
 pub mod fuzz;
 mod render;
 mod settings;
+mod text;
+mod url;
 
 pub use canary_api::{
     AlertProtocol, AlertReceiver, Content, HistoryConfig, Metrics, MetricsLevel, Push, PushProtocol,

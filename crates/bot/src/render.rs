@@ -1,6 +1,6 @@
 //! Text for terminals that several commands share.
 
 pub(crate) mod matrix;
+pub(crate) mod packets;
 pub(crate) mod service_check;
 pub(crate) mod short_names;
-pub(crate) mod text;

@@ -2,6 +2,7 @@
 
 pub(crate) mod api_address;
 pub(crate) mod certificate_expiry;
+pub(crate) mod directory;
 pub(crate) mod flags;
 mod lint;
 mod output;
@@ -25,7 +26,7 @@ use canary_net::origin::Origin;
 use canary_net::tls::{Materials, PlainText};
 use canary_node::{Check, Protocol, Seed};
 
-use crate::daemon::history::test_directory;
+use crate::settings::directory::test_directory;
 use crate::settings::sources::{Given, Problem, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::{AlertReceiver, Content, PushProtocol};

@@ -3,15 +3,13 @@
 use clap::builder::PossibleValuesParser;
 use clap::{Arg, Command, value_parser};
 
-use crate::cli::history;
 use crate::cli::history::{at, period};
 use crate::cli::shared_args::{form_args, group, option, pair, server_args, switch};
-use crate::cli::{pulse, setup, silences};
+use crate::cli::{history, pulse, setup, silences};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
 use crate::render::matrix::METRICS;
-use crate::settings::flags;
-use crate::settings::time;
+use crate::settings::{flags, time};
 
 const EXIT_CODES: &str = "Examples:\n  \
      canary-bot demo\n  \

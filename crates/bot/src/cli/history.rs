@@ -9,11 +9,11 @@ use clap::{Arg, ArgMatches, Command};
 use crate::cli::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};
 use crate::cli::shared_args::{option, pair, server_args, switch};
 use crate::client::local_bot::Access;
-use crate::client::{encoded, query};
 use crate::command::error::RunError;
 use crate::command::history::PairPast;
 use crate::command::report::Report;
-use crate::render::text::printable;
+use crate::text::printable;
+use crate::url::{encoded, query};
 
 pub(super) fn commands() -> Vec<Command> {
     vec![history(), report(), export(), marking()]

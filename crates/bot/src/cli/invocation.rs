@@ -10,6 +10,7 @@ use crate::client::local_bot::{self, Access};
 use crate::client::{AskError, Server};
 use crate::command::error::RunError;
 use crate::command::list::Form;
+use crate::daemon::error::DaemonError;
 
 pub(super) const FAILED: u8 = 1;
 pub(super) const USAGE: u8 = 2;
@@ -37,7 +38,7 @@ pub(super) fn drive<T>(task: impl Future<Output = Result<T, RunError>>) -> Resul
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(RunError::Thread)?;
+        .map_err(DaemonError::Thread)?;
     let ended = runtime.block_on(task);
     // Do not wait for a DNS look-up that hangs in the system's resolver.
     runtime.shutdown_background();

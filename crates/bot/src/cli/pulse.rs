@@ -13,7 +13,7 @@ use crate::client::Reply;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::render::short_names::folded;
-use crate::render::text::{break_lines, escaped, printable, time};
+use crate::text::{break_lines, escaped, printable, time};
 
 pub(super) fn command() -> Command {
     Command::new("pulse")

@@ -13,8 +13,8 @@ use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, 
 use crate::cli::invocation::{chosen, drive, print, room};
 use crate::cli::shared_args::{option, switch};
 use crate::client::local_bot::{CONFIG, TOKEN};
-use crate::command::doctor::own_target;
 use crate::command::error::RunError;
+use crate::command::inspect::own_target;
 use crate::command::setup::invitation::{Invitation, InvitationError, PREFIX};
 use crate::command::setup::{self, Done, MESH_TOKEN, SetupError, VARIABLE};
 use crate::daemon::log;
@@ -72,7 +72,7 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         print(|out| writeln!(out, "{}", invitation.reveal()))?;
         return Ok(ExitCode::SUCCESS);
     }
-    let done = drive(setup::run(flags, &[], None))?;
+    let done = drive(async { Ok(setup::run(flags, &[], None).await?) })?;
     let mut text = report(&done);
     if done.written.iter().any(|path| path == MESH_TOKEN) {
         text += "\nThis is the first host of a new mesh.";
@@ -111,7 +111,7 @@ pub(super) fn join(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         Err(InvitationError::Missing) if setup::is_set_up() => None,
         found => Some(found.map_err(SetupError::from)?),
     };
-    let done = drive(setup::run(flags, &hosts, invitation))?;
+    let done = drive(async { Ok(setup::run(flags, &hosts, invitation).await?) })?;
     print(|out| out.write_all(report(&done).as_bytes()))?;
     Ok(ExitCode::SUCCESS)
 }

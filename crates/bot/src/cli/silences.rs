@@ -11,12 +11,13 @@ use serde_json::json;
 
 use crate::cli::invocation::{author, chosen, form, print, request, room, server};
 use crate::cli::shared_args::{form_args, option, server_args, switch};
+use crate::client::Reply;
 use crate::client::local_bot::Access;
-use crate::client::{Reply, encoded};
 use crate::command::error::RunError;
 use crate::command::list::{self, List};
 use crate::daemon::log;
-use crate::render::text::{escaped, printable};
+use crate::text::{escaped, printable};
+use crate::url::encoded;
 
 const PATH: &str = "/api/v2/silences";
 

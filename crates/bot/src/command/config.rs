@@ -6,12 +6,9 @@ use serde_json::json;
 
 use crate::AlertReceiver;
 use crate::command::list::List;
-use crate::settings::flags::{FLAGS, Flag, FlagValues, with_headings};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS, with_headings};
 use crate::settings::sources::{Given, Sources};
 
-/// Settings whose values are secrets.
-pub(crate) const SECRETS: [&str; 5] =
-    ["token", "mesh-token", "server-key", "server-cert", "ca-cert"];
 /// The text that replaces a secret.
 const HIDDEN: &str = "(hidden)";
 

@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::command::error::RunError;
 use crate::daemon::diagnosis::{Explained, explain};
+use crate::daemon::error::DaemonError;
 use crate::daemon::{api_source, log};
 use crate::render::matrix::Grid;
 use crate::{Bot, Content, Guard, Labels, Live, Seed, Token, Tokens};
@@ -56,10 +57,10 @@ struct Shown {
 
 /// Runs the demonstration. Returns whether every bot served the whole matrix at its end.
 pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
-    let mut terminate = signal(SignalKind::terminate()).map_err(RunError::Signal)?;
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(RunError::Signal)?;
+    let mut terminate = signal(SignalKind::terminate()).map_err(DaemonError::Signal)?;
+    let mut interrupt = signal(SignalKind::interrupt()).map_err(DaemonError::Signal)?;
     crate::daemon::toggle_debug_by_signal()?;
-    let token = Token::generate().map_err(|error| RunError::Token(error.to_string()))?;
+    let token = Token::generate().map_err(|error| DaemonError::Token(error.to_string()))?;
     let begun = Instant::now();
     let (way, ways) = watch::channel(Way::Open);
     let mut bots: Vec<Shown> = Vec::new();
@@ -146,7 +147,7 @@ async fn start(
     for seed in earlier {
         builder = builder.seed(Seed::Fixed(target(*seed)));
     }
-    let api_error = |source| RunError::Api { address: ([127, 0, 0, 1], 0).into(), source };
+    let api_error = |source| DaemonError::Api { address: ([127, 0, 0, 1], 0).into(), source };
     let bot = match ways {
         None => builder.start().await?,
         Some(ways) => {
@@ -196,7 +197,10 @@ impl Hanging {
                 let _ = asked.recv();
             });
         };
-        std::thread::Builder::new().name(name.to_owned()).spawn(body).map_err(RunError::Thread)?;
+        std::thread::Builder::new()
+            .name(name.to_owned())
+            .spawn(body)
+            .map_err(DaemonError::Thread)?;
         Ok(Self { hang, runs: true })
     }
 

@@ -4,14 +4,12 @@
 mod packets;
 mod pulse;
 mod route;
-mod seen;
 mod ways_back;
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
-use std::time::Duration;
 
 use canary_api::json::{Mesh, Pair, Pairs};
 use canary_core::{Failure, FailureDetail, Target};
@@ -20,25 +18,20 @@ use canary_net::tls::Mode;
 use canary_node::{Once, Prober, Protocol, Seed, Unmeasured};
 use serde_json::json;
 
-use self::seen::{LARGE_LOST, Runs, Way, is_own_target, joined, offsets};
-pub(crate) use self::seen::{local, own_target, remedy, resolved};
-use crate::client::AskError;
-use crate::client::local_bot;
+use crate::client::{AskError, local_bot};
 use crate::command::error::RunError;
-use crate::command::list::duration;
+use crate::command::inspect::{
+    LARGE_LOST, LINES_MAX, Runs, TARGET_TIMEOUT, Way, is_own_target, joined, local, offsets,
+    own_target, remedy, resolved,
+};
 use crate::render::short_names::folded;
-use crate::render::text::escaped;
-use crate::settings::own_address;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::Problem;
-use crate::settings::{Join, Settings};
+use crate::settings::{Join, Settings, own_address};
+use crate::text::{duration, escaped};
 
-/// The longest time to wait for the answer of a target, and for the addresses of a name.
-const TARGET_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most addresses of targets that are probed: a headless Service may have thousands.
 const ADDRESSES_MAX: usize = 64;
-/// The most failing pairs that are listed. The others are only counted.
-const LINES_MAX: usize = 8;
 /// With fewer descriptors, a bot cannot serve a mesh of some hundred hosts and its API clients.
 const DESCRIPTORS_LOW: u64 = 4096;
 /// If the clock differs by more than this from those of others, samples have wrong timestamps.
@@ -496,7 +489,7 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         let name = settings.name.as_str();
         let mut pairs_known = 0;
         for (check, key) in [("ways from here", "source"), ("ways back", "target")] {
-            let asked = format!("/api/v2/pairs?{key}={}&limit=10000", crate::client::encoded(name));
+            let asked = format!("/api/v2/pairs?{key}={}&limit=10000", crate::url::encoded(name));
             let pairs = match server.get(&asked).await {
                 Ok(Pairs { pairs, .. }) => pairs,
                 Err(error) => {

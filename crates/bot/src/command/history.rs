@@ -9,10 +9,11 @@ use canary_api::json::{NoticeableFault, PairHistory};
 use canary_core::Wall;
 use canary_history::{Answer, when};
 
-use crate::client::{AskError, Reply, Server, query};
-use crate::command::list::{duration, meant, node_names};
+use crate::client::{AskError, Reply, Server};
+use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
-use crate::render::text::{break_lines, escaped, incident_line, printable, time};
+use crate::text::{break_lines, duration, escaped, incident_line, printable, time};
+use crate::url::query;
 
 /// The most changes, and the most incidents, that are listed. `--json` has all.
 const CHANGES_MAX: usize = 20;

@@ -12,9 +12,10 @@ use serde_json::{Value, json};
 use unicode_width::UnicodeWidthStr;
 
 use crate::client::older::Older;
-use crate::client::{AskError, Reply, Server, query};
+use crate::client::{AskError, Reply, Server};
 use crate::render::short_names::{self, Names, folded};
-use crate::render::text::{escaped, or_unknown, printable};
+use crate::text::{duration, escaped, or_unknown, printable};
+use crate::url::query;
 
 /// How to write a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -425,18 +426,6 @@ fn reached(measured: &Measured) -> String {
         .map_or_else(|| state(measured), duration)
 }
 
-/// A time in a suitable unit, with three digits.
-pub(crate) fn duration(seconds: f64) -> String {
-    match seconds {
-        s if s >= 10.0 => format!("{s:.1} s"),
-        s if s >= 1.0 => format!("{s:.2} s"),
-        s if s >= 0.1 => format!("{:.0} ms", s * 1e3),
-        s if s >= 0.01 => format!("{:.1} ms", s * 1e3),
-        s if s >= 0.0001 => format!("{:.2} ms", s * 1e3),
-        s => format!("{:.0} µs", s * 1e6),
-    }
-}
-
 /// An age in a suitable unit, without fractions.
 fn ago(seconds: f64) -> String {
     match seconds {
@@ -518,15 +507,5 @@ ip-10-0-2-34  mark  short
         for name in ["ip", "…34", "ip-1-3", "…", "", "owl"] {
             assert_eq!(meant(name), None, "{name}");
         }
-    }
-
-    #[test]
-    fn durations_have_three_digits() {
-        let spelled =
-            [12.34, 1.234, 0.1234, 0.01234, 0.001234, 0.0001234, 0.00001234].map(duration);
-        assert_eq!(
-            spelled,
-            ["12.3 s", "1.23 s", "123 ms", "12.3 ms", "1.23 ms", "0.12 ms", "12 µs"]
-        );
     }
 }

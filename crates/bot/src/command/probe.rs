@@ -4,12 +4,12 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_core::{Failure, FailureDetail, Target, Timing};
-use canary_node::{Once, PacketSizes, Prober, Unmeasured};
+use canary_node::{Once, Prober, Unmeasured};
 use serde_json::{Value, json};
 
-use crate::command::doctor::remedy;
-use crate::command::list::duration;
-use crate::render::text::escaped;
+use crate::command::inspect::remedy;
+use crate::render::packets::of_packets;
+use crate::text::{duration, escaped};
 
 /// The targets to measure, and how often.
 #[derive(Debug)]
@@ -97,19 +97,6 @@ impl Ping {
             out.flush()?;
         }
         Ok(all_arrive)
-    }
-}
-
-/// Describes for a person how large packets may be.
-pub(crate) fn of_packets(sizes: Option<PacketSizes>) -> String {
-    match sizes {
-        None => "not reached".to_owned(),
-        Some(PacketSizes { arrives, sent }) if arrives < sent => format!(
-            "packets above {arrives} bytes are lost, and this host sends up to {sent} bytes"
-        ),
-        Some(PacketSizes { sent, .. }) => {
-            format!("packets of {sent} bytes arrive, the largest that this host sends there")
-        }
     }
 }
 

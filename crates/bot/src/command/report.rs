@@ -8,10 +8,11 @@ use canary_history::when;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::client::{AskError, Reply, Server, query};
-use crate::command::list::{duration, meant, node_names};
+use crate::client::{AskError, Reply, Server};
+use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
-use crate::render::text::{break_lines, escaped, incident_line, printable, time};
+use crate::text::{break_lines, duration, escaped, incident_line, printable, time};
+use crate::url::query;
 
 /// The most incidents that are listed. `--json` has all.
 const INCIDENTS_MAX: usize = 20;

@@ -5,10 +5,11 @@ use std::io::{self, Write};
 use canary_api::json::{NodeRoute, RouteHop, RouteTrace};
 use unicode_width::UnicodeWidthStr as _;
 
-use crate::client::{AskError, Reply, Server, query};
-use crate::command::list::{duration, meant, node_names};
+use crate::client::{AskError, Reply, Server};
+use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
-use crate::render::text::{escaped, or_unknown, printable, time};
+use crate::text::{duration, escaped, or_unknown, printable, time};
+use crate::url::query;
 
 /// The spaces between two columns.
 const GAP: usize = 2;

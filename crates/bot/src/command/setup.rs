@@ -26,15 +26,15 @@ use self::plan::Plan;
 pub(crate) use self::plan::{MESH_TOKEN, is_set_up};
 use self::service::Service;
 use crate::client::local_bot::{self, Access};
-use crate::command::doctor::{local, own_target, remedy, resolved};
-use crate::command::error::RunError;
+use crate::command::inspect::{local, own_target, remedy, resolved};
 use crate::command::status::Status;
+use crate::daemon::error::DaemonError;
 use crate::daemon::{described, log};
-use crate::render::text::printable;
 use crate::settings::Settings;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::Given;
 use crate::settings::tokens::{Purpose, TokenSource};
+use crate::text::printable;
 
 /// The variable that may hold the invitation.
 pub(crate) const VARIABLE: &str = "CANARY_INVITATION";
@@ -71,7 +71,7 @@ pub(crate) async fn run(
     flags: Vec<(&'static str, Given)>,
     hosts: &[Target],
     invitation: Option<Invitation>,
-) -> Result<Done, RunError> {
+) -> Result<Done, SetupError> {
     let service = Service::find();
     let is_active = service.as_ref().is_some_and(|service| service.was_active);
     let before = match is_active || service.is_none() && is_set_up() {
@@ -79,7 +79,7 @@ pub(crate) async fn run(
         false => None,
     };
     if is_active && !is_set_up() {
-        return Err(SetupError::Runs.into());
+        return Err(SetupError::Runs);
     }
     let mut peers = Vec::new();
     for host in hosts {
@@ -98,7 +98,7 @@ pub(crate) async fn run(
     let has_peer = check_hosts(&settings, &guard, hosts, running).await?
         || before.as_ref().is_some_and(|verdict| verdict.pairs.ok > 0);
 
-    let listen = |kind| signal(kind).map_err(RunError::Signal);
+    let listen = |kind| signal(kind).map_err(DaemonError::Signal);
     let (mut interrupt, mut terminate, mut hangup) = (
         listen(SignalKind::interrupt())?,
         listen(SignalKind::terminate())?,

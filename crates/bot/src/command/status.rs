@@ -11,10 +11,11 @@ use ratatui::crossterm::style::{Color, Stylize as _};
 use serde_json::Value;
 
 use crate::client::older::Older;
-use crate::client::{AskError, Reply, Server, query};
+use crate::client::{AskError, Reply, Server};
 use crate::daemon::log;
 use crate::render::short_names::folded;
-use crate::render::text::{escaped, printable, summary_beside, time};
+use crate::text::{escaped, printable, summary_beside, time};
+use crate::url::query;
 
 /// The most nodes in the state `left` that are listed.
 const LEFT_MAX: usize = 5;

@@ -11,12 +11,13 @@ use ratatui::crossterm::event::{self, Event};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::client::{AskError, Server, query};
+use crate::client::{AskError, Server};
 use crate::command::error::RunError;
 use crate::command::status::Status;
 use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
-use crate::render::text::escaped;
+use crate::text::escaped;
+use crate::url::query;
 use screen::{KeyAction, Loaded, Screen};
 
 /// How often the bot is asked. A larger matrix costs it more.

@@ -21,7 +21,7 @@ use tracing::{info, warn};
 use self::api::{Api, Failed, PAUSE};
 use self::objects::Object;
 use self::watch::{DaemonSet, Watch};
-use crate::client::encoded;
+use crate::url::encoded;
 
 /// How long the start waits for the labels. After a node starts, its network may come up late, but
 /// the kubelet's probes of this pod do not wait for long.

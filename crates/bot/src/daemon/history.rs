@@ -25,7 +25,6 @@ use tokio::task::JoinSet;
 
 use crate::daemon::diagnosis::Explained;
 use answerer::{Answerer, REQUEST_MINUTES_MAX, ROW_MINUTES_MAX};
-pub(crate) use files::test_directory;
 use keeper::{Keeper, Order, RECORD_INTERVAL, Shared};
 use marks::Marks;
 

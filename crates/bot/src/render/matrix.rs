@@ -8,10 +8,10 @@ use std::time::Duration;
 use canary_api::json::{Matrix, Row};
 use canary_core::{Attempt, Failure, NodeName, Snapshot, State};
 
-use crate::client::{AskError, Server, query};
-use crate::command::list::duration;
+use crate::client::{AskError, Server};
 use crate::render::short_names::{Names, at_left, at_right};
-use crate::render::text::{printable, time};
+use crate::text::{duration, printable, time};
+use crate::url::query;
 
 /// The metrics that a matrix can show.
 pub(crate) const METRICS: [&str; 5] = ["total", "request", "jitter", "loss", "packets"];

@@ -7,7 +7,7 @@ use canary_api::json::{Checks, Verdict};
 use crate::client::{AskError, Server};
 use crate::render::matrix::{Cell, Grid};
 use crate::render::short_names::{Names, at_left, folded};
-use crate::render::text::{or_unknown, printable};
+use crate::text::{or_unknown, printable};
 
 /// The width of a cell, with the space before it.
 const CELL: usize = 8;

@@ -525,3 +525,7 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
         _ => None,
     }
 }
+
+/// Settings whose values are secrets.
+pub(crate) const SECRETS: [&str; 5] =
+    ["token", "mesh-token", "server-key", "server-cert", "ca-cert"];

@@ -7,8 +7,7 @@ use canary_net::tls::{ClientAuth, Materials, Mode};
 
 use super::Parser;
 use super::parse::unit_to_check;
-use crate::command::config::SECRETS;
-use crate::settings::flags::{FLAGS, FlagValues};
+use crate::settings::flags::{FLAGS, FlagValues, SECRETS};
 use crate::settings::sources::Origin;
 use crate::settings::text::{is_unreplaced, variable};
 use crate::settings::tokens::TokenSource;

@@ -10,9 +10,9 @@ use canary_net::IpNet;
 use canary_net::origin::OriginError;
 use canary_node::{Check, Seed};
 
-use crate::client::encoded;
 use crate::settings::flags;
 use crate::settings::text::{trimmed, unquoted};
+use crate::url::encoded;
 
 /// Parses a duration, for settings and for arguments of commands.
 pub(crate) fn time(text: &str) -> Result<Duration, String> {

@@ -18,7 +18,6 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
-use crate::command::error::RunError;
 use crate::settings::certificate_expiry::Expiry;
 use crate::settings::tokens::TokenSource;
 use crate::settings::{Destination, Settings};
@@ -31,6 +30,11 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The name of the mesh tokens in the log.
 const MESH_TOKENS: &str = "tokens of the mesh";
+
+/// Why a token, a certificate or a key cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct SecretsError(pub(crate) String);
 
 /// The guards of the mesh port and of the API port.
 #[derive(Clone)]
@@ -176,7 +180,7 @@ pub(crate) struct Secrets {
 
 impl Secrets {
     /// Reads everything for the first time.
-    pub(crate) fn load(settings: &Settings) -> Result<(Self, Guards, Receivers), RunError> {
+    pub(crate) fn load(settings: &Settings) -> Result<(Self, Guards, Receivers), SecretsError> {
         let mut secrets = Self::default();
         secrets.in_force = secrets.add_set("certificates", &settings.tls, Materials::load)?;
         let (tls, tokens) = match settings.shared {
@@ -235,7 +239,7 @@ impl Secrets {
         &mut self,
         what: &'static str,
         source: &TokenSource,
-    ) -> Result<Live<Tokens>, RunError> {
+    ) -> Result<Live<Tokens>, SecretsError> {
         let live = Live::<Tokens>::default();
         let (hashed, read, in_force) = (source.clone(), source.clone(), live.clone());
         let load = move || {
@@ -251,7 +255,7 @@ impl Secrets {
             move || hashed.fingerprint(),
             load,
         ));
-        live.swap(Tokens::new(source.load().map_err(RunError::Secrets)?));
+        live.swap(Tokens::new(source.load().map_err(SecretsError)?));
         Ok(live)
     }
 
@@ -260,7 +264,7 @@ impl Secrets {
         &mut self,
         source: &TokenSource,
         plain_text: PlainText,
-    ) -> Result<(Live<Set>, Live<Tokens>), RunError> {
+    ) -> Result<(Live<Set>, Live<Tokens>), SecretsError> {
         let live = (Live::<Set>::default(), Live::<Tokens>::default());
         let (hashed, read, in_force) = (source.clone(), source.clone(), live.clone());
         let load = move || {
@@ -279,7 +283,7 @@ impl Secrets {
             fingerprint,
             load.clone(),
         ));
-        load().map_err(RunError::Secrets)?();
+        load().map_err(SecretsError)?();
         Ok(live)
     }
 
@@ -289,7 +293,7 @@ impl Secrets {
         what: &'static str,
         materials: &Materials,
         load_set: fn(&Materials) -> Result<Set, TlsError>,
-    ) -> Result<Live<Set>, RunError> {
+    ) -> Result<Live<Set>, SecretsError> {
         let live = Live::<Set>::default();
         let (hashed, read, in_force) = (materials.clone(), materials.clone(), live.clone());
         let load = move || {
@@ -302,7 +306,7 @@ impl Secrets {
         };
         let watched = Watched::new(what, materials.in_files(), move || hashed.fingerprint(), load);
         self.groups.push(Watched { at_signal: materials.trusts_system(), ..watched });
-        live.swap(load_set(materials).map_err(|error| RunError::Secrets(error.to_string()))?);
+        live.swap(load_set(materials).map_err(|error| SecretsError(error.to_string()))?);
         Ok(live)
     }
 

@@ -6,10 +6,9 @@ use canary_net::tls::{ClientAuth, Material, Materials, Mode, PlainText, Set, Tls
 use canary_node::Seed;
 
 use super::{Join, Parser, parse};
-use crate::settings::certificate_expiry;
-use crate::settings::flags;
 use crate::settings::sources::{Origin, Problem};
 use crate::settings::tokens::{Purpose, TOKEN_LENGTH_MIN, TokenSource};
+use crate::settings::{certificate_expiry, flags};
 
 impl Parser<'_> {
     pub(super) fn tokens(&mut self, name: &str, file: &str, purpose: Purpose) -> TokenSource {

@@ -7,7 +7,7 @@ use canary_core::Target;
 use canary_node::Prober;
 
 use super::FindingWriter;
-use crate::command::probe::of_packets;
+use crate::render::packets::of_packets;
 
 impl<W: Write> FindingWriter<'_, W> {
     /// Checks targets that answer small requests.

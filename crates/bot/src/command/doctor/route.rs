@@ -7,7 +7,7 @@ use canary_core::{Target, TraceEnd};
 use canary_node::{Prober, TraceError};
 
 use super::FindingWriter;
-use super::seen::is_own_target;
+use crate::command::inspect::is_own_target;
 use crate::settings::Settings;
 
 /// How long each router may take to answer.

@@ -6,9 +6,9 @@ use canary_core::Target;
 use canary_net::Guard;
 use canary_node::WayBack;
 
-use super::seen::Way;
 use super::{FindingWriter, LINES_MAX};
 use crate::command::error::RunError;
+use crate::command::inspect::Way;
 use crate::daemon::described;
 use crate::settings::Settings;
 

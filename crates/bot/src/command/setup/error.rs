@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use super::invitation::InvitationError;
+use crate::daemon::error::DaemonError;
+use crate::settings::secrets::SecretsError;
 use crate::settings::sources::Problem;
 
 /// Why `init` or `join` failed. The host is then as it was before, unless the error says otherwise.
@@ -46,6 +48,10 @@ pub(crate) enum SetupError {
     Write(PathBuf, io::Error),
     #[error("{0}; journalctl -u canary-bot has the log of the bot")]
     Service(String),
+    #[error(transparent)]
+    Secrets(#[from] SecretsError),
+    #[error(transparent)]
+    Daemon(#[from] DaemonError),
     #[error("interrupted")]
     Interrupted,
     #[error("{0}. All changes were undone")]

@@ -9,11 +9,10 @@ use super::error::SetupError;
 use super::invitation::Invitation;
 use super::service;
 use crate::client::local_bot::{CONFIG, TOKEN};
-use crate::settings::Settings;
 use crate::settings::flags::{FLAGS, FlagValues};
-use crate::settings::own_address;
 use crate::settings::sources::{Given, Origin, Problem, Sources, written_beside};
 use crate::settings::tokens::{Purpose, TokenSource};
+use crate::settings::{Settings, own_address};
 
 pub(crate) const MESH_TOKEN: &str = "/etc/canary-bot/mesh-token";
 const OPERATOR_TOKEN: &str = "/etc/canary-bot/operator-token";

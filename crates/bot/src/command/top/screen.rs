@@ -19,7 +19,7 @@ use crate::client::older::Older;
 use crate::render::matrix::{Cell, Grid, METRICS};
 use crate::render::service_check::Services;
 use crate::render::short_names::{Names, at_left, at_right, folded};
-use crate::render::text::{printable, summary_beside};
+use crate::text::{printable, summary_beside};
 
 /// The width of a cell, with the space before it.
 const CELL: u16 = 8;

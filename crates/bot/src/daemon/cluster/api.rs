@@ -11,7 +11,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::objects::{Metadata, Object};
-use crate::client::{AskError, Server, query};
+use crate::client::{AskError, Server};
+use crate::url::query;
 
 /// The directory with the credentials of the service account, in every pod that mounts them.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

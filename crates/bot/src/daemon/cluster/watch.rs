@@ -18,7 +18,7 @@ use tracing::{info, warn};
 use super::api::{Api, Failed};
 use super::census::{self, Node, PAUSE_MIN, Roll};
 use super::objects::Object;
-use crate::client::encoded;
+use crate::url::encoded;
 
 /// How often the mesh is looked at.
 const INTERVAL: Duration = Duration::from_secs(1);

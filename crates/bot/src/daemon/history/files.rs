@@ -5,7 +5,7 @@ use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use canary_history::Files;
-use rustix::fs::{Access, FlockOperation, access, flock, statvfs};
+use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
 /// The largest file that is read. The files of a history are smaller, whatever its limit is.
@@ -19,28 +19,6 @@ fn locked(file: &File, how: FlockOperation) -> io::Result<()> {
         }
         error.into()
     })
-}
-
-/// Tests whether this user can store files in a directory, or create it. Writes nothing, because the
-/// bot may run as another user.
-pub(crate) fn test_directory(path: &Path) -> io::Result<()> {
-    let path = std::path::absolute(path)?;
-    for existing in path.ancestors() {
-        match fs::metadata(existing) {
-            Ok(found) if found.is_dir() => {
-                access(existing, Access::WRITE_OK | Access::EXEC_OK)?;
-                // Root has access to /proc, too, but such a file system has no blocks.
-                return match statvfs(existing)?.f_bavail {
-                    0 => Err(io::Error::other("its file system has no free space")),
-                    _ => Ok(()),
-                };
-            }
-            Ok(_) => return Err(io::ErrorKind::NotADirectory.into()),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(())
 }
 
 /// A directory that only one bot uses.
@@ -146,16 +124,5 @@ impl Files for Directory {
 
     fn test(&mut self) -> io::Result<()> {
         self.own()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_directory_in_a_file_system_of_the_kernel_is_refused() {
-        assert!(test_directory(Path::new("/proc/x")).is_err());
-        assert!(test_directory(&std::env::temp_dir().join("x")).is_ok());
     }
 }

@@ -1,4 +1,4 @@
-//! Texts from a bot, made safe for a terminal.
+//! Texts and times from a bot, as a terminal shows them.
 
 use canary_api::json::Incident;
 use canary_history::when;
@@ -69,4 +69,31 @@ pub(crate) fn break_lines(breaks: &[canary_api::json::Break]) -> Vec<String> {
         .then(|| format!("break       {} earlier ones; --json has all", earlier.len()));
     let lines = latest.iter().map(|of| format!("break       {}  {}", time(&of.at), of.summary));
     more.into_iter().chain(lines).collect()
+}
+
+/// A time in a suitable unit, with three digits.
+pub(crate) fn duration(seconds: f64) -> String {
+    match seconds {
+        s if s >= 10.0 => format!("{s:.1} s"),
+        s if s >= 1.0 => format!("{s:.2} s"),
+        s if s >= 0.1 => format!("{:.0} ms", s * 1e3),
+        s if s >= 0.01 => format!("{:.1} ms", s * 1e3),
+        s if s >= 0.0001 => format!("{:.2} ms", s * 1e3),
+        s => format!("{:.0} µs", s * 1e6),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_have_three_digits() {
+        let spelled =
+            [12.34, 1.234, 0.1234, 0.01234, 0.001234, 0.0001234, 0.00001234].map(duration);
+        assert_eq!(
+            spelled,
+            ["12.3 s", "1.23 s", "123 ms", "12.3 ms", "1.23 ms", "0.12 ms", "12 µs"]
+        );
+    }
 }

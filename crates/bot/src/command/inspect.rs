@@ -1,18 +1,23 @@
-//! The data that the checks read: addresses, the paths between nodes, clocks, and advice for
-//! failures.
+//! What the commands that inspect a host share: addresses, the paths between nodes, clocks, and
+//! advice for failures.
 
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use canary_api::json::Nodes;
 use canary_core::{Failure, FailureDetail, Target};
 
-use super::{LINES_MAX, TARGET_TIMEOUT};
 use crate::settings::own_address::is_here;
 use crate::settings::{Join, Settings};
 
+/// The longest time to wait for the answer of a target, and for the addresses of a name.
+pub(super) const TARGET_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most failing pairs that are listed. The others are only counted.
+pub(super) const LINES_MAX: usize = 8;
+
 /// The process that uses the mesh port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Runs {
+pub(crate) enum Runs {
     Nothing,
     /// The bot with these settings.
     Here,
@@ -23,14 +28,14 @@ pub(super) enum Runs {
 
 /// One direction of a pair.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Way {
+pub(crate) enum Way {
     Unknown,
     Ok,
     Failed(String),
 }
 
 /// The failure of a path on which small packets arrive and large ones do not.
-pub(super) const LARGE_LOST: &str = "large packets are lost";
+pub(crate) const LARGE_LOST: &str = "large packets are lost";
 
 pub(crate) fn own_target(settings: &Settings) -> Target {
     match &settings.join {
@@ -41,7 +46,7 @@ pub(crate) fn own_target(settings: &Settings) -> Target {
 }
 
 /// Whether a target leads to the bot with these settings, also by another name of this host.
-pub(super) async fn is_own_target(target: &Target, settings: &Settings) -> bool {
+pub(crate) async fn is_own_target(target: &Target, settings: &Settings) -> bool {
     let own = own_target(settings);
     if *target == own {
         return true;
@@ -71,7 +76,7 @@ pub(crate) async fn resolved(host: &str, port: u16) -> Result<Vec<SocketAddr>, S
     if found.is_empty() { Err("has no address".to_owned()) } else { Ok(found) }
 }
 
-pub(super) fn joined(addresses: &[SocketAddr]) -> String {
+pub(crate) fn joined(addresses: &[SocketAddr]) -> String {
     let mut list: Vec<_> =
         addresses.iter().take(LINES_MAX).map(|address| address.ip().to_string()).collect();
     if addresses.len() > LINES_MAX {
@@ -81,7 +86,7 @@ pub(super) fn joined(addresses: &[SocketAddr]) -> String {
 }
 
 /// By how many milliseconds the clocks of other nodes are ahead, from a response of a bot's API.
-pub(super) fn offsets(Nodes { nodes, .. }: Nodes) -> Vec<i64> {
+pub(crate) fn offsets(Nodes { nodes, .. }: Nodes) -> Vec<i64> {
     let offsets =
         nodes.iter().filter(|node| !node.is_self).filter_map(|node| node.clock_offset_seconds);
     offsets.map(|seconds| (seconds * 1000.0) as i64).collect()
