@@ -3,7 +3,7 @@
 /// Decodes a message of the mesh as if it came from a socket, and passes it to a core that has a
 /// member. The first byte selects the type of the message.
 pub fn mesh_message(bytes: &[u8]) {
-    crate::transport::fuzz::mesh_message(bytes);
+    crate::transport::fuzz::mesh_message(bytes, &crate::old_bots::fuzz::MESSAGES);
 }
 
 /// Decodes bytes as a fast probe. If that succeeds, encoding it must return the same

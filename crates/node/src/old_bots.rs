@@ -1,5 +1,5 @@
-//! The bridge to old bots, which only speak `mesh.v1`. All code of this crate that deals with them
-//! is in this module.
+//! The bridge to old bots, which only speak `mesh.v1`. The transport has only the paths and the
+//! limits of that protocol.
 //!
 //! The crate `canary_old_bots` decides what a host does for old bots, and in which order it calls
 //! them. In this module, the [`network`] sends these calls, the [`bridge`] passes on the time and
@@ -16,7 +16,6 @@ mod server;
 pub(crate) use bridge::Bridge;
 pub(crate) use canary_old_bots::{is_old_bot, may_reach_old_bot, outside_gossip};
 pub(crate) use network::{Host, Network};
-pub(crate) use server::{METHODS, OldBotService, PUSH_PATH, SHORT_BYTES_MAX};
 
 use std::str::FromStr;
 
@@ -65,8 +64,3 @@ impl FromStr for Protocol {
         }
     }
 }
-
-/// The method that a probe of an old bot calls.
-pub(crate) const RTT_PATH: &str = "/mesh.v1.MeshService/Rtt";
-/// Largest message of an old bot in bytes: the Go program's own limit.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;

@@ -11,6 +11,7 @@ use super::events::QueuedEvent;
 use super::network::{Host, Network};
 use super::server::OldBotService;
 use crate::clock;
+use crate::transport::old_bots::OldBotCalls;
 
 /// Most messages that wait for the bridge. A push counts as one, and keeps its place until it is
 /// processed.
@@ -45,7 +46,7 @@ impl Bridge {
     }
 
     /// The service that old bots call.
-    pub(crate) fn service(&self, proxies: Arc<[IpNet]>) -> Arc<OldBotService> {
+    pub(crate) fn service(&self, proxies: Arc<[IpNet]>) -> Arc<dyn OldBotCalls> {
         OldBotService::new(self.network.clone(), proxies)
     }
 

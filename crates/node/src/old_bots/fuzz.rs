@@ -10,15 +10,13 @@ use canary_old_bots::{Measured, gossip_of, is_old_bot, record_for};
 
 use super::network::valid_nodes;
 use super::samples::{pages, read};
+use crate::transport::fuzz::OldBotMessages;
 use crate::transport::mesh_v1 as pb;
 
+pub(crate) const MESSAGES: OldBotMessages = OldBotMessages { pushed, joined };
+
 /// The requests that a push of `old_bot` causes.
-pub(crate) fn pushed(
-    pushed: &pb::SamplesView<'_>,
-    old_bot: &Record,
-    me: &Record,
-    now: Wall,
-) -> impl Iterator<Item = Request> + use<> {
+fn pushed(pushed: &pb::SamplesView<'_>, old_bot: &Record, me: &Record, now: Wall) -> Vec<Request> {
     let read =
         |sample: &pb::SampleView<'_>| read(sample, Duration::from_secs(3), now).ok().flatten();
     let mut measured = Measured::default();
@@ -39,11 +37,11 @@ pub(crate) fn pushed(
     let names = [old_bot.name.clone(), me.name.clone()];
     measured.retain(|from| *from == old_bot.name, |to| names.contains(to));
     let gossip = gossip_of(&measured, old_bot, 1, Roster::new(names), me.instance);
-    gossip.into_iter().map(|exchange| Request::Exchange(Box::new(exchange)))
+    gossip.into_iter().map(|exchange| Request::Exchange(Box::new(exchange))).collect()
 }
 
 /// The requests that an old bot's answer to a joining bot causes.
-pub(crate) fn joined(answer: pb::JoinMeshResponse, core: &Core) -> Vec<Request> {
+fn joined(answer: pb::JoinMeshResponse, core: &Core) -> Vec<Request> {
     let own = answer.my_name.parse::<NodeName>().ok();
     let at = own.and_then(|name| Some((name.clone(), format!("{name}:1").parse().ok()?)));
     let records =

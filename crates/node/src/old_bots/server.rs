@@ -8,7 +8,7 @@ use buffa::Message as _;
 use bytes::Bytes;
 use canary_core::{Client, NodeName, Record, Request, Response, Target};
 use canary_net::tls::PeerNames;
-use canary_net::{Full, IpNet, Peer, Quota};
+use canary_net::{Accepted, Full, IpNet, Peer, Quota};
 use canary_old_bots::{DiscoveredBy, OldBotEvent, is_old_bot};
 use canary_rpc::{AnswerFuture, Call, Calls, ConnectError, ErrorCode, Method, RequestContext};
 use tokio::sync::Semaphore;
@@ -17,6 +17,7 @@ use super::events::{Permit, QueuedEvent};
 use super::network::{Network, node};
 use super::samples;
 use crate::clock;
+use crate::transport::old_bots::{MESSAGE_BYTES_MAX, OldBotCalls, PUSH_PATH, SHORT_BYTES_MAX};
 use crate::transport::{address_of, malformed, mesh_v1 as pb};
 
 /// Time limit for the answer of the node that holds a joiner's name. The Go program gives up its
@@ -27,11 +28,6 @@ const INCUMBENTS_ASKED_MAX: usize = 16;
 /// Most pushes that are under way or waiting, in total and per address. Each may have four
 /// megabytes. The senders of further ones have to repeat them later.
 const PUSHES_MAX: (usize, usize) = (8, 2);
-
-/// The only method with long messages.
-pub(crate) const PUSH_PATH: &str = "/mesh.v1.MeshService/PushSamples";
-/// Largest message of all other methods in bytes.
-pub(crate) const SHORT_BYTES_MAX: usize = 64 * 1024;
 
 /// Answers the calls of old bots.
 #[derive(Debug)]
@@ -45,15 +41,6 @@ impl OldBotService {
     pub(crate) fn new(network: Network, proxies: Arc<[IpNet]>) -> Arc<Self> {
         let pushes = Quota::new(PUSHES_MAX.0, PUSHES_MAX.1, proxies);
         Arc::new(Self { network, pushes, incumbents: Semaphore::new(INCUMBENTS_ASKED_MAX) })
-    }
-
-    /// Reserves a place for a request whose body may be long. Returns an error if there is none.
-    pub(crate) fn reserve<B>(&self, request: &mut http::Request<B>) -> Result<(), Full> {
-        if request.uri().path() == PUSH_PATH {
-            let permit = self.pushes.take(address_of(request))?;
-            request.extensions_mut().insert(Arc::new(permit));
-        }
-        Ok(())
     }
 
     fn send_event(&self, event: QueuedEvent) -> Result<(), ConnectError> {
@@ -102,16 +89,30 @@ fn read(node: &pb::Node) -> Result<(NodeName, Target), ConnectError> {
 }
 
 /// The Go program's methods.
-pub(crate) const METHODS: &[Method] = &[
+const METHODS: &[Method] = &[
     method("JoinMesh", SHORT_BYTES_MAX),
     method("Ping", SHORT_BYTES_MAX),
     method("NodeDiscovery", SHORT_BYTES_MAX),
-    method("PushSamples", super::MESSAGE_BYTES_MAX),
+    method("PushSamples", MESSAGE_BYTES_MAX),
     method("Rtt", SHORT_BYTES_MAX),
 ];
 
 const fn method(name: &'static str, bytes_max: usize) -> Method {
     Method { name, bytes_max, memory_max: 8 * bytes_max }
+}
+
+impl OldBotCalls for OldBotService {
+    fn methods(&self) -> &'static [Method] {
+        METHODS
+    }
+
+    fn reserve(&self, request: &mut Accepted) -> Result<(), Full> {
+        if request.uri().path() == PUSH_PATH {
+            let permit = self.pushes.take(address_of(request))?;
+            request.extensions_mut().insert(Arc::new(permit));
+        }
+        Ok(())
+    }
 }
 
 impl Calls for OldBotService {

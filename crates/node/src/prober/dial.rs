@@ -18,9 +18,7 @@ use tokio_util::either::Either;
 use super::{ProbeError, Progress};
 use crate::connect::failure::connect_error_source;
 use crate::connect::resolve::Resolver;
-use crate::connect::tcp_info;
-use crate::connect::tls;
-use crate::connect::{LatestFlow, connect_with};
+use crate::connect::{LatestFlow, connect_with, tcp_info, tls};
 
 /// The target of a probe, and its addresses.
 #[derive(Clone, Debug)]

@@ -11,9 +11,8 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, ReadBuf};
 use super::dial::{Dialled, ProbeTarget, take_lap};
 use super::{ProbeAnswer, ProbeError, Progress};
 use crate::clock;
-use crate::transport::decode_probe_response;
-use crate::transport::probe_codec;
 use crate::transport::probe_codec::{ParsedResponse, ProbeRequest};
+use crate::transport::{decode_probe_response, probe_codec};
 
 /// Initial buffer size for the answer to a fast probe: about 150 bytes and a name.
 const ANSWER_EXPECTED: usize = 256;

@@ -11,7 +11,7 @@ use canary_rpc::client::{self, EMPTY_MESSAGE, Head};
 use super::dial::{Dialled, ProbeTarget, take_lap};
 use super::{ProbeAnswer, ProbeError, Progress};
 use crate::connect::failure::first_failure;
-use crate::old_bots::RTT_PATH;
+use crate::transport::old_bots::RTT_PATH;
 use crate::transport::probe_codec::PROBE_PATH;
 use crate::transport::read_probe_response;
 

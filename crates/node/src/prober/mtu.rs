@@ -21,8 +21,7 @@ use tokio::time::timeout;
 use super::dial::{Dialled, ProbeTarget};
 use super::fast_probe::{encode_request, exchange};
 use super::{Late, ProbeAnswer, ProbeError, Progress};
-use crate::connect::SMALL_SEGMENT;
-use crate::connect::tcp_info;
+use crate::connect::{SMALL_SEGMENT, tcp_info};
 
 /// How long to wait for the acknowledgement of a large packet, in addition to two round trips. By
 /// then the kernel has sent the packet three times.

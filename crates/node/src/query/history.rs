@@ -1,15 +1,14 @@
-//! Requests the recorded measurements of other bots, and passes their requests to the history of
-//! this bot. The driver has no part in it, because answers may need time.
+//! Requests the recorded measurements of other bots, and sends them marks. The driver has no part
+//! in it, because answers may need time.
 
-use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Instance, MemberView, NodeName, Record, Wall};
-use canary_net::Boxed;
+use canary_core::{Instance, MemberView, NodeName, Record};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
+use crate::history::{Mark, Recall, Unanswered};
 use crate::old_bots;
 use crate::transport::Links;
 
@@ -17,40 +16,6 @@ use crate::transport::Links;
 const UNDER_WAY_MAX: usize = 32;
 /// Time limit for an answer. It is short because a person waits for it.
 const TIMEOUT: Duration = Duration::from_millis(1500);
-
-/// A request for recorded measurements.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recall {
-    /// The node that measured.
-    pub source: NodeName,
-    /// Only measurements of this node. `None` for all.
-    pub target: Option<NodeName>,
-    /// The first and the last minute since the Unix epoch, by the clock of the bot that asks.
-    pub minutes: (u32, u32),
-    /// The time of that clock.
-    pub now: Wall,
-    /// Whether to include incidents, events and marks.
-    pub notes: bool,
-}
-
-/// A text about a change that people made.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mark {
-    /// The node at which it was set.
-    pub node: NodeName,
-    /// The text.
-    pub text: String,
-    /// Time since it was set.
-    pub age: Duration,
-}
-
-/// The history of this bot.
-pub trait Historian: Debug + Send + Sync {
-    /// Returns a segment with the requested records. `None` if too many requests are waiting.
-    fn recall(&self, request: Recall) -> Boxed<Option<Vec<u8>>>;
-    /// Stores a mark that was set at another bot. Returns whether there was room for it.
-    fn mark(&self, mark: Mark) -> bool;
-}
 
 /// Why another bot did not answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -128,12 +93,4 @@ impl Recaller {
             Err(_) => Err(unanswered("this bot is ending")),
         }
     }
-}
-
-/// Why a call had no answer.
-#[derive(Debug)]
-pub(crate) enum Unanswered {
-    /// The peer does not know the method.
-    Unimplemented,
-    Failed(String),
 }

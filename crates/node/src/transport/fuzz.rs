@@ -10,7 +10,6 @@ use canary_core::{
 };
 
 use super::{mesh_v1, pb, wire};
-use crate::old_bots;
 
 const MEMBER: Instance = Instance(2);
 const OTHER: Instance = Instance(3);
@@ -65,7 +64,13 @@ fn living() -> Option<(Core, CallId)> {
     None
 }
 
-pub(crate) fn mesh_message(bytes: &[u8]) {
+/// Converts the messages of old bots to the requests that they cause at the core.
+pub(crate) struct OldBotMessages {
+    pub(crate) pushed: fn(&mesh_v1::SamplesView<'_>, &Record, &Record, Wall) -> Vec<Request>,
+    pub(crate) joined: fn(mesh_v1::JoinMeshResponse, &Core) -> Vec<Request>,
+}
+
+pub(crate) fn mesh_message(bytes: &[u8], old_bots: &OldBotMessages) {
     let Some((kind, body)) = bytes.split_first() else { return };
     let Some((mut core, call)) = living() else {
         unreachable!("a joiner that answers is admitted, and exchanged with");
@@ -100,7 +105,7 @@ pub(crate) fn mesh_message(bytes: &[u8]) {
         6 => {
             let Some(old_bot) = core.record_of(MEMBER).map(Arc::clone) else { return };
             let Ok(samples) = mesh_v1::SamplesView::decode_view(body) else { return };
-            for request in old_bots::fuzz::pushed(&samples, &old_bot, core.record(), now.wall) {
+            for request in (old_bots.pushed)(&samples, &old_bot, core.record(), now.wall) {
                 core.handle_request(RequestId(9), request, now);
             }
         }
@@ -108,7 +113,7 @@ pub(crate) fn mesh_message(bytes: &[u8]) {
             let Ok(answer) = mesh_v1::JoinMeshResponse::decode_from_slice(body) else {
                 return;
             };
-            for request in old_bots::fuzz::joined(answer, &core) {
+            for request in (old_bots.joined)(answer, &core) {
                 core.handle_request(RequestId(9), request, now);
             }
         }

@@ -12,7 +12,7 @@ use http::StatusCode;
 use super::client::Links;
 use super::pb;
 use super::server::{MeshService, malformed};
-use crate::query::history::{Mark, Recall, Unanswered};
+use crate::history::{Mark, Recall, Unanswered};
 use crate::transport::traffic::{Direction, Kind};
 
 /// The longest mark in characters. A mark is a label in a graph, not a report.

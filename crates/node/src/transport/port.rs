@@ -20,8 +20,8 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tower_service::Service as _;
 
+use super::old_bots::{self, OldBotCalls};
 use super::server::{MeshService, SHORT_REQUEST_BYTES_MAX, late, later, long, services};
-use crate::old_bots;
 use crate::transport::probe_codec::ProbeRequest;
 
 /// Time limit from the headers of a request to its answer. It is longer than the limit for the
@@ -65,7 +65,7 @@ fn limits(proxies: Arc<[IpNet]>) -> canary_net::Limits {
 pub(crate) async fn serve(
     listener: TcpListener,
     service: Arc<MeshService>,
-    old_bots: Option<Arc<old_bots::OldBotService>>,
+    old_bots: Option<Arc<dyn OldBotCalls>>,
     pulse: Option<(&'static [u8], Takeover)>,
     guard: Guard,
     stats: Arc<canary_net::Stats>,
@@ -106,7 +106,7 @@ pub(crate) async fn serve(
 struct Port {
     service: Arc<MeshService>,
     services: Service,
-    old_bots: Option<Arc<old_bots::OldBotService>>,
+    old_bots: Option<Arc<dyn OldBotCalls>>,
     guard: Guard,
     /// The first fast probe without a token. Nearly all others have the same bytes, and need not be
     /// decoded.

@@ -23,12 +23,12 @@ use canary_rpc::{
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::old_bots::{self, OldBotCalls};
 use super::{MESSAGE_BYTES_MAX, detail, pb, wire};
 use crate::channels::Identity;
 use crate::clock;
+use crate::history::Historian;
 use crate::impostor::Impostor;
-use crate::old_bots;
-use crate::query::history::Historian;
 use crate::transport::probe_codec;
 use crate::transport::traffic::{Direction, Kind, Traffic};
 
@@ -453,7 +453,7 @@ impl MeshService {
         let request: pb::JoinRequest = call.request()?;
         let node = request.node.into_option().ok_or_else(|| malformed("the node is missing"))?;
         let record = wire::record(node).map_err(malformed)?;
-        if old_bots::is_old_bot(&record) {
+        if canary_old_bots::is_old_bot(&record) {
             return Err(malformed("an old (Go) bot does not speak this protocol"));
         }
         // A member can send this request, too, for example if this bot cannot reach its target.
@@ -572,7 +572,7 @@ const PROTOCOLS: &[&str] = &["mesh.v1.MeshService", "mesh.v2.MeshService"];
 /// supports it and the driver runs.
 pub(super) fn services(
     service: Arc<MeshService>,
-    old_bots: Option<Arc<old_bots::OldBotService>>,
+    old_bots: Option<Arc<dyn OldBotCalls>>,
 ) -> Service {
     let (snapshot, hosts_old_bots) = (service.snapshot.clone(), old_bots.is_some());
     let health = Health::new(Box::new(move |service| {
@@ -584,7 +584,7 @@ pub(super) fn services(
     let mut services: Vec<(_, _, Arc<dyn Calls>)> =
         vec![(PROTOCOLS[1], METHODS, service), (HEALTH_SERVICE, Health::METHODS, health)];
     if let Some(old_bots) = old_bots {
-        services.push((PROTOCOLS[0], old_bots::METHODS, old_bots));
+        services.push((PROTOCOLS[0], old_bots.methods(), old_bots));
     }
     Service::new(services, PROTOCOLS)
 }

@@ -1,0 +1,49 @@
+//! The requests about the history that bots send to each other.
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use canary_core::{NodeName, Wall};
+use canary_net::Boxed;
+
+/// A request for recorded measurements.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Recall {
+    /// The node that measured.
+    pub source: NodeName,
+    /// Only measurements of this node. `None` for all.
+    pub target: Option<NodeName>,
+    /// The first and the last minute since the Unix epoch, by the clock of the bot that asks.
+    pub minutes: (u32, u32),
+    /// The time of that clock.
+    pub now: Wall,
+    /// Whether to include incidents, events and marks.
+    pub notes: bool,
+}
+
+/// A text about a change that people made.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mark {
+    /// The node at which it was set.
+    pub node: NodeName,
+    /// The text.
+    pub text: String,
+    /// Time since it was set.
+    pub age: Duration,
+}
+
+/// The history of this bot.
+pub trait Historian: Debug + Send + Sync {
+    /// Returns a segment with the requested records. `None` if too many requests are waiting.
+    fn recall(&self, request: Recall) -> Boxed<Option<Vec<u8>>>;
+    /// Stores a mark that was set at another bot. Returns whether there was room for it.
+    fn mark(&self, mark: Mark) -> bool;
+}
+
+/// Why a call had no answer.
+#[derive(Debug)]
+pub(crate) enum Unanswered {
+    /// The peer does not know the method.
+    Unimplemented,
+    Failed(String),
+}
