@@ -13,10 +13,10 @@ const PAIRS_MAX: usize = 256;
 
 /// The recent frames of each source, with the version of the latest one.
 #[derive(Debug, Default)]
-pub(crate) struct LostPackets(BTreeMap<NodeName, (Version, VecDeque<Counted>)>);
+pub(crate) struct LostPackets(BTreeMap<NodeName, (Version, VecDeque<FrameLosses>)>);
 
 #[derive(Debug)]
-struct Counted {
+struct FrameLosses {
     at: Time,
     /// The probes of each pair, on average.
     probes: f64,
@@ -50,7 +50,7 @@ impl LostPackets {
             let lost = lossy.take(PAIRS_MAX).map(|cell| (cell.target.clone(), cell.lost)).collect();
             let pairs = roster.names().len() - usize::from(roster.position(name).is_some());
             let probes = f64::from(attempts.count) / pairs.max(1) as f64;
-            frames.push_back(Counted { at: now, probes, lost });
+            frames.push_back(FrameLosses { at: now, probes, lost });
         }
     }
 

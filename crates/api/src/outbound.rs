@@ -41,7 +41,7 @@ impl FailureThrottle {
 
 /// Why a request was not delivered.
 #[derive(Debug)]
-pub(crate) struct Problem {
+pub(crate) struct PostError {
     /// The kind of failure, which stays the same when the text changes.
     pub(crate) kind: String,
     pub(crate) why: String,
@@ -53,13 +53,13 @@ pub(crate) struct Problem {
     may_be_the_way: bool,
 }
 
-impl Problem {
+impl PostError {
     pub(crate) fn later(kind: &str, why: String) -> Self {
         Self { kind: kind.to_owned(), why, is_temporary: true, wait: None, may_be_the_way: true }
     }
 }
 
-impl From<DialError> for Problem {
+impl From<DialError> for PostError {
     fn from(error: DialError) -> Self {
         Self::later("dial", canary_net::with_causes(&error))
     }
@@ -148,7 +148,7 @@ pub(crate) struct Delivered {
 impl Post<'_> {
     /// Sends the request through the proxy of this host, or directly if that fails. The way that
     /// worked last is tried first.
-    pub(crate) async fn send(&self, link: &mut Link) -> Result<Delivered, Problem> {
+    pub(crate) async fn send(&self, link: &mut Link) -> Result<Delivered, PostError> {
         let Some(proxy) = Proxy::of(self.receiver) else {
             return self.send_by(None, self.timeout, link).await;
         };
@@ -168,7 +168,7 @@ impl Post<'_> {
             link.avoids_proxy = !link.avoids_proxy;
         }
         let why = format!("{}; {}", problems[0].why, problems[1].why);
-        Err(Problem { why, ..problems.swap_remove(0) })
+        Err(PostError { why, ..problems.swap_remove(0) })
     }
 
     /// Reuses the previous connection if it is still open.
@@ -177,9 +177,9 @@ impl Post<'_> {
         proxy: Option<&Proxy>,
         timeout: Duration,
         link: &mut Link,
-    ) -> Result<Delivered, Problem> {
+    ) -> Result<Delivered, PostError> {
         let deadline = tokio::time::Instant::now() + timeout;
-        let late = || Problem::later("late", format!("no answer within {} s", timeout.as_secs()));
+        let late = || PostError::later("late", format!("no answer within {} s", timeout.as_secs()));
         let server = proxy.map_or(self.receiver, Proxy::server);
         let mut warm = link.connection.take().filter(|sender| !sender.is_closed());
         let addresses = timeout_at(deadline, link.look_up(server)).await.map_err(|_| late())?;
@@ -195,7 +195,7 @@ impl Post<'_> {
             }
         });
         let (mut best, mut missed) =
-            (Err(Problem::later("dial", "no address".to_owned())), Vec::new());
+            (Err(PostError::later("dial", "no address".to_owned())), Vec::new());
         for (address, answer, own) in futures_util::future::join_all(attempts).await {
             missed.extend(
                 answer.as_ref().err().map(|problem| format!("at {address}: {}", problem.why)),
@@ -209,7 +209,7 @@ impl Post<'_> {
         best.map(|delivered| Delivered { missed, ..delivered })
     }
 
-    fn not_connected(&self, source: io::Error) -> Problem {
+    fn not_connected(&self, source: io::Error) -> PostError {
         DialError::Connect { origin: self.receiver.to_string(), source }.into()
     }
 
@@ -218,7 +218,7 @@ impl Post<'_> {
         addresses: &[SocketAddr],
         proxy: Option<&Proxy>,
         link: &mut Link,
-    ) -> Result<Delivered, Problem> {
+    ) -> Result<Delivered, PostError> {
         let receiver = self.receiver;
         let mut warm = link.connection.take();
         if let Some(sender) = &mut warm
@@ -249,7 +249,7 @@ impl Post<'_> {
             headers.extend(agent.map(|agent| (header::USER_AGENT, agent)));
         }
         let broken = |error: &dyn std::error::Error| {
-            Problem::later("broken", canary_net::with_causes(error))
+            PostError::later("broken", canary_net::with_causes(error))
         };
         let request = request.body(Full::new(self.body.clone())).map_err(|error| broken(&error))?;
         let response = sender.send_request(request).await.map_err(|error| broken(&error))?;
@@ -284,7 +284,7 @@ impl Post<'_> {
             && !receiver.is_secure()
             && (status.is_server_error() || matches!(status.as_u16(), 403 | 407));
         let is_temporary = (self.is_temporary)(status);
-        Err(Problem { kind: status.to_string(), why, is_temporary, wait, may_be_the_way })
+        Err(PostError { kind: status.to_string(), why, is_temporary, wait, may_be_the_way })
     }
 }
 

@@ -44,7 +44,7 @@ use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
 use crate::render::short_names::folded;
 use crate::settings::secrets::{Secrets, SecretsError};
-use crate::settings::sources::{Problem, Sources};
+use crate::settings::sources::{SettingError, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::settings::{Settings, flags};
 use crate::text::escaped;
@@ -406,7 +406,7 @@ fn forget(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn refuse(problems: &[Problem]) -> ExitCode {
+fn refuse(problems: &[SettingError]) -> ExitCode {
     let lines: Vec<_> = problems.iter().map(|problem| format!("canary-bot: {problem}")).collect();
     log::say(lines.join("\n"));
     ExitCode::from(USAGE)
@@ -504,7 +504,7 @@ fn alert_test(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let (.., receivers) = Secrets::load(&settings)?;
     let Some(receiver) = receivers.alerts else {
         let words = "no receiver of alerts is set in the configuration file or the environment; give --alert-url, also if the bot runs with this flag";
-        return Ok(refuse(&[Problem(words.to_owned())]));
+        return Ok(refuse(&[SettingError(words.to_owned())]));
     };
     let (mesh, name) = (&settings.config.mesh_name, &settings.name);
     let mut code = ExitCode::SUCCESS;

@@ -27,7 +27,7 @@ use canary_net::tls::{Materials, PlainText};
 use canary_node::{Check, Protocol, Seed};
 
 use crate::settings::directory::test_directory;
-use crate::settings::sources::{Given, Problem, Sources};
+use crate::settings::sources::{Given, SettingError, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::{AlertReceiver, Content, PushProtocol};
 pub(crate) use parse::{check_host, target, time};
@@ -158,13 +158,16 @@ impl Settings {
 /// Reads settings, and collects errors and warnings about them.
 struct Parser<'a> {
     sources: &'a Sources,
-    problems: Vec<Problem>,
+    problems: Vec<SettingError>,
     warnings: Vec<String>,
 }
 
 impl Settings {
     /// Parses all settings, or returns everything that is wrong with them.
-    pub(crate) fn parse(sources: &Sources, problems: Vec<Problem>) -> Result<Self, Vec<Problem>> {
+    pub(crate) fn parse(
+        sources: &Sources,
+        problems: Vec<SettingError>,
+    ) -> Result<Self, Vec<SettingError>> {
         let mut parser = Parser { sources, problems, warnings: sources.warnings.clone() };
         let name = parser.name();
         let listen_port = parser.port("listen-port");
@@ -222,7 +225,7 @@ impl Settings {
             ["mesh-token", "mesh-token-file"].iter().any(|name| sources.get(name).is_some());
         if protocol == Protocol::V1 && token_given {
             let words = "--mesh-protocol v1 is for a mesh of old (Go) bots, which cannot present a mesh token; remove one or the other";
-            parser.problems.push(Problem(words.to_owned()));
+            parser.problems.push(SettingError(words.to_owned()));
         }
         for accepted in ["cleanup-nodes", "cleanup-samples"] {
             parser.switch(accepted);
@@ -238,7 +241,7 @@ impl Settings {
         if listen == api_listen && listen.port() != 0 {
             parser
                 .problems
-                .push(Problem(format!("the mesh and the API cannot both listen on {listen}; change --listen-port or --api-port")));
+                .push(SettingError(format!("the mesh and the API cannot both listen on {listen}; change --listen-port or --api-port")));
         }
         let Parser { problems, warnings, .. } = parser;
         match name {
@@ -300,7 +303,7 @@ impl Parser<'_> {
     }
 
     fn problem(&mut self, given: &Given, what: impl Display) {
-        self.problems.push(Problem(format!("{}: {what}", given.origin)));
+        self.problems.push(SettingError(format!("{}: {what}", given.origin)));
     }
 
     /// Reports a problem of a setting, if it is given.
@@ -369,7 +372,7 @@ impl Parser<'_> {
         match host.parse() {
             Ok(name) => Some(name),
             Err(error) => {
-                self.problems.push(Problem(format!(
+                self.problems.push(SettingError(format!(
                     "--name is not given, and the host name {host:?} is none: {error}"
                 )));
                 None

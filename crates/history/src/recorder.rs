@@ -88,7 +88,7 @@ struct Track {
     /// The latest result. `None` before the first one.
     state: Option<Known>,
     /// The counters of the bot's own pair up to which results were read.
-    counted: Counted,
+    counted: ProbeCounters,
     /// The seconds of the minute in which the state was known, up to `open`.
     measured: Seconds,
     /// Since when the latest result holds. `None` if it no longer does.
@@ -148,7 +148,7 @@ struct Known {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Counted {
+struct ProbeCounters {
     successes: u64,
     /// By the code of their kind.
     failures: [u64; Failure::ALL.len()],
@@ -156,7 +156,7 @@ struct Counted {
     lost: [u64; 2],
 }
 
-impl Counted {
+impl ProbeCounters {
     /// The kind of a failure that `before` does not have. A silence comes first.
     fn failure_since(&self, before: &Self) -> Option<Failure> {
         let counts = Failure::ALL.into_iter().zip(self.failures.iter().zip(before.failures));
@@ -354,7 +354,7 @@ impl Recorder {
                 None => self.read.push(Arc::clone(&member.pair)),
             }
             let series = member.pair.main();
-            let counted = Counted {
+            let counted = ProbeCounters {
                 successes: series.successes,
                 failures: series.failures,
                 losses: series.retransmissions,

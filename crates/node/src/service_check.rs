@@ -38,7 +38,7 @@ use crate::connect::resolve::Resolver;
 use crate::netlink;
 use address_policy::{Forbidden, Purpose, allow};
 use host::{Gateway, HostConfig, NAME_SERVERS_MAX, ResolverConfig};
-use problem::{Problem, addresses, allowed, works};
+use problem::{MeasureError, addresses, allowed, works};
 use url::Request;
 
 /// How long a connection to a port may take.
@@ -353,22 +353,22 @@ impl Checker {
         let service = known.services.get(check)?;
         let mut note = CheckNote::default();
         let measured = if service.is_lost(&known.host) {
-            Err(Problem::Failed(Failure::Unreachable))
+            Err(MeasureError::Failed(Failure::Unreachable))
         } else {
             self.ask(check, service, &known.host.resolver, &mut note).await
         };
         // Other texts may have secrets.
         let reason = match (&measured, service) {
-            (Err(Problem::Explained(Failure::Tls | Failure::Protocol, why)), _) => {
+            (Err(MeasureError::Explained(Failure::Tls | Failure::Protocol, why)), _) => {
                 why.split(" (").next()
             }
-            (Err(Problem::Misconfigured(_)), _) => {
+            (Err(MeasureError::Misconfigured(_)), _) => {
                 Some("its address is not allowed, or its file cannot be read")
             }
-            (Err(Problem::NotTried), Service::Given(Check::Http(_))) => {
+            (Err(MeasureError::NotTried), Service::Given(Check::Http(_))) => {
                 Some("status 429, or the host has no free socket")
             }
-            (Err(Problem::NotTried), Service::Given(Check::Closed(_))) => {
+            (Err(MeasureError::NotTried), Service::Given(Check::Closed(_))) => {
                 Some("name not resolved, or no route")
             }
             _ => None,
@@ -377,13 +377,13 @@ impl Checker {
         let failed = |failure| CheckReport { outcome: Err(failure), status: None, expires: None };
         match measured {
             Ok(report) => Some(report),
-            Err(Problem::Failed(failure)) => Some(failed(failure)),
-            Err(Problem::Explained(failure, why)) => {
+            Err(MeasureError::Failed(failure)) => Some(failed(failure)),
+            Err(MeasureError::Explained(failure, why)) => {
                 self.warn(check, "a check fails", why);
                 Some(failed(failure))
             }
-            Err(Problem::NotTried) => None,
-            Err(Problem::Misconfigured(why)) => {
+            Err(MeasureError::NotTried) => None,
+            Err(MeasureError::Misconfigured(why)) => {
                 self.warn(check, "a check is not measured; correct --check", why);
                 None
             }
@@ -420,7 +420,7 @@ impl Checker {
         service: &Service,
         resolver: &ResolverConfig,
         note: &mut CheckNote,
-    ) -> Result<CheckReport, Problem> {
+    ) -> Result<CheckReport, MeasureError> {
         match service {
             Service::Gateway(gateway) => self.gateway(check, *gateway).await,
             Service::NameServer(server) => dns::serves(*server, resolver).await,
@@ -431,7 +431,7 @@ impl Checker {
                     return cluster::is_ready(*address, (&trust.get(), &token), &self.resolver)
                         .await;
                 }
-                let target = address.to_string().parse().map_err(|_| Problem::NotTried)?;
+                let target = address.to_string().parse().map_err(|_| MeasureError::NotTried)?;
                 Ok(works(Some(self.connect(&target, note).await?.1)))
             }
             Service::Given(Check::Dns(name)) => dns::resolves(name, resolver).await,
@@ -446,17 +446,17 @@ impl Checker {
             Service::Given(Check::Closed(target)) => {
                 // Without an address, no connection is tried.
                 let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await;
-                is_closed(&found.map_err(|_| Problem::NotTried)?, target.host()).await
+                is_closed(&found.map_err(|_| MeasureError::NotTried)?, target.host()).await
             }
             Service::Given(Check::Http(url)) => {
-                let request = Request::of(url).map_err(Problem::Misconfigured)?;
+                let request = Request::of(url).map_err(MeasureError::Misconfigured)?;
                 let measured =
                     request.measure(Proxy::of(url), &self.resolver, &self.trust.get()).await;
                 note.lifetime = request.lifetime.into_inner();
                 note.address = request.address.into_inner();
                 measured
             }
-            Service::Given(Check::Host) => Err(Problem::NotTried),
+            Service::Given(Check::Host) => Err(MeasureError::NotTried),
         }
     }
 
@@ -464,15 +464,15 @@ impl Checker {
         &self,
         target: &Target,
         note: &mut CheckNote,
-    ) -> Result<(TcpStream, Duration), Problem> {
+    ) -> Result<(TcpStream, Duration), MeasureError> {
         let connecting = async {
             let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
             note.address = found.iter().map(SocketAddr::ip).min();
             let connected = connect_any(&allowed(&found, target.host())?).await;
-            connected.map_err(|error| Problem::of_connect(&error))
+            connected.map_err(|error| MeasureError::of_connect(&error))
         };
         let connected = tokio::time::timeout(TIMEOUT, connecting).await;
-        connected.unwrap_or(Err(Problem::Failed(Failure::Timeout)))
+        connected.unwrap_or(Err(MeasureError::Failed(Failure::Timeout)))
     }
 
     /// Checks that a gateway is there. Many gateways answer no connection, but each must answer
@@ -481,7 +481,7 @@ impl Checker {
         &self,
         check: &ServiceCheck,
         gateway: Gateway,
-    ) -> Result<CheckReport, Problem> {
+    ) -> Result<CheckReport, MeasureError> {
         let Gateway { address, interface, .. } = gateway;
         let to = host::on_link(address, DISCARD_PORT, interface);
         allow(to, Purpose::Gateway)?;
@@ -506,12 +506,12 @@ impl Checker {
         }
         match netlink::neighbour_answers(address, interface) {
             Some(true) => Ok(works(None)),
-            Some(false) => Err(Problem::Failed(Failure::Unreachable)),
+            Some(false) => Err(MeasureError::Failed(Failure::Unreachable)),
             // The kernel does not ask it, so silence only shows something if it has answered before.
             None if canary_net::lock(&self.answering).contains(check) => {
-                Err(Problem::Failed(Failure::Timeout))
+                Err(MeasureError::Failed(Failure::Timeout))
             }
-            None => Err(Problem::NotTried),
+            None => Err(MeasureError::NotTried),
         }
     }
 }
@@ -524,18 +524,18 @@ async fn is_mysql(mut stream: TcpStream) -> bool {
 }
 
 /// Checks that a port accepts no connection. Most firewalls do not answer.
-async fn is_closed(addresses: &[SocketAddr], host: &str) -> Result<CheckReport, Problem> {
+async fn is_closed(addresses: &[SocketAddr], host: &str) -> Result<CheckReport, MeasureError> {
     let addresses = allowed(addresses, host)?;
     let Ok(connected) = tokio::time::timeout(TIMEOUT, connect_any(&addresses)).await else {
         return Ok(works(None));
     };
-    let Err(error) = connected else { return Err(Problem::Failed(Failure::Other)) };
+    let Err(error) = connected else { return Err(MeasureError::Failed(Failure::Other)) };
     let is_cut =
         matches!(error.kind(), io::ErrorKind::NetworkUnreachable | io::ErrorKind::NetworkDown);
     match connect_error_source(&error) {
         // Without a route, nothing was tried.
         ErrorSource::Network(_) if !is_cut => Ok(works(None)),
-        ErrorSource::Network(_) | ErrorSource::ThisHost => Err(Problem::NotTried),
+        ErrorSource::Network(_) | ErrorSource::ThisHost => Err(MeasureError::NotTried),
     }
 }
 

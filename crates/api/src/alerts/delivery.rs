@@ -10,7 +10,7 @@ use http::{HeaderMap, HeaderValue, StatusCode};
 use super::chat::Notice;
 use super::message::{self, Reporter};
 use super::receiver::{AlertProtocol, AlertReceiver};
-use crate::outbound::{Delivered, Link, Post, Problem};
+use crate::outbound::{Delivered, Link, Post, PostError as Problem};
 
 /// The timeout of one message. It is shorter than the turn of the next bot, which would otherwise
 /// send the same message.

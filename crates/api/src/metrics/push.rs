@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use crate::metrics::push_counts::Counts;
 pub use crate::metrics::push_counts::PushProtocol;
 use crate::metrics::{Exporter, families};
-use crate::outbound::{FailureThrottle, Link, Post, Problem, words};
+use crate::outbound::{FailureThrottle, Link, Post, PostError, words};
 use crate::state::Api;
 use otlp::Otlp;
 use queue::{Batch, Queue};
@@ -259,7 +259,12 @@ async fn deliver(push: &Push, version: &str, outbox: &Outbox) {
 
 /// Sends a batch, and reuses the previous connection if it is still open. Returns how many samples
 /// the receiver rejected although it accepted the request.
-async fn send(push: &Push, version: &str, batch: &Batch, link: &mut Link) -> Result<u64, Problem> {
+async fn send(
+    push: &Push,
+    version: &str,
+    batch: &Batch,
+    link: &mut Link,
+) -> Result<u64, PostError> {
     let Push { receiver, credentials, tls, protocol, .. } = push;
     let mut post = Post {
         receiver,

@@ -19,7 +19,7 @@ use crate::command::setup::invitation::{Invitation, InvitationError, PREFIX};
 use crate::command::setup::{self, Done, MESH_TOKEN, SetupError, VARIABLE};
 use crate::daemon::log;
 use crate::settings::flags::{self, FLAGS, Flag};
-use crate::settings::sources::{Given, Origin, Problem, of_command_line};
+use crate::settings::sources::{Given, Origin, SettingError, of_command_line};
 
 /// The settings that differ between hosts, or that a host needs in order to join.
 const SETTINGS: [&str; 8] = [
@@ -139,8 +139,9 @@ fn target(host: &str) -> Result<Target, SetupError> {
         Err(_) if host.contains(':') && !host.ends_with(']') => host.to_owned(),
         Err(_) => format!("{host}:{port}"),
     };
-    crate::settings::target(&with_port)
-        .map_err(|why| SetupError::Settings(vec![Problem(format!("{host:?} is no host: {why}"))]))
+    crate::settings::target(&with_port).map_err(|why| {
+        SetupError::Settings(vec![SettingError(format!("{host:?} is no host: {why}"))])
+    })
 }
 
 /// The text that has the invitation.

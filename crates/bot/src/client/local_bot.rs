@@ -14,7 +14,7 @@ use crate::client::{AskError, Endpoint, Server};
 use crate::settings::Settings;
 use crate::settings::api_address::{self, Api};
 use crate::settings::flags::FLAGS;
-use crate::settings::sources::{Problem, Sources};
+use crate::settings::sources::{SettingError, Sources};
 use crate::settings::tokens::TokenSource;
 
 /// The settings of the bot, as installed by the package and used by its systemd unit.
@@ -38,7 +38,7 @@ pub(crate) enum Access {
 
 /// All settings of the bot on this host, for a command that takes the same flags. Without --config,
 /// the file of the package is used.
-pub(crate) fn sources(matches: &ArgMatches, problems: &mut Vec<Problem>) -> Sources {
+pub(crate) fn sources(matches: &ArgMatches, problems: &mut Vec<SettingError>) -> Sources {
     let mut found = Vec::new();
     let sources = Sources::collect(matches, std::env::vars_os(), &mut found);
     if sources.get("config").is_some() || !Path::new(CONFIG).exists() {

@@ -26,7 +26,7 @@ use crate::command::inspect::{
 };
 use crate::render::short_names::folded;
 use crate::settings::secrets::Secrets;
-use crate::settings::sources::Problem;
+use crate::settings::sources::SettingError;
 use crate::settings::{Join, Settings, own_address};
 use crate::text::{duration, escaped};
 
@@ -131,9 +131,10 @@ impl<'a, W: Write> FindingWriter<'a, W> {
 
     /// Reports mistakes in the configuration. They prevent all other checks, and each one contains
     /// its own advice.
-    pub(crate) fn refuse(mut self, problems: &[Problem]) -> Result<bool, RunError> {
-        let add =
-            |problem: &Problem| self.add(Severity::Problem, "settings", problem.to_string(), None);
+    pub(crate) fn refuse(mut self, problems: &[SettingError]) -> Result<bool, RunError> {
+        let add = |problem: &SettingError| {
+            self.add(Severity::Problem, "settings", problem.to_string(), None)
+        };
         problems.iter().try_for_each(add).and_then(|()| self.conclude()).map_err(RunError::Stdout)
     }
 

@@ -10,7 +10,7 @@ use canary_net::tls::{Material, Mode};
 
 use super::{Parser, Settings};
 use crate::settings::own_address;
-use crate::settings::sources::{Problem, Sources};
+use crate::settings::sources::{SettingError, Sources};
 use crate::settings::tokens::TokenSource;
 
 /// How to connect to the API of a bot.
@@ -29,7 +29,7 @@ pub(crate) struct Api {
 
 impl Api {
     /// Reads the address from these settings. Also returns the errors in them.
-    pub(crate) fn read(sources: &Sources) -> (Self, Vec<Problem>) {
+    pub(crate) fn read(sources: &Sources) -> (Self, Vec<SettingError>) {
         let mut parser = Parser { sources, problems: Vec::new(), warnings: Vec::new() };
         let port = parser.port("api-port");
         let listen_ip = parser.address("listen-address");

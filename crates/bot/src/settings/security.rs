@@ -6,7 +6,7 @@ use canary_net::tls::{ClientAuth, Material, Materials, Mode, PlainText, Set, Tls
 use canary_node::Seed;
 
 use super::{Join, Parser, parse};
-use crate::settings::sources::{Origin, Problem};
+use crate::settings::sources::{Origin, SettingError};
 use crate::settings::tokens::{Purpose, TOKEN_LENGTH_MIN, TokenSource};
 use crate::settings::{certificate_expiry, flags};
 
@@ -115,8 +115,9 @@ impl Parser<'_> {
         let file = self.given(path).map(|(_, path)| Material::File(path.into()));
         let text = self.inline(inline);
         if file.is_some() && text.is_some() {
-            self.problems
-                .push(Problem(format!("--{path} and --{inline} are both given; give one of them")));
+            self.problems.push(SettingError(format!(
+                "--{path} and --{inline} are both given; give one of them"
+            )));
         }
         file.or(text)
     }
@@ -140,7 +141,7 @@ impl Parser<'_> {
         }
         // Tokens that cannot be read are already reported.
         if let Ok(Err(error)) = tokens.load().map(|tokens| Set::shared(&tokens, plain_text)) {
-            self.problems.push(Problem(error.to_string()));
+            self.problems.push(SettingError(error.to_string()));
         }
         self.warnings.extend(match plain_text {
             PlainText::Send => Some(
@@ -228,7 +229,7 @@ impl Parser<'_> {
             .collect();
         let certificate = self.material("server-cert-path", "server-cert");
         let key = self.material("server-key-path", "server-key");
-        let mut say = |what: &str| self.problems.push(Problem(what.to_owned()));
+        let mut say = |what: &str| self.problems.push(SettingError(what.to_owned()));
         if certificate.is_some() != key.is_some() {
             say(if key.is_some() {
                 "a key is given without its certificate; add --server-cert-path or --server-cert"
@@ -295,7 +296,7 @@ impl Parser<'_> {
         let paths = ["ca-cert-path", "server-cert-path", "server-key-path"];
         match paths.iter().find(is_given).and_then(|name| self.given(name)) {
             Some((given, _)) => self.problem(&given, error),
-            None => self.problems.push(Problem(error.to_string())),
+            None => self.problems.push(SettingError(error.to_string())),
         }
     }
 }

@@ -38,9 +38,9 @@ impl fmt::Display for Origin {
 
 /// A mistake in the configuration, and how to correct it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Problem(pub(crate) String);
+pub(crate) struct SettingError(pub(crate) String);
 
-impl fmt::Display for Problem {
+impl fmt::Display for SettingError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
@@ -68,7 +68,7 @@ impl Sources {
     pub(crate) fn collect(
         matches: &ArgMatches,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
-        problems: &mut Vec<Problem>,
+        problems: &mut Vec<SettingError>,
     ) -> Self {
         let mut sources = Self::default();
         let variables = variables(environment, problems, &mut sources.empty);
@@ -91,11 +91,14 @@ impl Sources {
     }
 
     /// Adds the settings of a file, except those that another source has set.
-    pub(crate) fn add_file(&mut self, path: &Path, problems: &mut Vec<Problem>) {
+    pub(crate) fn add_file(&mut self, path: &Path, problems: &mut Vec<SettingError>) {
         match file::read(path) {
             Ok(text) => self.add_text(path, &text, problems),
             Err(what) => {
-                problems.push(Problem(format!("the configuration file {} {what}", path.display())));
+                problems.push(SettingError(format!(
+                    "the configuration file {} {what}",
+                    path.display()
+                )));
             }
         }
     }
@@ -112,7 +115,7 @@ impl Sources {
     }
 
     /// The settings of a single file.
-    pub(crate) fn of_text(path: &Path, text: &str, problems: &mut Vec<Problem>) -> Self {
+    pub(crate) fn of_text(path: &Path, text: &str, problems: &mut Vec<SettingError>) -> Self {
         let mut sources = Self::default();
         sources.add_text(path, text, problems);
         sources
@@ -123,7 +126,7 @@ impl Sources {
         self.given.remove(name);
     }
 
-    fn add_text(&mut self, path: &Path, text: &str, problems: &mut Vec<Problem>) {
+    fn add_text(&mut self, path: &Path, text: &str, problems: &mut Vec<SettingError>) {
         for (flag, values) in file::settings(path, text, problems, &mut self.warnings) {
             let given = Given { values, origin: Origin::File(path.to_owned(), flag.name) };
             self.given.entry(flag.name).or_insert(given);
@@ -163,7 +166,7 @@ pub(crate) fn of_command_line(flag: &Flag, matches: &ArgMatches) -> Option<Given
 /// to no setting, is an error. If it counted as unset, it could open what it should close.
 fn variables(
     environment: impl IntoIterator<Item = (OsString, OsString)>,
-    problems: &mut Vec<Problem>,
+    problems: &mut Vec<SettingError>,
     empty: &mut Vec<String>,
 ) -> BTreeMap<String, String> {
     let known: Vec<_> = FLAGS.iter().flat_map(names_of).collect();
@@ -175,7 +178,7 @@ fn variables(
         }
         let is_known = known.contains(&name);
         let Ok(value) = value.into_string() else {
-            problems.push(Problem(format!(
+            problems.push(SettingError(format!(
                 "{name}: its value is no UTF-8 text; nothing of it is used"
             )));
             continue;
@@ -189,7 +192,9 @@ fn variables(
         }
         if !is_known {
             let hint = did_you_mean(&name, FLAGS.iter().map(Flag::variable));
-            problems.push(Problem(format!("{name}: no setting has this variable{hint}; unset it")));
+            problems.push(SettingError(format!(
+                "{name}: no setting has this variable{hint}; unset it"
+            )));
             continue;
         }
         variables.insert(name, value);

@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use super::dns;
 use super::host::ResolverConfig;
-use super::problem::{Problem, addresses, allowed, works};
+use super::problem::{MeasureError, addresses, allowed, works};
 use super::url::Request;
 use crate::cluster::Part;
 use crate::connect::resolve::Resolver;
@@ -64,7 +64,7 @@ impl Cluster {
         part: &Part,
         resolver: &Resolver,
         config: &ResolverConfig,
-    ) -> Result<CheckReport, Problem> {
+    ) -> Result<CheckReport, MeasureError> {
         match part {
             Part::Service(name) => self.service(name, resolver).await,
             Part::NodePort(_, address) => any_connects(*address).await,
@@ -81,25 +81,29 @@ impl Cluster {
                 }
             }
             Part::DnsPod(_, address) => {
-                let name = known_name(config).ok_or(Problem::NotTried)?;
+                let name = known_name(config).ok_or(MeasureError::NotTried)?;
                 dns::knows(*address, &name, config).await
             }
             // A refusal is an answer of the node, too.
             Part::Node(_, address) => {
                 match connect(SocketAddr::new(*address, KUBELET_PORT)).await {
-                    Err(Problem::Failed(Failure::Refused)) => Ok(works(None)),
+                    Err(MeasureError::Failed(Failure::Refused)) => Ok(works(None)),
                     result => result,
                 }
             }
         }
     }
 
-    async fn service(&self, name: &Target, resolver: &Resolver) -> Result<CheckReport, Problem> {
+    async fn service(
+        &self,
+        name: &Target,
+        resolver: &Resolver,
+    ) -> Result<CheckReport, MeasureError> {
         if let Ok(found) = addresses(resolver, name, LOOK_UP_TIMEOUT).await {
             *canary_net::lock(&self.service) = found;
         }
         let address = canary_net::lock(&self.service).first().copied();
-        any_connects(address.ok_or(Problem::NotTried)?).await
+        any_connects(address.ok_or(MeasureError::NotTried)?).await
     }
 }
 
@@ -108,27 +112,27 @@ pub(super) async fn is_ready(
     address: SocketAddr,
     (trust, token): (&Set, &Path),
     resolver: &Resolver,
-) -> Result<CheckReport, Problem> {
+) -> Result<CheckReport, MeasureError> {
     let options = format!("status=200&status=401-403&token-file={}", token.display());
     get(&format!("https://{address}/readyz#{options}"), resolver, trust).await
 }
 
-async fn get(url: &str, resolver: &Resolver, trust: &Set) -> Result<CheckReport, Problem> {
-    let url: Origin = url.parse().map_err(|_| Problem::NotTried)?;
-    Request::of(&url).map_err(Problem::Misconfigured)?.measure(None, resolver, trust).await
+async fn get(url: &str, resolver: &Resolver, trust: &Set) -> Result<CheckReport, MeasureError> {
+    let url: Origin = url.parse().map_err(|_| MeasureError::NotTried)?;
+    Request::of(&url).map_err(MeasureError::Misconfigured)?.measure(None, resolver, trust).await
 }
 
-async fn connect(address: SocketAddr) -> Result<CheckReport, Problem> {
+async fn connect(address: SocketAddr) -> Result<CheckReport, MeasureError> {
     allowed(&[address], "")?;
     let begun = Instant::now();
     match timeout(TIMEOUT, TcpStream::connect(address)).await {
         Ok(Ok(_)) => Ok(works(Some(begun.elapsed()))),
-        Ok(Err(error)) => Err(Problem::of_connect(&error)),
-        Err(_) => Err(Problem::Failed(Failure::Timeout)),
+        Ok(Err(error)) => Err(MeasureError::of_connect(&error)),
+        Err(_) => Err(MeasureError::Failed(Failure::Timeout)),
     }
 }
 
-async fn any_connects(address: SocketAddr) -> Result<CheckReport, Problem> {
+async fn any_connects(address: SocketAddr) -> Result<CheckReport, MeasureError> {
     let attempt = |number| {
         Box::pin(async move {
             sleep(ATTEMPT_PAUSE * number).await;

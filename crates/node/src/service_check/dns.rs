@@ -14,7 +14,7 @@ use tokio::net::{TcpStream, UdpSocket};
 
 use super::address_policy::{Purpose, allow};
 use super::host::ResolverConfig;
-use super::problem::{Problem, works};
+use super::problem::{MeasureError, works};
 
 /// A question is sent again after this time, and at most this often. One packet may be lost.
 const REPEAT: Duration = Duration::from_secs(1);
@@ -48,7 +48,7 @@ enum Answer {
 pub(super) async fn serves(
     server: SocketAddr,
     config: &ResolverConfig,
-) -> Result<CheckReport, Problem> {
+) -> Result<CheckReport, MeasureError> {
     let number = canary_net::clock::wall().unix_millis() / NAME_MILLIS;
     let name = format!("canary-bot-{number}.{}", config.domain.as_deref().unwrap_or(SPARE_DOMAIN));
     let begun = Instant::now();
@@ -58,17 +58,20 @@ pub(super) async fn serves(
 
 /// Whether a program gets an address for a name. The first server that knows an answer decides. All
 /// are asked at once, so that the check takes no longer than one of them.
-pub(super) async fn resolves(name: &str, config: &ResolverConfig) -> Result<CheckReport, Problem> {
+pub(super) async fn resolves(
+    name: &str,
+    config: &ResolverConfig,
+) -> Result<CheckReport, MeasureError> {
     let begun = Instant::now();
     let mut answers = FuturesOrdered::new();
     for server in &config.servers {
         answers.push_back(has_address(*server, name, config));
     }
-    let mut problem = Problem::NotTried;
+    let mut problem = MeasureError::NotTried;
     while let Some(answer) = answers.next().await {
         match answer {
             Ok(true) => return Ok(works(Some(begun.elapsed()))),
-            Ok(false) => return Err(Problem::Failed(Failure::Dns)),
+            Ok(false) => return Err(MeasureError::Failed(Failure::Dns)),
             Err(error) => problem = error,
         }
     }
@@ -80,17 +83,17 @@ pub(super) async fn knows(
     server: SocketAddr,
     name: &str,
     config: &ResolverConfig,
-) -> Result<CheckReport, Problem> {
+) -> Result<CheckReport, MeasureError> {
     let begun = Instant::now();
     let is_known = has_address(server, name, config).await?;
-    is_known.then(|| works(Some(begun.elapsed()))).ok_or(Problem::Failed(Failure::Dns))
+    is_known.then(|| works(Some(begun.elapsed()))).ok_or(MeasureError::Failed(Failure::Dns))
 }
 
 async fn has_address(
     server: SocketAddr,
     name: &str,
     config: &ResolverConfig,
-) -> Result<bool, Problem> {
+) -> Result<bool, MeasureError> {
     match ask(server, name, TYPE::A, config).await? {
         Answer::Empty => Ok(ask(server, name, TYPE::AAAA, config).await? == Answer::Found),
         answer => Ok(answer == Answer::Found),
@@ -103,11 +106,11 @@ async fn ask(
     name: &str,
     kind: TYPE,
     config: &ResolverConfig,
-) -> Result<Answer, Problem> {
+) -> Result<Answer, MeasureError> {
     let servers: Vec<_> = config.servers.iter().map(SocketAddr::ip).collect();
     allow(server, Purpose::Dns { servers: &servers })?;
     // The port is random, and so is the number, so that no other host can forge the answer easily.
-    let id = getrandom::u32().map_err(|_| Problem::NotTried)? as u16;
+    let id = getrandom::u32().map_err(|_| MeasureError::NotTried)? as u16;
     let mut question = Packet::new_query(id);
     question.set_flags(PacketFlag::RECURSION_DESIRED);
     question.questions.push(Question::new(
@@ -128,10 +131,10 @@ async fn ask(
         }
     };
     match tokio::time::timeout(config.timeout(), asking).await {
-        Err(_) => Err(Problem::Failed(Failure::Timeout)),
-        Ok(Err(error)) => Err(Problem::of_connect(&error)),
-        Ok(Ok(Answer::Failed | Answer::Truncated)) => Err(Problem::Failed(Failure::Dns)),
-        Ok(Ok(Answer::Refused)) => Err(Problem::Explained(
+        Err(_) => Err(MeasureError::Failed(Failure::Timeout)),
+        Ok(Err(error)) => Err(MeasureError::of_connect(&error)),
+        Ok(Ok(Answer::Failed | Answer::Truncated)) => Err(MeasureError::Failed(Failure::Dns)),
+        Ok(Ok(Answer::Refused)) => Err(MeasureError::Explained(
             Failure::Protocol,
             format!("{} refuses the question", server.ip()),
         )),

@@ -12,7 +12,7 @@ use crate::connect::resolve::Resolver;
 
 /// Why there is no result.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Problem {
+pub(super) enum MeasureError {
     /// The service does not work.
     Failed(Failure),
     /// It does not work, for a reason that the kind of failure does not show.
@@ -23,7 +23,7 @@ pub(super) enum Problem {
     Misconfigured(String),
 }
 
-impl Problem {
+impl MeasureError {
     pub(super) fn of_connect(error: &io::Error) -> Self {
         match connect_error_source(error) {
             ErrorSource::Network(failure) => Self::Failed(failure),
@@ -32,7 +32,7 @@ impl Problem {
     }
 }
 
-impl From<Forbidden> for Problem {
+impl From<Forbidden> for MeasureError {
     fn from(why: Forbidden) -> Self {
         Self::Misconfigured(why.to_string())
     }
@@ -43,7 +43,10 @@ pub(super) fn works(took: Option<Duration>) -> CheckReport {
 }
 
 /// The addresses of a service that checks may connect to.
-pub(super) fn allowed(addresses: &[SocketAddr], host: &str) -> Result<Vec<SocketAddr>, Problem> {
+pub(super) fn allowed(
+    addresses: &[SocketAddr],
+    host: &str,
+) -> Result<Vec<SocketAddr>, MeasureError> {
     let (mut allowed, mut forbidden) = (Vec::new(), None);
     for address in addresses {
         match allow(*address, Purpose::Service { host }) {
@@ -62,9 +65,9 @@ pub(super) async fn addresses(
     resolver: &Resolver,
     target: &Target,
     timeout: Duration,
-) -> Result<Vec<SocketAddr>, Problem> {
+) -> Result<Vec<SocketAddr>, MeasureError> {
     resolver.resolve(target, timeout).await.map_err(|error| match error.is_own_fault() {
-        true => Problem::NotTried,
-        false => Problem::Failed(Failure::Dns),
+        true => MeasureError::NotTried,
+        false => MeasureError::Failed(Failure::Dns),
     })
 }

@@ -17,7 +17,7 @@ use rustls::{AlertDescription, CertificateError, ClientConfig};
 use tokio::io::AsyncWriteExt as _;
 
 use super::address_policy::{Forbidden, Purpose, allow, is_metadata_name};
-use super::problem::{Problem, addresses, allowed};
+use super::problem::{MeasureError, addresses, allowed};
 use crate::connect::connect_any;
 use crate::connect::failure::{ErrorSource, error_source};
 use crate::connect::resolve::Resolver;
@@ -99,11 +99,11 @@ impl<'a> Request<'a> {
         proxy: Option<Proxy>,
         resolver: &Resolver,
         trust: &Set,
-    ) -> Result<CheckReport, Problem> {
+    ) -> Result<CheckReport, MeasureError> {
         let within = async |proxy: Option<&Proxy>| {
             let answered =
                 tokio::time::timeout(self.timeout, self.ask(proxy, resolver, trust)).await;
-            answered.unwrap_or(Err(Problem::Failed(Failure::Timeout)))
+            answered.unwrap_or(Err(MeasureError::Failed(Failure::Timeout)))
         };
         let Some(proxy) = proxy else { return within(None).await };
         self.guard(resolver).await?;
@@ -126,7 +126,7 @@ impl<'a> Request<'a> {
     }
 
     /// The proxy chooses the address, so none that this host knows for the name may be forbidden.
-    async fn guard(&self, resolver: &Resolver) -> Result<(), Problem> {
+    async fn guard(&self, resolver: &Resolver) -> Result<(), MeasureError> {
         let host = self.url.host();
         if is_metadata_name(host) {
             return Err(Forbidden::Metadata.into());
@@ -141,7 +141,7 @@ impl<'a> Request<'a> {
         proxy: Option<&Proxy>,
         resolver: &Resolver,
         trust: &Set,
-    ) -> Result<CheckReport, Problem> {
+    ) -> Result<CheckReport, MeasureError> {
         let server = proxy.map_or(self.url, Proxy::server);
         // The look-up ends first, so that a silent name server does not look like a silent service.
         let found = addresses(resolver, &target(server)?, self.timeout * 4 / 5).await?;
@@ -151,18 +151,21 @@ impl<'a> Request<'a> {
         }
         let begun = Instant::now();
         let (mut stream, _) =
-            connect_any(&found).await.map_err(|error| Problem::of_connect(&error))?;
+            connect_any(&found).await.map_err(|error| MeasureError::of_connect(&error))?;
         if let Some(proxy) = proxy {
             let opened = proxy.tunnel(&mut stream, self.url).await;
-            opened.map_err(|error| Problem::Explained(Failure::Unreachable, error.to_string()))?;
+            opened.map_err(|error| {
+                MeasureError::Explained(Failure::Unreachable, error.to_string())
+            })?;
         }
         let (mut stream, chain): (Box<dyn Stream>, _) = if self.url.is_secure() {
-            let mut config = ClientConfig::clone(trust.client.as_ref().ok_or(Problem::NotTried)?);
+            let mut config =
+                ClientConfig::clone(trust.client.as_ref().ok_or(MeasureError::NotTried)?);
             config.alpn_protocols = vec![b"http/1.1".to_vec()];
             // A resumed session would show the certificates of an earlier one.
             config.resumption = rustls::client::Resumption::disabled();
-            let name =
-                ServerName::try_from(self.url.host().to_owned()).map_err(|_| Problem::NotTried)?;
+            let name = ServerName::try_from(self.url.host().to_owned())
+                .map_err(|_| MeasureError::NotTried)?;
             let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
             let stream = connector.connect(name.clone(), stream).await.map_err(problem)?;
             let chain = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec);
@@ -176,7 +179,7 @@ impl<'a> Request<'a> {
         let took = begun.elapsed();
         let is_well = self.statuses.iter().any(|range| range.contains(&status));
         if !is_well && status == TOO_MANY_REQUESTS {
-            return Err(Problem::NotTried);
+            return Err(MeasureError::NotTried);
         }
         let first = chain.and_then(|(chain, name)| first_to_expire(&chain, &name, trust));
         if let Some(first) = &first {
@@ -202,20 +205,20 @@ impl<'a> Request<'a> {
     }
 }
 
-fn target(url: &Origin) -> Result<Target, Problem> {
-    Target::new(url.host(), url.port()).map_err(|_| Problem::NotTried)
+fn target(url: &Origin) -> Result<Target, MeasureError> {
+    Target::new(url.host(), url.port()).map_err(|_| MeasureError::NotTried)
 }
 
 /// Explains an error of a connection. Only a bad certificate is a failure of the kind `Tls`, because
 /// incidents blame the certificate for it.
-fn problem(error: io::Error) -> Problem {
+fn problem(error: io::Error) -> MeasureError {
     use AlertDescription as Alert;
     use CertificateError as Bad;
     use rustls::Error;
     let Some(tls) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) else {
         return match error_source(&error) {
-            ErrorSource::Network(failure) => Problem::Failed(failure),
-            ErrorSource::ThisHost => Problem::NotTried,
+            ErrorSource::Network(failure) => MeasureError::Failed(failure),
+            ErrorSource::ThisHost => MeasureError::NotTried,
         };
     };
     let why = match tls {
@@ -243,7 +246,7 @@ fn problem(error: io::Error) -> Problem {
     };
     let is_certificate = matches!(tls, Error::InvalidCertificate(_));
     let failure = if is_certificate { Failure::Tls } else { Failure::Protocol };
-    Problem::Explained(failure, format!("{why} ({tls})"))
+    MeasureError::Explained(failure, format!("{why} ({tls})"))
 }
 
 /// The certificate with which the chain of a server stops being valid. One that the chain does not need

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use super::invitation::InvitationError;
 use crate::daemon::error::DaemonError;
 use crate::settings::secrets::SecretsError;
-use crate::settings::sources::Problem;
+use crate::settings::sources::SettingError;
 
 /// Why `init` or `join` failed. The host is then as it was before, unless the error says otherwise.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +23,7 @@ pub(crate) enum SetupError {
     #[error("cannot read the invitation from {0}: {1}")]
     Unread(String, io::Error),
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\ncanary-bot: "))]
-    Settings(Vec<Problem>),
+    Settings(Vec<SettingError>),
     #[error("{0} was not written by init or join, so it is not replaced; move it away")]
     Foreign(PathBuf),
     #[error(

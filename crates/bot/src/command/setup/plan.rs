@@ -10,7 +10,7 @@ use super::invitation::Invitation;
 use super::service;
 use crate::client::local_bot::{CONFIG, TOKEN};
 use crate::settings::flags::{FLAGS, FlagValues};
-use crate::settings::sources::{Given, Origin, Problem, Sources, written_beside};
+use crate::settings::sources::{Given, Origin, SettingError, Sources, written_beside};
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::settings::{Settings, own_address};
 
@@ -79,26 +79,27 @@ impl Plan {
         for (name, given) in fixed.map(|(name, value)| (name, of(name, value))).chain(flags) {
             // The file of the user goes first, so this value would have no effect.
             if sources.get(name).is_some_and(|theirs| theirs.values != given.values) {
-                problems.push(Problem(format!(
+                problems.push(SettingError(format!(
                     "{CONFIG} has another value for {name}, and this command does not change that file; remove the line"
                 )));
             }
             written.set(name, given);
         }
         if sources.get("mesh-token").is_some() {
-            problems
-                .push(Problem(format!("{CONFIG} has a mesh-token of its own; remove the line")));
+            problems.push(SettingError(format!(
+                "{CONFIG} has a mesh-token of its own; remove the line"
+            )));
         }
         let has_plain_token =
             sources.get("mesh-token-file").is_some() && sources.get("tls").is_none();
         if has_plain_token && !is_set_up() || sources.chooses("plain-text", "send") {
-            problems.push(Problem(format!(
+            problems.push(SettingError(format!(
                 "{CONFIG} is for a mesh in plain text, from which this command would cut the host off; follow \"Switch to shared TLS\" in docs/guides/operate.md"
             )));
         }
         for (_, path) in TOKEN_FILES {
             let exposed = canary_net::files::exposed(Path::new(path));
-            problems.extend(exposed.map(|why| Problem(format!("{path}: {why}"))));
+            problems.extend(exposed.map(|why| SettingError(format!("{path}: {why}"))));
         }
         for name in FLAGS.iter().map(|flag| flag.name) {
             if let (None, Some(given)) = (sources.get(name), written.get(name)) {
@@ -196,7 +197,7 @@ fn plan_tokens(
 fn tokens(path: &str, purpose: Purpose) -> Result<Vec<Token>, SetupError> {
     let file = Path::new(path).exists().then(|| path.into());
     let source = TokenSource { file, purpose, given: Vec::new() };
-    source.load().map_err(|why| SetupError::Settings(vec![Problem(why)]))
+    source.load().map_err(|why| SetupError::Settings(vec![SettingError(why)]))
 }
 
 /// Whether an earlier run wrote this file. It is an error if it exists and is another one.

@@ -7,7 +7,7 @@ use std::path::Path;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue, Error};
 
-use super::{Problem, did_you_mean, values};
+use super::{SettingError, did_you_mean, values};
 use crate::settings::flags::{FLAGS, Flag, FlagValues};
 use crate::settings::text::{SourceKind, trimmed};
 
@@ -36,11 +36,11 @@ pub(super) fn read(path: &Path) -> Result<String, String> {
 pub(super) fn settings(
     path: &Path,
     text: &str,
-    problems: &mut Vec<Problem>,
+    problems: &mut Vec<SettingError>,
     warnings: &mut Vec<String>,
 ) -> Vec<(&'static Flag, Vec<String>)> {
     let mut problem = |what: String| {
-        problems.push(Problem(format!("the configuration file {} {what}", path.display())));
+        problems.push(SettingError(format!("the configuration file {} {what}", path.display())));
     };
     let line_at = |at: usize| 1 + text.get(..at).unwrap_or_default().matches('\n').count();
     let (table, errors) = DeTable::parse_recoverable(text);

@@ -38,7 +38,11 @@ async fn serve(text: &str) -> (SocketAddr, JoinHandle<String>) {
     )
 }
 
-async fn measure(url: &str, proxy: Option<String>, trust: &Set) -> Result<CheckReport, Problem> {
+async fn measure(
+    url: &str,
+    proxy: Option<String>,
+    trust: &Set,
+) -> Result<CheckReport, MeasureError> {
     let any: Origin = "http://a.example".parse().unwrap();
     let proxy = Proxy::chosen(&any, |name| proxy.clone().filter(|_| name == "http_proxy")).unwrap();
     let url = url.parse().unwrap();
@@ -66,7 +70,7 @@ async fn every_answer_that_curl_reads_is_read() {
     }
     let (_silent, address) = listen().await;
     let late = measure(&format!("http://{address}#timeout=50ms"), None, &Set::default()).await;
-    assert_eq!(late, Err(Problem::Failed(Failure::Timeout)));
+    assert_eq!(late, Err(MeasureError::Failed(Failure::Timeout)));
 }
 
 #[tokio::test]
@@ -164,7 +168,7 @@ async fn a_failure_of_tls_has_its_reason_and_only_a_bad_certificate_is_blamed() 
         (serve("HTTP/1.1 400 No\r\n\r\n").await.0, Failure::Protocol, "does not use TLS"),
     ] {
         let result = measure(&format!("https://{address}/"), None, &trusting(&root)).await;
-        let is_so = matches!(&result, Err(Problem::Explained(failure, why)) if *failure == kind && why.contains(reason));
+        let is_so = matches!(&result, Err(MeasureError::Explained(failure, why)) if *failure == kind && why.contains(reason));
         assert!(is_so, "{reason}: {result:?}");
     }
 }
