@@ -74,10 +74,10 @@ pub use gossip::message::{
     Answer, Exchange, Heard, InstanceRange, JoinAnswer, Request, Response, RowNews, Suspicion,
 };
 pub use measure::baseline::{Slower, is_slow, is_unusual};
-pub use measure::freshness::{Outcome, RowState, Unmeasured, unmeasured};
+pub use measure::freshness::{RowState, Unmeasured, unmeasured};
 pub use measure::loss_direction::{Delay, Lost};
 pub use measure::pair::{Detail, Pair};
-pub use measure::series::{Attempt, BothEnds, KernelTiming, ProbeKind, Series, Timing};
+pub use measure::series::{Attempt, BothEnds, KernelTiming, Outcome, ProbeKind, Series, Timing};
 pub use membership::identity::{
     Incarnation, Instance, LabelError, Labels, MeshName, MeshNameError, NameError, NodeName,
     Record, Target, TargetError, is_invisible,

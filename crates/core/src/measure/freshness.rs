@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use crate::core::{MemberView, Snapshot};
-use crate::row::cell::{Failure, State};
+use crate::measure::series::Outcome;
 
 /// A source is silent if its row is older than this, unless rows of this mesh are published less
 /// often.
@@ -20,7 +20,7 @@ const SILENT_AFTER_ROWS: u32 = 3;
 /// A source that is not overloaded measures a pair at least once in this many turns: one probe may
 /// be discarded, and one may be late.
 const TURNS: u32 = 3;
-/// The longest duration of an attempt, plus the time for which a turn may wait for a free place.
+/// The longest duration of an attempt, plus the time for which a turn may wait for capacity.
 const TURN_MARGIN: Duration = Duration::from_secs(5);
 
 /// Why the current state of a pair is not known.
@@ -86,34 +86,12 @@ impl RowState {
     }
 }
 
-/// How the latest attempt of a pair ended, without the measured times.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Outcome {
-    /// No attempt is known.
-    #[default]
-    Unknown,
-    /// It was answered.
-    Ok,
-    /// It failed.
-    Failed(Failure),
-}
-
-impl From<State> for Outcome {
-    fn from(state: State) -> Self {
-        match state {
-            State::Unknown => Self::Unknown,
-            State::Ok { .. } => Self::Ok,
-            State::Failed(kind) => Self::Failed(kind),
-        }
-    }
-}
-
 /// Why the state of a pair is unknown although its row is current. `None` if it is known. `age` is
-/// the time from the attempt to the publication of the row, and `within` its limit.
+/// the time from the attempt to the publication of the row, and `age_max` its limit.
 pub fn unmeasured(
     latest: Outcome,
     age: Duration,
-    within: Duration,
+    age_max: Duration,
     target_is_present: bool,
 ) -> Option<Unmeasured> {
     match latest {
@@ -121,7 +99,8 @@ pub fn unmeasured(
         // A dead node is probed rarely, so its failure is valid until the node is alive again.
         Outcome::Failed(_) => None,
         Outcome::Ok if !target_is_present => Some(Unmeasured::Old),
-        Outcome::Ok => (age > within).then_some(Unmeasured::SourceBusy),
+        Outcome::Ok if age > age_max => Some(Unmeasured::SourceBusy),
+        Outcome::Ok => None,
     }
 }
 
@@ -130,10 +109,10 @@ impl Snapshot {
     pub fn row_state(&self, member: &MemberView) -> RowState {
         let now = self.now.time;
         let silent_after = SILENT_AFTER.max(self.publish_interval * SILENT_AFTER_ROWS);
-        let is_young = |row: &std::sync::Arc<crate::Row>| row.age(now) < silent_after;
+        let has_recent_row = member.row.as_ref().is_some_and(|row| row.age(now) < silent_after);
         if !member.status.is_present() {
             RowState::Dead
-        } else if member.row_is_of_before || !member.row.as_ref().is_some_and(is_young) {
+        } else if member.row_is_of_before || !has_recent_row {
             RowState::Silent
         } else if member.takes_part
             && !member.row_holds
@@ -152,17 +131,22 @@ impl Snapshot {
         source: Option<&MemberView>,
         target: Option<&MemberView>,
     ) -> Duration {
-        source.and_then(|source| source.results_valid_for).unwrap_or_else(|| {
+        if let Some(valid_for) = source.and_then(|source| source.results_valid_for) {
+            return valid_for;
+        }
+        let interval = match target {
             // A node outside gossip may be measured less often than others.
-            let outside = target.filter(|target| !target.takes_part);
-            outside.map_or(self.planned_interval, |target| target.interval) * TURNS + TURN_MARGIN
-        })
+            Some(target) if !target.takes_part => target.interval,
+            _ => self.planned_interval,
+        };
+        interval * TURNS + TURN_MARGIN
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::row::cell::Failure;
 
     #[test]
     fn a_success_expires_after_some_turns_and_a_failure_does_not() {
@@ -178,8 +162,8 @@ mod tests {
             (Outcome::Unknown, 0, here, Some(Unmeasured::Never)),
             (Outcome::Unknown, 0, gone, Some(Unmeasured::Never)),
         ] {
-            let (age, within) = (Duration::from_secs(age), Duration::from_secs(14));
-            let found = unmeasured(latest, age, within, target_is_present);
+            let (age, age_max) = (Duration::from_secs(age), Duration::from_secs(14));
+            let found = unmeasured(latest, age, age_max, target_is_present);
             assert_eq!(found, expected, "{latest:?} {age:?} {target_is_present}");
         }
     }

@@ -20,31 +20,33 @@ pub(crate) struct MtuDiscovery {
 impl MtuDiscovery {
     /// The packets of the next scheduled probe. `spread` differs between pairs, so that they do not
     /// all try large packets at the same time. Large packets are also due if they were last tried
-    /// before `round`.
-    pub(crate) fn next(&mut self, pair: &Pair, spread: u64, round: Time, now: Time) -> Packets {
+    /// before `round_at`.
+    pub(crate) fn next(&mut self, pair: &Pair, spread: u64, round_at: Time, now: Time) -> Packets {
         self.turn = self.turn.wrapping_add(1);
-        let is_every =
-            |turns: u32| spread.wrapping_add(self.turn.into()).is_multiple_of(turns.into());
+        let turn = spread.wrapping_add(self.turn.into());
         let is_due = if pair.loses_large() {
-            is_every(LARGE_EVERY_LOST)
+            turn.is_multiple_of(LARGE_EVERY_LOST.into())
         } else {
-            is_every(LARGE_EVERY) || self.is_hinted || self.tried_at < round
+            turn.is_multiple_of(LARGE_EVERY.into()) || self.is_hinted || self.tried_at < round_at
         };
         if !is_due {
             return Self::between(pair);
         }
-        (self.tried_at, self.is_hinted) = (now, false);
+        self.tried_at = now;
+        self.is_hinted = false;
         if pair.loses_large() { Packets::Again } else { Packets::Full }
     }
 
     /// The packets of a probe outside the schedule.
     pub(crate) fn between(pair: &Pair) -> Packets {
-        match (pair.loses_large(), pair.hangs()) {
-            (true, _) => Packets::Small,
+        if pair.loses_large() {
+            Packets::Small
+        } else if pair.hangs() {
             // The node accepted the connection and then did not answer. With TLS, the cause may be
             // that the large packets of the handshake are lost.
-            (false, true) => Packets::Full,
-            (false, false) => Packets::Usual,
+            Packets::Full
+        } else {
+            Packets::Usual
         }
     }
 

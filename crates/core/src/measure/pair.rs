@@ -7,7 +7,7 @@ use crate::limits::VERIFY_AFTER;
 use crate::measure::baseline::Usual;
 use crate::measure::delay_direction::DelayTracker;
 use crate::measure::loss_direction::{Delay, Lost, UsualTransit};
-use crate::measure::series::{Attempt, KernelTiming, ProbeKind, Series, Timing};
+use crate::measure::series::{Attempt, Outcome, ProbeKind, Series, Timing};
 use crate::row::cell::{Cell, Failure, State};
 use crate::row::latency_code::LatencyCode;
 use crate::row::section::attempts::Flaw;
@@ -22,12 +22,11 @@ pub struct Pair {
     usual_max: Duration,
     /// The latest total of the main series without lost packets. A total with lost packets contains
     /// the retransmission timeouts of the kernel, and does not show the latency of the path.
-    pace: Option<Duration>,
+    lossless_total: Option<Duration>,
     /// The usual latency of the main kind.
     usual: Usual,
-    /// Since when attempts of the main kind have failed, and how many did. `None` while the latest
-    /// one was answered.
-    failing: Option<(Time, u32)>,
+    /// The latest failures of the main kind. `None` while the latest attempt was answered.
+    failing: Option<FailuresInARow>,
     /// Send time of the latest answered probe, even if its result was not recorded.
     answered_at: Time,
     /// The detail of the latest failure of the main kind.
@@ -36,11 +35,20 @@ pub struct Pair {
     large_lost: Option<LargeLost>,
     /// Finds the direction of lost packets.
     transit: UsualTransit,
-    /// Lost packets whose direction is known, since the start and since the latest frame.
+    /// Lost packets whose direction is known, since the start.
     lost: Lost,
+    /// The same since the latest frame.
     lost_lately: Lost,
     /// Finds the direction in which the pair is slow.
     delay: DelayTracker,
+}
+
+/// Failed attempts without a success between them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FailuresInARow {
+    /// When the first of them began.
+    pub(crate) since: Time,
+    pub(crate) count: u32,
 }
 
 /// The state while small packets reach a node and large ones are lost.
@@ -92,10 +100,19 @@ pub(crate) enum Urgency {
 
 /// The result of a probe of the main kind, and the packets that it used.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Probe {
+pub(crate) struct ProbeResult {
     pub(crate) attempt: Attempt,
     pub(crate) detail: Option<FailureDetail>,
     pub(crate) packets: Packets,
+}
+
+/// The state of a pair as it is published, without the measured times.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PairSummary {
+    pub(crate) outcome: Outcome,
+    /// The detail of the failure.
+    pub(crate) detail: Option<FailureDetail>,
+    pub(crate) loses_large: bool,
 }
 
 /// A jump halves or doubles the latency, and changes it by more than this. Smaller changes are
@@ -109,8 +126,8 @@ impl Pair {
         let mut pair = Self::default();
         for (attempt, now) in attempts {
             let moment = Moment { time: now.time, wall: now.wall, ..Moment::default() };
-            let probe = Probe { attempt, detail: None, packets: Packets::Usual };
-            pair.record(probe, now.time, now.time, moment);
+            let result = ProbeResult { attempt, detail: None, packets: Packets::Usual };
+            pair.record(result, now.time, now.time, moment);
         }
         pair
     }
@@ -128,22 +145,21 @@ impl Pair {
     /// Details of the main kind that are not published.
     pub fn detail(&self, now: Time) -> Detail {
         let Series { last_success, successes, failures, segments, retransmissions, .. } = self.main;
-        let latest = self.main.latest().and_then(|(attempt, _)| match attempt {
-            Attempt::Ok(timing) => Some(timing),
-            Attempt::Failed(_) => None,
-        });
-        let large_lost = self.large_lost.map(|lost| lost.since);
-        let failing_for = self.failing_since().or(large_lost).map(|since| now.since(since));
-        let lost = self.lost;
+        let latest = match self.main.latest() {
+            Some((Attempt::Ok(timing), _)) => Some(timing),
+            Some((Attempt::Failed(_), _)) | None => None,
+        };
+        let large_lost_since = self.large_lost.map(|lost| lost.since);
+        let failing_since = self.failing_since().or(large_lost_since);
         Detail {
             latest,
-            failing_for,
+            failing_for: failing_since.map(|since| now.since(since)),
             last_success,
             successes,
             failures,
             segments,
             retransmissions,
-            lost,
+            lost: self.lost,
         }
     }
 
@@ -151,17 +167,29 @@ impl Pair {
     /// packets are lost, the pair counts as failed, even if small packets are answered.
     pub fn latest(&self) -> Option<(Attempt, Wall)> {
         let (attempt, wall) = self.main.latest()?;
-        let is_answered = matches!(attempt, Attempt::Ok(_));
-        let is_lost = is_answered && self.large_lost.is_some();
-        Some((if is_lost { Attempt::Failed(Failure::Timeout) } else { attempt }, wall))
+        match attempt {
+            Attempt::Ok(_) if self.loses_large() => Some((Attempt::Failed(Failure::Timeout), wall)),
+            _ => Some((attempt, wall)),
+        }
     }
 
     /// The detail of the failure of [`latest`](Self::latest).
     pub fn note(&self) -> Option<FailureDetail> {
-        match self.main.latest()?.0 {
+        let (attempt, _) = self.main.latest()?;
+        match attempt {
             Attempt::Ok(_) => self.large_lost.map(|lost| FailureDetail::LargeLost(lost.bytes_max)),
             Attempt::Failed(_) => self.detail,
         }
+    }
+
+    /// The state as it is published.
+    pub(crate) fn summary(&self) -> PairSummary {
+        let outcome = match self.latest() {
+            None => Outcome::Unknown,
+            Some((Attempt::Ok(_), _)) => Outcome::Ok,
+            Some((Attempt::Failed(kind), _)) => Outcome::Failed(kind),
+        };
+        PairSummary { outcome, detail: self.note(), loses_large: self.loses_large() }
     }
 
     /// Whether large packets are known to be lost.
@@ -200,13 +228,18 @@ impl Pair {
     /// Call this when the address of the node changed. The usual latencies of the old address are
     /// then dropped.
     pub(crate) fn moved(&mut self) {
-        (self.usual, self.transit, self.delay) = Default::default();
+        self.usual = Usual::default();
+        self.transit = UsualTransit::default();
+        self.delay = DelayTracker::default();
     }
 
     /// How much longer than usual each way takes. `None` while the pair is not slow, while it
     /// fails, and if the direction is not clear.
     pub fn delay(&self) -> Option<Delay> {
-        self.delay.delay().filter(|_| matches!(self.latest(), Some((Attempt::Ok(_), _))))
+        match self.latest() {
+            Some((Attempt::Ok(_), _)) => self.delay.delay(),
+            _ => None,
+        }
     }
 
     /// Lost packets whose direction is known, since the start.
@@ -230,73 +263,81 @@ impl Pair {
         self.lost_lately = Lost::default();
     }
 
-    /// Records an attempt of the main kind and returns what changed. `begun` is `ordered_at` plus
-    /// the time for which our own loop has stalled since.
+    /// Records an attempt of the main kind, and returns how urgently peers need to learn it. `begun`
+    /// is `ordered_at` plus the time for which our own loop has stalled since.
     pub(crate) fn record(
         &mut self,
-        Probe { attempt, detail, packets }: Probe,
+        result: ProbeResult,
         ordered_at: Time,
         begun: Time,
         now: Moment,
     ) -> Urgency {
-        let before = (self.latest().map(|(attempt, _)| attempt), self.note());
-        let is_jump = self.is_jump(&attempt);
-        let usual = self.usual.latency();
-        self.detail = detail;
-        if packets.are_large() && matches!(attempt, Attempt::Ok(_)) {
-            let lost = self.large_lost.unwrap_or(LargeLost { since: begun, bytes_max: None });
-            self.large_lost = detail.is_some_and(FailureDetail::is_large_lost).then_some(lost);
-        }
-        match attempt {
-            Attempt::Ok(timing) => {
-                self.usual_max = timing.total().max(self.usual_max - self.usual_max / 16);
-                if !timing.has_retransmissions() {
-                    self.pace = Some(timing.total());
-                    self.usual.measured(timing.total());
+        let before = self.summary();
+        let is_jump = self.is_jump(&result.attempt);
+        self.detail = result.detail;
+        let usual_before = self.usual.latency();
+        let mut attempt = result.attempt;
+        match &mut attempt {
+            Attempt::Ok(timing) if result.packets.are_large() => {
+                self.record_large_packets(result.detail, begun);
+                self.record_latency(timing);
+                // If a path now only carries smaller packets, the kernel detects this by losing a
+                // few. Such a loss is not a fault, so it is not counted.
+                if let Some(kernel) = &mut timing.kernel {
+                    kernel.retransmissions = 0;
                 }
             }
-            Attempt::Failed(_) => {
-                let (_, count) = self.failing.get_or_insert((begun.max(self.answered_at), 0));
-                *count = count.saturating_add(1);
+            Attempt::Ok(timing) => {
+                self.record_latency(timing);
+                self.record_directions(timing, ordered_at, usual_before);
             }
-        }
-        if let Attempt::Ok(timing) = &attempt
-            && !packets.are_large()
-        {
-            let lost = self.transit.locate(timing);
-            self.lost += lost;
-            self.lost_lately += lost;
-            self.delay.measured(timing, ordered_at, usual);
+            Attempt::Failed(_) => self.record_failure(begun),
         }
         // The pair was slow for so long that its usual latency is learned again.
-        if usual.is_some() && !self.usual.is_known() {
+        if usual_before.is_some() && !self.usual.is_known() {
             self.delay = DelayTracker::default();
         }
-        // If a path now only carries smaller packets, the kernel detects this by losing a few. Such
-        // a loss is not a fault, so it is not counted.
-        let uncounted = |kernel: KernelTiming| KernelTiming { retransmissions: 0, ..kernel };
-        let counted = match attempt {
-            Attempt::Ok(timing) if packets.are_large() => {
-                Attempt::Ok(Timing { kernel: timing.kernel.map(uncounted), ..timing })
-            }
-            attempt => attempt,
-        };
-        self.main.record(counted, ordered_at, now);
-        match (before, self.latest().map(|(attempt, _)| attempt)) {
-            ((None, _), Some(Attempt::Ok(_))) => Urgency::First,
-            ((Some(Attempt::Ok(_)), _), Some(Attempt::Ok(_))) if is_jump => Urgency::Jump,
-            ((Some(Attempt::Ok(_)), _), Some(Attempt::Ok(_))) => Urgency::None,
-            ((Some(Attempt::Failed(before)), detail), Some(Attempt::Failed(after)))
-                if before == after =>
-            {
-                if detail == self.note() {
-                    Urgency::None
-                } else {
-                    Urgency::Detail
-                }
-            }
-            _ => Urgency::State,
+        self.main.record(attempt, ordered_at, now);
+        let after = self.summary();
+        match (before.outcome, after.outcome) {
+            (Outcome::Unknown, Outcome::Ok) => Urgency::First,
+            (Outcome::Ok, Outcome::Ok) if is_jump => Urgency::Jump,
+            _ if before.outcome != after.outcome => Urgency::State,
+            _ if before.detail != after.detail => Urgency::Detail,
+            _ => Urgency::None,
         }
+    }
+
+    /// Records whether the large packets of an answered probe arrived.
+    fn record_large_packets(&mut self, detail: Option<FailureDetail>, begun: Time) {
+        if !detail.is_some_and(FailureDetail::is_large_lost) {
+            self.large_lost = None;
+        } else if self.large_lost.is_none() {
+            self.large_lost = Some(LargeLost { since: begun, bytes_max: None });
+        }
+    }
+
+    fn record_latency(&mut self, timing: &Timing) {
+        let total = timing.total();
+        self.usual_max = total.max(self.usual_max - self.usual_max / 16);
+        if !timing.has_retransmissions() {
+            self.lossless_total = Some(total);
+            self.usual.measured(total);
+        }
+    }
+
+    /// Records in which direction a probe with small packets lost packets or was slow.
+    fn record_directions(&mut self, timing: &Timing, ordered_at: Time, usual: Option<LatencyCode>) {
+        let lost = self.transit.locate(timing);
+        self.lost += lost;
+        self.lost_lately += lost;
+        self.delay.measured(timing, ordered_at, usual);
+    }
+
+    fn record_failure(&mut self, begun: Time) {
+        let since = begun.max(self.answered_at);
+        let failing = self.failing.get_or_insert(FailuresInARow { since, count: 0 });
+        failing.count = failing.count.saturating_add(1);
     }
 
     /// The flaw of an attempt that is not recorded yet. Large packets take longer, and a path
@@ -316,18 +357,17 @@ impl Pair {
     /// Whether the latency jumped. An attempt with lost packets does not count.
     fn is_jump(&self, attempt: &Attempt) -> bool {
         let Attempt::Ok(timing) = attempt else { return false };
-        let after = Some(timing.total()).filter(|_| !timing.has_retransmissions());
-        self.pace.zip(after).is_some_and(|(before, after)| {
-            let (low, high) = (before.min(after), before.max(after));
-            high > low * 2 && high - low > JUMP_MIN
-        })
+        let Some(before) = self.lossless_total else { return false };
+        let low = before.min(timing.total());
+        let high = before.max(timing.total());
+        !timing.has_retransmissions() && high > low * 2 && high - low > JUMP_MIN
     }
 
     /// Records that an attempt that was sent at `sent_at` was answered, even if its result is not
     /// recorded. Failures from before that time are over.
     pub(crate) fn answered(&mut self, sent_at: Time) {
         self.answered_at = self.answered_at.max(sent_at);
-        self.failing = self.failing.filter(|(since, _)| *since > sent_at);
+        self.failing = self.failing.filter(|failing| failing.since > sent_at);
     }
 
     /// Whether an attempt was answered that was sent after this time.
@@ -338,21 +378,21 @@ impl Pair {
     /// Since when our attempts have failed: the start of the first failure in a row or, if later,
     /// of the latest attempt that was answered. `None` while the latest attempt was answered.
     pub fn failing_since(&self) -> Option<Time> {
-        self.failing.map(|(since, _)| since)
+        self.failing.map(|failing| failing.since)
     }
 
     /// Whether the latest recorded attempt failed.
     pub(crate) fn has_failed(&self) -> bool {
-        matches!(self.main.latest(), Some((Attempt::Failed(_), _)))
+        self.main.latest_failure().is_some()
     }
 
     /// Whether more than one attempt failed in a row. A single lost packet rarely causes that.
     pub(crate) fn failed_again(&self) -> bool {
-        self.failing.is_some_and(|(_, count)| count > 1)
+        self.failing.is_some_and(|failing| failing.count > 1)
     }
 
-    /// How long a probe may be unanswered before the bot checks the node. The time is longer for a
-    /// pair that is usually slow.
+    /// How long a probe may be unanswered before the bot verifies the node. The time is longer for
+    /// a pair that is usually slow.
     pub(crate) fn verify_after(&self, probe_timeout: Duration) -> Duration {
         VERIFY_AFTER.max(self.usual_max + self.usual_max / 2).min(probe_timeout)
     }

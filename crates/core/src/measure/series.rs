@@ -1,5 +1,6 @@
 //! The exact measurements of one pair by one kind of probe.
 
+use std::fmt;
 use std::time::Duration;
 
 use crate::context::counters::{Histogram, Native, Summary};
@@ -97,17 +98,54 @@ pub enum Attempt {
     Failed(Failure),
 }
 
+/// How the latest attempt of a pair ended, without the measured times.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Outcome {
+    /// No attempt is known.
+    #[default]
+    Unknown,
+    /// It was answered.
+    Ok,
+    /// It failed.
+    Failed(Failure),
+}
+
+impl From<State> for Outcome {
+    fn from(state: State) -> Self {
+        match state {
+            State::Unknown => Self::Unknown,
+            State::Ok { .. } => Self::Ok,
+            State::Failed(kind) => Self::Failed(kind),
+        }
+    }
+}
+
+/// An attempt, and when it began on both clocks.
+#[derive(Clone, Copy)]
+struct DatedAttempt {
+    attempt: Attempt,
+    begun: Time,
+    wall: Wall,
+}
+
+/// `canary-sim --fingerprint` hashes this text. Another form would change all its hashes.
+impl fmt::Debug for DatedAttempt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        (self.attempt, self.begun, self.wall).fmt(f)
+    }
+}
+
 /// The attempts of one kind to reach one node.
 #[derive(Clone, Debug, Default)]
 pub struct Series {
-    /// The latest attempt with the time at which it began. `None` before the first one.
-    latest: Option<(Attempt, Time, Wall)>,
+    /// The latest attempt. `None` before the first one.
+    latest: Option<DatedAttempt>,
     /// One bit for each recent attempt, 1 if it failed. The lowest bit is the newest attempt.
     losses: u64,
     /// Number of attempts in the loss window.
     attempts: u32,
     /// Smoothed difference between successive totals in nanoseconds (RFC 3550 section 6.4.1).
-    jitter: Option<f64>,
+    jitter_nanos: Option<f64>,
     /// Segments that the kernel retransmitted since the latest frame.
     retransmissions_in_frame: u32,
     /// The previous total, for the jitter.
@@ -138,21 +176,24 @@ pub struct Series {
 impl Series {
     /// The latest attempt, with the wall-clock time it began.
     pub fn latest(&self) -> Option<(Attempt, Wall)> {
-        self.latest.map(|(attempt, _, wall)| (attempt, wall))
+        self.latest.map(|latest| (latest.attempt, latest.wall))
     }
 
     /// When the latest attempt began, if it was answered.
     pub(crate) fn answered_latest(&self) -> Option<Time> {
-        self.latest
-            .and_then(|(attempt, begun, _)| matches!(attempt, Attempt::Ok(_)).then_some(begun))
+        let latest = self.latest?;
+        match latest.attempt {
+            Attempt::Ok(_) => Some(latest.begun),
+            Attempt::Failed(_) => None,
+        }
     }
 
     /// How the latest attempt failed, if it did.
     pub(crate) fn latest_failure(&self) -> Option<Failure> {
-        self.latest.and_then(|(attempt, ..)| match attempt {
+        match self.latest?.attempt {
             Attempt::Failed(kind) => Some(kind),
             Attempt::Ok(_) => None,
-        })
+        }
     }
 
     /// Records an attempt that was ordered at `ordered_at`.
@@ -161,23 +202,24 @@ impl Series {
         self.losses = self.losses << 1 | u64::from(matches!(attempt, Attempt::Failed(_)));
         self.attempts = (self.attempts + 1).min(LOSS_WINDOW);
         match attempt {
-            Attempt::Ok(timing) => self.book_success(timing, now),
+            Attempt::Ok(timing) => self.record_success(timing, now),
             Attempt::Failed(kind) => {
                 if let Some(count) = self.failures.get_mut(usize::from(kind.code())) {
                     *count += 1;
                 }
             }
         }
-        self.latest = Some((attempt, ordered_at, wall));
+        self.latest = Some(DatedAttempt { attempt, begun: ordered_at, wall });
     }
 
-    fn book_success(&mut self, timing: Timing, now: Moment) {
+    fn record_success(&mut self, timing: Timing, now: Moment) {
         let total = timing.total();
         if let Some(previous) = self.previous {
             let difference = total.abs_diff(previous).as_nanos() as f64;
-            self.jitter = Some(
-                self.jitter.map_or(difference, |jitter| jitter + (difference - jitter) / 16.0),
-            );
+            self.jitter_nanos = match self.jitter_nanos {
+                Some(jitter) => Some(jitter + (difference - jitter) / 16.0),
+                None => Some(difference),
+            };
         }
         self.previous = Some(total);
         self.last_success = Some(now.wall);
@@ -215,18 +257,21 @@ impl Series {
 
     /// Attempts in the loss window, and how many of them failed.
     pub fn loss(&self) -> (u32, u32) {
-        let mask = u64::MAX >> (64 - self.attempts.max(1));
-        (self.attempts, if self.attempts == 0 { 0 } else { (self.losses & mask).count_ones() })
+        if self.attempts == 0 {
+            return (0, 0);
+        }
+        let window = u64::MAX >> (64 - self.attempts);
+        (self.attempts, (self.losses & window).count_ones())
     }
 
     /// Smoothed difference between successive totals. `None` before the second success.
     pub fn jitter(&self) -> Option<Duration> {
-        self.jitter.map(|nanos| Duration::from_nanos(nanos as u64))
+        self.jitter_nanos.map(|nanos| Duration::from_nanos(nanos as u64))
     }
 
     /// The cell to publish. Its age is relative to `label`, the time of publication.
     pub(crate) fn cell(&self, label: Time) -> Cell {
-        let Some((attempt, begun, _)) = self.latest else {
+        let Some(DatedAttempt { attempt, begun, .. }) = self.latest else {
             return Cell::default();
         };
         let state = match attempt {
@@ -238,12 +283,17 @@ impl Series {
             Attempt::Failed(kind) => State::Failed(kind),
         };
         let (attempts, lost) = self.loss();
-        let ticks = |time: Time| time.micros() / TICK.as_micros() as u64;
+        let age_ticks = ticks(label).saturating_sub(ticks(begun));
         Cell {
             state,
-            age_ticks: u32::try_from(ticks(label).saturating_sub(ticks(begun))).unwrap_or(u32::MAX),
+            age_ticks: u32::try_from(age_ticks).unwrap_or(u32::MAX),
             loss: u8::try_from((lost * 255).div_ceil(attempts.max(1))).unwrap_or(u8::MAX),
             retransmissions: u8::try_from(self.retransmissions_in_frame).unwrap_or(u8::MAX),
         }
     }
+}
+
+/// Whole ticks since the origin of the clock.
+fn ticks(time: Time) -> u64 {
+    time.micros() / TICK.as_micros() as u64
 }
