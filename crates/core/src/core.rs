@@ -30,7 +30,8 @@ use crate::gossip::message::{Answer, Exchange, Request, Response};
 use crate::limits::{
     HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, INCARNATION_MAX, LEAVE_PEERS, LEAVE_TIME,
 };
-use crate::measure::schedule::{Schedule, TurnReason, dial_dead};
+use crate::measure::dead_dials::dial_dead;
+use crate::measure::schedule::{Schedule, TurnReason};
 use crate::membership::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
 use crate::membership::member_list::MemberList;
 use crate::membership::outside_gossip::OutsideGossip;

@@ -1,34 +1,26 @@
-//! Schedules the probes and records their results. Every pair is measured, spread over time and
-//! within a budget, without a coordinator.
+//! Schedules the probes. Every pair is measured, spread over time and within a budget, without a
+//! coordinator.
+//!
+//! `turns.rs` chooses when a pair is due. This file queues the pairs that are due and orders their
+//! probes. `results.rs` records how the probes end.
 
-use std::sync::Arc;
+mod results;
+mod turns;
+
 use std::time::Duration;
 
-use crate::context::counters::{EventKind, Histogram, Refusal};
+use crate::context::counters::{Histogram, Refusal};
 use crate::context::member::Member;
 use crate::context::members::Slot;
-use crate::context::output::Packets;
 use crate::context::per_member::PerMember;
-use crate::context::probes_in_flight::{Full, Lane, ProbeOutcome, Probing, Purpose};
-use crate::context::{Context, SHORTEST_TURN, Timer};
-use crate::detector::liveness::Status;
-use crate::limits::{ARRIVAL_SPREAD_PER_NODE, DEAD_DIAL_INTERVAL_OTHERS, LARGE_ROUND_PAUSE};
+use crate::context::probes_in_flight::{Full, Lane, Purpose};
+use crate::context::{Context, Timer};
+use crate::limits::LARGE_ROUND_PAUSE;
 use crate::measure::mtu::MtuDiscovery;
-use crate::measure::pair::{PairSummary, ProbeResult, Urgency};
-use crate::measure::series::{Attempt, Outcome};
-use crate::membership::identity::NodeName;
-use crate::row::cell::Failure;
-use crate::row::section::attempts::Flaw;
-use crate::row::section::failure_detail::FailureDetail;
 use crate::util::priority_queue::Queue;
 use crate::util::time::Time;
 
-/// Longest random delay of the first probe of a new pair. Without it, bots that start together
-/// would dial each other at the same instant.
-const FIRST_PROBE_SPREAD: Duration = Duration::from_millis(100);
-/// If this host could not carry out the first probe of a pair in time, it tries again after about
-/// this share of the configured interval.
-const DISCARDED_RETRY: f64 = 1.0 / 3.0;
+pub(crate) use self::turns::TurnReason;
 
 /// After this many probes of a pair in a row that this host could not carry out in time, a failure
 /// is recorded. A problem that lasts this long must be visible.
@@ -43,40 +35,6 @@ const EARLY_IN_A_ROW_MAX: u32 = 8;
 
 /// The most pairs in one batch. The default budget allows this many probes at once.
 const BATCH_MAX: u32 = 12;
-
-/// Why a pair gets its next turn. A turn is the time of a scheduled probe.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TurnReason {
-    /// The node is new, or was restarted.
-    New,
-    /// The node came back while an attempt was failing, or a verification of it had no result. Or a
-    /// connection was accepted without an answer, and a probe with large packets follows.
-    AtOnce,
-    /// The node was suspected or dead, and is alive again.
-    Back,
-    /// This host could not carry out a probe of the pair in time.
-    Discarded,
-    /// A probe failed although the node is just back, so one of the two hosts may have been busy.
-    FailedWhileBack,
-    /// The current turn has come, and the next regular one follows.
-    Regular,
-    /// The node answered a probe that many bots sent at the same time.
-    AnsweredInStep,
-    /// The address of the node must not be dialled before this time.
-    NotBefore(Time),
-    /// The pair interval became shorter.
-    Shorter,
-}
-
-/// A pair that gets its next turn.
-#[derive(Clone, Copy, Debug)]
-struct ScheduledPair {
-    slot: Slot,
-    /// The interval at which this bot measures it.
-    interval: Duration,
-    /// Whether its node takes part in gossip.
-    can_gossip: bool,
-}
 
 /// The position of a pair in the queue. The lowest rank goes first: pairs that were never measured,
 /// then those that have waited longest.
@@ -123,30 +81,6 @@ struct PairTurns {
     in_step: bool,
 }
 
-impl PairTurns {
-    /// Counts discarded probes, and returns the attempt to record. `None` if there is none.
-    fn attempt_to_record(&mut self, outcome: &ProbeOutcome, purpose: Purpose) -> Option<Attempt> {
-        let attempt = match outcome {
-            ProbeOutcome::Reached(timing) | ProbeOutcome::OtherIncarnation(timing) => {
-                Attempt::Ok(*timing)
-            }
-            ProbeOutcome::Failed(kind) => Attempt::Failed(*kind),
-            ProbeOutcome::Discarded if purpose == Purpose::Schedule => {
-                self.discarded += 1;
-                if self.discarded < DISCARDED_IN_A_ROW_MAX {
-                    return None;
-                }
-                Attempt::Failed(Failure::Local)
-            }
-            ProbeOutcome::Discarded => return None,
-        };
-        if attempt != Attempt::Failed(Failure::Local) {
-            self.discarded = 0;
-        }
-        Some(attempt)
-    }
-}
-
 /// When each pair is measured.
 #[derive(Debug, Default)]
 pub(crate) struct Schedule {
@@ -166,134 +100,10 @@ pub(crate) struct Schedule {
     large_round_at: Time,
 }
 
-/// A recorded result, as it concerns other parts of the core.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RecordedAttempt {
-    /// How urgently peers need to learn it.
-    pub(crate) urgency: Urgency,
-    /// How the attempt to reach the node failed. `None` if it was answered, or failed because of
-    /// this host.
-    pub(crate) failure: Option<Failure>,
-    /// Its flaw, if it has one.
-    pub(crate) flaw: Option<Flaw>,
-}
-
 impl Schedule {
     /// How late this bot noticed its turns.
     pub(crate) fn delay(&self) -> Histogram {
         self.delay
-    }
-
-    /// Sets the next turn of a pair.
-    pub(crate) fn give_turn(&mut self, slot: Slot, reason: TurnReason, cx: &mut Context) {
-        let Some(member) = cx.members.get(slot) else { return };
-        let pair = ScheduledPair {
-            slot,
-            interval: cx.probe_interval(member),
-            can_gossip: member.can_gossip,
-        };
-        let now = cx.now.time;
-        match reason {
-            // All bots learn of a new node at the same time, and all of them probe it.
-            TurnReason::New => {
-                let spread_of_all = ARRIVAL_SPREAD_PER_NODE * cx.members.present_known() as u32;
-                let spread = cx.load.stretched(FIRST_PROBE_SPREAD).max(spread_of_all);
-                self.turn_within(pair, spread, cx);
-            }
-            TurnReason::AtOnce => self.turn_within(pair, cx.load.stretched(FIRST_PROBE_SPREAD), cx),
-            TurnReason::Back => self.turn_after_return(pair, cx),
-            TurnReason::Discarded => self.turn_after_discarded(slot, cx),
-            TurnReason::FailedWhileBack => {
-                let turn = now + cx.shortest_round().mul_f64(1.0 + cx.rng.f64());
-                cx.deadlines.turns.set_earlier(slot, turn);
-            }
-            TurnReason::Regular => {
-                let share = SHORTEST_TURN + 2.0 * (1.0 - SHORTEST_TURN) * cx.rng.f64();
-                cx.deadlines.turns.set(slot, now + pair.interval.mul_f64(share));
-            }
-            TurnReason::AnsweredInStep => self.turn_out_of_step(pair, cx),
-            // Add a random delay. A host that gets its CPU time in slices could otherwise be late
-            // every time.
-            TurnReason::NotBefore(time) => {
-                cx.deadlines.turns.set(slot, time + FIRST_PROBE_SPREAD.mul_f64(cx.rng.f64()));
-            }
-            TurnReason::Shorter => turn_within_interval(pair, cx),
-        }
-    }
-
-    /// Gives a pair a turn at a random time within `spread`. A node outside gossip has a limit of
-    /// probes per second, so its probes are spread over a whole interval.
-    fn turn_within(&mut self, pair: ScheduledPair, spread: Duration, cx: &mut Context) {
-        self.turns.get_mut(pair.slot).in_step = pair.can_gossip;
-        let spread = if pair.can_gossip { spread } else { pair.interval };
-        let turn = cx.now.time + spread.mul_f64(cx.rng.f64());
-        cx.deadlines.turns.set_earlier(pair.slot, turn);
-    }
-
-    /// Measures a node soon that is alive again. If the path from this bot is broken, it must know
-    /// that, or it suspects a node that others can reach.
-    ///
-    /// A host that does not keep up waits for the usual turn if the latest probe was answered
-    /// recently. If the node flaps, the host picks a random time within one interval. Without this,
-    /// all bots would probe an overloaded node at once, and all probes would time out. All bots
-    /// would lose the node, and probe it at once again after its next heartbeat.
-    fn turn_after_return(&mut self, pair: ScheduledPair, cx: &mut Context) {
-        let now = cx.now.time;
-        let Some(member) = cx.members.get_mut(pair.slot) else { return };
-        let flaps = member.flaps(now);
-        member.revived_at = Some(now);
-        let usual_turn = member.pair.main().answered_latest().map(|begun| begun + pair.interval);
-        let later_turn = match usual_turn {
-            Some(turn) if turn > now => Some(turn),
-            _ if flaps => Some(now + pair.interval.mul_f64(cx.rng.f64())),
-            _ => None,
-        };
-        match later_turn {
-            Some(turn) if !cx.load.keeps_up() => cx.deadlines.turns.set_earlier(pair.slot, turn),
-            _ => self.give_turn(pair.slot, TurnReason::New, cx),
-        }
-    }
-
-    /// Repeats a discarded probe early if the state of the pair is unknown: it was never measured,
-    /// or its failure is from before its node came back.
-    ///
-    /// This is safe on a host that does not keep up, too. After a few such probes a failure is
-    /// recorded, and the window limits how many probes are in flight.
-    fn turn_after_discarded(&mut self, slot: Slot, cx: &mut Context) {
-        let now = cx.now.time;
-        let Some(member) = cx.members.get(slot) else { return };
-        let is_outdated = member.flaps(now)
-            && member.pair.has_failed()
-            && self.turns.get_mut(slot).discarded < DISCARDED_IN_A_ROW_MAX;
-        let is_unknown = member.pair.main().latest().is_none() || is_outdated;
-        if !is_unknown || cx.deadlines.turns.at(slot).is_none() {
-            return;
-        }
-        let share = DISCARDED_RETRY * (0.5 + cx.rng.f64());
-        let turn = now + cx.config.probe_interval.mul_f64(share);
-        cx.deadlines.turns.set_earlier(slot, turn);
-        if !member.proven {
-            cx.dial_limiter.probe_discarded(&member.record.target, turn);
-        }
-    }
-
-    /// Gives a pair a turn at a random time of its interval. Otherwise the burst of probes after a
-    /// start or an outage would return one interval later, and all bots would miss a fault that
-    /// begins in between.
-    fn turn_out_of_step(&mut self, pair: ScheduledPair, cx: &mut Context) {
-        let turn = cx.now.time + pair.interval.mul_f64(1.0 - SHORTEST_TURN + cx.rng.f64());
-        // If an earlier turn remains, the pair is still in step.
-        let has_earlier_turn = cx.deadlines.turns.at(pair.slot).is_some_and(|at| at < turn);
-        self.turns.get_mut(pair.slot).in_step = has_earlier_turn;
-        cx.deadlines.turns.set_earlier(pair.slot, turn);
-    }
-
-    /// Applies a shorter pair interval. Pairs that would wait longer get a turn within the new
-    /// interval.
-    pub(crate) fn reschedule(&mut self, cx: &mut Context) {
-        for slot in cx.members.other_slots() {
-            self.give_turn(slot, TurnReason::Shorter, cx);
-        }
     }
 
     pub(crate) fn unschedule(&mut self, slot: Slot, cx: &mut Context) {
@@ -442,172 +252,5 @@ impl Schedule {
         if is_first || now.since(self.large_round_at) >= LARGE_ROUND_PAUSE {
             self.large_round_at = now;
         }
-    }
-
-    /// Records the result of a scheduled probe, or of a dial of a dead node. Returns `None` if
-    /// there is nothing to record.
-    pub(crate) fn record(
-        &mut self,
-        probing: &Probing,
-        outcome: &ProbeOutcome,
-        detail: Option<FailureDetail>,
-        cx: &mut Context,
-    ) -> Option<RecordedAttempt> {
-        let now = cx.now;
-        let slot = probing.slot;
-        let member = cx.members.get_mut(slot)?;
-        let turns = self.turns.get_mut(slot);
-        let attempt = turns.attempt_to_record(outcome, probing.purpose)?;
-
-        let before = member.pair.summary();
-        let flaw = member.pair.flaw(attempt, probing.packets);
-        let result = ProbeResult { attempt, detail, packets: probing.packets };
-        let pair = Arc::make_mut(&mut member.pair);
-        let urgency = pair.record(result, probing.ordered_at, probing.begun(now), now);
-        let after = pair.summary();
-        let name = member.record.name.clone();
-
-        let is_answered = matches!(attempt, Attempt::Ok(_));
-        if is_answered && turns.in_step && probing.purpose == Purpose::Schedule {
-            self.give_turn(slot, TurnReason::AnsweredInStep, cx);
-        }
-        record_path_change(name, before.outcome, after.outcome, cx);
-        cx.report_path(slot);
-        self.follow_large_packets(probing, before, after, cx);
-        // A failure of this host is no evidence about the node.
-        let failure = match attempt {
-            Attempt::Failed(kind) if kind != Failure::Local => Some(kind),
-            _ => None,
-        };
-        if failure.is_some() {
-            self.follow_failure(probing, cx);
-        }
-        Some(RecordedAttempt { urgency, failure, flaw })
-    }
-
-    /// Acts on what a recorded probe shows about large packets.
-    fn follow_large_packets(
-        &mut self,
-        probing: &Probing,
-        before: PairSummary,
-        after: PairSummary,
-        cx: &mut Context,
-    ) {
-        if before.loses_large != after.loses_large {
-            cx.report_large(probing.slot, after.loses_large);
-            self.try_large_everywhere(cx.now.time);
-        }
-        let Some(detail) = after.detail else { return };
-        if detail.is_large_lost() && detail.packet_bytes_max().is_none() {
-            self.seek_largest(probing.slot, cx);
-        }
-        // The connection was accepted, but no answer came. The timeout is published now. Another
-        // probe finds out whether large packets are lost, before an incident names the cause.
-        if detail == FailureDetail::Accepted
-            && probing.packets == Packets::Usual
-            && cx.load.keeps_up()
-        {
-            self.give_turn(probing.slot, TurnReason::AtOnce, cx);
-        }
-    }
-
-    /// Acts on a probe that failed to reach its node.
-    fn follow_failure(&mut self, probing: &Probing, cx: &mut Context) {
-        let now = cx.now;
-        let Some(member) = cx.members.get(probing.slot) else { return };
-        if !member.proven {
-            cx.dial_limiter.failed(&member.record.target, None, now.time);
-        }
-        if !member.is_present() {
-            return;
-        }
-        // If the node came back while this attempt was under way, the failure belongs to the time
-        // before that, and does not show a broken path.
-        if member.liveness.since() > probing.begun(now) {
-            self.give_turn(probing.slot, TurnReason::AtOnce, cx);
-        } else if member.can_gossip && member.flaps(now.time) {
-            self.give_turn(probing.slot, TurnReason::FailedWhileBack, cx);
-        }
-    }
-
-    /// Starts a search for the largest packet that reaches a node, if the limits allow it.
-    fn seek_largest(&mut self, slot: Slot, cx: &mut Context) {
-        if self.seeks_largest || cx.probes.admit(Lane::Largest, cx.now.time).is_err() {
-            return;
-        }
-        let probe = cx.order_probe_with(slot, Purpose::Largest, Packets::Largest);
-        self.seeks_largest = probe.is_some();
-    }
-
-    /// Handles the end of the search for the largest packet that reaches a node. Returns whether
-    /// the known size changed.
-    pub(crate) fn largest_found(
-        &mut self,
-        slot: Slot,
-        detail: Option<FailureDetail>,
-        cx: &mut Context,
-    ) -> bool {
-        self.seeks_largest = false;
-        let Some(member) = cx.members.get_mut(slot) else { return false };
-        let Some(bytes_max) = detail.and_then(FailureDetail::packet_bytes_max) else {
-            return false;
-        };
-        Arc::make_mut(&mut member.pair).found_largest(bytes_max)
-    }
-}
-
-/// Brings the turn of a pair forward if it is more than an interval away.
-fn turn_within_interval(pair: ScheduledPair, cx: &mut Context) {
-    let now = cx.now.time;
-    let Some(member) = cx.members.get(pair.slot) else { return };
-    let Some(turn) = cx.deadlines.turns.at(pair.slot) else { return };
-    let mut interval = pair.interval;
-    // A pair may have failed only because this host was overloaded. It does not wait for a long
-    // interval.
-    if pair.can_gossip && member.pair.failing_since().is_some() {
-        interval = interval.min(cx.shortest_round());
-    }
-    if turn > now + interval.mul_f64(1.1) {
-        cx.deadlines.turns.set(pair.slot, now + interval.mul_f64(cx.rng.f64()));
-    }
-}
-
-/// Records the event if a path fails or recovers.
-fn record_path_change(name: NodeName, before: Outcome, after: Outcome, cx: &mut Context) {
-    match (before, after) {
-        (Outcome::Unknown | Outcome::Ok, Outcome::Failed(kind)) => {
-            cx.record_event(EventKind::PathFailed(name, kind));
-        }
-        (Outcome::Failed(_), Outcome::Ok) => {
-            cx.record_event(EventKind::PathRecovered(name));
-        }
-        _ => {}
-    }
-}
-
-/// Dials a dead member. These dials and the seeds heal a partition.
-pub(crate) fn dial_dead(slot: Slot, cx: &mut Context) {
-    let now = cx.now.time;
-    let Some(member) = cx.members.get(slot) else { return };
-    let is_dead = member.liveness.status() == Status::Dead;
-    let may_return = member.removed && !member.is_present();
-    if !(is_dead || may_return) || member.record.target.is_unknown() {
-        return;
-    }
-    let spread = 0.9 + 0.2 * cx.rng.f64();
-    let admitted = cx.probes.admit(Lane::Dial, now);
-    let pause = match admitted {
-        // Many members are dead. Each waits for the budget, so that living members are still
-        // measured. This is too frequent for `dial_interval`, which looks at all members.
-        Err(Full::Budget(wait)) => wait.max(Duration::from_millis(10)).mul_f64(1.0 + cx.rng.f64()),
-        _ if member.removed => DEAD_DIAL_INTERVAL_OTHERS.mul_f64(spread),
-        _ => cx.dial_interval(slot).mul_f64(spread),
-    };
-    cx.deadlines.timers.set(Timer::Dial(slot), now + pause);
-    if admitted.is_err() {
-        return;
-    }
-    if member.proven || cx.dial_limiter.admit(&member.record.target, now).is_ok() {
-        cx.order_probe(slot, Purpose::Dial);
     }
 }
