@@ -13,59 +13,67 @@ use crate::row::latency_code::LatencyCode;
 /// or two of them.
 const WINDOW: usize = 5;
 /// Number of medians that are kept. The usual latency is the median of them.
-const KEPT: usize = 40;
+const MEDIANS_KEPT: usize = 40;
 /// Number of medians after which the usual latency is known. That takes 45 s if pairs are measured
 /// every 3 s. A median that was measured during a fault does not count.
 const KNOWN_FROM: u8 = 3;
 /// Number of slow medians after which the usual latency is learned from the start. That takes two
 /// hours if pairs are measured every 3 s. Until then slow medians are ignored.
-const SLOW_MAX: u16 = 480;
+const SLOW_MEDIANS_MAX: u16 = 480;
 /// One median that is not slow cancels this many slow ones.
-const FAST_MEDIAN: u16 = 8;
+const CANCELLED_BY_FAST_MEDIAN: u16 = 8;
 /// A pair is slow if it takes more than this many times its usual latency, and at least
 /// [`SLOW_MIN`] more.
 const SLOW_TIMES: f64 = 1.5;
-/// An attempt is unusual if it takes longer than usual by this many times the spread of its pair,
-/// and by this share. Jitter rarely exceeds the first, and the changes of a day follow within the
-/// second.
-const UNUSUAL: (f64, f64) = (4.0, 0.2);
+/// An unusual attempt exceeds the usual latency by more than this many times the spread of its
+/// pair. Jitter rarely does that.
+const UNUSUAL_SPREADS: f64 = 4.0;
+/// It also exceeds the usual latency by more than this share. The changes during a day stay below
+/// that.
+const UNUSUAL_SHARE: f64 = 0.2;
 /// The number of attempts over which the spread is smoothed.
 const SPREAD_ATTEMPTS: u32 = 32;
 /// How much a slow attempt raises, and a fast one lowers, the cumulative sum (CUSUM) of slowness,
 /// in tenths of a nat (the natural unit of information). On a slow pair nine of ten attempts are
 /// slow. On any other pair one of twenty is slow by chance. Successive attempts are correlated, so
 /// each counts half.
-const SLOW: u8 = 15;
-const FAST: u8 = 11;
+const CUSUM_RISE: u8 = 15;
+const CUSUM_FALL: u8 = 11;
 /// Upper limit of the sum. More would add no certainty, and would take longer to decay.
 const CUSUM_MAX: u8 = 240;
 
 /// Whether a latency is slow compared to the usual one.
 pub fn is_slow(now: LatencyCode, usual: LatencyCode) -> bool {
-    now > usual && {
-        let (now, usual) = (now.decode(), usual.decode());
-        now > usual.mul_f64(SLOW_TIMES) && now.saturating_sub(usual) > SLOW_MIN
+    if now <= usual {
+        return false;
     }
+    let now = now.decode();
+    let usual = usual.decode();
+    now > usual.mul_f64(SLOW_TIMES) && now.saturating_sub(usual) > SLOW_MIN
 }
 
 /// Whether a latency is above the usual one by more than its pair varies. `spread` is the mean
 /// distance of the pair's latencies from the usual one.
 pub fn is_unusual(total: Duration, usual: Duration, spread: Duration) -> bool {
-    total > usual + SLOW_MIN.max(spread.mul_f64(UNUSUAL.0)).max(usual.mul_f64(UNUSUAL.1))
+    let margin = SLOW_MIN.max(spread.mul_f64(UNUSUAL_SPREADS)).max(usual.mul_f64(UNUSUAL_SHARE));
+    total > usual + margin
 }
 
 /// The usual latency of one pair, and the evidence that the pair is slower now.
 #[derive(Clone, Debug)]
 pub(crate) struct Usual {
+    /// The latency codes of the latest attempts. The first `filled` are in use.
     window: [u16; WINDOW],
     filled: u8,
-    medians: [u16; KEPT],
-    /// The number of medians in use, and the index of the next one.
+    /// The medians of earlier windows. The first `kept` are in use.
+    medians: [u16; MEDIANS_KEPT],
     kept: u8,
+    /// The index at which the next median is stored.
     next: u8,
     usual: Option<LatencyCode>,
     /// The number of slow medians, reduced by those that were not slow.
-    slow: u16,
+    slow_medians: u16,
+    /// The evidence that the pair is slow, in tenths of a nat.
     cusum: u8,
     /// The mean distance of the latencies from the usual one, without the unusual ones.
     spread: Duration,
@@ -76,17 +84,26 @@ impl Default for Usual {
         Self {
             window: [0; WINDOW],
             filled: 0,
-            medians: [0; KEPT],
+            medians: [0; MEDIANS_KEPT],
             kept: 0,
             next: 0,
             usual: None,
-            slow: 0,
+            slow_medians: 0,
             cusum: 0,
             spread: Duration::ZERO,
         }
     }
 }
 
+/// The evidence that a pair is slower than usual.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Slowness {
+    /// In tenths of a nat.
+    pub(crate) cusum: u8,
+    pub(crate) usual: LatencyCode,
+}
+
+/// Sorts `codes` and returns the middle one.
 fn median(codes: &mut [u16]) -> u16 {
     codes.sort_unstable();
     codes.get(codes.len() / 2).copied().unwrap_or_default()
@@ -95,23 +112,22 @@ fn median(codes: &mut [u16]) -> u16 {
 impl Usual {
     /// Adds an answered attempt in which no packet was lost.
     pub(crate) fn measured(&mut self, total: Duration) {
-        let is_unusual = self.exceeded(total).is_some();
-        let distance = self.usual.map(|usual| total.abs_diff(usual.decode()));
-        let total = LatencyCode::encode(total);
-        if let Some(distance) = distance.filter(|_| !is_unusual) {
-            self.spread = (self.spread * (SPREAD_ATTEMPTS - 1) + distance) / SPREAD_ATTEMPTS;
-        }
+        let code = LatencyCode::encode(total);
         if let Some(usual) = self.usual {
+            if !is_unusual(total, usual.decode(), self.spread) {
+                let distance = total.abs_diff(usual.decode());
+                self.spread = (self.spread * (SPREAD_ATTEMPTS - 1) + distance) / SPREAD_ATTEMPTS;
+            }
             // A running sum of evidence that never falls below zero (CUSUM, Page 1954). Noise
             // cancels out, a change adds up. A high sum decays faster, because the slow period may
             // be over.
-            self.cusum = if is_slow(total, usual) {
-                self.cusum.saturating_add(SLOW).min(CUSUM_MAX)
+            self.cusum = if is_slow(code, usual) {
+                self.cusum.saturating_add(CUSUM_RISE).min(CUSUM_MAX)
             } else {
-                self.cusum.saturating_sub(FAST.max(self.cusum / 4))
+                self.cusum.saturating_sub(CUSUM_FALL.max(self.cusum / 4))
             };
         }
-        self.window[usize::from(self.filled)] = total.get();
+        self.window[usize::from(self.filled)] = code.get();
         self.filled += 1;
         if usize::from(self.filled) == WINDOW {
             self.filled = 0;
@@ -120,17 +136,17 @@ impl Usual {
             if self.usual.is_none() {
                 self.learn_spread(window[1], window[WINDOW - 2]);
             }
-            self.take(median);
+            self.add_median(median);
         }
     }
 
-    /// Estimates the first spread from the middle of a window, because no attempt can be told to be
-    /// unusual yet.
+    /// Estimates the first spread from the middle of a window, because unusual attempts cannot be
+    /// recognised yet.
     fn learn_spread(&mut self, low: u16, high: u16) {
-        let decode = |code| LatencyCode::from_raw(code).map_or(Duration::ZERO, LatencyCode::decode);
+        let low = LatencyCode::from_raw(low).map_or(Duration::ZERO, LatencyCode::decode);
+        let high = LatencyCode::from_raw(high).map_or(Duration::ZERO, LatencyCode::decode);
         let windows = u32::from(self.kept);
-        self.spread =
-            (self.spread * windows + decode(high).saturating_sub(decode(low))) / (windows + 1);
+        self.spread = (self.spread * windows + high.saturating_sub(low)) / (windows + 1);
     }
 
     /// The usual latency, if this one is above it by more than the pair usually varies.
@@ -138,19 +154,19 @@ impl Usual {
         self.usual.filter(|usual| is_unusual(total, usual.decode(), self.spread))
     }
 
-    fn take(&mut self, median_now: u16) {
+    fn add_median(&mut self, median_now: u16) {
         let now = LatencyCode::from_raw(median_now);
         if now.is_some_and(|now| self.exceeded(now.decode()).is_some()) {
-            self.slow += 1;
-            if self.slow >= SLOW_MAX {
+            self.slow_medians += 1;
+            if self.slow_medians >= SLOW_MEDIANS_MAX {
                 *self = Self::default();
             }
             return;
         }
-        self.slow = self.slow.saturating_sub(FAST_MEDIAN);
+        self.slow_medians = self.slow_medians.saturating_sub(CANCELLED_BY_FAST_MEDIAN);
         self.medians[usize::from(self.next)] = median_now;
-        self.next = (self.next + 1) % KEPT as u8;
-        self.kept = (self.kept + 1).min(KEPT as u8);
+        self.next = (self.next + 1) % MEDIANS_KEPT as u8;
+        self.kept = (self.kept + 1).min(MEDIANS_KEPT as u8);
         if self.kept >= KNOWN_FROM {
             let mut medians = self.medians;
             self.usual = LatencyCode::from_raw(median(&mut medians[..usize::from(self.kept)]));
@@ -177,10 +193,10 @@ impl Usual {
         }
     }
 
-    /// The cumulative sum and the usual latency to publish. `None` while there is no evidence that
-    /// the pair is slow.
-    pub(crate) fn slower(&self) -> Option<(u8, LatencyCode)> {
-        self.usual.filter(|_| self.cusum > 0).map(|usual| (self.cusum, usual))
+    /// The evidence to publish. `None` while there is none that the pair is slow.
+    pub(crate) fn slower(&self) -> Option<Slowness> {
+        let usual = self.usual?;
+        (self.cusum > 0).then_some(Slowness { cusum: self.cusum, usual })
     }
 }
 
@@ -197,13 +213,14 @@ pub struct Slower {
     pub delay: Option<Delay>,
 }
 
-/// Marks a packed usual latency that a delay follows. No latency code has this bit.
+/// This bit of a packed usual latency is set if a delay follows. No latency code has this bit.
 const HAS_DELAY: u16 = 1 << 15;
 
 impl Slower {
     /// Packs pairs in the order of their indices.
     pub(crate) fn pack(pairs: &[Self]) -> Box<[u8]> {
-        let (mut packed, mut next) = (Vec::new(), 0);
+        let mut packed = Vec::new();
+        let mut next = 0;
         for pair in pairs {
             put_varint(&mut packed, u64::from(pair.place - next));
             packed.push(pair.suspicion);
@@ -220,7 +237,9 @@ impl Slower {
 
     /// Reads the packed form. Fails if an index is not below `indices`.
     pub(crate) fn unpack(packed: &[u8], indices: usize) -> Result<Vec<Self>, PackError> {
-        let (mut reader, mut pairs, mut next) = (Reader(packed), Vec::new(), 0_u64);
+        let mut reader = Reader(packed);
+        let mut pairs = Vec::new();
+        let mut next = 0_u64;
         while !reader.0.is_empty() {
             let index = next.checked_add(reader.varint()?).ok_or(PackError::Range)?;
             if index >= indices as u64 {
@@ -230,15 +249,17 @@ impl Slower {
             let cusum = reader.byte()?;
             let marked = reader.u16()?;
             let usual = LatencyCode::from_raw(marked & !HAS_DELAY).ok_or(PackError::Range)?;
-            let mut micros = || u32::try_from(reader.varint()?).map_err(|_| PackError::Range);
-            let delay = match marked & HAS_DELAY {
-                0 => None,
-                _ => Some(Delay { to_target_micros: micros()?, to_source_micros: micros()? }),
-            };
+            let delay = if marked & HAS_DELAY == 0 { None } else { Some(read_delay(&mut reader)?) };
             pairs.push(Self { place: index as u32, suspicion: cusum, usual, delay });
         }
         Ok(pairs)
     }
+}
+
+fn read_delay(reader: &mut Reader<'_>) -> Result<Delay, PackError> {
+    let to_target_micros = u32::try_from(reader.varint()?).map_err(|_| PackError::Range)?;
+    let to_source_micros = u32::try_from(reader.varint()?).map_err(|_| PackError::Range)?;
+    Ok(Delay { to_target_micros, to_source_micros })
 }
 
 #[cfg(test)]
@@ -263,7 +284,7 @@ mod tests {
         measure(&mut pair, 2, 1);
         assert_eq!((known(&pair), pair.slower()), (Some(2), None));
         measure(&mut pair, 80, 60);
-        assert_eq!((known(&pair), pair.slower().unwrap().0), (Some(2), CUSUM_MAX));
+        assert_eq!((known(&pair), pair.slower().unwrap().cusum), (Some(2), CUSUM_MAX));
         measure(&mut pair, 2, 1);
         assert_eq!((known(&pair), pair.slower()), (Some(2), None));
         // A new latency that persists becomes the usual one after some hours.

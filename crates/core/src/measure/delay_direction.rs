@@ -21,8 +21,8 @@ use crate::util::time::Time;
 const DRIFT_MAX_PPM: i64 = 250;
 /// A direction is clear if at most one in this many parts of the delay could belong to either way.
 const UNCLEAR_PARTS: i64 = 4;
-/// A way with at most one in this many parts of the delay counts as unchanged. A clear range cannot
-/// tell so little from nothing.
+/// A way with at most one in this many parts of the delay counts as unchanged. Even a clear range
+/// is too wide to distinguish such a small part from zero.
 const UNCHANGED_PARTS: i64 = 6;
 /// Two delays are on the same level if they differ by at most one in this many parts.
 const LEVEL_PARTS: i64 = 8;
@@ -39,14 +39,14 @@ const JITTER_OVER: i64 = 8;
 /// its request, a host is slow and not the network.
 const ROUND_TRIPS_MAX: i64 = 5;
 
-/// The microseconds that a time is known to lie between.
+/// The bounds of a time that is not known exactly, in microseconds.
 #[derive(Clone, Copy, Debug)]
-struct Range {
+struct MicrosRange {
     low: i64,
     high: i64,
 }
 
-impl Range {
+impl MicrosRange {
     /// The possible changes of one way, if the round trip changed by `change`.
     fn part_of(change: i64) -> Self {
         Self { low: change.min(0), high: change.max(0) }
@@ -58,9 +58,12 @@ impl Range {
 
     /// The part within `bounds`. `None` if the two are more than `noise` apart.
     fn within(self, bounds: Self, noise: i64) -> Option<Self> {
-        let is_near = self.low <= bounds.high + noise && self.high >= bounds.low - noise;
-        let [low, high] = [self.low, self.high].map(|end| end.clamp(bounds.low, bounds.high));
-        is_near.then_some(Self { low, high })
+        if self.low > bounds.high + noise || self.high < bounds.low - noise {
+            return None;
+        }
+        let low = self.low.clamp(bounds.low, bounds.high);
+        let high = self.high.clamp(bounds.low, bounds.high);
+        Some(Self { low, high })
     }
 }
 
@@ -68,38 +71,38 @@ impl Range {
 #[derive(Clone, Copy, Debug)]
 struct Split {
     /// Microseconds by which the round trip was longer than usual.
-    both: i64,
+    excess: i64,
     /// The part of them on the way to the target.
-    to_target: Range,
+    to_target: MicrosRange,
 }
 
 impl Split {
-    fn unknown(both: i64) -> Self {
-        Self { both, to_target: Range::part_of(both) }
+    fn unknown(excess: i64) -> Self {
+        Self { excess, to_target: MicrosRange::part_of(excess) }
     }
 
     fn is_clear(self, noise: i64) -> bool {
-        (self.to_target.high - self.to_target.low + noise) * UNCLEAR_PARTS < self.both
+        (self.to_target.high - self.to_target.low + noise) * UNCLEAR_PARTS < self.excess
     }
 
     fn delay(self) -> Option<Delay> {
         let to_target = match i64::midpoint(self.to_target.low, self.to_target.high) {
-            part if part * UNCHANGED_PARTS <= self.both => 0,
-            part if (self.both - part) * UNCHANGED_PARTS <= self.both => self.both,
+            part if part * UNCHANGED_PARTS <= self.excess => 0,
+            part if (self.excess - part) * UNCHANGED_PARTS <= self.excess => self.excess,
             part => part,
         };
         Some(Delay {
             to_target_micros: to_target.try_into().ok()?,
-            to_source_micros: (self.both - to_target).try_into().ok()?,
+            to_source_micros: (self.excess - to_target).try_into().ok()?,
         })
     }
 }
 
 /// A probe in which no packet was lost.
 #[derive(Clone, Copy, Debug)]
-struct Sample {
+struct ProbeTimes {
     at: Time,
-    round_trip: i64,
+    round_trip_micros: i64,
     /// As in [`BothEnds`](crate::BothEnds).
     transit_micros: u32,
 }
@@ -107,64 +110,72 @@ struct Sample {
 /// A clear split that later probes are compared with. While the round trip stays on its level, the
 /// split stays the same. So the errors of the steps do not add up, however long the delay lasts.
 #[derive(Clone, Copy, Debug)]
-struct Level {
+struct DelayLevel {
     split: Split,
     /// Probes in a row with another delay.
-    off: u8,
-    /// The delay of the first level, and how often the level has changed since.
+    probes_off: u8,
+    /// The delay of the first level.
     first: Delay,
+    /// How often the level has changed since.
     changes: u8,
 }
 
-impl Level {
+impl DelayLevel {
     /// The level after another probe.
     fn after(self, split: Split) -> Self {
-        if (split.both - self.split.both).abs() * LEVEL_PARTS <= self.split.both {
-            Self { off: 0, ..self }
-        } else if self.off + 1 < OFF_LEVEL_MAX {
-            Self { off: self.off + 1, ..self }
+        if (split.excess - self.split.excess).abs() * LEVEL_PARTS <= self.split.excess {
+            Self { probes_off: 0, ..self }
+        } else if self.probes_off + 1 < OFF_LEVEL_MAX {
+            Self { probes_off: self.probes_off + 1, ..self }
         } else {
-            Self { split, off: 0, changes: self.changes.saturating_add(1), ..self }
+            Self { split, probes_off: 0, changes: self.changes.saturating_add(1), ..self }
         }
     }
 }
 
 /// A probe, and what is known about its delay.
 #[derive(Clone, Copy, Debug)]
-struct Point {
-    sample: Sample,
+struct SplitProbe {
+    times: ProbeTimes,
     split: Split,
     /// `None` if the split is not clear.
-    level: Option<Level>,
+    level: Option<DelayLevel>,
 }
 
-impl Point {
-    /// Derives the split of a later probe whose delay is `both`. `None` if it is not clear, or if
-    /// the times contradict each other.
-    fn next(&self, sample: Sample, both: i64, jitter: i64) -> Option<Self> {
-        let drift = micros(sample.at.since(self.sample.at)) * DRIFT_MAX_PPM / 1_000_000;
+impl SplitProbe {
+    /// Derives the split of a later probe whose round trip is `excess` longer than usual. `None` if
+    /// it is not clear, or if the times contradict each other.
+    fn next(&self, times: ProbeTimes, excess: i64, jitter: i64) -> Option<Self> {
+        let drift = micros(times.at.since(self.times.at)) * DRIFT_MAX_PPM / 1_000_000;
         // After a long pause, drift could hide that the delay has moved to the other way.
-        if drift * UNCLEAR_PARTS >= both {
+        if drift * UNCLEAR_PARTS >= excess {
             return None;
         }
-        let noise = 2 * jitter + both.max(self.split.both) / NOISE_PARTS;
-        let later = sample.transit_micros.wrapping_sub(self.sample.transit_micros).cast_signed();
-        let later = Range { low: i64::from(later) - drift, high: i64::from(later) + drift };
-        let longer = sample.round_trip - self.sample.round_trip;
-        let change = later.within(Range::part_of(longer), noise)?;
+        let noise = 2 * jitter + excess.max(self.split.excess) / NOISE_PARTS;
+        let transit_change = times.transit_micros.wrapping_sub(self.times.transit_micros);
+        let later = i64::from(transit_change.cast_signed());
+        let arrival_change = MicrosRange { low: later - drift, high: later + drift };
+        let longer = times.round_trip_micros - self.times.round_trip_micros;
+        let change = arrival_change.within(MicrosRange::part_of(longer), noise)?;
         // If the usual round trip has changed, the direction of that change is not known.
-        let rebased = Range::part_of(both - self.split.both - longer);
+        let rebased = MicrosRange::part_of(excess - self.split.excess - longer);
         let mut to_target = self.split.to_target.plus(change).plus(rebased);
-        if let Some(Level { split, .. }) = self.level {
-            let bounds = split.to_target.plus(Range::part_of(both - split.both));
+        if let Some(DelayLevel { split, .. }) = self.level {
+            let bounds = split.to_target.plus(MicrosRange::part_of(excess - split.excess));
             to_target = to_target.within(bounds, noise)?;
         }
-        let split = Split { both, to_target: to_target.within(Range::part_of(both), noise)? };
-        let delay = split.delay().filter(|_| split.is_clear(jitter))?;
-        let first = Level { split, off: 0, first: delay, changes: 0 };
-        let level = self.level.map_or(first, |level| level.after(split));
+        let split =
+            Split { excess, to_target: to_target.within(MicrosRange::part_of(excess), noise)? };
+        if !split.is_clear(jitter) {
+            return None;
+        }
+        let delay = split.delay()?;
+        let level = match self.level {
+            Some(level) => level.after(split),
+            None => DelayLevel { split, probes_off: 0, first: delay, changes: 0 },
+        };
         let is_credible = level.changes <= CHANGES_MAX || level.first.has_same_ways(delay);
-        is_credible.then_some(Self { sample, split, level: Some(level) })
+        is_credible.then_some(Self { times, split, level: Some(level) })
     }
 }
 
@@ -176,9 +187,10 @@ pub(crate) struct DelayTracker {
     /// Smoothed difference between successive round trips while the pair is not slow, in
     /// microseconds.
     jitter: i64,
-    /// The latest two probes, the newer one first. The older one helps if the newer one is an
-    /// outlier.
-    recent: [Option<Point>; 2],
+    /// The latest probe.
+    newer: Option<SplitProbe>,
+    /// The probe before it, which helps if the latest one is an outlier.
+    older: Option<SplitProbe>,
     /// The delay of the previous probe.
     latest: Option<Delay>,
     /// The latest delay that two probes in a row found on the same ways.
@@ -198,45 +210,59 @@ impl DelayTracker {
     /// Adds an answered probe with small packets that began `at`.
     pub(crate) fn measured(&mut self, timing: &Timing, at: Time, usual_total: Option<LatencyCode>) {
         let (Some(ends), Some(request)) = (timing.both_ends, timing.request) else {
-            (self.latest, self.confirmed) = (None, None);
+            self.latest = None;
+            self.confirmed = None;
             return;
         };
         if timing.has_retransmissions() || ends.peer_retransmissions > 0 {
             return;
         }
-        let sample =
-            Sample { at, round_trip: micros(request), transit_micros: ends.transit_micros };
+        let times = ProbeTimes {
+            at,
+            round_trip_micros: micros(request),
+            transit_micros: ends.transit_micros,
+        };
         let total = timing.total();
         let slower_by = usual_total
             .filter(|usual| is_slow(LatencyCode::encode(total), *usual))
             .map(|usual| micros(total.saturating_sub(usual.decode())));
         if slower_by.is_none() {
             self.usual.measured(request);
-            if let Some(previous) = self.recent[0].filter(|_| self.latest.is_none()) {
-                let difference = (sample.round_trip - previous.sample.round_trip).abs();
+            if self.latest.is_none()
+                && let Some(previous) = self.newer
+            {
+                let difference = (times.round_trip_micros - previous.times.round_trip_micros).abs();
                 self.jitter += (difference - self.jitter) / JITTER_OVER;
             }
         }
-        let delay = self
-            .follow(sample)
-            .filter(|split| slower_by.is_some_and(|total| total <= split.both * ROUND_TRIPS_MAX))
-            .and_then(Split::delay);
-        if delay.is_none_or(|now| self.latest.is_some_and(|before| before.has_same_ways(now))) {
-            self.confirmed = delay;
+        let delay = match (self.follow(times), slower_by) {
+            (Some(split), Some(slower_by)) if slower_by <= split.excess * ROUND_TRIPS_MAX => {
+                split.delay()
+            }
+            _ => None,
+        };
+        match (self.latest, delay) {
+            (_, None) => self.confirmed = None,
+            (Some(before), Some(now)) if before.has_same_ways(now) => self.confirmed = Some(now),
+            _ => {}
         }
         self.latest = delay;
     }
 
     /// Returns the split of a probe, if it is clear.
-    fn follow(&mut self, sample: Sample) -> Option<Split> {
-        let usual = self.usual.latency().map(|usual| micros(usual.decode()));
-        let both = usual.map_or(0, |usual| sample.round_trip - usual);
-        let clear =
-            self.recent.iter().flatten().find_map(|point| point.next(sample, both, self.jitter));
+    fn follow(&mut self, times: ProbeTimes) -> Option<Split> {
+        let excess = match self.usual.latency() {
+            Some(usual) => times.round_trip_micros - micros(usual.decode()),
+            None => 0,
+        };
+        let mut earlier = self.newer.iter().chain(&self.older);
+        let clear = earlier.find_map(|probe| probe.next(times, excess, self.jitter));
         // An unclear range is not kept, because a clock that drifts too fast could narrow it step
         // by step.
-        let point = clear.unwrap_or(Point { sample, split: Split::unknown(both), level: None });
-        self.recent = [Some(point), self.recent[0]];
-        clear.map(|point| point.split)
+        let probe =
+            clear.unwrap_or(SplitProbe { times, split: Split::unknown(excess), level: None });
+        self.older = self.newer;
+        self.newer = Some(probe);
+        clear.map(|probe| probe.split)
     }
 }

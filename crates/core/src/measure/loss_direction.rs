@@ -17,7 +17,7 @@ use crate::row::cell::{Reader, put_varint};
 
 /// A packet that was retransmitted is late by at least this many microseconds: Linux waits for 200
 /// ms before it retransmits data.
-const LATE: i32 = 150_000;
+const LATE_MICROS: i32 = 150_000;
 
 /// Lost packets of a pair whose direction is known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,15 +61,31 @@ impl Delay {
         Duration::from_micros(self.to_source_micros.into())
     }
 
+    /// Whether the same ways are delayed in both.
     pub(crate) fn has_same_ways(self, other: Self) -> bool {
-        let ways = |delay: Self| (delay.to_target_micros > 0, delay.to_source_micros > 0);
-        ways(self) == ways(other)
+        (self.to_target_micros > 0) == (other.to_target_micros > 0)
+            && (self.to_source_micros > 0) == (other.to_source_micros > 0)
     }
 }
 
-/// How long the request of a pair usually takes to the target, and its answer back.
+/// How long a request took to the target, and its answer back. Both include the offset between the
+/// two clocks and wrap around, so only differences have a meaning.
+#[derive(Clone, Copy, Debug)]
+struct Transit {
+    request_micros: u32,
+    answer_micros: u32,
+}
+
+/// How much longer than usual a request and its answer took.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct UsualTransit(Option<[u32; 2]>);
+struct Lateness {
+    request_micros: i32,
+    answer_micros: i32,
+}
+
+/// The usual transit of a pair. `None` before the first probe without lost packets.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct UsualTransit(Option<Transit>);
 
 impl UsualTransit {
     /// Returns the packets that were lost during a probe, as far as their direction is known. At
@@ -80,23 +96,22 @@ impl UsualTransit {
         else {
             return Lost::default();
         };
-        let request = u32::try_from(request.as_micros()).unwrap_or(u32::MAX);
-        let transits = [ends.transit_micros, request.wrapping_sub(ends.transit_micros)];
-        let later = |usual: [u32; 2]| {
-            [0, 1].map(|way: usize| transits[way].wrapping_sub(usual[way]).cast_signed())
+        let round_trip_micros = u32::try_from(request.as_micros()).unwrap_or(u32::MAX);
+        let transit = Transit {
+            request_micros: ends.transit_micros,
+            answer_micros: round_trip_micros.wrapping_sub(ends.transit_micros),
         };
-        // If one of the clocks was changed, one way seems to take longer and the other one shorter.
-        let later = self.0.map(later).filter(|later| later.iter().all(|later| *later > -LATE));
+        let late = self.lateness(transit);
         if kernel.retransmissions == 0 && ends.peer_retransmissions == 0 {
-            // Follows a shorter time at once and a longer one by half, because the shortest times
-            // contain the least noise, and the clocks drift.
-            let excess = later.unwrap_or_default().map(|later| later.max(0).unsigned_abs() / 2);
-            self.0 = Some([0, 1].map(|way: usize| transits[way].wrapping_sub(excess[way])));
+            self.0 = Some(Transit {
+                request_micros: next_usual(transit.request_micros, late.request_micros),
+                answer_micros: next_usual(transit.answer_micros, late.answer_micros),
+            });
             return Lost::default();
         }
         let is_retransmitted = kernel.retransmissions > ends.handshake_retransmissions;
-        let [is_request_lost, is_answer_lost] =
-            later.unwrap_or_default().map(|later| is_retransmitted && later >= LATE);
+        let is_request_lost = is_retransmitted && late.request_micros >= LATE_MICROS;
+        let is_answer_lost = is_retransmitted && late.answer_micros >= LATE_MICROS;
         // The request also acknowledges the end of the handshake, and so does the last packet of a
         // TLS handshake. If that packet is lost, both hosts retransmit.
         let is_peers_lost = ends.peer_retransmissions > 0 && !is_request_lost;
@@ -106,29 +121,51 @@ impl UsualTransit {
             to_source: u64::from(is_peers_lost) + u64::from(is_answer_lost),
         }
     }
+
+    /// Compares a transit with the usual one. The result is zero if they cannot be compared.
+    fn lateness(&self, transit: Transit) -> Lateness {
+        let Some(usual) = self.0 else { return Lateness::default() };
+        let request_micros =
+            transit.request_micros.wrapping_sub(usual.request_micros).cast_signed();
+        let answer_micros = transit.answer_micros.wrapping_sub(usual.answer_micros).cast_signed();
+        // If one of the clocks was changed, one way seems to take longer and the other one shorter.
+        if request_micros <= -LATE_MICROS || answer_micros <= -LATE_MICROS {
+            return Lateness::default();
+        }
+        Lateness { request_micros, answer_micros }
+    }
+}
+
+/// The usual transit of one way after another probe. It follows a shorter time at once, because the
+/// shortest times contain the least noise. It follows a longer one by half, because clocks drift.
+fn next_usual(transit_micros: u32, late_micros: i32) -> u32 {
+    transit_micros.wrapping_sub(late_micros.max(0).unsigned_abs() / 2)
 }
 
 /// Packs the counts of pairs in ascending order of their indices. Each has the number of indices
 /// that are skipped before it, and both counts. `None` if there are none.
 pub(crate) fn pack(lost: impl IntoIterator<Item = (u32, Lost)>) -> Option<Box<[u8]>> {
-    let (mut packed, mut next) = (Vec::new(), 0);
+    let mut packed = Vec::new();
+    let mut next = 0;
     for (index, Lost { to_target, to_source }) in lost {
         put_varint(&mut packed, u64::from(index - next));
         put_varint(&mut packed, to_target);
         put_varint(&mut packed, to_source);
         next = index + 1;
     }
-    (!packed.is_empty()).then(|| packed.into())
+    if packed.is_empty() { None } else { Some(packed.into()) }
 }
 
 /// Reads counts up to the first one that is malformed.
 pub(crate) fn unpack(packed: &[u8]) -> impl Iterator<Item = (usize, Lost)> + '_ {
-    let (mut reader, mut next) = (Reader(packed), 0_usize);
+    let mut reader = Reader(packed);
+    let mut next = 0_usize;
     std::iter::from_fn(move || {
         let skipped = usize::try_from(reader.varint().ok()?).ok()?;
         let index = next.checked_add(skipped)?;
         next = index.checked_add(1)?;
-        let (to_target, to_source) = (reader.varint().ok()?, reader.varint().ok()?);
+        let to_target = reader.varint().ok()?;
+        let to_source = reader.varint().ok()?;
         Some((index, Lost { to_target, to_source }))
     })
 }

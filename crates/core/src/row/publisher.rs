@@ -584,11 +584,11 @@ impl Publisher {
             return None;
         }
         let slower = |(slot, member): (Slot, &Member)| {
-            let (suspicion, usual) = member.pair.usual().slower()?;
+            let slowness = member.pair.usual().slower()?;
             Some(Slower {
                 place: self.index_of(slot)?,
-                suspicion,
-                usual,
+                suspicion: slowness.cusum,
+                usual: slowness.usual,
                 delay: member.pair.delay(),
             })
         };
