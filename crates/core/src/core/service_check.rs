@@ -8,7 +8,7 @@ use crate::context::PartnerRows;
 use crate::limits::SERVICE_CHECKS_LISTED_MAX;
 use crate::membership::identity::Record;
 use crate::service_check::result::{
-    CheckId, CheckKind, CheckResult, CheckState, ServiceCheck, entries,
+    CheckId, CheckKind, CheckResult, CheckState, PackedCheck, ServiceCheck, entries,
 };
 use crate::service_check::schedule::{CheckReport, PlannedCheck};
 use crate::util::time::Now;
@@ -27,7 +27,7 @@ impl Snapshot {
     pub fn has_failed_check(&self) -> bool {
         let rows = self.present().filter_map(|member| member.row.as_ref()).chain(&self.own_row);
         let mut packed = rows.filter_map(|row| row.packed_checks());
-        packed.any(|(packed, _)| entries(packed).any(|(_, fails, _)| fails))
+        packed.any(|(packed, _)| entries(packed).any(PackedCheck::fails))
     }
 
     /// All checks of services outside the mesh, with the results of the hosts whose rows arrive.
@@ -89,7 +89,7 @@ impl Core {
 
     /// Orders the measurements that are due, and publishes the latest results.
     pub(super) fn poll_service_checks(&mut self, rows: &PartnerRows) {
-        if let Some(to_publish) = self.service_checks.look(rows, &mut self.cx) {
+        if let Some(to_publish) = self.service_checks.poll(rows, &mut self.cx) {
             let (checks, is_urgent) = (to_publish.checks, to_publish.is_urgent);
             self.publisher.publish_checks(checks, is_urgent, &mut self.cx);
         }

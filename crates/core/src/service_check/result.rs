@@ -276,7 +276,7 @@ impl HostChecks {
     /// out.
     pub(crate) fn unpack(packed: &[u8], published: Time) -> Self {
         let mut checks = Self::default();
-        for (id, _, rest) in entries(packed) {
+        for PackedCheck { id, result: rest } in entries(packed) {
             match rest {
                 [] => checks.others.push(id),
                 rest => checks.results.extend(CheckResult::unpack(rest, published)),
@@ -286,17 +286,36 @@ impl HostChecks {
     }
 }
 
-/// The entries of the packed form: the number of each check, whether it fails, and the result. This
-/// does not decode the results, because every bot reads this often for all rows.
-pub(crate) fn entries(packed: &[u8]) -> impl Iterator<Item = (CheckId, bool, &[u8])> {
+/// One check in the packed form.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PackedCheck<'a> {
+    pub(crate) id: CheckId,
+    /// The result, which begins with the code of its state. Empty if other bots measure the check.
+    result: &'a [u8],
+}
+
+impl PackedCheck<'_> {
+    pub(crate) fn fails(self) -> bool {
+        self.result.first().is_some_and(|code| *code >= FAILED)
+    }
+
+    /// Whether the bot should measure the check itself, and has no result.
+    pub(crate) fn is_unmeasured(self) -> bool {
+        self.result.first() == Some(&CheckState::Unmeasured.code())
+    }
+}
+
+/// The entries of the packed form. This does not decode the results, because every bot reads this
+/// often for all rows.
+pub(crate) fn entries(packed: &[u8]) -> impl Iterator<Item = PackedCheck<'_>> {
     let mut reader = Reader(packed);
-    let next = move || {
-        let len = usize::try_from(reader.varint().ok()?).ok()?;
-        let (id, rest) = reader.take(len).ok()?.split_first_chunk()?;
-        let fails = rest.first().is_some_and(|code| *code >= FAILED);
-        Some((CheckId(u32::from_le_bytes(*id)), fails, rest))
-    };
-    std::iter::from_fn(next).take(SERVICE_CHECKS_MAX)
+    std::iter::from_fn(move || read_entry(&mut reader)).take(SERVICE_CHECKS_MAX)
+}
+
+fn read_entry<'a>(reader: &mut Reader<'a>) -> Option<PackedCheck<'a>> {
+    let len = usize::try_from(reader.varint().ok()?).ok()?;
+    let (id, result) = reader.take(len).ok()?.split_first_chunk()?;
+    Some(PackedCheck { id: CheckId(u32::from_le_bytes(*id)), result })
 }
 
 impl CheckResult {
@@ -399,7 +418,7 @@ mod tests {
         };
         let packed = checks.pack(at(100));
         assert_eq!(HostChecks::unpack(&packed, at(100)), checks);
-        let fails: Vec<_> = entries(&packed).map(|(_, fails, _)| fails).collect();
+        let fails: Vec<_> = entries(&packed).map(PackedCheck::fails).collect();
         assert_eq!(fails, [false, false, false, true, true, false]);
         // Another bot has another clock.
         let read = HostChecks::unpack(&packed, at(5100));

@@ -16,6 +16,7 @@ use crate::limits::{
     CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_INTERVAL_UNSEEN, CHECK_PAUSE_PER_BOT, CHECK_REPEAT,
     CHECK_RESULT_MAX, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
 };
+use crate::measure::pair::FailuresInARow;
 use crate::membership::identity::NodeName;
 use crate::row::cell::Failure;
 use crate::service_check::result::{
@@ -51,19 +52,28 @@ pub struct CheckReport {
 /// The checks of this bot.
 #[derive(Debug, Default)]
 pub(crate) struct ServiceChecks {
-    checks: Vec<Tracked>,
+    checks: Vec<OwnCheck>,
     /// Whether the own row may have checks.
     is_listed: bool,
-    /// The published state of each check that fails for any bot.
-    published: BTreeSet<(CheckId, u8)>,
+    /// The urgent results in the latest publication.
+    published: UrgentResults,
 }
 
+/// The checks whose results other bots need soon.
+#[derive(Debug, Default)]
+struct UrgentResults {
+    failing: BTreeSet<CheckId>,
+    /// Checks that work for this bot while an incident may depend on that.
+    working: BTreeSet<CheckId>,
+}
+
+/// A check of this bot, with its schedule and its latest result.
 #[derive(Debug)]
-struct Tracked {
+struct OwnCheck {
     planned: PlannedCheck,
     id: CheckId,
     /// When the latest measurement was ordered, if its result is still missing.
-    ordered: Option<Time>,
+    ordered_at: Option<Time>,
     /// When the next measurement is due.
     due: Time,
     /// Whether this bot is one of those that measure it.
@@ -71,26 +81,28 @@ struct Tracked {
     /// How many bots have this check.
     bots: usize,
     /// Since when it has failed for any bot. `None` while it works for all.
-    failing_somewhere: Option<Time>,
-    /// When the first of the latest failures in a row began, and their number.
-    failing: Option<(Time, u32)>,
+    failing_somewhere_since: Option<Time>,
+    /// The latest failures. `None` while the latest measurement succeeded.
+    failing: Option<FailuresInARow>,
     /// Since when no failure was measured. It continues while other bots measure.
-    working: Option<Time>,
+    working_since: Option<Time>,
     has_worked: bool,
     has_failed: bool,
-    has_ended: bool,
+    has_had_result: bool,
     result: CheckResult,
     /// When the result becomes too old.
-    result_ends: Time,
+    result_expires_at: Time,
 }
 
 /// The state of one check in the rows of the other bots.
 #[derive(Clone, Copy, Debug, Default)]
-struct Others {
+struct OtherBots {
     /// Bots that have it.
     bots: usize,
-    /// Bots of the same zone that measure it rather than this bot, up to [`SERVICE_CHECKERS`].
+    /// Bots of the same zone that have a higher weight for it than this bot, up to
+    /// [`SERVICE_CHECKERS`].
     ahead: usize,
+    /// Whether it fails for any of them.
     fails: bool,
 }
 
@@ -107,40 +119,38 @@ impl ServiceChecks {
     pub(crate) fn plan(&mut self, checks: Vec<PlannedCheck>, now: Time) {
         let mut before = std::mem::take(&mut self.checks);
         for planned in checks.into_iter().take(SERVICE_CHECKS_MAX) {
-            let is_same = |tracked: &Tracked| tracked.planned.check == planned.check;
-            if self.checks.iter().any(is_same) {
+            if self.checks.iter().any(|own| own.planned.check == planned.check) {
                 continue;
             }
-            let known = before.iter().position(is_same).map(|index| before.swap_remove(index));
-            self.checks.push(match known {
-                Some(known) => Tracked { planned, ..known },
-                None => Tracked::new(planned, now),
-            });
+            let own = match before.iter().position(|own| own.planned.check == planned.check) {
+                Some(index) => OwnCheck { planned, ..before.swap_remove(index) },
+                None => OwnCheck::new(planned, now),
+            };
+            self.checks.push(own);
         }
     }
 
     /// Orders the measurements that are due. Returns the state to publish, or `None` if this bot
     /// has no checks and its row has none.
-    pub(crate) fn look(&mut self, rows: &PartnerRows, cx: &mut Context) -> Option<ChecksToPublish> {
+    pub(crate) fn poll(&mut self, rows: &PartnerRows, cx: &mut Context) -> Option<ChecksToPublish> {
         // After the last check was removed, the row is published once without any.
-        let was_listed = std::mem::replace(&mut self.is_listed, !self.checks.is_empty());
-        if self.checks.is_empty() && !was_listed {
+        if self.checks.is_empty() && !self.is_listed {
             return None;
         }
+        self.is_listed = !self.checks.is_empty();
         let now = cx.now.time;
         self.share(rows, cx);
-        for tracked in &mut self.checks {
-            tracked.expire(now);
-            let is_lost = |at: Time| now.since(at) >= CHECK_RESULT_MAX;
-            if tracked.measures() && now >= tracked.due && tracked.ordered.is_none_or(is_lost) {
-                tracked.ordered = Some(now);
-                cx.outbox.push(Output::Check(tracked.planned.check.clone()));
+        for own in &mut self.checks {
+            own.expire(now);
+            if own.is_due(now) {
+                own.ordered_at = Some(now);
+                cx.outbox.push(Output::Check(own.planned.check.clone()));
             }
         }
         Some(self.publication())
     }
 
-    /// Handles the result of a measurement. `None` if this host could not carry it out.
+    /// Handles the result of a measurement. `report` is `None` if this host could not carry it out.
     pub(crate) fn measured(
         &mut self,
         check: &ServiceCheck,
@@ -148,76 +158,78 @@ impl ServiceChecks {
         cx: &mut Context,
     ) {
         let now = cx.now.time;
-        let tracked = self.checks.iter_mut().find(|tracked| tracked.planned.check == *check);
-        let Some(tracked) = tracked else { return };
-        let Some(ordered) = tracked.ordered.take() else { return };
-        let own_network_is_cut = cx.local_health.is_isolated();
-        let report = report.filter(|report| match report.outcome {
-            // On a host that is cut off, every port seems to be closed.
-            Ok(_) => !(own_network_is_cut && check.kind() == CheckKind::Closed),
-            // The answer may have waited on this host.
-            Err(Failure::Timeout) => !cx.local_health.is_starved(now),
-            Err(failure) => failure != Failure::Local,
-        });
-        if let Some(report) = report {
-            tracked.take(report, ordered, now);
+        let own = self.checks.iter_mut().find(|own| own.planned.check == *check);
+        let Some(own) = own else { return };
+        let Some(ordered_at) = own.ordered_at.take() else { return };
+        if let Some(report) = report
+            && is_evidence(check, report, cx)
+        {
+            own.record(report, ordered_at, now);
         }
-        tracked.due = now + tracked.pause().mul_f64(0.9 + 0.2 * cx.rng.f64());
+        own.due = now + own.pause().mul_f64(0.9 + 0.2 * cx.rng.f64());
     }
 
     /// Reads in the rows of other bots which of them have the same checks, and which checks fail.
     fn share(&mut self, rows: &PartnerRows, cx: &mut Context) {
         let me = Arc::clone(cx.record());
         let zone = me.labels.value(ZONE);
-        let mut others = vec![Others::default(); self.checks.len()];
-        let weights: Vec<_> = self.checks.iter().map(|own| weight(&me.name, own.id)).collect();
+        let mut others = vec![OtherBots::default(); self.checks.len()];
+        let own_weights: Vec<_> = self.checks.iter().map(|own| weight(&me.name, own.id)).collect();
         for (record, row) in rows {
-            let is_near = record.labels.value(ZONE) == zone;
-            let packed = row.packed_checks().map(|(packed, _)| packed);
-            for (id, fails, result) in packed.into_iter().flat_map(entries) {
-                let Some(index) = self.checks.iter().position(|tracked| tracked.id == id) else {
+            let is_same_zone = record.labels.value(ZONE) == zone;
+            let Some((packed, _)) = row.packed_checks() else { continue };
+            for theirs in entries(packed) {
+                let Some(index) = self.checks.iter().position(|own| own.id == theirs.id) else {
                     continue;
                 };
-                others[index].bots += 1;
-                others[index].fails |= fails;
+                let others = &mut others[index];
+                others.bots += 1;
+                others.fails |= theirs.fails();
                 // A bot that cannot measure it, for example without IPv6, leaves it to others.
-                let measures = result.first() != Some(&0);
-                let matters = is_near && measures && others[index].ahead < SERVICE_CHECKERS;
-                if matters && weight(&record.name, id) > weights[index] {
-                    others[index].ahead += 1;
+                let competes = is_same_zone && !theirs.is_unmeasured();
+                if competes
+                    && others.ahead < SERVICE_CHECKERS
+                    && weight(&record.name, theirs.id) > own_weights[index]
+                {
+                    others.ahead += 1;
                 }
             }
         }
-        for (tracked, others) in self.checks.iter_mut().zip(others) {
-            tracked.follow(others, cx.now.time, &mut cx.rng);
+        for (own, others) in self.checks.iter_mut().zip(others) {
+            own.follow(others, cx.now.time, &mut cx.rng);
         }
     }
 
     fn publication(&mut self) -> ChecksToPublish {
         let mut checks = HostChecks::default();
-        let mut published = BTreeSet::new();
-        for tracked in self.checks.iter().filter(|tracked| !tracked.is_left_out()) {
-            let is_unmeasured = tracked.result.state == CheckState::Unmeasured;
-            if is_unmeasured && !tracked.measures() {
-                checks.others.push(tracked.id);
+        let mut urgent = UrgentResults::default();
+        for own in self.checks.iter().filter(|own| !own.is_left_out()) {
+            if own.result.is_measured() || own.measures() {
+                checks.results.push(own.result.clone());
             } else {
-                checks.results.push(tracked.result.clone());
+                checks.others.push(own.id);
             }
-            // An earlier success shows nothing about the present failure.
-            let fails = tracked.result.state.is_failed();
-            let is_news = tracked.failing_somewhere.is_some_and(|since| tracked.result.at >= since);
-            // An incident waits for the first answers of a node whose bot is not reached.
-            let is_awaited =
-                tracked.planned.check.kind() == CheckKind::Node && tracked.bots <= SERVICE_CHECKERS;
-            if fails || (is_news || is_awaited) && !is_unmeasured {
-                published.insert((tracked.id, u8::from(fails)));
+            if own.result.state.is_failed() {
+                urgent.failing.insert(own.id);
+            } else if own.result.is_measured() && own.is_success_urgent() {
+                urgent.working.insert(own.id);
             }
         }
-        let has_recovered =
-            self.published.iter().any(|(id, fails)| *fails == 1 && !published.contains(&(*id, 1)));
-        let is_urgent = has_recovered || !published.is_subset(&self.published);
-        self.published = published;
+        let is_urgent = urgent.failing != self.published.failing
+            || !urgent.working.is_subset(&self.published.working);
+        self.published = urgent;
         ChecksToPublish { checks, is_urgent }
+    }
+}
+
+/// Whether a report is about the service, and not about a problem of this host.
+fn is_evidence(check: &ServiceCheck, report: CheckReport, cx: &Context) -> bool {
+    match report.outcome {
+        // On a host that is cut off, every port seems to be closed.
+        Ok(_) => !(cx.local_health.is_isolated() && check.kind() == CheckKind::Closed),
+        // The answer may have waited on this host.
+        Err(Failure::Timeout) => !cx.local_health.is_starved(cx.now.time),
+        Err(failure) => failure != Failure::Local,
     }
 }
 
@@ -226,7 +238,7 @@ fn weight(name: &NodeName, id: CheckId) -> u64 {
     stable_hash(name.as_str().bytes().chain([0xff]).chain(id.to_bytes()))
 }
 
-impl Tracked {
+impl OwnCheck {
     fn new(planned: PlannedCheck, now: Time) -> Self {
         let result = CheckResult {
             check: planned.check.clone(),
@@ -240,18 +252,18 @@ impl Tracked {
         Self {
             id: planned.check.id(),
             planned,
-            ordered: None,
+            ordered_at: None,
             due: now,
             is_mine: true,
             bots: 1,
-            failing_somewhere: None,
+            failing_somewhere_since: None,
             failing: None,
-            working: None,
+            working_since: None,
             has_worked: false,
             has_failed: false,
-            has_ended: false,
+            has_had_result: false,
             result,
-            result_ends: now,
+            result_expires_at: now,
         }
     }
 
@@ -259,9 +271,11 @@ impl Tracked {
     /// log each connection.
     fn is_shared(&self) -> bool {
         let check = &self.planned.check;
-        let is_of_host = matches!(check.kind(), CheckKind::Gateway | CheckKind::NameServer)
-            || self.planned.is_implied
-                && !matches!(check.kind(), CheckKind::ApiServer | CheckKind::Node);
+        let is_of_host = match check.kind() {
+            CheckKind::Gateway | CheckKind::NameServer => true,
+            CheckKind::ApiServer | CheckKind::Node => false,
+            _ => self.planned.is_implied,
+        };
         !is_of_host && !check.is_of_one_host() && !self.is_of_cluster()
     }
 
@@ -271,25 +285,26 @@ impl Tracked {
     }
 
     /// Adapts to what the other bots publish.
-    fn follow(&mut self, others: Others, now: Time, rng: &mut Rng) {
+    fn follow(&mut self, others: OtherBots, now: Time, rng: &mut Rng) {
         self.bots = others.bots + 1;
         self.is_mine = !self.is_shared() || others.ahead < SERVICE_CHECKERS;
         // Bots of another cluster may report the API server at the same address.
-        let is_same = self.planned.check.kind() != CheckKind::ApiServer;
-        if others.bots > 0 && is_same && self.is_left_out() {
+        let is_same_service = self.planned.check.kind() != CheckKind::ApiServer;
+        if others.bots > 0 && is_same_service && self.is_left_out() {
             // Bots publish such a check only after it has worked. So a failure that is older than
             // this bot is published, too.
             self.has_worked = true;
             self.due = self.due.min(now);
         }
-        let fails = others.fails || !self.is_left_out() && self.result.state.is_failed();
-        if fails && self.failing_somewhere.is_none() {
+        let fails = others.fails || (!self.is_left_out() && self.result.state.is_failed());
+        if fails && self.failing_somewhere_since.is_none() {
             // The results of all bots are needed soon. All at once would be too much for a service
             // that is overloaded.
             let turn = now + self.pause_of_all().mul_f64(rng.f64());
             self.due = if self.measures() { self.due.min(turn) } else { turn };
-            self.failing_somewhere = Some(now);
-        } else if !fails && self.failing_somewhere.take().is_some() {
+            self.failing_somewhere_since = Some(now);
+        } else if !fails && self.failing_somewhere_since.is_some() {
+            self.failing_somewhere_since = None;
             // The pause was longer while it failed.
             self.due = self.due.min(now + CHECK_INTERVAL.mul_f64(rng.f64()));
         }
@@ -303,7 +318,26 @@ impl Tracked {
     /// Whether this bot measures it now. Each bot does so once after its start, so that it knows
     /// whether the service can be reached from here at all.
     fn measures(&self) -> bool {
-        self.is_mine || self.failing_somewhere.is_some() || !self.has_ended || self.is_left_out()
+        self.is_mine
+            || self.failing_somewhere_since.is_some()
+            || !self.has_had_result
+            || self.is_left_out()
+    }
+
+    /// Whether to order a measurement now. One whose result is missing for too long is repeated.
+    fn is_due(&self, now: Time) -> bool {
+        let is_under_way = self.ordered_at.is_some_and(|at| now.since(at) < CHECK_RESULT_MAX);
+        self.measures() && now >= self.due && !is_under_way
+    }
+
+    /// Whether other bots need to learn soon that it works for this bot.
+    fn is_success_urgent(&self) -> bool {
+        // An earlier success shows nothing about the present failure.
+        let is_news = self.failing_somewhere_since.is_some_and(|since| self.result.at >= since);
+        // If the bot of a node is not reached, its incident waits for the first results of this check.
+        let is_awaited =
+            self.planned.check.kind() == CheckKind::Node && self.bots <= SERVICE_CHECKERS;
+        is_news || is_awaited
     }
 
     /// Whether it is not published, because it never worked and no person asked for it.
@@ -311,49 +345,59 @@ impl Tracked {
         self.planned.is_implied && !self.has_worked
     }
 
+    /// The pause between two measurements.
     fn pause(&self) -> Duration {
-        match self.failing {
-            Some((_, failures)) if failures < CHECK_FAILURES_MIN => CHECK_REPEAT,
-            _ if self.is_left_out() => CHECK_INTERVAL_UNSEEN,
-            _ if self.is_of_cluster() => CHECK_INTERVAL.max(self.pause_of_all()),
-            _ if self.failing_somewhere.is_some() && !self.planned.check.is_of_one_host() => {
-                CHECK_INTERVAL.max(self.pause_of_all())
-            }
-            _ => CHECK_INTERVAL,
+        if self.failing.is_some_and(|failing| failing.count < CHECK_FAILURES_MIN) {
+            return CHECK_REPEAT;
         }
+        if self.is_left_out() {
+            return CHECK_INTERVAL_UNSEEN;
+        }
+        let fails_somewhere = self.failing_somewhere_since.is_some();
+        let all_measure =
+            self.is_of_cluster() || (fails_somewhere && !self.planned.check.is_of_one_host());
+        if all_measure { CHECK_INTERVAL.max(self.pause_of_all()) } else { CHECK_INTERVAL }
     }
 
-    fn take(&mut self, report: CheckReport, ordered: Time, now: Time) {
-        let (state, since) = match report.outcome {
+    fn record(&mut self, report: CheckReport, ordered_at: Time, now: Time) {
+        match report.outcome {
             Ok(took) => {
-                (self.failing, self.has_worked) = (None, true);
-                (CheckState::Ok(took), *self.working.get_or_insert(ordered))
+                self.failing = None;
+                self.has_worked = true;
+                self.result.state = CheckState::Ok(took);
+                self.result.since = *self.working_since.get_or_insert(ordered_at);
             }
             Err(failure) => {
-                let (since, failures) = self.failing.unwrap_or((ordered, 0));
-                self.failing = Some((since, failures + 1));
+                let failing =
+                    self.failing.get_or_insert(FailuresInARow { since: ordered_at, count: 0 });
+                failing.count += 1;
                 // A single failure may be one lost packet.
-                if failures + 1 < CHECK_FAILURES_MIN {
+                if failing.count < CHECK_FAILURES_MIN {
                     return;
                 }
-                (self.working, self.has_failed) = (None, true);
-                (CheckState::Failed(failure), since)
+                self.working_since = None;
+                self.has_failed = true;
+                self.result.state = CheckState::Failed(failure);
+                self.result.since = failing.since;
             }
-        };
-        self.has_ended = true;
-        self.result_ends = now + CHECK_RESULT_MAX.max(self.pause() * 3);
-        let result = &mut self.result;
-        (result.state, result.since, result.at) = (state, since, now);
-        (result.status, result.expires) = (report.status, report.expires);
-        result.has_recovered = self.has_failed && !state.is_failed();
+        }
+        self.has_had_result = true;
+        self.result_expires_at = now + CHECK_RESULT_MAX.max(self.pause() * 3);
+        self.result.at = now;
+        self.result.status = report.status;
+        self.result.expires = report.expires;
+        self.result.has_recovered = self.has_failed && report.outcome.is_ok();
     }
 
-    /// An old result shows nothing about the present.
+    /// Drops an old result, because it shows nothing about the present.
     fn expire(&mut self, now: Time) {
         let result = &mut self.result;
-        if result.state != CheckState::Unmeasured && now >= self.result_ends {
-            (result.state, result.since) = (CheckState::Unmeasured, result.at);
-            (result.status, result.expires, result.has_recovered) = (None, None, false);
+        if result.is_measured() && now >= self.result_expires_at {
+            result.state = CheckState::Unmeasured;
+            result.since = result.at;
+            result.status = None;
+            result.expires = None;
+            result.has_recovered = false;
         }
     }
 }
