@@ -36,7 +36,7 @@ use crate::context::members::{ME, Members, Slot};
 use crate::context::output::{CallId, Outbox, Output, Packets, ProbeId, RequestId};
 use crate::context::probes_in_flight::{Probes, Probing, Purpose};
 use crate::context::request_budget::{Budget, Priority};
-use crate::detector::liveness::{Change, FailedAttempts, Liveness, Status};
+use crate::detector::liveness::{FailedAttempts, Liveness, Status, StatusChange};
 use crate::detector::local_health::LocalHealth;
 use crate::gossip::message::{Request, Response, Suspicion};
 use crate::limits::{DEAD_DIAL_INTERVAL, DEAD_DIAL_INTERVAL_OTHERS};
@@ -76,7 +76,7 @@ pub(crate) enum Fact {
     /// incarnation.
     Answered { slot: Slot, is_first: bool },
     /// The liveness of a member changed.
-    LivenessChanged(Slot, Change),
+    LivenessChanged(Slot, StatusChange),
     /// A member is alive that was dead or had left.
     Returned(Slot),
     /// A member was removed. The fact has its instance, and the one that stands for all its runs.
@@ -335,7 +335,8 @@ impl Context {
     pub(crate) fn heartbeat_reported(
         &mut self,
         slot: Slot,
-        (heartbeat, changed): (u64, Version),
+        heartbeat: u64,
+        changed: Version,
         age: Duration,
     ) {
         // If the message waited for an unknown time, its age is wrong. A later digest repeats it.
@@ -347,9 +348,9 @@ impl Context {
     }
 
     /// Suspects a member, because attempts to reach it failed. Returns the change.
-    pub(crate) fn suspect(&mut self, slot: Slot, attempts: FailedAttempts) -> Change {
+    pub(crate) fn suspect(&mut self, slot: Slot, attempts: FailedAttempts) -> StatusChange {
         let change = self.change_life(slot, |liveness, now| liveness.suspect(attempts, now));
-        let member = self.members.get(slot).filter(|_| change != Change::Suspected);
+        let member = self.members.get(slot).filter(|_| change != StatusChange::Suspected);
         // An earlier first failure brings the deadline of a suspicion forward.
         if let Some(deadline) = member.and_then(|member| member.liveness.deadline()) {
             self.deadlines.peers.set_earlier(PeerDeadline::Death(slot), deadline);
@@ -362,14 +363,14 @@ impl Context {
     pub(crate) fn change_life(
         &mut self,
         slot: Slot,
-        change: impl FnOnce(&mut Liveness, Moment) -> Change,
-    ) -> Change {
+        change: impl FnOnce(&mut Liveness, Moment) -> StatusChange,
+    ) -> StatusChange {
         let now = self.now;
         let Some(member) = self.members.get_mut(slot) else {
-            return Change::None;
+            return StatusChange::None;
         };
         let change = change(&mut member.liveness, now);
-        if matches!(change, Change::None | Change::Refuted) {
+        if matches!(change, StatusChange::None | StatusChange::Refuted) {
             return change;
         }
         let (name, is_known) = (member.record.name.clone(), member.known);
@@ -377,21 +378,21 @@ impl Context {
         let works = member.pair.failing_since().is_none();
         member.changed_at = now.time;
         member.lost_at = match change {
-            Change::Died | Change::Left => Some(now.time),
-            Change::Revived => None,
+            StatusChange::Died | StatusChange::Left => Some(now.time),
+            StatusChange::Revived => None,
             _ => lost_at,
         };
         self.members.count(slot);
         match change {
-            Change::None | Change::Refuted => {}
-            Change::Suspected => {
+            StatusChange::None | StatusChange::Refuted => {}
+            StatusChange::Suspected => {
                 debug!(node = %name, "no node could reach this node; it is suspected");
                 self.record_event(EventKind::Suspected(name));
                 if let Some(deadline) = deadline {
                     self.deadlines.peers.set(PeerDeadline::Death(slot), deadline);
                 }
             }
-            Change::Died => {
+            StatusChange::Died => {
                 self.report_death(slot);
                 self.record_event(EventKind::Died(name));
                 let interval = self.dial_interval(slot);
@@ -403,7 +404,7 @@ impl Context {
                 };
                 self.deadlines.timers.set(Timer::Dial(slot), now.time + interval);
             }
-            Change::Revived => {
+            StatusChange::Revived => {
                 match lost_at {
                     Some(lost_at) => {
                         self.report_return(slot, now.time.since(lost_at));
@@ -415,7 +416,7 @@ impl Context {
                 self.deadlines.peers.cancel(PeerDeadline::Death(slot));
                 self.deadlines.timers.cancel(Timer::Dial(slot));
             }
-            Change::Left => {
+            StatusChange::Left => {
                 // A node that left before this bot started is not logged. A dead node cannot
                 // announce that it leaves, so another bot ended it.
                 if is_known && lost_at.is_some() {

@@ -23,7 +23,7 @@ use crate::context::counters::{EventKind, Events};
 use crate::context::members::ME;
 use crate::context::output::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
 use crate::context::{CallPurpose, Context, Counted, Due, Fact, Leg, PeerDeadline, Timer};
-use crate::detector::liveness::Change;
+use crate::detector::liveness::StatusChange;
 use crate::detector::{self, Detector};
 use crate::gossip::Gossip;
 use crate::gossip::message::{Answer, Exchange, Request, Response};
@@ -421,7 +421,7 @@ impl Core {
     /// The highest known heartbeat of a member.
     pub fn heartbeat_of(&self, instance: Instance) -> Option<u64> {
         let slot = self.cx.members.of_instance(instance)?;
-        self.cx.members.get(slot).map(|member| member.liveness.heartbeat().0)
+        self.cx.members.get(slot).map(|member| member.liveness.heartbeat())
     }
 
     /// Whether this bot gossips less, because nothing unusual has happened lately. Snapshots are
@@ -517,7 +517,7 @@ impl Core {
     fn advance_heartbeat(&mut self) {
         let (changed, now) = (self.publisher.changed_in(), self.cx.now);
         let liveness = &mut self.cx.members.me_mut().liveness;
-        let (heartbeat, _) = liveness.heartbeat();
+        let heartbeat = liveness.heartbeat();
         liveness.handle_heartbeat(heartbeat + 1, changed, Duration::ZERO, now);
     }
 
@@ -592,16 +592,18 @@ impl Core {
                     publisher.request_frame(cx);
                 }
             }
-            Fact::LivenessChanged(slot, Change::Suspected) => gossip.spread_suspicion(slot, cx),
-            Fact::LivenessChanged(slot, Change::Revived) => {
+            Fact::LivenessChanged(slot, StatusChange::Suspected) => {
+                gossip.spread_suspicion(slot, cx)
+            }
+            Fact::LivenessChanged(slot, StatusChange::Revived) => {
                 schedule.give_turn(slot, TurnReason::Back, cx);
                 gossip.spread_liveness(slot, cx);
             }
-            Fact::LivenessChanged(_, Change::None | Change::Refuted) => {}
-            Fact::LivenessChanged(slot, change @ (Change::Died | Change::Left)) => {
+            Fact::LivenessChanged(_, StatusChange::None | StatusChange::Refuted) => {}
+            Fact::LivenessChanged(slot, change @ (StatusChange::Died | StatusChange::Left)) => {
                 schedule.unschedule(slot, cx);
                 detector.cancel(slot, cx);
-                if change == Change::Left {
+                if change == StatusChange::Left {
                     gossip.spread_liveness(slot, cx);
                 }
             }

@@ -17,7 +17,7 @@ use crate::context::output::{Order, RequestId};
 use crate::context::per_member::PerMember;
 use crate::context::probes_in_flight::{Lane, Purpose};
 use crate::context::{CallPurpose, Context, Fact, PeerDeadline};
-use crate::detector::liveness::{Change, FailedAttempts, Liveness, Status};
+use crate::detector::liveness::{FailedAttempts, Liveness, Status, StatusChange};
 use crate::gossip::message::{Answer, Request, Response, Suspicion};
 use crate::limits::{
     DEATH_AFTER_SILENCE, FEW_SUSPECTS, FLAP_PAUSE, FLAP_PAUSE_MAX, INDIRECT_PROBE_TIMEOUT,
@@ -54,6 +54,37 @@ pub(crate) struct Verification {
     confirmed: bool,
 }
 
+impl Verification {
+    /// Whether all own probes have ended and all peers have answered.
+    fn is_complete(&self) -> bool {
+        self.probes_open == 0 && self.indirect_open == 0
+    }
+}
+
+/// Why a member is verified.
+#[derive(Clone, Copy, Debug)]
+enum VerificationTrigger {
+    /// An attempt to reach it failed.
+    Failed(Failure),
+    /// The probe or call with this number is overdue.
+    Overdue(Order),
+    /// There has been no evidence of it for a long time.
+    Silence,
+}
+
+impl VerificationTrigger {
+    fn is_refusal(self) -> bool {
+        matches!(self, Self::Failed(failure) if failure.is_refusal())
+    }
+
+    fn overdue_order(self) -> Option<Order> {
+        match self {
+            Self::Overdue(order) => Some(order),
+            Self::Failed(_) | Self::Silence => None,
+        }
+    }
+}
+
 /// The open verifications, and the rate limit for heartbeat requests to nodes that other bots
 /// suspect.
 #[derive(Debug)]
@@ -63,6 +94,7 @@ pub(crate) struct Detector {
     verified_at: PerMember<Time>,
     /// When this bot last reacted to a peer's suspicion of each member.
     reacted_at: PerMember<Time>,
+    /// Limits the heartbeat requests to suspected nodes.
     inquiries: Bucket,
     /// Empty while peers suspect many nodes.
     suspects: Bucket,
@@ -80,73 +112,75 @@ impl Detector {
     }
 
     /// Handles a failed attempt to reach a member.
-    pub(crate) fn attempt_failed(&mut self, slot: Slot, refused: bool, cx: &mut Context) {
-        self.start(slot, refused, None, cx);
+    pub(crate) fn attempt_failed(&mut self, slot: Slot, failure: Failure, cx: &mut Context) {
+        self.verify(slot, VerificationTrigger::Failed(failure), cx);
     }
 
     /// Handles an overdue probe or call, which was ordered under this number.
     pub(crate) fn attempt_overdue(&mut self, slot: Slot, order: Order, cx: &mut Context) {
         if !cx.local_health.is_starved(cx.now.time) {
-            self.start(slot, false, Some(order), cx);
+            self.verify(slot, VerificationTrigger::Overdue(order), cx);
         }
     }
 
-    fn start(&mut self, slot: Slot, refused: bool, raised_by: Option<Order>, cx: &mut Context) {
-        let now = cx.now;
+    /// Starts a verification of a member if one is needed, or adds to the one that is open.
+    fn verify(&mut self, slot: Slot, trigger: VerificationTrigger, cx: &mut Context) {
         if let Some(verification) = self.open.get_mut(&slot) {
-            verification.refused &= refused;
-            verification.raised_by =
-                verification.raised_by.filter(|order| raised_by == Some(*order));
+            verification.refused &= trigger.is_refusal();
+            if verification.raised_by != trigger.overdue_order() {
+                verification.raised_by = None;
+            }
             return;
         }
-        let may_verify =
-            |member: &&Member| slot != ME && member.is_partner() && !member.is_spared(now.time);
-        let Some(member) = cx.members.get(slot).filter(may_verify) else { return };
-        let is_shared = |attempts: FailedAttempts| {
-            !attempts.is_private || cx.local_health.received_nothing_since(attempts.first_failure)
-        };
-        if member.liveness.status() == Status::Suspect
-            && member.liveness.failed_attempts().is_none_or(is_shared)
-        {
+        let Some(member) = cx.members.get(slot) else { return };
+        if slot == ME || !needs_verification(member, cx) {
             return;
         }
-        // Only our own path to this member is broken, so our failures are no news. Bots that can
-        // reach the member will suspect it if it dies. In a mesh of two there is no other bot.
-        if cx.members.present() >= 2 && member.is_behind_a_broken_path(now) {
-            return;
+        if self.is_pausing(slot, member, cx) || !self.has_room(cx) {
+            return cx.refuse(Refusal::ChecksFull);
         }
-        let present = cx.members.present();
-        if !cx.load.keeps_up()
-            && member.flaps(now.time)
-            && now.time.since(self.verified_at.get(slot))
-                < (FLAP_PAUSE * present as u32).min(FLAP_PAUSE_MAX)
-        {
-            cx.refuse(Refusal::ChecksFull);
-            return;
-        }
-        let full = self.open.len()
-            >= (present / NODES_PER_VERIFICATION).clamp(VERIFICATIONS_MIN, VERIFICATIONS_MAX);
-        // Keep room for the second probe of every open verification, and two for this one. The
+        self.start(slot, member.record.instance, trigger, cx);
+    }
+
+    /// Whether a member that flaps was verified too recently for a host that does not keep up.
+    fn is_pausing(&self, slot: Slot, member: &Member, cx: &Context) -> bool {
+        let now = cx.now.time;
+        let pause = (FLAP_PAUSE * cx.members.present() as u32).min(FLAP_PAUSE_MAX);
+        !cx.load.keeps_up() && member.flaps(now) && now.since(self.verified_at.get(slot)) < pause
+    }
+
+    /// Whether the limits allow one more verification.
+    fn has_room(&self, cx: &Context) -> bool {
+        let open_max = (cx.members.present() / NODES_PER_VERIFICATION)
+            .clamp(VERIFICATIONS_MIN, VERIFICATIONS_MAX);
+        // Keep room for the second probe of every open verification, and two for the new one. The
         // probes of a verification that ended early hold their room until they time out.
-        if full || cx.probes.free(Lane::Verification) < self.open.len() + 2 {
-            cx.refuse(Refusal::ChecksFull);
-            return;
-        }
-        let about = member.record.instance;
+        let probes_needed = self.open.len() + 2;
+        self.open.len() < open_max && cx.probes.free(Lane::Verification) >= probes_needed
+    }
+
+    /// Orders the first own probe of a verification, and asks peers to probe the member.
+    fn start(
+        &mut self,
+        slot: Slot,
+        about: Instance,
+        trigger: VerificationTrigger,
+        cx: &mut Context,
+    ) {
+        let now = cx.now;
         // If no node answers at all, a few verifications are enough to find out that peers do not
-        // either.
+        // answer either.
         let is_futile = self.open.len() >= VERIFICATIONS_MIN && cx.receives_nothing();
         let peers = if is_futile { Vec::new() } else { self.peers_to_ask(slot, cx) };
         let number = cx.outbox.number();
-        let indirect_open = peers.len() as u8;
         let verification = Verification {
             number,
-            raised_by,
+            raised_by: trigger.overdue_order(),
             first_failure: now.time,
             first_failure_active: now.active,
-            refused,
+            refused: trigger.is_refusal(),
             probes_open: 2,
-            indirect_open,
+            indirect_open: peers.len() as u8,
             discarded: 0,
             confirmed: false,
         };
@@ -154,29 +188,27 @@ impl Detector {
         *self.verified_at.get_mut(slot) = now.time;
         cx.order_probe(slot, Purpose::Verification(number));
         cx.deadlines.peers.set(PeerDeadline::Repeat(slot), now.active + REPEAT_DELAY);
-        cx.deadlines
-            .peers
-            .set(PeerDeadline::VerificationTimeout(slot), now.active + VERIFICATION_TIME);
+        let ends_at = now.active + VERIFICATION_TIME;
+        cx.deadlines.peers.set(PeerDeadline::VerificationTimeout(slot), ends_at);
         for peer in peers {
-            if let Some(peer) = cx.members.get(peer).map(|member| Arc::clone(&member.record)) {
-                cx.call(
-                    &peer,
-                    CallPurpose::IndirectProbe { about, verification: number, sent_at: now.time },
-                    Request::IndirectProbe(about),
-                    INDIRECT_PROBE_TIMEOUT,
-                );
-            }
+            let Some(peer) = cx.members.get(peer) else { continue };
+            let peer = Arc::clone(&peer.record);
+            let purpose =
+                CallPurpose::IndirectProbe { about, verification: number, sent_at: now.time };
+            cx.call(&peer, purpose, Request::IndirectProbe(about), INDIRECT_PROBE_TIMEOUT);
         }
     }
 
+    /// Chooses random peers that will probe the member `about`.
     fn peers_to_ask(&self, about: Slot, cx: &mut Context) -> Vec<Slot> {
-        let may = |(slot, member): &(Slot, &Member)| {
-            *slot != about
-                && member.is_gossip_partner()
-                && member.liveness.status() == Status::Alive
-                && !self.open.contains_key(slot)
-        };
-        let mut peers: Vec<_> = cx.members.others().filter(may).map(|(slot, _)| slot).collect();
+        let mut peers = Vec::new();
+        for (slot, member) in cx.members.others() {
+            let may_be_down =
+                member.liveness.status() != Status::Alive || self.open.contains_key(&slot);
+            if slot != about && member.is_gossip_partner() && !may_be_down {
+                peers.push(slot);
+            }
+        }
         let chosen = INDIRECT_PROBES.min(peers.len());
         for index in 0..chosen {
             let other = cx.rng.usize(index..peers.len());
@@ -188,9 +220,14 @@ impl Detector {
 
     /// Sends the second own probe of a verification.
     pub(crate) fn repeat(&self, slot: Slot, cx: &mut Context) {
-        if let Some(number) = self.open.get(&slot).map(|verification| verification.number) {
-            cx.order_probe(slot, Purpose::Verification(number));
+        if let Some(verification) = self.open.get(&slot) {
+            cx.order_probe(slot, Purpose::Verification(verification.number));
         }
+    }
+
+    /// The open verification of a member, if it has this number.
+    fn verification_mut(&mut self, slot: Slot, number: Order) -> Option<&mut Verification> {
+        self.open.get_mut(&slot).filter(|verification| verification.number == number)
     }
 
     /// Handles the result of an own probe for the verification with this number. `failure` is
@@ -202,11 +239,7 @@ impl Detector {
         failure: Option<Failure>,
         cx: &mut Context,
     ) {
-        let Some(verification) =
-            self.open.get_mut(&slot).filter(|verification| verification.number == number)
-        else {
-            return;
-        };
+        let Some(verification) = self.verification_mut(slot, number) else { return };
         verification.probes_open = verification.probes_open.saturating_sub(1);
         match failure {
             Some(kind) => {
@@ -216,7 +249,7 @@ impl Detector {
             }
             None => verification.discarded += 1,
         }
-        self.answered_enough(slot, cx);
+        self.conclude_if_complete(slot, cx);
     }
 
     /// Handles the answer of a peer that was asked to probe the member.
@@ -231,20 +264,17 @@ impl Detector {
         let Some(slot) = cx.members.of_instance(about) else {
             return;
         };
-        let asked = |verification: &&mut Verification| verification.number == number;
         if answer == Answer::Reached {
             return cx.reached_since(slot, asked_at);
         }
-        let Some(verification) = self.open.get_mut(&slot).filter(asked) else {
-            return;
-        };
+        let Some(verification) = self.verification_mut(slot, number) else { return };
         verification.indirect_open = verification.indirect_open.saturating_sub(1);
         if let Answer::Failed(kind) = answer {
             verification.refused &= kind.is_refusal();
             verification.confirmed = true;
             verification.raised_by = None;
         }
-        self.answered_enough(slot, cx);
+        self.conclude_if_complete(slot, cx);
     }
 
     /// An overdue probe or call was answered. Drops the verification that it started, unless
@@ -255,10 +285,8 @@ impl Detector {
         }
     }
 
-    fn answered_enough(&mut self, slot: Slot, cx: &mut Context) {
-        if self.open.get(&slot).is_some_and(|verification| {
-            verification.probes_open == 0 && verification.indirect_open == 0
-        }) {
+    fn conclude_if_complete(&mut self, slot: Slot, cx: &mut Context) {
+        if self.open.get(&slot).is_some_and(Verification::is_complete) {
             self.conclude(slot, cx);
         }
     }
@@ -272,8 +300,8 @@ impl Detector {
             return;
         };
         if verification.discarded > 0 {
-            // This host could not probe the member properly. Other bots will verify it, and so will
-            // this bot, again.
+            // This host could not probe the member properly. Other bots will verify it, and this
+            // bot will try again.
             return;
         }
         let is_unconfirmed = !verification.confirmed && cx.members.present() >= 2;
@@ -282,7 +310,6 @@ impl Detector {
             // received nothing. Probe the member again, now that other nodes can be reached.
             return cx.add(Fact::Unclear(slot));
         }
-        let nothing_open = verification.probes_open == 0 && verification.indirect_open == 0;
         let is_private =
             is_unconfirmed && cx.local_health.received_nothing_since(verification.first_failure);
         let attempts = FailedAttempts {
@@ -290,7 +317,7 @@ impl Detector {
             // have as long to refute the suspicion as without the stall.
             first_failure: now.time.back(now.active.since(verification.first_failure_active)),
             first_failure_active: verification.first_failure_active,
-            refused: verification.refused && nothing_open,
+            refused: verification.refused && verification.is_complete(),
             is_private,
         };
         cx.suspect(slot, attempts);
@@ -305,21 +332,23 @@ impl Detector {
 
     /// Ends the verifications of members that are alive according to newer evidence.
     pub(crate) fn settle(&mut self, cx: &mut Context) {
-        let is_settled = |(slot, verification): (&Slot, &Verification)| {
-            let evidence_at = cx.members.get(*slot).map(|member| member.liveness.evidence_at());
-            (evidence_at > Some(verification.first_failure)).then_some(*slot)
-        };
-        let settled: Vec<_> = self.open.iter().filter_map(is_settled).collect();
+        let mut settled = Vec::new();
+        for (&slot, verification) in &self.open {
+            let Some(member) = cx.members.get(slot) else { continue };
+            if member.liveness.evidence_at() > verification.first_failure {
+                settled.push(slot);
+            }
+        }
         for slot in settled {
             self.cancel(slot, cx);
         }
     }
 
-    /// Handles a suspicion that a peer sent, either in a push (`pushed`) or with its digest.
+    /// Handles a suspicion that a peer sent, either in a push (`is_pushed`) or with its digest.
     pub(crate) fn suspicion_reported(
         &mut self,
         suspicion: Suspicion,
-        pushed: bool,
+        is_pushed: bool,
         cx: &mut Context,
     ) {
         let now = cx.now;
@@ -334,17 +363,21 @@ impl Detector {
             // evidence may have refuted it. If the suspicion still holds, peers send it again.
             return;
         }
-        let attempts = FailedAttempts::shared(now.time.back(suspicion.age), suspicion.refused, now);
+        let first_failure = now.time.back(suspicion.age);
+        let attempts = FailedAttempts {
+            refused: suspicion.refused,
+            ..FailedAttempts::unanswered(first_failure, now)
+        };
         let change = cx.suspect(slot, attempts);
         // Our own probes are no evidence for other bots. Only a heartbeat that is newer than the
         // first failure is.
-        let beat_at = cx.members.get(slot).map(|member| member.liveness.heartbeat().1);
+        let has_newer_heartbeat =
+            cx.members.get(slot).is_some_and(|member| member.liveness.beat_at() > first_failure);
         match change {
-            Change::Refuted if !pushed => {}
-            Change::Refuted if beat_at > Some(attempts.first_failure) => {
-                self.refute(slot, suspicion, cx);
-            }
-            Change::Refuted | Change::Suspected => self.inquire(slot, suspicion, cx),
+            // The answer to the digest carries the latest heartbeat.
+            StatusChange::Refuted if !is_pushed => {}
+            StatusChange::Refuted if has_newer_heartbeat => self.refute(slot, suspicion, cx),
+            StatusChange::Refuted | StatusChange::Suspected => self.inquire(slot, suspicion, cx),
             _ => {}
         }
     }
@@ -355,12 +388,11 @@ impl Detector {
         if cx.local_health.is_starved(cx.now.time) && !cx.load.keeps_up() {
             return;
         }
-        let is_reached = |member: &Member| {
-            member.proven
-                && member.pair.main().latest().is_some()
-                && member.pair.failing_since().is_none()
-        };
-        if cx.members.get(slot).is_some_and(is_reached)
+        let Some(member) = cx.members.get(slot) else { return };
+        let is_reached = member.proven
+            && member.pair.main().latest().is_some()
+            && member.pair.failing_since().is_none();
+        if is_reached
             && self.is_first_reaction(slot, cx.now.time)
             && self.is_inquirer(cx)
             && self.inquiries.take(1.0, cx.now.time)
@@ -389,7 +421,7 @@ impl Detector {
 
     /// Whether this bot asks a suspected node this time. Usually about [`INQUIRERS`] random bots
     /// do. If many nodes are suspected, the mesh may be cut, and only few bots may reach both
-    /// sides. Then every bot asks whose host is not overloaded.
+    /// sides. Then every bot asks, unless its host is overloaded.
     fn is_inquirer(&mut self, cx: &mut Context) -> bool {
         let present = cx.members.present_known();
         let may_be_cut = !self.suspects.take(1.0, cx.now.time) && cx.load.keeps_up();
@@ -400,22 +432,40 @@ impl Detector {
     /// although no probe of it failed.
     pub(crate) fn member_is_silent(&mut self, slot: Slot, cx: &mut Context) {
         if cx.members.get(slot).is_some_and(|member| member.proven) {
-            self.attempt_failed(slot, false, cx);
+            self.verify(slot, VerificationTrigger::Silence, cx);
         } else {
-            cx.suspect(slot, FailedAttempts::shared(cx.now.time, false, cx.now));
+            cx.suspect(slot, FailedAttempts::unanswered(cx.now.time, cx.now));
         }
     }
 }
 
+/// Whether a verification of a member can tell this bot anything new.
+fn needs_verification(member: &Member, cx: &Context) -> bool {
+    if !member.is_partner() || member.is_spared(cx.now.time) {
+        return false;
+    }
+    if member.liveness.status() == Status::Suspect {
+        // A suspect is verified again only to replace a private suspicion, once this bot receives
+        // messages again.
+        let may_replace = member.liveness.failed_attempts().is_some_and(|attempts| {
+            attempts.is_private && !cx.local_health.received_nothing_since(attempts.first_failure)
+        });
+        if !may_replace {
+            return false;
+        }
+    }
+    // If only our own path to this member is broken, our failures are no news. Bots that can reach
+    // the member will suspect it if it dies. In a mesh of two there is no other bot.
+    let has_other_peers = cx.members.present() >= 2;
+    !(has_other_peers && member.is_behind_a_broken_path(cx.now))
+}
+
 /// Handles the deadline of a suspicion.
 pub(crate) fn death_due(slot: Slot, cx: &mut Context) {
-    let may_be_at_fault = cx.receives_nothing();
-    let Some(member) = cx.members.get_mut(slot) else {
-        return;
-    };
+    let Some(member) = cx.members.get(slot) else { return };
     if let Some(attempts) = member.liveness.failed_attempts()
         && let Some(deadline) = member.liveness.deadline()
-        && may_be_at_fault
+        && cx.receives_nothing()
         && !attempts.refused
     {
         // This bot receives nothing from any node, so the fault is probably its own. Extend the
@@ -426,7 +476,7 @@ pub(crate) fn death_due(slot: Slot, cx: &mut Context) {
             return;
         }
     }
-    if cx.change_life(slot, Liveness::expire) == Change::None
+    if cx.change_life(slot, Liveness::expire) == StatusChange::None
         && let Some(deadline) = cx.members.get(slot).and_then(|member| member.liveness.deadline())
     {
         cx.deadlines.peers.set(PeerDeadline::Death(slot), deadline);
@@ -447,23 +497,23 @@ pub(crate) fn confirm_death(slot: Slot, ordered_at: Time, cx: &mut Context) {
 
 /// Probes a node for a peer that failed to reach it.
 pub(crate) fn probe_for_peer(id: RequestId, about: Instance, cx: &mut Context) {
-    let answer = match cx.members.of_instance(about) {
-        Some(ME) => Answer::Reached,
-        Some(slot) if may_probe_for_peers(slot, cx) => {
-            let ordered = cx.order_probe(slot, Purpose::IndirectProbe(id));
-            let timeout = cx.config.probe_timeout;
-            let wait = cx.members.get(slot).map(|member| member.pair.verify_after(timeout));
-            if let (Some(probe), Some(wait)) = (ordered, wait) {
-                cx.deadlines.peers.set(PeerDeadline::SlowProbe(probe), cx.now.active + wait);
-            }
-            return;
-        }
+    match cx.members.of_instance(about) {
+        Some(ME) => cx.reply(id, Response::IndirectProbe(Answer::Reached)),
+        Some(slot) if may_probe_for_peers(slot, cx) => order_probe_for_peer(id, slot, cx),
         _ => {
             cx.refuse(Refusal::IndirectProbesFull);
-            Answer::Unknown
+            cx.reply(id, Response::IndirectProbe(Answer::Unknown));
         }
-    };
-    cx.reply(id, Response::IndirectProbe(answer));
+    }
+}
+
+/// The peer gets its answer when the probe ends or is overdue.
+fn order_probe_for_peer(id: RequestId, slot: Slot, cx: &mut Context) {
+    let Some(member) = cx.members.get(slot) else { return };
+    let overdue_at = cx.now.active + member.pair.verify_after(cx.config.probe_timeout);
+    if let Some(probe) = cx.order_probe(slot, Purpose::IndirectProbe(id)) {
+        cx.deadlines.peers.set(PeerDeadline::SlowProbe(probe), overdue_at);
+    }
 }
 
 fn may_probe_for_peers(slot: Slot, cx: &mut Context) -> bool {

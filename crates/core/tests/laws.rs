@@ -140,7 +140,7 @@ proptest! {
             for (heartbeat, age) in beats {
                 liveness.handle_heartbeat(*heartbeat, 0, Duration::from_secs(*age), at(1 << 40));
             }
-            (liveness.heartbeat().0, liveness.status())
+            (liveness.heartbeat(), liveness.status())
         };
         let mut turned = beats.clone();
         turned.rotate_left(turn % beats.len());

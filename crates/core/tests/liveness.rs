@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_core::liveness::{Change, FailedAttempts, Liveness, Status};
+use canary_core::liveness::{FailedAttempts, Liveness, Status, StatusChange};
 use canary_core::{ActiveTime, Moment, Time, Wall};
 
 const fn time(seconds: u64) -> Time {
@@ -34,37 +34,41 @@ const SILENT: FailedAttempts = FailedAttempts {
 };
 const REFUSED: FailedAttempts = FailedAttempts { refused: true, ..SILENT };
 
+fn refused_since(seconds: u64) -> FailedAttempts {
+    FailedAttempts { refused: true, ..FailedAttempts::unanswered(time(seconds), at(102)) }
+}
+
 fn alive() -> Liveness {
     Liveness::new(7, NONE, at(90))
 }
 
 fn suspect() -> Liveness {
     let mut liveness = alive();
-    assert_eq!(liveness.suspect(SILENT, at(101)), Change::Suspected);
+    assert_eq!(liveness.suspect(SILENT, at(101)), StatusChange::Suspected);
     liveness
 }
 
 fn dead() -> Liveness {
     let mut liveness = suspect();
-    assert_eq!(liveness.expire(at(103)), Change::Died);
+    assert_eq!(liveness.expire(at(103)), StatusChange::Died);
     liveness
 }
 
 fn left() -> Liveness {
     let mut liveness = alive();
-    assert_eq!(liveness.leave(at(101)), Change::Left);
+    assert_eq!(liveness.leave(at(101)), StatusChange::Left);
     liveness
 }
 
-type Input = fn(&mut Liveness) -> Change;
+type Input = fn(&mut Liveness) -> StatusChange;
 
 /// An input, and its result for the states alive, suspect, dead and left.
-type Line = (&'static str, Input, [(Change, Status); 4]);
+type Line = (&'static str, Input, [(StatusChange, Status); 4]);
 
 /// Inputs after the first failure at 100 s.
 const TABLE: &[Line] = {
-    use Change as C;
     use Status::{Alive, Dead, Left, Suspect};
+    use StatusChange as C;
     &[
         (
             "a heartbeat that was known",
@@ -98,7 +102,7 @@ const TABLE: &[Line] = {
         ),
         (
             "a suspicion with older failures than evidence",
-            |liveness| liveness.suspect(FailedAttempts::shared(time(80), true, at(102)), at(102)),
+            |liveness| liveness.suspect(refused_since(80), at(102)),
             [(C::Refuted, Alive), (C::Refuted, Suspect), (C::None, Dead), (C::None, Left)],
         ),
         (
@@ -137,7 +141,7 @@ fn a_larger_heartbeat_is_never_older_than_the_one_before() {
     let mut liveness = alive();
     liveness.handle_heartbeat(8, 0, NONE, at(95));
     liveness.handle_heartbeat(9, 0, Duration::from_secs(10), at(100));
-    assert_eq!(liveness.heartbeat(), (9, time(95)));
+    assert_eq!((liveness.heartbeat(), liveness.beat_at()), (9, time(95)));
     assert_eq!(liveness.evidence_at(), time(95));
 }
 
@@ -162,22 +166,22 @@ fn a_late_suspicion_leaves_time_to_check_the_node() {
 #[test]
 fn a_suspicion_of_others_replaces_a_private_one() {
     let private = FailedAttempts { is_private: true, ..SILENT };
-    let theirs = FailedAttempts::shared(time(102), true, at(102));
+    let theirs = refused_since(102);
     let mut liveness = alive();
-    assert_eq!(liveness.suspect(private, at(102)), Change::Suspected);
+    assert_eq!(liveness.suspect(private, at(102)), StatusChange::Suspected);
     assert_eq!(
         liveness.deadline(),
         Some(active(103)),
         "it is for us alone, and kills as any other"
     );
-    assert_eq!(liveness.suspect(theirs, at(103)), Change::Suspected);
+    assert_eq!(liveness.suspect(theirs, at(103)), StatusChange::Suspected);
     assert_eq!(liveness.failed_attempts(), Some(theirs));
     assert_eq!(
         liveness.since(),
         time(103),
         "it leaves as much time to ask as if it were the first"
     );
-    assert_eq!(liveness.suspect(private, at(102)), Change::None);
+    assert_eq!(liveness.suspect(private, at(102)), StatusChange::None);
     assert_eq!(liveness.failed_attempts(), Some(theirs));
 }
 
@@ -200,10 +204,10 @@ fn a_pause_of_this_bot_does_not_count_as_silence_of_a_node() {
     // The loop did not run for 5 s.
     let now = |seconds| Moment { active: active(seconds - 5), ..at(seconds) };
     let mut liveness = suspect();
-    assert_eq!(liveness.expire(now(107)), Change::None);
+    assert_eq!(liveness.expire(now(107)), StatusChange::None);
     assert_eq!(liveness.silence(now(110)), Duration::from_secs(15));
     assert_eq!(liveness.evidence_at(), time(90), "what others hold against it stands as it is");
-    assert_eq!(liveness.clone().expire(now(108)), Change::Died);
-    assert_eq!(liveness.evidence(time(105), now(110)), Change::Revived);
+    assert_eq!(liveness.clone().expire(now(108)), StatusChange::Died);
+    assert_eq!(liveness.evidence(time(105), now(110)), StatusChange::Revived);
     assert_eq!(liveness.silence(now(110)), Duration::from_secs(5));
 }

@@ -131,23 +131,21 @@ impl Member {
     }
 
     pub(crate) fn heard(&self, now: Time) -> Heard {
-        let (heartbeat, at) = self.liveness.heartbeat();
         Heard {
             record: Arc::clone(&self.record),
             changed: self.liveness.changed(),
-            heartbeat,
-            age: now.since(at),
+            heartbeat: self.liveness.heartbeat(),
+            age: now.since(self.liveness.beat_at()),
             left: self.liveness.status() == Status::Left,
         }
     }
 
     pub(crate) fn entry(&self, version: Version, now: Time) -> Entry {
-        let (heartbeat, at) = self.liveness.heartbeat();
         let line = Line {
             version,
             changed: self.liveness.changed().max(earliest_change(version)),
-            heartbeat,
-            age: now.since(at),
+            heartbeat: self.liveness.heartbeat(),
+            age: now.since(self.liveness.beat_at()),
             left: self.liveness.status() == Status::Left,
         };
         Entry { instance: self.record.instance, line }

@@ -106,19 +106,19 @@ impl Core {
                 if held == Some((record.name.clone(), record.target.clone())) {
                     membership.learn(Heard::answered(record), Source::Answered, cx);
                 } else {
-                    detector.attempt_failed(slot, Failure::Identity.is_refusal(), cx);
+                    detector.attempt_failed(slot, Failure::Identity, cx);
                 }
             }
             // The peer is alive. It is busy, or its answer belongs to a later release.
             Ok(Response::Busy | Response::Unknown) => cx.reached_since(slot, sent_at),
-            Ok(_) => detector.attempt_failed(slot, false, cx),
+            Ok(_) => detector.attempt_failed(slot, Failure::Protocol, cx),
             Err(error) => {
                 // This message may have filled whole packets, and perhaps only large packets are
                 // lost. The next probe tests that.
                 if error.failure == Failure::Timeout {
                     schedule.try_large(slot);
                 }
-                detector.attempt_failed(slot, error.failure.is_refusal(), cx);
+                detector.attempt_failed(slot, error.failure, cx);
             }
         }
     }
@@ -313,7 +313,7 @@ impl Core {
             return;
         }
         if slot == ME {
-            let (heartbeat, _) = cx.members.me().liveness.heartbeat();
+            let heartbeat = cx.members.me().liveness.heartbeat();
             if line.left || line.heartbeat > heartbeat || line.version > gossip.rows.version(ME) {
                 // Peers hold this bot as left, or hold a larger heartbeat or version than it ever
                 // sent. They would ignore its next heartbeats as old. Only a new incarnation ends
@@ -325,7 +325,7 @@ impl Core {
         } else if line.left {
             cx.change_life(slot, |liveness, now| liveness.left(line.age, now));
         } else {
-            cx.heartbeat_reported(slot, (line.heartbeat, line.changed), line.age);
+            cx.heartbeat_reported(slot, line.heartbeat, line.changed, line.age);
         }
         let Some(mine) = gossip.entry(slot, cx) else {
             return;

@@ -116,7 +116,7 @@ impl Core {
                     tracer.recorded(slot, recorded.failure, cx);
                     ecmp.recorded(&probing, recorded.failure, cx);
                     if let Some(failure) = recorded.failure {
-                        detector.attempt_failed(slot, failure.is_refusal(), cx);
+                        detector.attempt_failed(slot, failure, cx);
                         confirm_death(slot, probing.ordered_at, cx);
                     }
                 }

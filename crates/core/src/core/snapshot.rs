@@ -304,7 +304,7 @@ impl Core {
 /// Whether a row was still correct about the state of every pair at the highest heartbeat of its
 /// source, and the latest time at which it is known to be correct.
 fn holds(row: &Row, member: &Member) -> (bool, Time) {
-    let (_, beat_at) = member.liveness.heartbeat();
+    let beat_at = member.liveness.beat_at();
     let holds = row.version() >= member.liveness.changed();
     (holds, if holds { beat_at.max(row.changed_at()) } else { row.changed_at() })
 }

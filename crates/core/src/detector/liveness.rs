@@ -52,9 +52,9 @@ pub struct Liveness {
     /// When the latest evidence of any kind happened.
     evidence_at: Time,
     /// The same on the active clock of this bot.
-    heard: ActiveTime,
+    evidence_at_active: ActiveTime,
     /// When the status began, on the active clock.
-    entered: ActiveTime,
+    since_active: ActiveTime,
     /// The failures that made it suspect or dead. A dead member keeps them, because only newer
     /// evidence revives it.
     failed_attempts: Option<FailedAttempts>,
@@ -75,10 +75,17 @@ pub struct FailedAttempts {
 }
 
 impl FailedAttempts {
-    /// The reason for a suspicion that is shared, for an attempt that failed at `first_failure`.
-    pub fn shared(first_failure: Time, refused: bool, now: Moment) -> Self {
+    /// The reason for a shared suspicion: attempts have got no answer since `first_failure`.
+    pub fn unanswered(first_failure: Time, now: Moment) -> Self {
         let first_failure_active = now.active_at(first_failure);
-        Self { first_failure, first_failure_active, refused, is_private: false }
+        Self { first_failure, first_failure_active, refused: false, is_private: false }
+    }
+
+    /// Adds the attempts of another suspicion of the same member.
+    fn merge(&mut self, other: Self) {
+        self.first_failure = self.first_failure.min(other.first_failure);
+        self.first_failure_active = self.first_failure_active.min(other.first_failure_active);
+        self.refused &= other.refused;
     }
 
     /// Time from the first failure until the member is considered dead.
@@ -89,7 +96,7 @@ impl FailedAttempts {
 
 /// How an input changed the status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum StatusChange {
     /// Nothing that peers have to learn.
     None,
     /// It is suspect now.
@@ -115,8 +122,8 @@ impl Liveness {
             beat_at: at,
             changed: 0,
             evidence_at: at,
-            heard: now.active_at(at),
-            entered: now.active,
+            evidence_at_active: now.active_at(at),
+            since_active: now.active,
             failed_attempts: None,
         }
     }
@@ -126,7 +133,7 @@ impl Liveness {
     pub fn missing(heartbeat: u64, age: Duration, now: Moment) -> Self {
         let silent = Self::new(heartbeat, age, now);
         // Only evidence that is newer than its silence revives it.
-        let attempts = FailedAttempts::shared(silent.evidence_at, false, now);
+        let attempts = FailedAttempts::unanswered(silent.evidence_at, now);
         Self {
             status: Status::Dead,
             since: silent.evidence_at,
@@ -145,9 +152,14 @@ impl Liveness {
         self.since
     }
 
-    /// The highest heartbeat received, and when it was made.
-    pub fn heartbeat(&self) -> (u64, Time) {
-        (self.heartbeat, self.beat_at)
+    /// The highest heartbeat received.
+    pub fn heartbeat(&self) -> u64 {
+        self.heartbeat
+    }
+
+    /// When that heartbeat was made.
+    pub fn beat_at(&self) -> Time {
+        self.beat_at
     }
 
     /// The version of its row in which a pair last changed its state, as of its highest heartbeat.
@@ -169,7 +181,7 @@ impl Liveness {
 
     /// Time without evidence, measured on the active clock.
     pub fn unheard(&self, now: Moment) -> Duration {
-        now.active.since(self.heard)
+        now.active.since(self.evidence_at_active)
     }
 
     /// The failures that made it suspect or dead.
@@ -181,11 +193,12 @@ impl Liveness {
     /// suspicion late, it may have missed the refutation too. So the deadline always leaves time to
     /// ask the node.
     pub fn deadline(&self) -> Option<ActiveTime> {
-        let attempts = self.failed_attempts.filter(|_| self.status == Status::Suspect)?;
-        Some(
-            (attempts.first_failure_active + attempts.death_after())
-                .max(self.entered + LATE_SUSPICION_TIME),
-        )
+        if self.status != Status::Suspect {
+            return None;
+        }
+        let attempts = self.failed_attempts?;
+        let regular = attempts.first_failure_active + attempts.death_after();
+        Some(regular.max(self.since_active + LATE_SUSPICION_TIME))
     }
 
     /// Handles a heartbeat that was made `age` ago, and the `changed` version that came with it.
@@ -197,14 +210,15 @@ impl Liveness {
         changed: Version,
         age: Duration,
         now: Moment,
-    ) -> Change {
+    ) -> StatusChange {
         if heartbeat == self.heartbeat {
             self.changed = self.changed.max(changed);
         }
         if heartbeat <= self.heartbeat {
-            return Change::None;
+            return StatusChange::None;
         }
-        (self.heartbeat, self.changed) = (heartbeat, changed);
+        self.heartbeat = heartbeat;
+        self.changed = changed;
         // Heartbeats are made in order, so a newer one never gets an earlier time, whatever age is
         // reported.
         self.beat_at = self.beat_at.max(now.time.back(age));
@@ -213,79 +227,71 @@ impl Liveness {
 
     /// Handles evidence that the member ran at `at`: an attempt was answered, or its heartbeat
     /// advanced.
-    pub fn evidence(&mut self, at: Time, now: Moment) -> Change {
+    pub fn evidence(&mut self, at: Time, now: Moment) -> StatusChange {
         if at > self.evidence_at {
             self.evidence_at = at;
-            self.heard = self.heard.max(now.active_at(at));
+            self.evidence_at_active = self.evidence_at_active.max(now.active_at(at));
         }
-        if self.status == Status::Left
-            || self
-                .failed_attempts
-                .is_some_and(|attempts| self.evidence_at <= attempts.first_failure)
-        {
-            return Change::None;
+        let is_too_old =
+            self.failed_attempts.is_some_and(|attempts| self.evidence_at <= attempts.first_failure);
+        if self.status == Status::Left || is_too_old {
+            return StatusChange::None;
         }
         self.failed_attempts = None;
         if self.status == Status::Alive {
-            return Change::None;
+            return StatusChange::None;
         }
         self.enter(Status::Alive, now);
-        Change::Revived
+        StatusChange::Revived
     }
 
     /// Handles a suspicion: attempts failed, and no bot that was asked could reach the member.
-    pub fn suspect(&mut self, attempts: FailedAttempts, now: Moment) -> Change {
-        match self.status {
-            Status::Dead | Status::Left => Change::None,
-            _ if self.evidence_at > attempts.first_failure => Change::Refuted,
-            Status::Suspect => {
-                if attempts.is_private {
-                    return Change::None;
-                }
-                if self.failed_attempts.is_some_and(|held| held.is_private) {
-                    self.failed_attempts = Some(attempts);
-                    self.enter(Status::Suspect, now);
-                    return Change::Suspected;
-                }
-                if let Some(held) = &mut self.failed_attempts {
-                    held.first_failure = held.first_failure.min(attempts.first_failure);
-                    held.first_failure_active =
-                        held.first_failure_active.min(attempts.first_failure_active);
-                    held.refused &= attempts.refused;
-                }
-                Change::None
-            }
-            Status::Alive => {
-                self.failed_attempts = Some(attempts);
-                self.enter(Status::Suspect, now);
-                Change::Suspected
-            }
+    pub fn suspect(&mut self, attempts: FailedAttempts, now: Moment) -> StatusChange {
+        if !self.status.is_present() {
+            return StatusChange::None;
         }
+        if self.evidence_at > attempts.first_failure {
+            return StatusChange::Refuted;
+        }
+        if self.status == Status::Suspect {
+            if attempts.is_private {
+                return StatusChange::None;
+            }
+            let Some(held) = &mut self.failed_attempts else { return StatusChange::None };
+            if !held.is_private {
+                held.merge(attempts);
+                return StatusChange::None;
+            }
+            // A shared suspicion replaces a private one.
+        }
+        self.failed_attempts = Some(attempts);
+        self.enter(Status::Suspect, now);
+        StatusChange::Suspected
     }
 
     /// Marks a suspect as dead if its deadline has passed.
-    pub fn expire(&mut self, now: Moment) -> Change {
+    pub fn expire(&mut self, now: Moment) -> StatusChange {
         if self.deadline().is_none_or(|deadline| deadline > now.active) {
-            return Change::None;
+            return StatusChange::None;
         }
         self.enter(Status::Dead, now);
-        Change::Died
+        StatusChange::Died
     }
 
     /// Handles a goodbye of the member. After that only a new incarnation is alive again.
-    pub fn leave(&mut self, now: Moment) -> Change {
+    pub fn leave(&mut self, now: Moment) -> StatusChange {
         if self.status == Status::Left {
-            return Change::None;
+            return StatusChange::None;
         }
         self.enter(Status::Left, now);
-        Change::Left
+        StatusChange::Left
     }
 
     /// Handles the report of a peer that the member left. The last evidence of it is `silent_for`
     /// old.
-    pub(crate) fn left(&mut self, silent_for: Duration, now: Moment) -> Change {
+    pub(crate) fn left(&mut self, silent_for: Duration, now: Moment) -> StatusChange {
         let change = self.leave(now);
-        if change == Change::Left {
+        if change == StatusChange::Left {
             self.since = now.time.back(silent_for);
         }
         change
@@ -295,16 +301,18 @@ impl Liveness {
     /// again. The death of the member is then no longer explained by a failure of our own network,
     /// so it can be shared. Returns whether it was not shared before.
     pub fn confirm(&mut self) -> bool {
-        let attempts = self
-            .failed_attempts
-            .as_mut()
-            .filter(|attempts| attempts.is_private && self.status == Status::Dead);
-        attempts.map(|attempts| attempts.is_private = false).is_some()
+        match &mut self.failed_attempts {
+            Some(attempts) if attempts.is_private && self.status == Status::Dead => {
+                attempts.is_private = false;
+                true
+            }
+            _ => false,
+        }
     }
 
     fn enter(&mut self, status: Status, now: Moment) {
         self.status = status;
         self.since = now.time;
-        self.entered = now.active;
+        self.since_active = now.active;
     }
 }

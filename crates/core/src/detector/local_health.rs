@@ -19,7 +19,7 @@ use crate::util::time::{ActiveTime, Moment, Now, Time};
 #[derive(Debug)]
 pub(crate) struct LocalHealth {
     /// When the latest input arrived.
-    at: Time,
+    input_at: Time,
     /// The active clock at that time.
     active: ActiveTime,
     /// Total time in which the loop of this bot did not run.
@@ -35,7 +35,7 @@ pub(crate) struct LocalHealth {
     /// When this bot last received anything from another node: an answer, a refusal or a request.
     received_at: Time,
     /// The same on the active clock.
-    heard: ActiveTime,
+    received_at_active: ActiveTime,
     /// When this bot received something again after a silence of [`ISOLATED_AFTER`].
     received_again_at: Time,
     /// Whether the latest check found this bot isolated.
@@ -47,7 +47,7 @@ pub(crate) struct LocalHealth {
 impl LocalHealth {
     pub(crate) fn new(now: Time) -> Self {
         Self {
-            at: now,
+            input_at: now,
             active: ActiveTime::starting_at(now),
             stalled: Duration::ZERO,
             stall_ended_at: now,
@@ -55,7 +55,7 @@ impl LocalHealth {
             stall_order: Order::default(),
             is_fresh: false,
             received_at: now,
-            heard: ActiveTime::starting_at(now),
+            received_at_active: ActiveTime::starting_at(now),
             received_again_at: now,
             isolated: false,
             discarded_at: None,
@@ -63,13 +63,13 @@ impl LocalHealth {
     }
 
     /// Records an input. `order` is the number of the order that it answers, if any. `due` is the
-    /// earliest deadline of the loop, and `latest` the number of the latest order. If the loop
-    /// stalled, this returns for how long.
+    /// earliest deadline of the loop, and `latest_order` the number of the latest order. If the
+    /// loop stalled, this returns for how long.
     pub(crate) fn handle_input(
         &mut self,
         order: Option<Order>,
         due: Option<Time>,
-        latest: Order,
+        latest_order: Order,
         now: Time,
     ) -> Option<Duration> {
         let late = due.map_or(Duration::ZERO, |due| now.since(due.max(self.stall_ended_at)));
@@ -78,11 +78,11 @@ impl LocalHealth {
             self.stalled += stall;
             self.stall = stall;
             self.stall_ended_at = now;
-            self.stall_order = latest;
+            self.stall_order = latest_order;
         }
-        let ran = now.since(self.at).saturating_sub(stall.unwrap_or_default());
+        let ran = now.since(self.input_at).saturating_sub(stall.unwrap_or_default());
         self.active = self.active + ran;
-        self.at = self.at.max(now);
+        self.input_at = self.input_at.max(now);
         self.is_fresh = order.is_some_and(|order| order > self.stall_order);
         stall
     }
@@ -90,23 +90,23 @@ impl LocalHealth {
     /// Records that something from another node arrived at `at`, so the network of this host
     /// worked.
     pub(crate) fn handle_contact(&mut self, at: Time) {
-        let active = self.active.back(self.at.since(at));
-        if active.since(self.heard) > ISOLATED_AFTER {
+        let active = self.active.back(self.input_at.since(at));
+        if active.since(self.received_at_active) > ISOLATED_AFTER {
             self.received_again_at = at;
         }
         self.received_at = self.received_at.max(at);
-        self.heard = self.heard.max(active);
+        self.received_at_active = self.received_at_active.max(active);
     }
 
     /// The moment `now` on all clocks, whether an input arrived at this time or not.
     pub(crate) fn moment(&self, now: Now) -> Moment {
         let Now { time, wall } = now;
-        Moment { time, wall, active: self.active + time.since(self.at) }
+        Moment { time, wall, active: self.active + time.since(self.input_at) }
     }
 
     /// When the active clock will show `due`, if the loop runs without a stall until then.
     pub(crate) fn time_of(&self, due: ActiveTime) -> Time {
-        self.at + due.since(self.active)
+        self.input_at + due.since(self.active)
     }
 
     /// Records that this host discarded a probe.
@@ -147,7 +147,7 @@ impl LocalHealth {
 
     /// Whether nothing arrived from any node for so long that our own network is the likely cause.
     pub(crate) fn receives_nothing(&self) -> bool {
-        self.active.since(self.heard) > ISOLATED_AFTER
+        self.active.since(self.received_at_active) > ISOLATED_AFTER
     }
 
     /// Whether nothing arrived from any node since `at`. Our own network may be the cause of a
@@ -198,7 +198,7 @@ mod tests {
     /// starved.
     fn answers(local_health: &mut LocalHealth, failed: u64, now: u64) -> [bool; 6] {
         let (failed, now) = (at(failed), at(now));
-        if now > local_health.at {
+        if now > local_health.input_at {
             look(local_health, now);
         }
         [

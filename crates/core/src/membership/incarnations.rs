@@ -159,7 +159,7 @@ impl Membership {
             self.prove(slot, cx);
             cx.reached_since(slot, now.time);
         }
-        cx.heartbeat_reported(slot, (heard.heartbeat, heard.changed), heard.age);
+        cx.heartbeat_reported(slot, heard.heartbeat, heard.changed, heard.age);
         if heard.left {
             cx.change_life(slot, |liveness, now| liveness.left(heard.age, now));
         } else if heard.age > SILENCE_MAX
@@ -167,7 +167,7 @@ impl Membership {
         {
             // The peer reports a long silence, but its report may be stale. Suspect the node first,
             // so that newer evidence can refute it.
-            cx.suspect(slot, FailedAttempts::shared(now.time, false, now));
+            cx.suspect(slot, FailedAttempts::unanswered(now.time, now));
         }
         Some(slot)
     }
