@@ -47,7 +47,8 @@ use crate::util::hash::{all_runs, rendezvous};
 use crate::util::time::{Moment, Now, Time};
 
 pub(crate) use self::calls::{
-    CallPurpose, Calls, Counted, IdentifyOutcome, Leg, RelayedRoute, SentExchange, Succession,
+    CallPurpose, CallsInFlight, CountedCall, IdentifyOutcome, Leg, RelayedRoute, SentExchange,
+    Succession,
 };
 pub(crate) use self::deadlines::{Due, PeerDeadline, Timer};
 
@@ -135,7 +136,7 @@ pub(crate) struct Context {
     /// Orders that the driver has not taken yet.
     pub(crate) outbox: Outbox,
     /// Calls in flight.
-    pub(crate) calls: Calls,
+    pub(crate) calls: CallsInFlight,
     /// Probes in flight.
     pub(crate) probes: Probes,
     /// Recent events and counters, for API readers.
@@ -160,7 +161,7 @@ impl Context {
             dial_limiter: DialLimiter::new(now.time),
             deadlines: Deadlines::default(),
             outbox: Outbox::default(),
-            calls: Calls::default(),
+            calls: CallsInFlight::default(),
             probes: Probes::new(&config, now.time),
             journal: Journal::default(),
             log: Log::new(now.time),

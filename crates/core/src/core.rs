@@ -22,7 +22,7 @@ use crate::config::Config;
 use crate::context::counters::{EventKind, Events};
 use crate::context::members::ME;
 use crate::context::output::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
-use crate::context::{CallPurpose, Context, Counted, Due, Fact, Leg, PeerDeadline, Timer};
+use crate::context::{CallPurpose, Context, CountedCall, Due, Fact, Leg, PeerDeadline, Timer};
 use crate::detector::liveness::StatusChange;
 use crate::detector::{self, Detector};
 use crate::gossip::Gossip;
@@ -245,7 +245,9 @@ impl Core {
             CallPurpose::Route { request, relayed } => {
                 route::answered(request, relayed, result, cx);
             }
-            CallPurpose::Leave if cx.calls.in_flight(Counted::Leave) == 0 => self.finish_leaving(),
+            CallPurpose::Leave if cx.calls.in_flight(CountedCall::Leave) == 0 => {
+                self.finish_leaving()
+            }
             CallPurpose::Leave => {}
         }
         self.follow();

@@ -36,7 +36,7 @@ use crate::row::section::removal::End;
 use crate::util::time::Time;
 
 pub use self::dns_listings::{Listing, SilentAddress};
-pub(crate) use self::incarnations::Source;
+pub(crate) use self::incarnations::RecordSource;
 pub use self::name_conflicts::Standing;
 pub use self::removal::NotRemoved;
 pub use self::seeds::JoinFailure;

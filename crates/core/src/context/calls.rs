@@ -97,7 +97,7 @@ pub(crate) enum CallPurpose {
 
 /// Kinds of calls whose number in flight is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Counted {
+pub(crate) enum CountedCall {
     /// Checks of joiners.
     Joiner,
     /// Checks of another holder of our name.
@@ -109,12 +109,12 @@ pub(crate) enum Counted {
 }
 
 impl CallPurpose {
-    fn counted(&self) -> Option<Counted> {
+    fn counted(&self) -> Option<CountedCall> {
         match self {
-            Self::Incumbent { .. } | Self::DialBack { .. } => Some(Counted::Joiner),
-            Self::Contest { .. } => Some(Counted::Contest),
-            Self::Leave => Some(Counted::Leave),
-            Self::Route { .. } => Some(Counted::Route),
+            Self::Incumbent { .. } | Self::DialBack { .. } => Some(CountedCall::Joiner),
+            Self::Contest { .. } => Some(CountedCall::Contest),
+            Self::Leave => Some(CountedCall::Leave),
+            Self::Route { .. } => Some(CountedCall::Route),
             _ => None,
         }
     }
@@ -122,12 +122,13 @@ impl CallPurpose {
 
 /// Calls in flight.
 #[derive(Debug, Default)]
-pub(crate) struct Calls {
+pub(crate) struct CallsInFlight {
     open: BTreeMap<CallId, CallPurpose>,
+    /// How many are in flight of each [`CountedCall`].
     counts: [usize; 4],
 }
 
-impl Calls {
+impl CallsInFlight {
     pub(crate) fn insert(&mut self, id: CallId, purpose: CallPurpose) {
         if let Some(kind) = purpose.counted() {
             self.counts[kind as usize] += 1;
@@ -148,7 +149,7 @@ impl Calls {
     }
 
     /// How many calls of a kind are in flight.
-    pub(crate) fn in_flight(&self, kind: Counted) -> usize {
+    pub(crate) fn in_flight(&self, kind: CountedCall) -> usize {
         self.counts[kind as usize]
     }
 }

@@ -357,6 +357,16 @@ impl Members {
         self.by_name.get(name).copied()
     }
 
+    /// The member that has this name.
+    pub(crate) fn member_named(&self, name: &NodeName) -> Option<&Member> {
+        self.get(self.named(name)?)
+    }
+
+    /// The member that runs as this instance.
+    pub(crate) fn member_of_instance(&self, instance: Instance) -> Option<&Member> {
+        self.get(self.of_instance(instance)?)
+    }
+
     pub(crate) fn of_instance(&self, instance: Instance) -> Option<Slot> {
         self.by_instance.get(&instance).copied()
     }

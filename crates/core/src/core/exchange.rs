@@ -19,7 +19,7 @@ use crate::limits::{
     SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
 };
 use crate::measure::schedule::TurnReason;
-use crate::membership::Source;
+use crate::membership::RecordSource;
 use crate::row::cell::Failure;
 
 impl Core {
@@ -104,7 +104,7 @@ impl Core {
                     .get(slot)
                     .map(|member| (member.record.name.clone(), member.record.target.clone()));
                 if held == Some((record.name.clone(), record.target.clone())) {
-                    membership.learn(Heard::answered(record), Source::Answered, cx);
+                    membership.learn(Heard::answered(record), RecordSource::Answered, cx);
                 } else {
                     detector.attempt_failed(slot, Failure::Identity, cx);
                 }
@@ -155,7 +155,7 @@ impl Core {
         for heard in exchange.records.into_iter().take(RECORDS_PER_EXCHANGE_MAX) {
             if let Some(introducer) = introducer {
                 let (instance, left) = (heard.record.instance, heard.left);
-                self.membership.learn(heard, Source::Reported(introducer), &mut self.cx);
+                self.membership.learn(heard, RecordSource::Reported(introducer), &mut self.cx);
                 self.follow();
                 if are_old {
                     self.gossip.cancel_record_push(instance);

@@ -6,7 +6,7 @@ use super::Core;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::output::{BurstId, CallError, ProbeId, RequestId, TraceId};
-use crate::context::{CallPurpose, Context, Counted, RelayedRoute};
+use crate::context::{CallPurpose, Context, CountedCall, RelayedRoute};
 use crate::gossip::message::{Request, Response};
 use crate::limits::{ROUTE_RELAYS_MAX, ROUTE_TIMEOUTS, ROUTES_PASSED_ON_MAX};
 use crate::membership::identity::{Instance, NodeName};
@@ -95,7 +95,9 @@ impl Core {
         let member = cx.members.of_instance(source).and_then(|slot| cx.members.get(slot));
         let why = match member {
             Some(member) if !member.can_gossip => NoTrace::Unsupported,
-            Some(_) if cx.calls.in_flight(Counted::Route) >= ROUTES_PASSED_ON_MAX => NoTrace::Busy,
+            Some(_) if cx.calls.in_flight(CountedCall::Route) >= ROUTES_PASSED_ON_MAX => {
+                NoTrace::Busy
+            }
             Some(member) if member.proven => {
                 let (peer, request) =
                     (Arc::clone(&member.record), Request::Route { source, target });

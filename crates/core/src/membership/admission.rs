@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use super::Membership;
-use super::incarnations::Source;
+use super::incarnations::RecordSource;
 use crate::context::counters::Refusal;
+use crate::context::member::Member;
 use crate::context::members::ME;
 use crate::context::output::{CallError, RequestId};
-use crate::context::{CallPurpose, Context, Counted, IdentifyOutcome};
+use crate::context::{CallPurpose, Context, CountedCall, IdentifyOutcome};
 use crate::detector::liveness::Status;
 use crate::gossip::message::{Heard, JoinAnswer, Request, Response};
 use crate::limits::{IDENTIFY_TIMEOUT, JOINS_PENDING_MAX, WAY_BACK_NAME};
@@ -38,68 +39,59 @@ fn reason_for_joiner(failure: Failure) -> &'static str {
 impl Membership {
     /// Handles a request to join. The claims of the joiner are accepted only once it has answered
     /// at its target.
-    pub(crate) fn handle_join(&mut self, id: RequestId, joiner: Arc<Record>, cx: &mut Context) {
+    pub(crate) fn handle_join(
+        &mut self,
+        request: RequestId,
+        joiner: Arc<Record>,
+        cx: &mut Context,
+    ) {
+        if let Some(answer) = self.answer_without_call(&joiner, cx) {
+            return cx.reply(request, Response::Join(answer));
+        }
+        if !may_check(&joiner, cx) {
+            cx.refuse(Refusal::JoinsFull);
+            return cx.reply(request, Response::Join(JoinAnswer::Busy));
+        }
+        match cx.members.member_named(&joiner.name) {
+            Some(holder) if is_incumbent(holder, &joiner) => {
+                let incumbent = Arc::clone(&holder.record);
+                let purpose = CallPurpose::Incumbent { request, joiner };
+                cx.call(&incumbent, purpose, Request::Identify, IDENTIFY_TIMEOUT);
+            }
+            _ => dial_back(request, joiner, cx),
+        }
+    }
+
+    /// The answer to a joiner, if this bot has to call no node for it.
+    fn answer_without_call(&mut self, joiner: &Record, cx: &mut Context) -> Option<JoinAnswer> {
         let now = cx.now;
         let me = cx.record();
         if joiner.instance == me.instance || cx.members.formerly(joiner.instance) == Some(ME) {
-            return cx.reply(id, Response::Join(JoinAnswer::Yourself));
+            return Some(JoinAnswer::Yourself);
         }
         if joiner.mesh != me.mesh {
             let mesh = me.mesh.clone();
             cx.refuse(Refusal::OtherMesh);
-            cx.log.other_mesh(&joiner, now);
-            return cx.reply(id, Response::Join(JoinAnswer::OtherMesh(mesh)));
+            cx.log.other_mesh(joiner, now);
+            return Some(JoinAnswer::OtherMesh(mesh));
         }
         if joiner.name == me.name {
             let holder = self.introduction(cx);
             cx.refuse(Refusal::NameTaken);
-            cx.log.name_claimed(&joiner, &holder.target, now);
-            return cx.reply(id, Response::Join(JoinAnswer::NameTaken(holder)));
+            cx.log.name_claimed(joiner, &holder.target, now);
+            return Some(JoinAnswer::NameTaken(holder));
         }
-        if self.is_in(&joiner, cx) {
-            let answer = self.admission(cx);
-            return cx.reply(id, Response::Join(answer));
+        if is_healthy_member(joiner, cx) {
+            return Some(self.admission(cx));
         }
         if let Some(why) = cx.dial_limiter.why_unreachable(&joiner.target, now.time) {
             cx.refuse(Refusal::JoinUnreachable);
-            return cx.reply(id, Response::Join(JoinAnswer::Unreachable(why)));
+            return Some(JoinAnswer::Unreachable(why));
         }
-        // The dial-back is free for a node that answered us at this very target before. So a flood
-        // of unknown joiners cannot keep a member out.
-        let held = cx.members.named(&joiner.name).and_then(|slot| cx.members.get(slot));
-        let is_known = held.is_some_and(|held| held.known && held.record.target == joiner.target);
-        let full = cx.calls.in_flight(Counted::Joiner) >= JOINS_PENDING_MAX;
-        if full || (!is_known && !cx.dial_limiter.may_dial_joiner(now.time)) {
-            cx.refuse(Refusal::JoinsFull);
-            return cx.reply(id, Response::Join(JoinAnswer::Busy));
-        }
-        let incumbent =
-            cx.members.named(&joiner.name).and_then(|slot| cx.members.get(slot)).filter(|member| {
-                let other = member.record.instance != joiner.instance
-                    && member.record.target != joiner.target;
-                other && member.liveness.status() != Status::Left
-            });
-        match incumbent.map(|member| Arc::clone(&member.record)) {
-            Some(incumbent) => {
-                let purpose = CallPurpose::Incumbent { request: id, joiner };
-                cx.call(&incumbent, purpose, Request::Identify, IDENTIFY_TIMEOUT);
-            }
-            None => self.dial_back(id, joiner, cx),
-        }
+        None
     }
 
-    /// Whether the joiner needs no dial-back: this very node answered us at this very target
-    /// before, our latest probe of it did not fail, and it is not suspected.
-    fn is_in(&self, joiner: &Record, cx: &mut Context) -> bool {
-        let held = cx.members.of_instance(joiner.instance).and_then(|slot| cx.members.get(slot));
-        held.is_some_and(|held| {
-            let is_healthy = held.proven
-                && held.liveness.status() == Status::Alive
-                && held.pair.failing_since().is_none();
-            is_healthy && *held.record == *joiner && held.can_gossip
-        })
-    }
-
+    /// Handles the answer of the node that holds the name which a joiner claims.
     pub(crate) fn incumbent_answered(
         &mut self,
         request: RequestId,
@@ -117,20 +109,11 @@ impl Membership {
             }
             // The holder of the name is alive but busy.
             IdentifyOutcome::Busy => cx.reply(request, Response::Join(JoinAnswer::Busy)),
-            _ => self.dial_back(request, joiner, cx),
+            _ => dial_back(request, joiner, cx),
         }
     }
 
-    fn dial_back(&mut self, request: RequestId, joiner: Arc<Record>, cx: &mut Context) {
-        let peer = Arc::clone(&joiner);
-        cx.call(
-            &peer,
-            CallPurpose::DialBack { request, joiner },
-            Request::Identify,
-            IDENTIFY_TIMEOUT,
-        );
-    }
-
+    /// Handles the result of the call to the target that a joiner claims.
     pub(crate) fn dial_back_answered(
         &mut self,
         request: RequestId,
@@ -138,67 +121,65 @@ impl Membership {
         result: Result<Response, CallError>,
         cx: &mut Context,
     ) {
-        let now = cx.now;
-        // The joiner receives only what it needs. The details are for our own log.
-        let (unreachable, reason) = match IdentifyOutcome::evaluate(&joiner, result) {
+        let answer = match IdentifyOutcome::evaluate(&joiner, result) {
             IdentifyOutcome::Same(record) if record.mesh == joiner.mesh => {
                 cx.dial_limiter.refund_joiner();
                 cx.dial_limiter.remove(&joiner.target);
-                let answer = self.admit(&record, &joiner.target, cx);
-                return cx.reply(request, Response::Join(answer));
+                self.admit(&record, &joiner.target, cx)
             }
-            // The test has succeeded, so there is nothing to report.
+            // The joiner only tested whether this bot can reach it. That has succeeded, so there is
+            // nothing to log.
             IdentifyOutcome::OtherName(record) if record.name.as_str() == WAY_BACK_NAME => {
-                let answer = JoinAnswer::Unreachable(ANOTHER_ANSWERS.to_owned());
-                return cx.reply(request, Response::Join(answer));
+                JoinAnswer::Unreachable(ANOTHER_ANSWERS.to_owned())
             }
             IdentifyOutcome::Same(record)
             | IdentifyOutcome::OtherIncarnation(record)
             | IdentifyOutcome::OtherName(record) => {
-                (format!("another node answers there: {}", record.name), ANOTHER_ANSWERS)
+                let detail = format!("another node answers there: {}", record.name);
+                report_unreachable(&joiner, &detail, cx);
+                JoinAnswer::Unreachable(ANOTHER_ANSWERS.to_owned())
             }
-            IdentifyOutcome::Busy => return cx.reply(request, Response::Join(JoinAnswer::Busy)),
+            IdentifyOutcome::Busy => JoinAnswer::Busy,
             IdentifyOutcome::Unexpected => {
-                ("it gives an unexpected answer".to_owned(), ANOTHER_ANSWERS)
+                report_unreachable(&joiner, "it gives an unexpected answer", cx);
+                JoinAnswer::Unreachable(ANOTHER_ANSWERS.to_owned())
             }
-            // The answer may have been waiting for this bot.
+            // The answer may have been waiting while the loop of this bot stalled.
             IdentifyOutcome::NoAnswer(error)
                 if error.failure == Failure::Timeout && cx.local_health.order_was_stalled() =>
             {
-                return cx.reply(request, Response::Join(JoinAnswer::Busy));
+                JoinAnswer::Busy
             }
             IdentifyOutcome::NoAnswer(error) => {
                 // Block the address only if nothing answered there. Otherwise anybody could keep a
                 // living node out by claiming its address.
                 let reason = reason_for_joiner(error.failure);
-                cx.dial_limiter.failed(&joiner.target, Some(reason), now.time);
-                (error.detail, reason)
+                cx.dial_limiter.failed(&joiner.target, Some(reason), cx.now.time);
+                report_unreachable(&joiner, &error.detail, cx);
+                JoinAnswer::Unreachable(reason.to_owned())
             }
         };
-        cx.refuse(Refusal::JoinUnreachable);
-        cx.log.joiner_unreachable(&joiner, &unreachable, now);
-        let who = format!("{} at {}: {unreachable}", joiner.name, joiner.target);
-        cx.journal.record_joiner(now, who);
-        cx.reply(request, Response::Join(JoinAnswer::Unreachable(reason.to_owned())));
+        cx.reply(request, Response::Join(answer));
     }
 
     /// Admits the node that answered at `dialled`. Its own answer counts, not the claims of the
     /// joiner.
     fn admit(&mut self, record: &Arc<Record>, dialled: &Target, cx: &mut Context) -> JoinAnswer {
-        if cx
-            .members
-            .holder_elsewhere(record)
-            .is_some_and(|slot| cx.members.get(slot).is_none_or(|member| member.proven))
+        if let Some(slot) = cx.members.holder_elsewhere(record)
+            && cx.members.get(slot).is_none_or(|member| member.proven)
         {
             // Another node has the same instance. The joiner takes a new one with its next
             // incarnation.
             cx.refuse(Refusal::InstanceTaken);
             return JoinAnswer::Outdated(record.incarnation);
         }
-        if let Some(member) = cx.members.named(&record.name).and_then(|slot| cx.members.get(slot)) {
-            let (held, left) = (&member.record, member.liveness.status() == Status::Left);
-            let outdated = held.succession() > record.succession() && !member.gives_way_at(dialled);
-            if outdated || (left && held.instance == record.instance) {
+        if let Some(member) = cx.members.member_named(&record.name) {
+            let held = &member.record;
+            let is_outdated =
+                held.succession() > record.succession() && !member.gives_way_at(dialled);
+            let has_left =
+                held.instance == record.instance && member.liveness.status() == Status::Left;
+            if is_outdated || has_left {
                 return JoinAnswer::Outdated(held.incarnation);
             }
         }
@@ -208,7 +189,7 @@ impl Membership {
             Arc::new(Record { target: dialled.clone(), ..(**record).clone() })
         };
         let heard = Heard::answered(record);
-        match self.learn(heard, Source::Succeeds, cx) {
+        match self.learn(heard, RecordSource::Succeeds, cx) {
             Some(_) => self.admission(cx),
             None => JoinAnswer::Busy,
         }
@@ -219,4 +200,50 @@ impl Membership {
         self.naming.become_member();
         JoinAnswer::Admitted(Arc::clone(cx.record()))
     }
+}
+
+/// Whether the joiner needs no dial-back: this very node answered at this very target before, the
+/// latest probe of it did not fail, and it is not suspected.
+fn is_healthy_member(joiner: &Record, cx: &Context) -> bool {
+    let Some(member) = cx.members.member_of_instance(joiner.instance) else { return false };
+    *member.record == *joiner
+        && member.proven
+        && member.can_gossip
+        && member.liveness.status() == Status::Alive
+        && member.pair.failing_since().is_none()
+}
+
+/// Whether the limits allow the calls that check a joiner. Charges them to the budget.
+fn may_check(joiner: &Record, cx: &mut Context) -> bool {
+    if cx.calls.in_flight(CountedCall::Joiner) >= JOINS_PENDING_MAX {
+        return false;
+    }
+    // The dial-back is free for a node that answered at this very target before. So a flood of
+    // unknown joiners cannot keep a member out.
+    let holder = cx.members.member_named(&joiner.name);
+    let is_known =
+        holder.is_some_and(|holder| holder.known && holder.record.target == joiner.target);
+    is_known || cx.dial_limiter.may_dial_joiner(cx.now.time)
+}
+
+/// Whether the holder of the joiner's name is another node that may still run.
+fn is_incumbent(holder: &Member, joiner: &Record) -> bool {
+    holder.record.instance != joiner.instance
+        && holder.record.target != joiner.target
+        && holder.liveness.status() != Status::Left
+}
+
+/// Calls the target that a joiner claims.
+fn dial_back(request: RequestId, joiner: Arc<Record>, cx: &mut Context) {
+    let purpose = CallPurpose::DialBack { request, joiner: Arc::clone(&joiner) };
+    cx.call(&joiner, purpose, Request::Identify, IDENTIFY_TIMEOUT);
+}
+
+/// Counts and logs a failed dial-back. The `detail` is only for this bot: the joiner must not
+/// receive it.
+fn report_unreachable(joiner: &Record, detail: &str, cx: &mut Context) {
+    cx.refuse(Refusal::JoinUnreachable);
+    cx.log.joiner_unreachable(joiner, detail, cx.now);
+    let entry = format!("{} at {}: {detail}", joiner.name, joiner.target);
+    cx.journal.record_joiner(cx.now, entry);
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Membership;
-use super::seeds::Seed;
+use super::seeds::SeedState;
 use crate::context::member::Member;
 use crate::context::members::Slot;
 use crate::context::per_member::PerMember;
@@ -189,7 +189,7 @@ impl Membership {
             let (failing, answered): (Vec<_>, Vec<_>) = seeds.partition(|seed| seed.is_silent());
             for seed in failing {
                 // A host may have a second address at which its bot does not listen.
-                let is_v6 = |seed: &Seed| seed.target.host().contains(':');
+                let is_v6 = |seed: &SeedState| seed.target.host().contains(':');
                 let may_be_another = answered.iter().any(|other| is_v6(other) != is_v6(seed));
                 let last = seed.held_by.as_ref().and_then(|name| cx.members.named(name));
                 let last = last.or_else(|| cx.members.at(&seed.target));

@@ -14,7 +14,8 @@ use crate::context::{Context, Fact, PeerDeadline, Timer};
 use crate::detector::liveness::{FailedAttempts, Liveness, Status};
 use crate::gossip::message::Heard;
 use crate::limits::{SILENCE_MAX, SUCCESSION_AFTER, UNPROVEN_FORGET_AFTER};
-use crate::membership::identity::{Instance, Record, Target};
+use crate::membership::identity::{Instance, Record};
+use crate::util::time::Moment;
 
 /// How many new nodes outside gossip this bot calls per second. A silent one keeps an exchange open
 /// until its timeout, and such nodes must not use up all exchanges.
@@ -22,7 +23,7 @@ const SLOW_NODES_CALLED_MAX: usize = 8;
 
 /// Where a record comes from. This decides how far the record is trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Source {
+pub(crate) enum RecordSource {
     /// This peer reported it.
     Reported(Instance),
     /// The node itself answered at its target.
@@ -31,9 +32,23 @@ pub(crate) enum Source {
     Succeeds,
 }
 
+impl RecordSource {
+    /// The peer that reported the record. `None` if the node itself answered.
+    fn introducer(self) -> Option<Instance> {
+        match self {
+            Self::Reported(introducer) => Some(introducer),
+            Self::Answered | Self::Succeeds => None,
+        }
+    }
+
+    fn is_first_hand(self) -> bool {
+        self.introducer().is_none()
+    }
+}
+
 /// The incarnation of a name that this bot holds, compared with a reported one.
 #[derive(Clone, Copy, Debug)]
-struct Held {
+struct HeldIncarnation {
     /// The held incarnation is the larger one.
     is_larger: bool,
     /// Both are the same process.
@@ -45,6 +60,18 @@ struct Held {
     gives_way: bool,
     /// The held node has answered this bot, and there is recent evidence that it is alive.
     lives: bool,
+}
+
+impl HeldIncarnation {
+    fn compare(held: &Member, reported: &Record, now: Moment) -> Self {
+        Self {
+            is_larger: held.record.succession() > reported.succession(),
+            is_same: held.record.instance == reported.instance,
+            is_at_target: held.record.target == reported.target,
+            gives_way: held.gives_way_at(&reported.target),
+            lives: held.is_partner() && held.liveness.silence(now) < SUCCESSION_AFTER,
+        }
+    }
 }
 
 /// Which of two incarnations of a name this bot accepts.
@@ -60,27 +87,35 @@ enum Choice {
     Ignore,
 }
 
-fn which_incarnation(held: Held, source: Source) -> Choice {
-    let first_hand = !matches!(source, Source::Reported(_));
+fn which_incarnation(held: HeldIncarnation, source: RecordSource) -> Choice {
     let may_succeed = match source {
-        Source::Reported(_) => false,
+        RecordSource::Reported(_) => false,
         // Only one bot can listen at an address. The new one answered there, so it replaced the old
         // one.
-        Source::Answered => held.is_at_target,
-        Source::Succeeds => true,
+        RecordSource::Answered => held.is_at_target,
+        RecordSource::Succeeds => true,
     };
-    match held {
-        Held { is_larger: true, gives_way: true, .. } if !first_hand => Choice::AskFirst,
-        Held { is_larger: true, gives_way: false, .. } => Choice::Ignore,
-        Held { is_same: true, .. } => Choice::Apply,
-        Held { lives: true, .. } if !may_succeed => Choice::AskFirst,
-        _ => Choice::Replace,
+    if held.is_larger && !held.gives_way {
+        Choice::Ignore
+    } else if held.is_larger && !source.is_first_hand() {
+        Choice::AskFirst
+    } else if held.is_same {
+        Choice::Apply
+    } else if held.lives && !may_succeed {
+        Choice::AskFirst
+    } else {
+        Choice::Replace
     }
 }
 
 impl Membership {
     /// Applies a report about a member, as far as its source is trusted.
-    pub(crate) fn learn(&mut self, heard: Heard, source: Source, cx: &mut Context) -> Option<Slot> {
+    pub(crate) fn learn(
+        &mut self,
+        heard: Heard,
+        source: RecordSource,
+        cx: &mut Context,
+    ) -> Option<Slot> {
         let now = cx.now;
         let record = heard.record;
         if record.mesh != cx.record().mesh {
@@ -91,19 +126,19 @@ impl Membership {
             self.own_name_reported(record, heard.left, cx);
             return None;
         }
-        let introducer = match source {
-            Source::Reported(introducer) => Some(introducer),
-            Source::Answered | Source::Succeeds => None,
-        };
-        let first_hand = introducer.is_none();
-        if !self.may_have_instance(&record, first_hand, cx) {
+        let is_first_hand = source.is_first_hand();
+        if !self.may_have_instance(&record, is_first_hand, cx) {
             return None;
         }
-        if !first_hand && self.expected.has_ended(record.instance) {
+        if !is_first_hand && self.expected.has_ended(record.instance) {
             return None;
         }
         // Set if this bot requested the record because members reported the node as missing.
-        let reporters = self.expected.take_reporters(record.instance).filter(|_| !first_hand);
+        let mut reporters = self.expected.take_reporters(record.instance);
+        if is_first_hand {
+            // The node itself answered, so it is not missing.
+            reporters = None;
+        }
         let evidence_at = now.time.back(heard.age);
         if reporters.is_some() && self.ended_later(&record, evidence_at, cx) {
             // The peer that still expects this run gets the end as the answer.
@@ -115,7 +150,8 @@ impl Membership {
         let is_held = held.is_some_and(|held| held.record.succession() == record.succession());
         let age_max =
             if reporters.is_some() { cx.config.retain_nodes } else { cx.config.retain_nodes / 2 };
-        if heard.age > age_max || !(record.incarnation.is_believable(first_hand) || is_held) {
+        let is_believable = is_held || record.incarnation.is_believable(is_first_hand);
+        if heard.age > age_max || !is_believable {
             return None;
         }
         let liveness = match reporters {
@@ -123,39 +159,18 @@ impl Membership {
             None => Liveness::new(heard.heartbeat, heard.age, now),
         };
         let slot = match slot {
-            Some(slot) => {
-                let held = cx.members.get(slot)?;
-                let held = Held {
-                    is_larger: held.record.succession() > record.succession(),
-                    is_same: held.record.instance == record.instance,
-                    is_at_target: held.record.target == record.target,
-                    gives_way: held.gives_way_at(&record.target),
-                    lives: held.is_partner() && held.liveness.silence(now) < SUCCESSION_AFTER,
-                };
-                match which_incarnation(held, source) {
-                    Choice::Apply => {}
-                    Choice::Replace => {
-                        self.begin_incarnation(slot, record, liveness, introducer, cx);
-                    }
-                    Choice::AskFirst => {
-                        self.verify_new_incarnation(slot, record, cx);
-                        return None;
-                    }
-                    Choice::Ignore => return None,
-                }
-                slot
-            }
+            Some(slot) => self.choose_incarnation(slot, record, liveness, source, cx)?,
             // Do not add a node that has been silent for this long: it would be forgotten at once.
-            None if !first_hand && reporters.is_none() && heard.age > UNPROVEN_FORGET_AFTER => {
+            None if !is_first_hand && reporters.is_none() && heard.age > UNPROVEN_FORGET_AFTER => {
                 return None;
             }
-            None => self.take_in(record, liveness, introducer, cx)?,
+            None => self.add_member(record, liveness, source.introducer(), cx)?,
         };
         if let Some(reporters) = reporters {
             self.expected.set_reporters(slot, reporters);
             self.confirm_missing(slot, cx);
         }
-        if first_hand {
+        if is_first_hand {
             self.prove(slot, cx);
             cx.reached_since(slot, now.time);
         }
@@ -170,6 +185,31 @@ impl Membership {
             cx.suspect(slot, FailedAttempts::unanswered(now.time, now));
         }
         Some(slot)
+    }
+
+    /// Decides between the incarnation in `slot` and the one of `record`. Returns the slot if the
+    /// report applies to the member that is in it afterwards.
+    fn choose_incarnation(
+        &mut self,
+        slot: Slot,
+        record: Arc<Record>,
+        liveness: Liveness,
+        source: RecordSource,
+        cx: &mut Context,
+    ) -> Option<Slot> {
+        let held = HeldIncarnation::compare(cx.members.get(slot)?, &record, cx.now);
+        match which_incarnation(held, source) {
+            Choice::Apply => Some(slot),
+            Choice::Replace => {
+                self.begin_incarnation(slot, record, liveness, source.introducer(), cx);
+                Some(slot)
+            }
+            Choice::AskFirst => {
+                self.verify_new_incarnation(slot, record, cx);
+                None
+            }
+            Choice::Ignore => None,
+        }
     }
 
     /// Replaces the held incarnation of a name by another one.
@@ -187,13 +227,12 @@ impl Membership {
         let is_known = held.is_some_and(|held| held.known);
         cx.deadlines.peers.cancel(PeerDeadline::Death(slot));
         cx.deadlines.timers.cancel(Timer::Dial(slot));
-        let (name, target, labels) =
-            (record.name.clone(), record.target.clone(), record.labels.clone());
-        cx.members.replace(slot, record, liveness, introducer, now.time);
+        let Record { name, target, labels, .. } = &*record;
+        cx.members.replace(slot, Arc::clone(&record), liveness, introducer, now.time);
         if is_known {
             // The former incarnation failed at this address. The new one must not wait for its
             // back-off.
-            cx.dial_limiter.remove(&target);
+            cx.dial_limiter.remove(target);
         }
         if cx.members.get(slot).is_some_and(|member| !member.is_present()) {
             // Others report that this incarnation has died as well.
@@ -205,13 +244,13 @@ impl Membership {
             } else {
                 info!(node = %name, %target, %labels, "a node restarted");
             }
-            cx.record_event(EventKind::Restarted(name));
+            cx.record_event(EventKind::Restarted(name.clone()));
         }
         cx.add(Fact::Restarted(slot));
     }
 
     /// Adds a member under a name that is not held yet. Returns `None` if there is no room for it.
-    fn take_in(
+    fn add_member(
         &mut self,
         record: Arc<Record>,
         liveness: Liveness,
@@ -219,9 +258,9 @@ impl Membership {
         cx: &mut Context,
     ) -> Option<Slot> {
         let now = cx.now;
-        let (name, target, labels) =
-            (record.name.clone(), record.target.clone(), record.labels.clone());
-        let (slot, evicted) = match cx.members.insert(record, liveness, introducer, now.time) {
+        let Record { name, target, labels, .. } = &*record;
+        let inserted = cx.members.insert(Arc::clone(&record), liveness, introducer, now.time);
+        let (slot, evicted) = match inserted {
             Ok(inserted) => inserted,
             Err(refusal) => {
                 cx.refuse(refusal);
@@ -237,7 +276,7 @@ impl Membership {
         }
         if introducer.is_none() {
             info!(node = %name, %target, %labels, "a new node");
-            cx.record_event(EventKind::Joined(name));
+            cx.record_event(EventKind::Joined(name.clone()));
         }
         cx.add(Fact::Added { slot, has_answered: introducer.is_none() });
         Some(slot)
@@ -250,14 +289,20 @@ impl Membership {
         is_exchanging: impl Fn(Slot) -> bool,
         cx: &mut Context,
     ) -> Vec<Slot> {
-        let is_new = |(slot, member): &(Slot, &Member)| {
-            !member.proven && member.is_present() && !is_exchanging(*slot) && !member.can_gossip
-        };
-        let new = cx.members.others().filter(is_new);
-        let new: Vec<_> = new.map(|(slot, member)| (slot, member.record.target.clone())).collect();
-        let may_call =
-            |(_, target): &(Slot, Target)| cx.dial_limiter.admit(target, cx.now.time).is_ok();
-        new.into_iter().filter(may_call).take(SLOW_NODES_CALLED_MAX).map(|(slot, _)| slot).collect()
+        let mut to_call = Vec::new();
+        for (slot, member) in cx.members.others() {
+            if to_call.len() == SLOW_NODES_CALLED_MAX {
+                break;
+            }
+            let is_new = !member.proven && member.is_present() && !member.can_gossip;
+            if is_new
+                && !is_exchanging(slot)
+                && cx.dial_limiter.admit(&member.record.target, cx.now.time).is_ok()
+            {
+                to_call.push(slot);
+            }
+        }
+        to_call
     }
 
     /// Records that a member answered at its target, with its name and in this incarnation.
@@ -286,8 +331,8 @@ mod tests {
 
     #[test]
     fn the_truth_table_of_two_incarnations_of_a_name() {
-        let reported = Source::Reported(Instance(9));
-        let (answered, succeeds) = (Source::Answered, Source::Succeeds);
+        let reported = RecordSource::Reported(Instance(9));
+        let (answered, succeeds) = (RecordSource::Answered, RecordSource::Succeeds);
         // Each row: whether the held incarnation is larger, the same process, at the same target,
         // implausible, and alive; the source of the report; the expected choice.
         #[rustfmt::skip]
@@ -309,7 +354,7 @@ mod tests {
         for (what, [is_larger, is_same, is_at_target, gives_way, lives], source, choice) in table {
             assert_eq!(
                 which_incarnation(
-                    Held { is_larger, is_same, is_at_target, gives_way, lives },
+                    HeldIncarnation { is_larger, is_same, is_at_target, gives_way, lives },
                     source
                 ),
                 choice,

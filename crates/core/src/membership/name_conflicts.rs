@@ -8,12 +8,12 @@ use std::time::Duration;
 use tracing::{info, warn};
 
 use super::Membership;
-use super::incarnations::Source;
+use super::incarnations::RecordSource;
 use crate::context::counters::{EventKind, Refusal};
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::output::CallError;
-use crate::context::{CallPurpose, Context, Counted, Fact, IdentifyOutcome, Succession, Timer};
+use crate::context::{CallPurpose, Context, CountedCall, Fact, IdentifyOutcome, Succession, Timer};
 use crate::gossip::message::{Answer, Heard, Request, Response};
 use crate::limits::{Backoff, IDENTIFY_TIMEOUT, INDIRECT_PROBE_TIMEOUT};
 use crate::membership::identity::{Incarnation, Instance, Record, Target};
@@ -145,9 +145,9 @@ impl Membership {
         let expected = Arc::clone(&member.record);
         if let Some(record) = IdentifyOutcome::evaluate(&expected, result).with_expected_name() {
             let source = if record.target == expected.target {
-                Source::Answered
+                RecordSource::Answered
             } else {
-                Source::Reported(record.instance)
+                RecordSource::Reported(record.instance)
             };
             self.learn(Heard::answered(record), source, cx);
         }
@@ -218,7 +218,7 @@ impl Membership {
                 let held_at = member.record.target.clone();
                 cx.refuse(Refusal::NameTaken);
                 cx.log.name_claimed(&successor, &held_at, now);
-                self.learn(Heard::answered(record), Source::Answered, cx);
+                self.learn(Heard::answered(record), RecordSource::Answered, cx);
             }
             (Succession::Incumbent, _) => {
                 *self.identifying.get_mut(slot) = true;
@@ -231,7 +231,7 @@ impl Membership {
                 if record.target != member.record.target {
                     cx.dial_limiter.refund_unproven();
                 }
-                self.learn(Heard::answered(record), Source::Succeeds, cx);
+                self.learn(Heard::answered(record), RecordSource::Succeeds, cx);
             }
             (Succession::Successor, _) => {}
         }
@@ -294,7 +294,7 @@ impl Membership {
     /// Checks whether the other holder of our name is alive. If it is not, its larger incarnation
     /// is a leftover, and this bot takes an even larger one.
     pub(crate) fn identify_claimant(&self, claimant: Arc<Record>, cx: &mut Context) {
-        if self.naming.votes.is_some() || cx.calls.in_flight(Counted::Contest) > 0 {
+        if self.naming.votes.is_some() || cx.calls.in_flight(CountedCall::Contest) > 0 {
             return;
         }
         let peer = Arc::clone(&claimant);

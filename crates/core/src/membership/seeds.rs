@@ -6,9 +6,9 @@ use std::time::Duration;
 use tracing::{debug, info, warn};
 
 use super::Membership;
-use super::incarnations::Source;
+use super::incarnations::RecordSource;
 use crate::context::counters::{EventKind, Refusal};
-use crate::context::members::{ME, Slot};
+use crate::context::members::{ME, Members, Slot};
 use crate::context::output::{CallError, Output};
 use crate::context::request_budget::Priority;
 use crate::context::{CallPurpose, Context, Fact, IdentifyOutcome, Timer};
@@ -34,17 +34,20 @@ const JOIN_TURN: Duration = Duration::from_millis(250);
 /// often. A single failure must not last long enough to become an incident.
 const NEW_PROBLEM: Duration = Duration::from_secs(20);
 
-/// How long this bot may know no other node, and how long a target may fail, before that is logged.
+/// How long this bot may know no other node before that is logged.
 const ALONE_AFTER: Duration = Duration::from_secs(10);
+/// How long a target may fail before that is logged.
 const WRONG_AFTER: Duration = Duration::from_secs(60);
 /// Pause until it is logged again that this bot knows no other node.
 const ALONE_PAUSE: Duration = Duration::from_secs(60);
 
 /// A target that this bot asks for admission.
 #[derive(Clone, Debug)]
-pub(crate) struct Seed {
+pub(crate) struct SeedState {
     pub(crate) target: Target,
+    /// The pause after the next failure.
     backoff: Duration,
+    /// Whether a join request to it is in flight.
     asking: bool,
     /// The instance that answered there last.
     answered: Option<Instance>,
@@ -66,7 +69,43 @@ pub(crate) struct Seed {
     pub(crate) held_by: Option<NodeName>,
 }
 
-impl Seed {
+impl SeedState {
+    fn new(target: Target, now: Time) -> Self {
+        Self {
+            target,
+            backoff: JOIN_BACKOFF_MIN,
+            asking: false,
+            answered: None,
+            problem: None,
+            failing_since: now,
+            is_deferred: false,
+            logged: false,
+            listed: true,
+            watched: false,
+            failure: None,
+            held_by: None,
+        }
+    }
+
+    /// Whether it does not admit this bot, and is not only deferring that.
+    fn may_be_wrong(&self) -> bool {
+        self.problem.is_some() && !self.is_deferred
+    }
+
+    /// Whether it admitted this bot before, and stopped doing so within [`NEW_PROBLEM`].
+    fn has_new_problem(&self, now: Time) -> bool {
+        let has_worked = self.held_by.is_some();
+        has_worked && self.problem.is_some() && now.since(self.failing_since) < NEW_PROBLEM
+    }
+
+    /// The present member that answered there last, if this is its own target. Any other target may
+    /// be a load balancer, and knowing one member behind it is not enough.
+    fn own_member(&self, members: &Members) -> Option<Slot> {
+        let slot = members.of_instance(self.answered?)?;
+        let member = members.get(slot)?;
+        (member.record.target == self.target && member.is_present()).then_some(slot)
+    }
+
     /// Whether this node answered there last.
     pub(super) fn is_answered_by(&self, instance: Instance) -> bool {
         self.answered == Some(instance)
@@ -93,7 +132,7 @@ pub struct JoinFailure {
 /// The targets that this bot asks for admission.
 #[derive(Debug)]
 pub(crate) struct Seeds {
-    all: Vec<Seed>,
+    all: Vec<SeedState>,
     /// The targets from discovery.
     given: Vec<Target>,
     /// When to log next that this bot knows no other node.
@@ -105,12 +144,17 @@ impl Seeds {
         Self { all: Vec::new(), given: Vec::new(), alone_again: started + ALONE_AFTER }
     }
 
-    fn get(&self, index: u32) -> Option<&Seed> {
+    fn get(&self, index: u32) -> Option<&SeedState> {
         self.all.get(index as usize)
     }
 
-    fn get_mut(&mut self, index: u32) -> Option<&mut Seed> {
+    fn get_mut(&mut self, index: u32) -> Option<&mut SeedState> {
         self.all.get_mut(index as usize)
+    }
+
+    /// The seed that a join request went to. `index` is `None` if it went to no seed.
+    fn asked_mut(&mut self, index: Option<u32>) -> Option<&mut SeedState> {
+        self.get_mut(index?)
     }
 
     fn find(&self, target: &Target) -> Option<u32> {
@@ -119,32 +163,33 @@ impl Seeds {
 
     /// Stores one more seed. It takes the place of a seed that is no longer listed, so that the
     /// indices in timers stay valid.
-    fn store(&mut self, seed: Seed) -> Option<u32> {
-        let free = self.all.iter().position(|seed| !seed.listed && !seed.asking);
-        match free {
-            Some(index) => self.all[index] = seed,
-            None if self.all.len() < SEEDS_MAX => self.all.push(seed),
-            None => return None,
+    fn store(&mut self, seed: SeedState) -> Option<u32> {
+        if let Some(free) = self.all.iter().position(|seed| !seed.listed && !seed.asking) {
+            self.all[free] = seed;
+            return Some(free as u32);
         }
-        Some(free.unwrap_or(self.all.len() - 1) as u32)
+        if self.all.len() >= SEEDS_MAX {
+            return None;
+        }
+        self.all.push(seed);
+        Some(self.all.len() as u32 - 1)
     }
 
     /// The seeds that discovery lists.
-    pub(crate) fn listed(&self) -> impl Iterator<Item = &Seed> {
+    pub(crate) fn listed(&self) -> impl Iterator<Item = &SeedState> {
         self.all.iter().filter(|seed| seed.listed && !seed.watched)
     }
 
     /// The seed with this target, if it is listed.
-    pub(crate) fn at(&self, target: &Target) -> Option<&Seed> {
+    pub(crate) fn at(&self, target: &Target) -> Option<&SeedState> {
         self.all.iter().find(|seed| seed.target == *target && seed.listed)
     }
 
     /// Listed targets that do not admit this bot and that may be wrong. Nodes that cannot admit
     /// this bot for now are left out:
     /// [`PendingJoin`](crate::row::section::pending_joins::PendingJoin) reports those.
-    pub(crate) fn wrong(&mut self) -> impl Iterator<Item = &mut Seed> {
-        let is_wrong = |seed: &Seed| seed.problem.is_some() && !seed.is_deferred;
-        self.all.iter_mut().filter(move |seed| seed.listed && !seed.watched && is_wrong(seed))
+    pub(crate) fn wrong(&mut self) -> impl Iterator<Item = &mut SeedState> {
+        self.all.iter_mut().filter(|seed| seed.listed && !seed.watched && seed.may_be_wrong())
     }
 }
 
@@ -155,13 +200,14 @@ impl Membership {
         self.refresh_seeds(cx);
     }
 
-    /// Updates the seeds to the given targets and the addresses that names among them list.
+    /// Updates the seeds to the given targets and the addresses of the DNS names among them.
     pub(crate) fn refresh_seeds(&mut self, cx: &mut Context) {
         let mut targets = self.seeds.given.clone();
         targets.extend(self.listings.watched().cloned());
         self.set_seeds(targets, cx);
-        let Seeds { all, given, .. } = &mut self.seeds;
-        all.iter_mut().for_each(|seed| seed.watched = !given.contains(&seed.target));
+        for seed in &mut self.seeds.all {
+            seed.watched = !self.seeds.given.contains(&seed.target);
+        }
     }
 
     fn set_seeds(&mut self, targets: Vec<Target>, cx: &mut Context) {
@@ -172,30 +218,15 @@ impl Membership {
         for target in targets {
             if let Some(index) = self.seeds.find(&target) {
                 // The timer of a seed may have ended while the seed was not listed. Start it again.
-                if self
-                    .seeds
-                    .get_mut(index)
-                    .is_some_and(|seed| !std::mem::replace(&mut seed.listed, true))
+                if let Some(seed) = self.seeds.get_mut(index)
+                    && !seed.listed
                 {
+                    seed.listed = true;
                     cx.deadlines.timers.set(Timer::Seed(index), now.time);
                 }
                 continue;
             }
-            let seed = Seed {
-                target,
-                backoff: JOIN_BACKOFF_MIN,
-                asking: false,
-                answered: None,
-                problem: None,
-                failing_since: now.time,
-                is_deferred: false,
-                logged: false,
-                listed: true,
-                watched: false,
-                failure: None,
-                held_by: None,
-            };
-            match self.seeds.store(seed) {
+            match self.seeds.store(SeedState::new(target, now.time)) {
                 Some(index) => cx.deadlines.timers.set(Timer::Seed(index), now.time),
                 None => cx.refuse(Refusal::SeedsFull),
             }
@@ -213,12 +244,13 @@ impl Membership {
     /// Seeds that did not admit this bot, with how the calls failed and since when.
     pub(crate) fn join_failures(&self) -> Vec<JoinFailure> {
         let failing = self.seeds.listed().filter(|seed| seed.problem.is_some());
-        let failure = |seed: &Seed| JoinFailure {
-            target: seed.target.clone(),
-            failure: seed.failure,
-            since: seed.failing_since,
-        };
-        failing.map(failure).collect()
+        failing
+            .map(|seed| JoinFailure {
+                target: seed.target.clone(),
+                failure: seed.failure,
+                since: seed.failing_since,
+            })
+            .collect()
     }
 
     /// Every listed seed, with whether it admitted this bot.
@@ -229,6 +261,7 @@ impl Membership {
             .collect()
     }
 
+    /// Handles the timer of a seed: asks it for admission, unless its node is a member.
     pub(crate) fn seed_due(&mut self, index: u32, cx: &mut Context) {
         let now = cx.now;
         let Some(seed) = self.seeds.get(index) else {
@@ -237,19 +270,9 @@ impl Membership {
         if !seed.listed {
             return;
         }
-        // The seed may be a load balancer: knowing one member behind it is not enough.
-        let at_its_own = |slot| {
-            cx.members
-                .get(slot)
-                .is_some_and(|member| member.record.target == seed.target && member.is_present())
-        };
-        let again = match seed.answered.and_then(|instance| cx.members.of_instance(instance)) {
-            Some(ME) if at_its_own(ME) => Some(SELF_SEED_INTERVAL),
-            Some(slot) if at_its_own(slot) => Some(KNOWN_SEED_INTERVAL),
-            _ => None,
-        };
-        if let Some(again) = again {
-            return self.seed_again(Some(index), again, cx);
+        if let Some(slot) = seed.own_member(&cx.members) {
+            let pause = if slot == ME { SELF_SEED_INTERVAL } else { KNOWN_SEED_INTERVAL };
+            return self.set_seed_timer(Some(index), pause, cx);
         }
         if seed.asking || self.naming.yields() {
             cx.deadlines.timers.set(Timer::Seed(index), now.time + cx.config.join_interval);
@@ -267,6 +290,7 @@ impl Membership {
         self.ask_to_join(target.clone(), Some(target), cx);
     }
 
+    /// Sends a join request to `target`. `seed` is `None` if the target is no seed.
     pub(super) fn ask_to_join(&mut self, target: Target, seed: Option<Target>, cx: &mut Context) {
         let failure = seed.as_ref().and_then(|seed| self.seeds.at(seed)?.failure);
         let timeout =
@@ -287,6 +311,7 @@ impl Membership {
         }
     }
 
+    /// Handles the result of a join request. `target` is `None` if the request went to no seed.
     pub(crate) fn join_answered(
         &mut self,
         target: Option<Target>,
@@ -295,23 +320,30 @@ impl Membership {
         cx: &mut Context,
     ) {
         let index = target.as_ref().and_then(|target| self.seeds.find(target));
-        if let Some(seed) = index.and_then(|index| self.seeds.get_mut(index)) {
+        if let Some(seed) = self.seeds.asked_mut(index) {
             seed.asking = false;
         }
-        let answer = match result {
-            Ok(Response::Join(answer)) => answer,
-            Ok(Response::Busy) => JoinAnswer::Busy,
-            Ok(_) => {
-                return self.not_admitted(index, "it gave an unexpected answer".to_owned(), cx);
-            }
+        match result {
+            Ok(Response::Join(answer)) => self.follow_join_answer(target, sent_at, answer, cx),
+            Ok(Response::Busy) => self.follow_join_answer(target, sent_at, JoinAnswer::Busy, cx),
+            Ok(_) => self.not_admitted(index, "it gave an unexpected answer".to_owned(), cx),
             Err(error) => {
                 self.not_admitted(index, error.detail, cx);
-                if let Some(seed) = index.and_then(|index| self.seeds.get_mut(index)) {
+                if let Some(seed) = self.seeds.asked_mut(index) {
                     seed.failure = Some(error.failure);
                 }
-                return;
             }
-        };
+        }
+    }
+
+    fn follow_join_answer(
+        &mut self,
+        target: Option<Target>,
+        sent_at: Time,
+        answer: JoinAnswer,
+        cx: &mut Context,
+    ) {
+        let index = target.as_ref().and_then(|target| self.seeds.find(target));
         match answer {
             JoinAnswer::Admitted(record) => {
                 if let Some(slot) = self.admitted_by(index, record, target.as_ref(), cx) {
@@ -319,7 +351,7 @@ impl Membership {
                 }
             }
             JoinAnswer::Yourself => {
-                self.seed_answered(index, cx.record().instance, KNOWN_SEED_INTERVAL, cx);
+                self.seed_answered(index, cx.record().instance, cx);
             }
             JoinAnswer::NameTaken(holder) => {
                 let reason = format!(
@@ -341,14 +373,11 @@ impl Membership {
                 if incarnation >= own && incarnation.can_be_outdone_by(own) {
                     self.reincarnate(incarnation, cx);
                 }
-                self.seed_again(index, JOIN_BACKOFF_MIN, cx);
+                self.set_seed_timer(index, JOIN_BACKOFF_MIN, cx);
             }
             JoinAnswer::Unreachable(why) => {
-                self.not_admitted(
-                    index,
-                    format!("it cannot reach this bot at {}: {why}", cx.record().target),
-                    cx,
-                );
+                let reason = format!("it cannot reach this bot at {}: {why}", cx.record().target);
+                self.not_admitted(index, reason, cx);
             }
             JoinAnswer::Busy => {
                 let longest = cx.config.join_interval.max(BUSY_TARGET_WAIT);
@@ -356,20 +385,20 @@ impl Membership {
             }
             JoinAnswer::Deferred { why, pause } => {
                 self.not_admitted(index, why.to_owned(), cx);
-                if let Some(seed) = index.and_then(|index| self.seeds.get_mut(index)) {
+                if let Some(seed) = self.seeds.asked_mut(index) {
                     seed.is_deferred = true;
                 }
                 if let Some(pause) = pause {
-                    self.seed_again(index, cx.config.join_interval.max(pause), cx);
+                    self.set_seed_timer(index, cx.config.join_interval.max(pause), cx);
                 }
             }
-            JoinAnswer::Unknown(number) => self.not_admitted(
-                index,
-                format!("it gave an answer of a later release (number {number})"),
-                cx,
-            ),
+            JoinAnswer::Unknown(number) => {
+                let reason = format!("it gave an answer of a later release (number {number})");
+                self.not_admitted(index, reason, cx);
+            }
             JoinAnswer::OtherMesh(theirs) => {
-                let (theirs, ours) = (theirs.as_str(), cx.record().mesh.as_str());
+                let theirs = theirs.as_str();
+                let ours = cx.record().mesh.as_str();
                 let reason = format!(
                     "it belongs to the mesh {theirs:?} and this bot to {ours:?}; give both the same --mesh-name"
                 );
@@ -407,7 +436,8 @@ impl Membership {
         }
     }
 
-    /// Returns the member that admitted this bot, if it may know nodes that gossip does not bring.
+    /// Handles the admission of this bot by the node of `record`. Returns that member if it may know
+    /// nodes that gossip does not bring.
     fn admitted_by(
         &mut self,
         index: Option<u32>,
@@ -416,8 +446,8 @@ impl Membership {
         cx: &mut Context,
     ) -> Option<Slot> {
         self.naming.become_member();
-        self.seed_answered(index, record.instance, KNOWN_SEED_INTERVAL, cx);
-        if let Some(seed) = index.and_then(|index| self.seeds.get_mut(index)) {
+        self.seed_answered(index, record.instance, cx);
+        if let Some(seed) = self.seeds.asked_mut(index) {
             seed.held_by = Some(record.name.clone());
         }
         if record.name == cx.record().name {
@@ -426,24 +456,20 @@ impl Membership {
         // A node that answered at its own target is proven. Behind another address, its record is
         // only a report.
         let source = if dialled == Some(&record.target) {
-            Source::Answered
+            RecordSource::Answered
         } else {
-            Source::Reported(record.instance)
+            RecordSource::Reported(record.instance)
         };
-        let held = cx.members.of_instance(record.instance).and_then(|slot| cx.members.get(slot));
+        let held = cx.members.member_of_instance(record.instance);
         let is_news = held.is_none_or(|member| !member.is_present())
             || cx.members.present_gossipers() <= NEIGHBOURS_MAX;
-        self.learn(Heard::answered(record), source, cx).filter(|_| is_news)
+        let slot = self.learn(Heard::answered(record), source, cx)?;
+        is_news.then_some(slot)
     }
 
-    fn seed_answered(
-        &mut self,
-        index: Option<u32>,
-        instance: Instance,
-        again: Duration,
-        cx: &mut Context,
-    ) {
-        if let Some(seed) = index.and_then(|index| self.seeds.get_mut(index)) {
+    /// Records that this instance answered at a seed, and that the seed has no problem.
+    fn seed_answered(&mut self, index: Option<u32>, instance: Instance, cx: &mut Context) {
+        if let Some(seed) = self.seeds.asked_mut(index) {
             seed.answered = Some(instance);
             seed.backoff = JOIN_BACKOFF_MIN;
             seed.logged = false;
@@ -451,21 +477,18 @@ impl Membership {
                 info!(target = %seed.target, "admitted");
             }
         }
-        self.seed_again(index, again, cx);
+        self.set_seed_timer(index, KNOWN_SEED_INTERVAL, cx);
     }
 
     /// Sets when a seed is looked at next: `after` this time, or later in a large mesh.
-    fn seed_again(&mut self, index: Option<u32>, after: Duration, cx: &mut Context) {
+    fn set_seed_timer(&mut self, index: Option<u32>, after: Duration, cx: &mut Context) {
         let Some(index) = index else { return };
-        let is_new_problem = |seed: &Seed| {
-            let has_worked = seed.held_by.is_some();
-            has_worked
-                && seed.problem.is_some()
-                && cx.now.time.since(seed.failing_since) < NEW_PROBLEM
-        };
-        let share = if self.seeds.get(index).is_some_and(is_new_problem) { 4 } else { 1 };
-        let least = JOIN_PAUSE_PER_NODE * cx.members.present_known() as u32 / share;
-        let pause = if least > after { least.mul_f64(1.0 + cx.rng.f64() / 2.0) } else { after };
+        let mut pause_min = JOIN_PAUSE_PER_NODE * cx.members.present_known() as u32;
+        if self.seeds.get(index).is_some_and(|seed| seed.has_new_problem(cx.now.time)) {
+            pause_min /= 4;
+        }
+        let pause =
+            if pause_min > after { pause_min.mul_f64(1.0 + cx.rng.f64() / 2.0) } else { after };
         cx.deadlines.timers.set(Timer::Seed(index), cx.now.time + pause);
     }
 
@@ -477,12 +500,14 @@ impl Membership {
     fn back_off(&mut self, index: Option<u32>, why: String, longest: Duration, cx: &mut Context) {
         let now = cx.now;
         let jitter = 0.5 + cx.rng.f64();
-        let Some(seed) = index.and_then(|index| self.seeds.get_mut(index)) else {
+        let Some(seed) = self.seeds.asked_mut(index) else {
             return;
         };
         let pause = seed.backoff.min(longest).mul_f64(jitter);
         seed.backoff = (seed.backoff * 2).min(longest);
-        (seed.answered, seed.failure, seed.is_deferred) = (None, None, false);
+        seed.answered = None;
+        seed.failure = None;
+        seed.is_deferred = false;
         let target = seed.target.clone();
         if seed.problem.is_none() {
             seed.failing_since = now.time;
@@ -494,32 +519,42 @@ impl Membership {
             seed.problem = Some(why.clone());
             cx.record_event(EventKind::NotLetIn(format!("{target}: {why}")));
         }
-        self.seed_again(index, pause, cx);
+        self.set_seed_timer(index, pause, cx);
     }
 
     /// Logs targets that do not admit this bot, and that this bot is alone. These are the most
     /// common mistakes of a first start.
     pub(crate) fn report_targets(&mut self, cx: &Context) {
-        let now = cx.now;
-        let alone = !cx.members.others().any(|(_, member)| member.is_present() && member.known);
-        if !alone {
-            self.seeds.alone_again = now.time + ALONE_AFTER;
-            for seed in self.seeds.wrong().filter(|seed| !seed.logged) {
-                if let Some(why) = &seed.problem
-                    && now.time.since(seed.failing_since) >= WRONG_AFTER
-                {
-                    seed.logged = true;
-                    warn!(target = %seed.target, why, "a target does not admit this bot; check it, or remove it");
-                }
-            }
-            return;
+        let knows_others =
+            cx.members.others().any(|(_, member)| member.is_present() && member.known);
+        if knows_others {
+            self.seeds.alone_again = cx.now.time + ALONE_AFTER;
+            self.report_wrong_targets(cx.now.time);
+        } else {
+            self.report_alone(cx);
         }
+    }
+
+    fn report_wrong_targets(&mut self, now: Time) {
+        for seed in self.seeds.wrong() {
+            if let Some(why) = &seed.problem
+                && !seed.logged
+                && now.since(seed.failing_since) >= WRONG_AFTER
+            {
+                seed.logged = true;
+                warn!(target = %seed.target, why, "a target does not admit this bot; check it, or remove it");
+            }
+        }
+    }
+
+    fn report_alone(&mut self, cx: &Context) {
+        let now = cx.now;
         // If all members of this bot died, that was logged already, and its targets may be right.
-        let is_bereft = cx
+        let members_died = cx
             .members
             .others()
             .any(|(_, member)| member.known && member.liveness.status() == Status::Dead);
-        if is_bereft || now.time < self.seeds.alone_again {
+        if members_died || now.time < self.seeds.alone_again {
             return;
         }
         self.seeds.alone_again = now.time + ALONE_PAUSE;
