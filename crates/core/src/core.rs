@@ -23,6 +23,7 @@ use crate::context::counters::{EventKind, Events};
 use crate::context::members::ME;
 use crate::context::output::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
 use crate::context::{CallPurpose, Context, CountedCall, Due, Fact, Leg, PeerDeadline, Timer};
+use crate::detector::indirect_probe::probe_for_peer;
 use crate::detector::liveness::StatusChange;
 use crate::detector::{self, Detector};
 use crate::gossip::Gossip;
@@ -191,7 +192,7 @@ impl Core {
                 self.cx.reply(id, Response::Identify(me));
             }
             Request::Exchange(exchange) => self.handle_exchange(id, *exchange),
-            Request::IndirectProbe(about) => detector::probe_for_peer(id, about, &mut self.cx),
+            Request::IndirectProbe(about) => probe_for_peer(id, about, &mut self.cx),
             Request::Route { source, target } => self.route_requested(id, source, target),
         }
         self.follow();

@@ -4,8 +4,10 @@
 //! [`Detector`] owns the running verifications. A verification ends with a suspicion, or without a
 //! verdict if there is newer evidence that the node is alive.
 
+pub(crate) mod indirect_probe;
 pub mod liveness;
 pub(crate) mod local_health;
+mod peer_suspicions;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,16 +15,15 @@ use std::sync::Arc;
 use crate::context::counters::Refusal;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
-use crate::context::output::{Order, RequestId};
+use crate::context::output::Order;
 use crate::context::per_member::PerMember;
 use crate::context::probes_in_flight::{Lane, Purpose};
 use crate::context::{CallPurpose, Context, Fact, PeerDeadline};
 use crate::detector::liveness::{FailedAttempts, Liveness, Status, StatusChange};
-use crate::gossip::message::{Answer, Request, Response, Suspicion};
+use crate::gossip::message::{Answer, Request};
 use crate::limits::{
-    DEATH_AFTER_SILENCE, FEW_SUSPECTS, FLAP_PAUSE, FLAP_PAUSE_MAX, INDIRECT_PROBE_TIMEOUT,
-    INDIRECT_PROBES, INQUIRERS, INQUIRIES, INQUIRY_PAUSE, NODES_PER_VERIFICATION, REPEAT_DELAY,
-    VERIFICATION_TIME, VERIFICATIONS_MAX, VERIFICATIONS_MIN,
+    FEW_SUSPECTS, FLAP_PAUSE, FLAP_PAUSE_MAX, INDIRECT_PROBE_TIMEOUT, INDIRECT_PROBES, INQUIRIES,
+    NODES_PER_VERIFICATION, REPEAT_DELAY, VERIFICATION_TIME, VERIFICATIONS_MAX, VERIFICATIONS_MIN,
 };
 use crate::membership::identity::Instance;
 use crate::row::cell::Failure;
@@ -344,90 +345,6 @@ impl Detector {
         }
     }
 
-    /// Handles a suspicion that a peer sent, either in a push (`is_pushed`) or with its digest.
-    pub(crate) fn suspicion_reported(
-        &mut self,
-        suspicion: Suspicion,
-        is_pushed: bool,
-        cx: &mut Context,
-    ) {
-        let now = cx.now;
-        let Some(slot) = cx.members.of_instance(suspicion.instance) else {
-            return;
-        };
-        if slot == ME {
-            return cx.add(Fact::Accused);
-        }
-        if cx.local_health.input_is_stale(now.time) {
-            // The message may have waited while our own loop stalled. Its age is unknown, and newer
-            // evidence may have refuted it. If the suspicion still holds, peers send it again.
-            return;
-        }
-        let first_failure = now.time.back(suspicion.age);
-        let attempts = FailedAttempts {
-            refused: suspicion.refused,
-            ..FailedAttempts::unanswered(first_failure, now)
-        };
-        let change = cx.suspect(slot, attempts);
-        // Our own probes are no evidence for other bots. Only a heartbeat that is newer than the
-        // first failure is.
-        let has_newer_heartbeat =
-            cx.members.get(slot).is_some_and(|member| member.liveness.beat_at() > first_failure);
-        match change {
-            // The answer to the digest carries the latest heartbeat.
-            StatusChange::Refuted if !is_pushed => {}
-            StatusChange::Refuted if has_newer_heartbeat => self.refute(slot, suspicion, cx),
-            StatusChange::Refuted | StatusChange::Suspected => self.inquire(slot, suspicion, cx),
-            _ => {}
-        }
-    }
-
-    /// Requests a heartbeat from a node that another bot suspects, if our own probes of it succeed.
-    /// The node may be alive but out of reach for others. Its heartbeat then refutes the suspicion.
-    fn inquire(&mut self, slot: Slot, suspicion: Suspicion, cx: &mut Context) {
-        if cx.local_health.is_starved(cx.now.time) && !cx.load.keeps_up() {
-            return;
-        }
-        let Some(member) = cx.members.get(slot) else { return };
-        let is_reached = member.proven
-            && member.pair.main().latest().is_some()
-            && member.pair.failing_since().is_none();
-        if is_reached
-            && self.is_first_reaction(slot, cx.now.time)
-            && self.is_inquirer(cx)
-            && self.inquiries.take(1.0, cx.now.time)
-        {
-            cx.add(Fact::SuspectedByPeers(slot, suspicion));
-        }
-    }
-
-    /// Reports a suspicion that this bot can refute, if the suspicion could still lead to a death.
-    fn refute(&mut self, slot: Slot, suspicion: Suspicion, cx: &mut Context) {
-        if suspicion.age < DEATH_AFTER_SILENCE * 2 && self.is_first_reaction(slot, cx.now.time) {
-            cx.add(Fact::Refuted(slot));
-        }
-    }
-
-    /// Whether this bot may react to a suspicion of this member: once per [`INQUIRY_PAUSE`],
-    /// because peers may repeat the suspicion.
-    fn is_first_reaction(&mut self, slot: Slot, now: Time) -> bool {
-        let reacted_at = self.reacted_at.get_mut(slot);
-        let is_first = now.since(*reacted_at) > INQUIRY_PAUSE;
-        if is_first {
-            *reacted_at = now;
-        }
-        is_first
-    }
-
-    /// Whether this bot asks a suspected node this time. Usually about [`INQUIRERS`] random bots
-    /// do. If many nodes are suspected, the mesh may be cut, and only few bots may reach both
-    /// sides. Then every bot asks, unless its host is overloaded.
-    fn is_inquirer(&mut self, cx: &mut Context) -> bool {
-        let present = cx.members.present_known();
-        let may_be_cut = !self.suspects.take(1.0, cx.now.time) && cx.load.keeps_up();
-        may_be_cut || present <= INQUIRERS || cx.rng.usize(..present) < INQUIRERS
-    }
-
     /// Handles a member that gave no evidence for [`SILENCE_MAX`](crate::limits::SILENCE_MAX),
     /// although no probe of it failed.
     pub(crate) fn member_is_silent(&mut self, slot: Slot, cx: &mut Context) {
@@ -493,30 +410,4 @@ pub(crate) fn confirm_death(slot: Slot, ordered_at: Time, cx: &mut Context) {
     {
         member.changed_at = cx.now.time;
     }
-}
-
-/// Probes a node for a peer that failed to reach it.
-pub(crate) fn probe_for_peer(id: RequestId, about: Instance, cx: &mut Context) {
-    match cx.members.of_instance(about) {
-        Some(ME) => cx.reply(id, Response::IndirectProbe(Answer::Reached)),
-        Some(slot) if may_probe_for_peers(slot, cx) => order_probe_for_peer(id, slot, cx),
-        _ => {
-            cx.refuse(Refusal::IndirectProbesFull);
-            cx.reply(id, Response::IndirectProbe(Answer::Unknown));
-        }
-    }
-}
-
-/// The peer gets its answer when the probe ends or is overdue.
-fn order_probe_for_peer(id: RequestId, slot: Slot, cx: &mut Context) {
-    let Some(member) = cx.members.get(slot) else { return };
-    let overdue_at = cx.now.active + member.pair.verify_after(cx.config.probe_timeout);
-    if let Some(probe) = cx.order_probe(slot, Purpose::IndirectProbe(id)) {
-        cx.deadlines.peers.set(PeerDeadline::SlowProbe(probe), overdue_at);
-    }
-}
-
-fn may_probe_for_peers(slot: Slot, cx: &mut Context) -> bool {
-    cx.members.get(slot).is_some_and(|member| member.proven)
-        && cx.probes.admit(Lane::IndirectProbe, cx.now.time).is_ok()
 }
