@@ -247,7 +247,7 @@ impl Core {
                 route::answered(request, relayed, result, cx);
             }
             CallPurpose::Leave if cx.calls.in_flight(CountedCall::Leave) == 0 => {
-                self.finish_leaving()
+                self.finish_leaving();
             }
             CallPurpose::Leave => {}
         }
@@ -596,7 +596,7 @@ impl Core {
                 }
             }
             Fact::LivenessChanged(slot, StatusChange::Suspected) => {
-                gossip.spread_suspicion(slot, cx)
+                gossip.spread_suspicion(slot, cx);
             }
             Fact::LivenessChanged(slot, StatusChange::Revived) => {
                 schedule.give_turn(slot, TurnReason::Back, cx);

@@ -263,8 +263,8 @@ impl Pair {
         self.lost_lately = Lost::default();
     }
 
-    /// Records an attempt of the main kind, and returns how urgently peers need to learn it. `begun`
-    /// is `ordered_at` plus the time for which our own loop has stalled since.
+    /// Records an attempt of the main kind, and returns how urgently peers need to learn it.
+    /// `begun` is `ordered_at` plus the time for which our own loop has stalled since.
     pub(crate) fn record(
         &mut self,
         result: ProbeResult,

@@ -37,7 +37,7 @@ const EARLY_IN_A_ROW_MAX: u32 = 8;
 const BATCH_MAX: u32 = 12;
 
 /// The position of a pair in the queue. The lowest rank goes first: pairs that were never measured,
-/// then those that have waited longest.
+/// then those that have waited longest. The order of the fields decides that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct QueueRank {
     was_measured: bool,

@@ -334,7 +334,7 @@ impl OwnCheck {
     fn is_success_urgent(&self) -> bool {
         // An earlier success shows nothing about the present failure.
         let is_news = self.failing_somewhere_since.is_some_and(|since| self.result.at >= since);
-        // If the bot of a node is not reached, its incident waits for the first results of this check.
+        // If the bot of a node is not reached, the incident waits for the first results.
         let is_awaited =
             self.planned.check.kind() == CheckKind::Node && self.bots <= SERVICE_CHECKERS;
         is_news || is_awaited

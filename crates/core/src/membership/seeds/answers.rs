@@ -138,8 +138,8 @@ impl Membership {
         }
     }
 
-    /// Handles the admission of this bot by the node of `record`. Returns that member if it may know
-    /// nodes that gossip does not bring.
+    /// Handles the admission of this bot by the node of `record`. Returns that member if it may
+    /// know nodes that gossip does not bring.
     fn admitted_by(
         &mut self,
         index: Option<u32>,
