@@ -12,7 +12,7 @@ const MACHINES: &[(&str, &str)] = &[
     ("Ecmp", "route/ecmp"),
     ("Gossip", "gossip"),
     ("Membership", "membership"),
-    ("Publisher", "row/publisher"),
+    ("Publisher", "publisher"),
     ("Schedule", "measure/schedule"),
     ("ServiceChecks", "service_check/schedule"),
     ("Tracer", "route/tracer"),

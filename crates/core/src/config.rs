@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::membership::identity::MeshName;
+use crate::identity::MeshName;
 
 /// The kind of value that a setting has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

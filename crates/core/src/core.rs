@@ -6,6 +6,7 @@
 //! connects them.
 
 mod exchange;
+pub(crate) mod freshness;
 mod housekeeping;
 mod probe;
 mod route;
@@ -20,32 +21,32 @@ use tracing::warn;
 
 use crate::config::Config;
 use crate::context::counters::{EventKind, Events};
+use crate::context::liveness::StatusChange;
 use crate::context::members::ME;
 use crate::context::output::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
+use crate::context::outside_gossip::OutsideGossip;
 use crate::context::{CallPurpose, Context, CountedCall, Due, Fact, Leg, PeerDeadline, Timer};
 use crate::detector::indirect_probe::probe_for_peer;
-use crate::detector::liveness::StatusChange;
 use crate::detector::{self, Detector};
 use crate::gossip::Gossip;
-use crate::gossip::message::{Answer, Exchange, Request, Response};
+use crate::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
 use crate::limits::{
     HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, INCARNATION_MAX, LEAVE_PEERS, LEAVE_TIME,
 };
 use crate::measure::dead_dials::dial_dead;
 use crate::measure::schedule::{Schedule, TurnReason};
-use crate::membership::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
 use crate::membership::member_list::MemberList;
-use crate::membership::outside_gossip::OutsideGossip;
 use crate::membership::{Listing, Membership, NotRemoved};
+use crate::message::{Answer, Exchange, Request, Response};
+use crate::publisher::{NotExpected, Publisher};
 use crate::route::ecmp::Ecmp;
 use crate::route::tracer::Tracer;
 use crate::row::cell::Failure;
 use crate::row::entries::RowEntry;
-use crate::row::publisher::{NotExpected, Publisher};
+use crate::row::section::alerts::SentAlerts;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::refused_hosts::RefusedHost;
 use crate::row::section::release::Release;
-use crate::row::section::sent_alerts::SentAlerts;
 use crate::row::section::tls::Secured;
 use crate::service_check::schedule::ServiceChecks;
 use crate::util::time::{Now, Time};

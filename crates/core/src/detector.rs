@@ -5,27 +5,25 @@
 //! verdict if there is newer evidence that the node is alive.
 
 pub(crate) mod indirect_probe;
-pub mod liveness;
-pub(crate) mod local_health;
 mod peer_suspicions;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::context::counters::Refusal;
+use crate::context::liveness::{FailedAttempts, Liveness, Status, StatusChange};
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::output::Order;
 use crate::context::per_member::PerMember;
 use crate::context::probes_in_flight::{Lane, Purpose};
 use crate::context::{CallPurpose, Context, Fact, PeerDeadline};
-use crate::detector::liveness::{FailedAttempts, Liveness, Status, StatusChange};
-use crate::gossip::message::{Answer, Request};
+use crate::identity::Instance;
 use crate::limits::{
     FEW_SUSPECTS, FLAP_PAUSE, FLAP_PAUSE_MAX, INDIRECT_PROBE_TIMEOUT, INDIRECT_PROBES, INQUIRIES,
     NODES_PER_VERIFICATION, REPEAT_DELAY, VERIFICATION_TIME, VERIFICATIONS_MAX, VERIFICATIONS_MIN,
 };
-use crate::membership::identity::Instance;
+use crate::message::{Answer, Request};
 use crate::row::cell::Failure;
 use crate::util::time::{ActiveTime, Time};
 use crate::util::token_bucket::Bucket;

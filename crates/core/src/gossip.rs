@@ -9,10 +9,7 @@ mod answer;
 mod anti_entropy;
 mod broadcasts;
 mod calm;
-pub(crate) mod digest;
-pub(crate) mod message;
 mod neighbours;
-pub(crate) mod reaction;
 pub(crate) mod replication;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -29,14 +26,14 @@ use crate::context::members::{ME, Slot};
 use crate::context::per_member::PerMember;
 use crate::context::request_budget::Priority;
 use crate::context::{CallPurpose, Context, Fact, Leg, PeerDeadline, SentExchange, Timer};
-use crate::gossip::message::{Exchange, InstanceRange, Request};
 use crate::gossip::replication::Replication;
+use crate::identity::{Instance, Record};
 use crate::limits::{
     ANSWERS_RATE_SHARE, BUSY_TARGET_WAIT, EXCHANGE_CONTENT_BYTES_MAX, EXCHANGE_TIMEOUT,
     EXCHANGES_TOGETHER_FROM, GOSSIP_PAUSE_MAX, NEIGHBOURS_MAX, ROW_PUSHES, Rate,
 };
-use crate::membership::identity::{Instance, Record};
 use crate::membership::missing_list::{digest_of, missing};
+use crate::message::{Exchange, InstanceRange, Request};
 use crate::row::Row;
 use crate::util::time::Time;
 use crate::util::token_bucket::Bucket;

@@ -48,9 +48,13 @@ mod context;
 mod core;
 mod detector;
 mod gossip;
+mod identity;
 pub mod limits;
 mod measure;
 mod membership;
+mod message;
+mod pair;
+mod publisher;
 pub mod pulse;
 mod route;
 mod row;
@@ -62,48 +66,48 @@ pub use context::counters::{
     BUCKETS_SECONDS, Event, EventKind, Events, Histogram, NATIVE_SCHEMA, Native, Refusal, Refusals,
     Summary,
 };
+pub use context::liveness;
+pub use context::liveness::Status;
 pub use context::log_throttle::LogThrottle;
 pub use context::output::{
     BurstId, CallError, CallId, Output, Packets, ProbeId, ProbeReport, RequestId, TraceId,
 };
+pub use context::outside_gossip::OutsideGossip;
+pub use core::freshness::{RowState, Unmeasured, unmeasured};
 pub use core::{CheckedBy, Core, MemberView, Snapshot};
-pub use detector::liveness;
-pub use detector::liveness::Status;
-pub use gossip::digest::{Entry, Line, Lines, pack_entries, unpack_entries};
-pub use gossip::message::{
-    Answer, Exchange, Heard, InstanceRange, JoinAnswer, Request, Response, RowNews, Suspicion,
-};
-pub use measure::baseline::{Slower, is_slow, is_unusual};
-pub use measure::freshness::{RowState, Unmeasured, unmeasured};
-pub use measure::loss_direction::{Delay, Lost};
-pub use measure::pair::{Detail, Pair};
-pub use measure::series::{Attempt, BothEnds, KernelTiming, Outcome, ProbeKind, Series, Timing};
-pub use membership::identity::{
+pub use identity::{
     Incarnation, Instance, LabelError, Labels, MeshName, MeshNameError, NameError, NodeName,
     Record, Target, TargetError, is_invisible,
 };
 pub use membership::member_list::{ExpectedNode, MemberList};
-pub use membership::outside_gossip::OutsideGossip;
 pub use membership::{JoinFailure, Listing, NotRemoved, SilentAddress, Standing};
-pub use route::ecmp_ports::{FailingPorts, PortResult, PortShare};
-pub use route::trace::{DatedTrace, Flow, Hop, NoTrace, Route, Trace, TraceEnd};
+pub use message::digest::{Entry, Line, Lines, pack_entries, unpack_entries};
+pub use message::{
+    Answer, Exchange, Heard, InstanceRange, JoinAnswer, Request, Response, RowNews, Suspicion,
+};
+pub use pair::baseline::{Slower, is_slow, is_unusual};
+pub use pair::loss_direction::{Delay, Lost};
+pub use pair::series::{Attempt, BothEnds, KernelTiming, Outcome, ProbeKind, Series, Timing};
+pub use pair::{Detail, Pair};
 pub use row::cell::{Cell, Failure, PackError, Reader, State, put_varint};
 pub use row::entries::{RowEntry, Topic};
 pub use row::latency_code::{JitterCode, LatencyCode};
 pub use row::notes::CheckNote;
 pub use row::roster::{PackedRoster, Roster, RosterId};
+pub use row::route::ecmp_ports::{FailingPorts, PortResult, PortShare};
+pub use row::route::trace::{DatedTrace, Flow, Hop, NoTrace, Route, Trace, TraceEnd};
+pub use row::section::alerts::{SentAlert, SentAlerts};
 pub use row::section::attempts::{Attempts, Flaw};
 pub use row::section::failure_detail::FailureDetail;
 pub use row::section::pending_joins::PendingJoin;
 pub use row::section::refused_hosts::{Client, RefusedFor, RefusedHost};
 pub use row::section::release::Release;
 pub use row::section::removal::End;
-pub use row::section::sent_alerts::{SentAlert, SentAlerts};
 pub use row::section::tls::Secured;
-pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
-pub use service_check::result::{
+pub use row::service_check::{
     CheckId, CheckKind, CheckResult, CheckState, CheckTextError, HostChecks, ServiceCheck,
 };
+pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
 pub use service_check::schedule::{CheckReport, PlannedCheck};
 pub use util::hash::{rendezvous, stable_hash};
 pub use util::time::{ActiveTime, Moment, Now, Time, Wall, rounded_time};

@@ -6,13 +6,11 @@
 
 mod admission;
 mod dns_listings;
-pub(crate) mod identity;
 mod incarnations;
 pub(crate) mod member_list;
 mod missing;
 pub(crate) mod missing_list;
 mod name_conflicts;
-pub(crate) mod outside_gossip;
 mod removal;
 mod row_names;
 mod seeds;
@@ -31,7 +29,7 @@ use self::stored_members::Stored;
 use crate::context::members::{ME, Slot};
 use crate::context::per_member::PerMember;
 use crate::context::{Context, Fact};
-use crate::membership::identity::{Incarnation, Instance, Labels, Record};
+use crate::identity::{Incarnation, Instance, Labels, Record};
 use crate::row::section::removal::End;
 use crate::util::time::Time;
 

@@ -31,7 +31,7 @@ use self::held::Held;
 pub use self::ladder::SILENCE_MAX;
 pub use self::peers::ZONE;
 use crate::core::Snapshot;
-use crate::membership::identity::Target;
+use crate::identity::Target;
 use crate::util::time::{Now, Time};
 
 /// A tick that comes this much too late is a sign of overload.

@@ -1,6 +1,4 @@
 //! Routes to other nodes: traces, and parallel links (equal-cost multi-path, ECMP).
 
 pub(crate) mod ecmp;
-pub(crate) mod ecmp_ports;
-pub(crate) mod trace;
 pub(crate) mod tracer;

@@ -1,27 +1,27 @@
 //! Rows: immutable frames, patches that extend them, and the view that a reader gets.
 
 mod alerts;
-mod attempt_log;
 pub(crate) mod cell;
 pub(crate) mod columns;
 pub(crate) mod entries;
 pub(crate) mod latency_code;
 pub(crate) mod notes;
-pub(crate) mod publisher;
 pub(crate) mod roster;
+pub(crate) mod route;
 pub(crate) mod section;
 mod series;
-mod traces;
+pub(crate) mod service_check;
 
 use std::borrow::Cow;
 use std::iter;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::identity::{Instance, NodeName};
 use crate::limits::{CELLS_BYTES_MAX, MISSING_MAX, PATCHES_MAX, ROSTER_NAMES_MAX};
-use crate::measure::baseline::Slower;
-use crate::measure::loss_direction::{self, Lost};
-use crate::membership::identity::{Instance, NodeName};
+use crate::pair::baseline::Slower;
+use crate::pair::loss_direction;
+use crate::pair::loss_direction::Lost;
 use crate::row::cell::{Cell, PackError, Reader, put_varint};
 use crate::row::columns::{Cells, put_cells};
 use crate::row::roster::{Roster, RosterId};

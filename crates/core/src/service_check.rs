@@ -1,4 +1,3 @@
 //! Checks of services outside the mesh, such as name servers.
 
-pub(crate) mod result;
 pub(crate) mod schedule;

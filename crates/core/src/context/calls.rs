@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use crate::context::members::Slot;
 use crate::context::output::{CallError, CallId, Order, RequestId};
-use crate::gossip::message::{InstanceRange, Response};
+use crate::identity::{Instance, NodeName, Record, Target};
 use crate::limits::EXCHANGE_LEGS_MAX;
-use crate::membership::identity::{Instance, NodeName, Record, Target};
+use crate::message::{InstanceRange, Response};
 use crate::util::time::Time;
 
 /// Which message of an exchange this is.
@@ -172,7 +172,7 @@ pub(crate) enum IdentifyOutcome {
 }
 
 impl IdentifyOutcome {
-    /// Evaluates the answer to [`Request::Identify`](crate::gossip::message::Request::Identify)
+    /// Evaluates the answer to [`Request::Identify`](crate::message::Request::Identify)
     /// from the target of `expected`.
     pub(crate) fn evaluate(expected: &Record, result: Result<Response, CallError>) -> Self {
         match result {
@@ -201,7 +201,7 @@ impl IdentifyOutcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::membership::identity::{Incarnation, Labels, MeshName};
+    use crate::identity::{Incarnation, Labels, MeshName};
     use crate::row::cell::Failure;
 
     #[test]

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::identity::NodeName;
 use crate::limits::EVENTS_MAX;
-use crate::membership::identity::NodeName;
 use crate::row::cell::Failure;
 use crate::util::time::{Moment, Time, Wall};
 

@@ -1,8 +1,8 @@
 //! All deadlines of a bot, on both of its clocks.
 
+use crate::context::local_health::LocalHealth;
 use crate::context::members::Slot;
 use crate::context::output::{CallId, ProbeId};
-use crate::detector::local_health::LocalHealth;
 use crate::util::priority_queue::Queue;
 use crate::util::time::{ActiveTime, Time};
 

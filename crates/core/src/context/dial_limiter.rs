@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::identity::Target;
 use crate::limits::{
     Backoff, DIAL_HOLDS_MAX, JOINER_BACKOFF_MAX, Rate, UNPROVEN_BACKOFF, UNPROVEN_DIALS,
 };
-use crate::membership::identity::Target;
 use crate::util::time::Time;
 use crate::util::token_bucket::Bucket;
 

@@ -13,7 +13,7 @@ use super::{Context, PartnerRows, ROWS_READ_MAX};
 use crate::context::log_throttle::LogThrottle;
 use crate::context::members::Slot;
 use crate::context::per_member::PerMember;
-use crate::membership::identity::{NodeName, Record, Target};
+use crate::identity::{NodeName, Record, Target};
 use crate::row::cell::{Failure, State};
 use crate::row::section::failure_detail::FailureDetail;
 use crate::util::time::{Moment, Time};

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::detector::liveness::{Liveness, Status};
-use crate::gossip::digest::{Entry, Line, earliest_change};
-use crate::gossip::message::{Heard, Suspicion};
+use crate::context::liveness::{Liveness, Status};
+use crate::identity::{Instance, Record, Target};
 use crate::limits::{BROKEN_PATH_EVIDENCE, FLAP_MEMORY, LEFT_LISTED, VERIFY_AFTER};
-use crate::measure::pair::Pair;
-use crate::membership::identity::{Instance, Record, Target};
+use crate::message::digest::{Entry, Line, earliest_change};
+use crate::message::{Heard, Suspicion};
+use crate::pair::Pair;
 use crate::row::Version;
 use crate::util::time::{Moment, Time};
 

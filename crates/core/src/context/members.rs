@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::context::counters::Refusal;
+use crate::context::liveness::{Liveness, Status};
 use crate::context::member::Member;
-use crate::detector::liveness::{Liveness, Status};
-use crate::gossip::digest::Entry;
-use crate::gossip::message::InstanceRange;
+use crate::context::outside_gossip::OutsideGossip;
+use crate::identity::{Instance, NodeName, Record, Target};
 use crate::limits::{HEARD_PER_INTRODUCER_MAX, MEMBERS_MAX, RETIRED_MAX, UNPROVEN_MAX};
-use crate::membership::identity::{Instance, NodeName, Record, Target};
-use crate::membership::outside_gossip::OutsideGossip;
+use crate::message::InstanceRange;
+use crate::message::digest::Entry;
 use crate::util::sorted_map::SortedMap;
 use crate::util::time::{Moment, Time};
 

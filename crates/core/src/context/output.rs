@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::gossip::message::{Request, Response};
-use crate::measure::series::Timing;
-use crate::membership::identity::{Incarnation, Instance, NodeName, Record, Target};
-use crate::route::trace::Flow;
+use crate::identity::{Incarnation, Instance, NodeName, Record, Target};
+use crate::message::{Request, Response};
+use crate::pair::series::Timing;
 use crate::row::cell::Failure;
+use crate::row::route::trace::Flow;
 use crate::row::section::failure_detail::FailureDetail;
-use crate::service_check::result::ServiceCheck;
+use crate::row::service_check::ServiceCheck;
 
 /// The number of an order. Probes, calls and checks share one sequence, so a larger number means
 /// a later order.

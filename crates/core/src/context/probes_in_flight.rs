@@ -15,9 +15,9 @@ use crate::limits::{
     DEAD_DIALS_SHARE, INDIRECT_PROBE_RATE, INDIRECT_PROBES_IN_FLIGHT_MAX, PROBES_IN_FLIGHT_MAX,
     Rate,
 };
-use crate::measure::series::Timing;
-use crate::route::trace::Flow;
+use crate::pair::series::Timing;
 use crate::row::cell::Failure;
+use crate::row::route::trace::Flow;
 use crate::util::time::{ActiveTime, Moment, Time};
 use crate::util::token_bucket::Bucket;
 

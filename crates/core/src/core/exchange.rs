@@ -4,15 +4,13 @@ use std::sync::Arc;
 
 use super::Core;
 use crate::context::counters::Refusal;
+use crate::context::liveness::Status;
 use crate::context::members::{ME, Slot};
 use crate::context::output::{CallError, CallId, RequestId};
+use crate::context::reaction::Reaction;
 use crate::context::request_budget::Priority;
 use crate::context::{Leg, SentExchange};
-use crate::detector::liveness::Status;
-use crate::gossip::digest::{Entry, Line, Lines};
 use crate::gossip::is_accepted_by_peers;
-use crate::gossip::message::{Exchange, Heard, InstanceRange, Response, RowNews};
-use crate::gossip::reaction::Reaction;
 use crate::gossip::replication::{Outdated, Received};
 use crate::limits::{
     BUSY_RECORDS, ENTRIES_ACCEPTED_MAX, NEIGHBOURS_MAX, NEW_RECORDS_MAX, RECORDS_PER_EXCHANGE_MAX,
@@ -20,6 +18,8 @@ use crate::limits::{
 };
 use crate::measure::schedule::TurnReason;
 use crate::membership::RecordSource;
+use crate::message::digest::{Entry, Line, Lines};
+use crate::message::{Exchange, Heard, InstanceRange, Response, RowNews};
 use crate::row::cell::Failure;
 
 impl Core {

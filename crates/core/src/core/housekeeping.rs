@@ -4,9 +4,9 @@ use tracing::{info, warn};
 
 use super::Core;
 use crate::context::counters::EventKind;
+use crate::context::liveness::Status;
 use crate::context::members::Slot;
 use crate::context::{Context, Timer};
-use crate::detector::liveness::Status;
 use crate::limits::{
     HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, LEFT_RETAINED, SILENCE_MAX, UNPROVEN_FORGET_AFTER,
 };

@@ -8,9 +8,9 @@ use crate::context::counters::Refusal;
 use crate::context::output::{ProbeId, ProbeReport};
 use crate::context::probes_in_flight::{ProbeOutcome, Purpose};
 use crate::detector::confirm_death;
-use crate::gossip::message::{Answer, Response};
-use crate::measure::pair::Urgency;
 use crate::measure::schedule::TurnReason;
+use crate::message::{Answer, Response};
+use crate::pair::Urgency;
 use crate::row::cell::Failure;
 use crate::row::section::failure_detail::FailureDetail;
 

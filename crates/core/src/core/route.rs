@@ -7,12 +7,12 @@ use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::output::{BurstId, CallError, ProbeId, RequestId, TraceId};
 use crate::context::{CallPurpose, Context, CountedCall, RelayedRoute};
-use crate::gossip::message::{Request, Response};
+use crate::identity::{Instance, NodeName};
 use crate::limits::{ROUTE_RELAYS_MAX, ROUTE_TIMEOUTS, ROUTES_PASSED_ON_MAX};
-use crate::membership::identity::{Instance, NodeName};
-use crate::route::ecmp_ports::PortResult;
-use crate::route::trace::{Flow, NoTrace, Trace};
+use crate::message::{Request, Response};
 use crate::row::cell::State;
+use crate::row::route::ecmp_ports::PortResult;
+use crate::row::route::trace::{Flow, NoTrace, Trace};
 use crate::util::time::Now;
 
 impl Core {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::{Core, Snapshot};
 use crate::context::PartnerRows;
+use crate::identity::Record;
 use crate::limits::SERVICE_CHECKS_LISTED_MAX;
-use crate::membership::identity::Record;
-use crate::service_check::result::{
+use crate::row::service_check::{
     CheckId, CheckKind, CheckResult, CheckState, PackedCheck, ServiceCheck, entries,
 };
 use crate::service_check::schedule::{CheckReport, PlannedCheck};

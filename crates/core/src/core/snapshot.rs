@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use super::Core;
 use crate::context::counters::{Events, Histogram, Refusals};
+use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
-use crate::detector::liveness::Status;
+use crate::identity::{Instance, NodeName, Record, Target};
 use crate::limits::ENDS_STORED_MAX;
-use crate::measure::pair::Pair;
-use crate::membership::identity::{Instance, NodeName, Record, Target};
 use crate::membership::member_list::{ExpectedNode, MemberList};
 use crate::membership::{JoinFailure, SilentAddress, Standing};
+use crate::pair::Pair;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::{Row, Version};
 use crate::util::hash::all_runs;

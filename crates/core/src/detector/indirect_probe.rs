@@ -5,8 +5,8 @@ use crate::context::members::{ME, Slot};
 use crate::context::output::RequestId;
 use crate::context::probes_in_flight::{Lane, Purpose};
 use crate::context::{Context, PeerDeadline};
-use crate::gossip::message::{Answer, Response};
-use crate::membership::identity::Instance;
+use crate::identity::Instance;
+use crate::message::{Answer, Response};
 
 /// Probes a node for a peer that failed to reach it.
 pub(crate) fn probe_for_peer(id: RequestId, about: Instance, cx: &mut Context) {

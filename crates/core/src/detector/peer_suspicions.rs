@@ -1,11 +1,11 @@
 //! Handles the suspicions of other bots, and helps to refute those that are wrong.
 
 use super::Detector;
+use crate::context::liveness::{FailedAttempts, StatusChange};
 use crate::context::members::{ME, Slot};
 use crate::context::{Context, Fact};
-use crate::detector::liveness::{FailedAttempts, StatusChange};
-use crate::gossip::message::Suspicion;
 use crate::limits::{DEATH_AFTER_SILENCE, INQUIRERS, INQUIRY_PAUSE};
+use crate::message::Suspicion;
 use crate::util::time::Time;
 
 impl Detector {

@@ -4,13 +4,13 @@ use super::{Gossip, anti_entropy};
 use crate::context::Context;
 use crate::context::counters::Refusal;
 use crate::context::members::{ME, Slot};
-use crate::gossip::message::Exchange;
-use crate::gossip::reaction::Reaction;
+use crate::context::reaction::Reaction;
 use crate::limits::{
     ASKER_RATE_SHARE, BUSY_RECORDS, BUSY_ROW_BYTES, EXCHANGE_CONTENT_BYTES_MAX, RECORD_BYTES_MAX,
     RECORDS_PER_EXCHANGE_MAX, Rate,
 };
 use crate::membership::missing_list::{digest_of, missing};
+use crate::message::Exchange;
 use crate::util::token_bucket::Bucket;
 
 impl Gossip {

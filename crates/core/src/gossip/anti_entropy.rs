@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use super::Gossip;
 use crate::context::Context;
+use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
-use crate::detector::liveness::Status;
-use crate::gossip::digest::{Entry, Lines};
-use crate::gossip::message::{Exchange, InstanceRange, Suspicion};
+use crate::identity::Instance;
 use crate::limits::{
     DIGEST_ENTRIES_MAX, DIGEST_ENTRIES_MIN, SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER,
 };
-use crate::membership::identity::Instance;
+use crate::message::digest::{Entry, Lines};
+use crate::message::{Exchange, InstanceRange, Suspicion};
 use crate::util::time::Moment;
 
 /// Members that changed within this time are in every digest of a large mesh.

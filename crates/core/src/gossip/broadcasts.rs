@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use super::Gossip;
 use crate::context::counters::Refusal;
+use crate::context::liveness::Status;
 use crate::context::members::Slot;
 use crate::context::request_budget::Priority;
 use crate::context::{Context, Leg, Timer};
-use crate::detector::liveness::Status;
-use crate::gossip::message::Exchange;
+use crate::identity::Instance;
 use crate::limits::{
     BROADCASTS_MAX, EXCHANGE_CONTENT_BYTES_MAX, PUSH_FANOUT, PUSH_INTERVAL, PUSHES_PER_BROADCAST,
     PUSHES_PER_ROW, RECORDS_PER_EXCHANGE_MAX, ROWS_PER_PUSH, SUSPICIONS_MAX,
 };
-use crate::membership::identity::Instance;
+use crate::message::Exchange;
 use crate::row::Version;
 
 /// No exchange begins below this credit: its digest alone would exceed the rate.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use crate::context::liveness::Status;
 use crate::context::members::Slot;
 use crate::context::probes_in_flight::{Full, Lane, Purpose};
 use crate::context::{Context, Timer};
-use crate::detector::liveness::Status;
 use crate::limits::DEAD_DIAL_INTERVAL_OTHERS;
 
 /// Dials a dead member if the limits allow it, and sets the time of its next dial.

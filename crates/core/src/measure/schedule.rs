@@ -16,7 +16,7 @@ use crate::context::per_member::PerMember;
 use crate::context::probes_in_flight::{Full, Lane, Purpose};
 use crate::context::{Context, Timer};
 use crate::limits::LARGE_ROUND_PAUSE;
-use crate::measure::mtu::MtuDiscovery;
+use crate::pair::mtu::MtuDiscovery;
 use crate::util::priority_queue::Queue;
 use crate::util::time::Time;
 

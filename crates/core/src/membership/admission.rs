@@ -5,14 +5,14 @@ use std::sync::Arc;
 use super::Membership;
 use super::incarnations::RecordSource;
 use crate::context::counters::Refusal;
+use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::members::ME;
 use crate::context::output::{CallError, RequestId};
 use crate::context::{CallPurpose, Context, CountedCall, IdentifyOutcome};
-use crate::detector::liveness::Status;
-use crate::gossip::message::{Heard, JoinAnswer, Request, Response};
+use crate::identity::{Record, Target};
 use crate::limits::{IDENTIFY_TIMEOUT, JOINS_PENDING_MAX, WAY_BACK_NAME};
-use crate::membership::identity::{Record, Target};
+use crate::message::{Heard, JoinAnswer, Request, Response};
 use crate::row::cell::Failure;
 
 /// The answer to a joiner at whose target another node, or no bot, answers.

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use super::Membership;
 use super::seeds::SeedState;
+use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::members::Slot;
 use crate::context::per_member::PerMember;
 use crate::context::{Context, PartnerRows};
-use crate::detector::liveness::Status;
-use crate::membership::identity::{Instance, NodeName, Target};
+use crate::identity::{Instance, NodeName, Target};
 use crate::util::time::Time;
 
 /// How long a dead node must be missing from the lists before it is ended. Name servers change one

@@ -8,13 +8,13 @@ use tracing::info;
 
 use super::Membership;
 use crate::context::counters::{EventKind, Refusal};
+use crate::context::liveness::{FailedAttempts, Liveness, Status};
 use crate::context::member::Member;
 use crate::context::members::Slot;
 use crate::context::{Context, Fact, PeerDeadline, Timer};
-use crate::detector::liveness::{FailedAttempts, Liveness, Status};
-use crate::gossip::message::Heard;
+use crate::identity::{Instance, Record};
 use crate::limits::{SILENCE_MAX, SUCCESSION_AFTER, UNPROVEN_FORGET_AFTER};
-use crate::membership::identity::{Instance, Record};
+use crate::message::Heard;
 use crate::util::time::Moment;
 
 /// How many new nodes outside gossip this bot calls per second. A silent one keeps an exchange open

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::membership::identity::{Instance, Record};
+use crate::identity::{Instance, Record};
 use crate::row::latency_code::LatencyCode;
 
 /// The members of the mesh, as one bot knew them at one time. The bot stores the list and passes it

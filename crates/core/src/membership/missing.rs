@@ -14,20 +14,20 @@ use tracing::info;
 
 use super::Membership;
 use crate::context::counters::{EventKind, Refusal};
+use crate::context::liveness::{Liveness, Status};
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::per_member::PerMember;
+use crate::context::reaction::Reaction;
 use crate::context::{Context, Fact, Timer};
-use crate::detector::liveness::{Liveness, Status};
-use crate::gossip::digest::{Entry, Line};
-use crate::gossip::reaction::Reaction;
+use crate::identity::{Instance, NodeName, Record};
 use crate::limits::{
     ENDED_MAX, ENDED_RETAINED, JOINED_AFTER, MEMBERS_MAX, MISSING_MAX, SETTLED_AFTER,
     UNCONFIRMED_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
 };
-use crate::measure::series::Attempt;
-use crate::membership::identity::{Instance, NodeName, Record};
 use crate::membership::missing_list::{digest_of, missing};
+use crate::message::digest::{Entry, Line};
+use crate::pair::series::Attempt;
 use crate::row::roster::RosterId;
 use crate::util::hash::all_runs;
 use crate::util::time::Time;

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use crate::context::Context;
+use crate::context::liveness::Status;
 use crate::context::member::Member;
-use crate::detector::liveness::Status;
+use crate::identity::Instance;
 use crate::limits::MISSING_MAX;
-use crate::membership::identity::Instance;
 use crate::util::hash::stable_hash;
 
 /// A missing node is no longer reported if this bot will forget it within this time.

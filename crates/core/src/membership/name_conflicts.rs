@@ -14,9 +14,9 @@ use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::output::CallError;
 use crate::context::{CallPurpose, Context, CountedCall, Fact, IdentifyOutcome, Succession, Timer};
-use crate::gossip::message::{Answer, Heard, Request, Response};
+use crate::identity::{Incarnation, Instance, Record, Target};
 use crate::limits::{Backoff, IDENTIFY_TIMEOUT, INDIRECT_PROBE_TIMEOUT};
-use crate::membership::identity::{Incarnation, Instance, Record, Target};
+use crate::message::{Answer, Heard, Request, Response};
 use crate::util::time::Time;
 
 /// How often a bot that yielded its name checks whether the other node still holds it.

@@ -11,12 +11,12 @@ use tracing::info;
 
 use super::Membership;
 use crate::context::counters::EventKind;
+use crate::context::liveness::{Liveness, Status};
 use crate::context::member::Member;
 use crate::context::members::Slot;
 use crate::context::{Context, Fact, PartnerRows};
-use crate::detector::liveness::{Liveness, Status};
+use crate::identity::{Instance, NodeName};
 use crate::limits::{ENDS_PUBLISHED_FOR, ENDS_PUBLISHED_MAX};
-use crate::membership::identity::{Instance, NodeName};
 use crate::row::section::removal::End;
 use crate::util::time::Time;
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Membership;
+use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::{Context, PartnerRows, ROWS_READ_MAX};
-use crate::detector::liveness::Status;
+use crate::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
 use crate::limits::UNPROVEN_FORGET_AFTER;
-use crate::membership::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
 use crate::row::cell::State;
 use crate::util::hash::stable_hash;
 

@@ -9,16 +9,16 @@ use tracing::{debug, info, warn};
 
 use super::Membership;
 use crate::context::counters::{EventKind, Refusal};
+use crate::context::liveness::Status;
 use crate::context::members::{ME, Members, Slot};
 use crate::context::request_budget::Priority;
 use crate::context::{CallPurpose, Context, Timer};
-use crate::detector::liveness::Status;
-use crate::gossip::message::Request;
+use crate::identity::{Instance, NodeName, Target};
 use crate::limits::{
     BUSY_TARGET_WAIT, JOIN_BACKOFF_MIN, JOIN_PAUSE_PER_NODE, JOIN_TIMEOUT, SEEDS_MAX,
     SELF_SEED_INTERVAL, VERIFY_AFTER,
 };
-use crate::membership::identity::{Instance, NodeName, Target};
+use crate::message::Request;
 use crate::row::cell::Failure;
 use crate::util::time::Time;
 

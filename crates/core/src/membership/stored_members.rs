@@ -15,11 +15,11 @@ use std::sync::Arc;
 
 use super::Membership;
 use crate::context::Context;
+use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::request_budget::Priority;
-use crate::detector::liveness::Status;
+use crate::identity::{Instance, Record, Target};
 use crate::limits::{ENDED_RETAINED, MEMBERS_MAX, RETURN_WAIT, SETTLED_AFTER, TARGETS_WAIT, YOUNG};
-use crate::membership::identity::{Instance, Record, Target};
 use crate::membership::member_list::{ExpectedNode, MemberList};
 use crate::row::latency_code::LatencyCode;
 use crate::util::time::Time;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::membership::identity::{Instance, Target};
+use crate::identity::{Instance, Target};
 
 /// The number of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::membership::identity::Instance;
+use crate::identity::Instance;
 use crate::row::cell::{PackError, Reader, put_varint};
 use crate::util::time::{Now, Time, Wall};
 

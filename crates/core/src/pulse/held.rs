@@ -7,7 +7,7 @@ use super::beats::{BEAT, Beats, Reading};
 use super::dial::{DialId, Dials, Outcome, Peer, Purpose};
 use super::entry::{Bursts, Connection, Stall, StallKind};
 use super::ladder::Ladder;
-use crate::membership::identity::Instance;
+use crate::identity::Instance;
 use crate::util::time::Time;
 
 /// After this silence, a second connection tests whether only the first one is broken.

@@ -98,7 +98,7 @@ impl Ladder {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::membership::identity::Target;
+    use crate::identity::Target;
 
     /// Runs the ladder once. `survives` gets the seconds of a silence, and whether it is a repeat.
     fn run(ladder: &mut Ladder, survives: fn(u64, bool) -> bool) -> (u64, Option<u64>) {

@@ -6,8 +6,8 @@
 use super::dial::Peer;
 use super::entry::Hindrance;
 use crate::core::{MemberView, Snapshot};
-use crate::measure::series::Attempt;
-use crate::membership::identity::{Record, Target};
+use crate::identity::{Record, Target};
+use crate::pair::series::Attempt;
 use crate::row::entries::Topic;
 use crate::util::hash::stable_hash;
 

@@ -10,20 +10,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::members::Slot;
 use crate::context::output::{BurstId, Output};
 use crate::context::probes_in_flight::Probing;
 use crate::context::{Context, Fact};
-use crate::detector::liveness::Status;
+use crate::identity::Target;
 use crate::limits::{
     BURST_PORTS, BURST_REPEATS, PORTS_CONFIRMED_EVERY, PORTS_SUSPECTED_MAX, VERIFY_AFTER,
 };
-use crate::membership::identity::Target;
-use crate::route::ecmp_ports::{PortResult, PortShare, SortedFlows};
-use crate::route::trace::Flow;
 use crate::row::cell::Failure;
 use crate::row::latency_code::LatencyCode;
+use crate::row::route::ecmp_ports::{PortResult, PortShare, SortedFlows};
+use crate::row::route::trace::Flow;
 use crate::util::time::Time;
 
 /// The shortest time that a node gets to answer. A slow pair gets twice the time of its probes.

@@ -12,21 +12,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::survey::{Step, Survey};
+use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::output::{Output, RequestId, TraceId};
 use crate::context::{Context, Timer};
-use crate::detector::liveness::Status;
-use crate::gossip::message::Response;
+use crate::identity::{NodeName, Record};
 use crate::limits::{
     ROUTES_COMPARED_EVERY, ROUTES_KEPT_MAX, ROUTES_PUBLISHED_MAX, ROUTES_WAITING_MAX, TRACE_AFTER,
     TRACE_AGAIN_AFTER, TRACE_ATTEMPTS_MAX, TRACE_FAILING_MAX, TRACE_FRESH, TRACE_INTERVAL,
 };
-use crate::membership::identity::{NodeName, Record};
-use crate::route::ecmp_ports::SortedFlows;
-use crate::route::trace::{DatedTrace, Flow, NoTrace, Route, Trace, TraceEnd};
+use crate::message::Response;
 use crate::row::cell::Failure;
 use crate::row::latency_code::LatencyCode;
+use crate::row::route::ecmp_ports::SortedFlows;
+use crate::row::route::trace::{DatedTrace, Flow, NoTrace, Route, Trace, TraceEnd};
 use crate::util::hash::rendezvous;
 use crate::util::priority_queue::Queue;
 use crate::util::time::Time;

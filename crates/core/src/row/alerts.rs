@@ -1,8 +1,8 @@
 //! The alerts that a receiver already has, in a row.
 
 use super::{Frame, Row};
+use crate::row::section::alerts::SentAlerts;
 use crate::row::section::kind;
-use crate::row::section::sent_alerts::SentAlerts;
 use crate::util::time::Time;
 
 impl Frame {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::Row;
 use super::cell::{Reader, put_varint};
 use super::entries::{RowEntry, Topic};
-use crate::membership::identity::is_invisible;
-use crate::service_check::result::ServiceCheck;
+use crate::identity::is_invisible;
+use crate::row::service_check::ServiceCheck;
 use crate::util::time::Time;
 
 /// The longest reason in bytes. It becomes a part of a sentence.

@@ -7,8 +7,8 @@ use std::fmt;
 use std::iter;
 use std::sync::Arc;
 
+use crate::identity::NodeName;
 use crate::limits::ROSTER_NAMES_MAX;
-use crate::membership::identity::NodeName;
 use crate::row::cell::{PackError, Reader, put_varint};
 
 /// Memory of a name in a roster in bytes, in addition to its text.

@@ -1,5 +1,6 @@
 //! The sections of frames and patches. Each section has a kind.
 
+pub(crate) mod alerts;
 pub(crate) mod attempts;
 pub(crate) mod failure_detail;
 pub(crate) mod kind;
@@ -7,13 +8,13 @@ pub(crate) mod pending_joins;
 pub(crate) mod refused_hosts;
 pub(crate) mod release;
 pub(crate) mod removal;
-pub(crate) mod sent_alerts;
 pub(crate) mod tls;
 
 use std::borrow::Cow;
 
 use crate::limits::{FRAME_BYTES_MAX, SECTIONS_CARRIED_MAX};
-use crate::measure::loss_direction::{self, Lost};
+use crate::pair::loss_direction;
+use crate::pair::loss_direction::Lost;
 use crate::row::cell::{PackError, Reader, put_varint};
 use crate::row::section::failure_detail::FailureDetail;
 use crate::row::section::pending_joins::PendingJoin;

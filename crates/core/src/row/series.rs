@@ -1,8 +1,8 @@
 //! The results of other kinds of probes than the main one, in a row.
 
 use super::{CellView, Frame, Row, pack_all};
-use crate::measure::loss_direction::Lost;
-use crate::measure::series::ProbeKind;
+use crate::pair::loss_direction::Lost;
+use crate::pair::series::ProbeKind;
 use crate::row::cell::{Cell, PackError};
 use crate::row::columns::Cells;
 use crate::row::section::kind;

@@ -12,14 +12,14 @@ use fastrand::Rng;
 
 use crate::context::output::Output;
 use crate::context::{Context, PartnerRows};
+use crate::identity::NodeName;
 use crate::limits::{
     CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_INTERVAL_UNSEEN, CHECK_PAUSE_PER_BOT, CHECK_REPEAT,
     CHECK_RESULT_MAX, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
 };
-use crate::measure::pair::FailuresInARow;
-use crate::membership::identity::NodeName;
+use crate::pair::FailuresInARow;
 use crate::row::cell::Failure;
-use crate::service_check::result::{
+use crate::row::service_check::{
     CheckId, CheckKind, CheckResult, CheckState, HostChecks, ServiceCheck, entries,
 };
 use crate::util::hash::stable_hash;

@@ -1,6 +1,6 @@
 //! A hash that is the same on every machine and in every release.
 
-use crate::membership::identity::{Instance, NodeName};
+use crate::identity::{Instance, NodeName};
 
 /// 64-bit FNV-1a with a final mix.
 pub fn stable_hash(bytes: impl Iterator<Item = u8>) -> u64 {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use crate::context::members::Slot;
 use crate::context::output::{CallError, Output};
 use crate::context::{Context, Fact, IdentifyOutcome};
-use crate::gossip::message::{Heard, JoinAnswer, Response};
+use crate::identity::{Record, Target};
 use crate::limits::{BUSY_TARGET_WAIT, JOIN_BACKOFF_MIN, NEIGHBOURS_MAX};
 use crate::membership::Membership;
-use crate::membership::identity::{Record, Target};
 use crate::membership::incarnations::RecordSource;
+use crate::message::{Heard, JoinAnswer, Response};
 use crate::util::time::Time;
 
 impl Membership {

@@ -8,10 +8,10 @@ use std::collections::VecDeque;
 
 use super::Kept;
 use crate::context::members::Slot;
+use crate::identity::NodeName;
 use crate::limits::{SURVEY_FAILING, SURVEY_TRACES_PER_MESH, TRACE_AGAIN_AFTER};
-use crate::membership::identity::NodeName;
-use crate::route::ecmp_ports::SortedFlows;
-use crate::route::trace::Flow;
+use crate::row::route::ecmp_ports::SortedFlows;
+use crate::row::route::trace::Flow;
 use crate::util::time::Time;
 
 /// Working ports that are traced. They show the links that remain.

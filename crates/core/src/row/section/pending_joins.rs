@@ -1,8 +1,8 @@
 //! Addresses at which a node waits to be admitted by a bot that answers only one request at a time.
 //! The node publishes them with its row, so that other nodes do not ask there as well.
 
+use crate::identity::Target;
 use crate::limits::{HOST_BYTES_MAX, PENDING_JOINS_MAX};
-use crate::membership::identity::Target;
 use crate::row::cell::{Reader, put_varint};
 
 /// An address at which a request to join has not been answered yet. Each such request may use up

@@ -5,8 +5,8 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
+use crate::identity::NodeName;
 use crate::limits::REFUSED_HOSTS_MAX;
-use crate::membership::identity::NodeName;
 use crate::row::cell::{PackError, Reader, put_varint};
 use crate::util::time::{Time, Wall};
 

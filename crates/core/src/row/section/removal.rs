@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use crate::identity::{Instance, is_invisible};
 use crate::limits::{END_REASON_BYTES_MAX, ENDS_PUBLISHED_MAX};
-use crate::membership::identity::{Instance, is_invisible};
 use crate::row::cell::{Reader, put_varint};
 
 /// The removal of one incarnation of a node from the mesh.

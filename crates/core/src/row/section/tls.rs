@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
+use crate::identity::NodeName;
 use crate::limits::PEER_CERTIFICATES_MAX;
-use crate::membership::identity::NodeName;
 use crate::row::cell::{PackError, Reader, put_varint};
 use crate::row::section::kind;
 use crate::row::{Frame, Row};

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use crate::limits::SLOW_MIN;
-use crate::measure::loss_direction::Delay;
+use crate::pair::loss_direction::Delay;
 use crate::row::cell::{PackError, Reader, put_varint};
 use crate::row::latency_code::LatencyCode;
 

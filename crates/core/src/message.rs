@@ -1,15 +1,17 @@
 //! The messages between bots, as plain data. The transport encodes and decodes them.
 
+pub(crate) mod digest;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::gossip::digest::{Entry, Lines};
-use crate::membership::identity::{Incarnation, Instance, MeshName, NodeName, Record};
-use crate::route::trace::{NoTrace, Route};
+use crate::identity::{Incarnation, Instance, MeshName, NodeName, Record};
 use crate::row::cell::Failure;
 use crate::row::roster::{PackedRoster, RosterId};
+use crate::row::route::trace::{NoTrace, Route};
 use crate::row::{Frame, Patch, Row, Version};
 use crate::util::time::Time;
+use digest::{Entry, Lines};
 
 /// A request between bots.
 #[derive(Clone, Debug)]

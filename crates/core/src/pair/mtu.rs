@@ -3,7 +3,7 @@
 
 use crate::context::output::Packets;
 use crate::limits::{LARGE_EVERY, LARGE_EVERY_LOST};
-use crate::measure::pair::Pair;
+use crate::pair::Pair;
 use crate::util::time::Time;
 
 /// The schedule of large packets for one pair.

@@ -12,7 +12,7 @@
 use std::ops::AddAssign;
 use std::time::Duration;
 
-use crate::measure::series::Timing;
+use crate::pair::series::Timing;
 use crate::row::cell::{Reader, put_varint};
 
 /// A packet that was retransmitted is late by at least this many microseconds: Linux waits for 200

@@ -10,7 +10,7 @@ use crate::util::time::Time;
 
 /// The attempts that the next frame publishes.
 #[derive(Debug)]
-pub(super) struct AttemptLog {
+pub(crate) struct AttemptLog {
     /// When the first of them was counted, and the number of attempts before it.
     from: (Time, u32),
     count: u32,
@@ -20,13 +20,13 @@ pub(super) struct AttemptLog {
 }
 
 impl AttemptLog {
-    pub(super) fn new(now: Time) -> Self {
+    pub(crate) fn new(now: Time) -> Self {
         Self { from: (now, 0), count: 0, wake_ups: (0, 0), flaws: VecDeque::new() }
     }
 
     /// Counts an attempt. If there are too many flaws, the oldest attempts are dropped whether they
     /// went wrong or not, so that the share of flaws stays right.
-    pub(super) fn add(&mut self, slot: Slot, flaw: Option<Flaw>, now: Time) {
+    pub(crate) fn add(&mut self, slot: Slot, flaw: Option<Flaw>, now: Time) {
         self.count = self.count.saturating_add(1);
         self.flaws.extend(flaw.map(|flaw| (now, self.count, slot, flaw)));
         if self.flaws.len() > FLAWS_MAX
@@ -37,13 +37,13 @@ impl AttemptLog {
     }
 
     /// Counts a wake-up. It is late if an answer that took as long would count as slow.
-    pub(super) fn woke_up(&mut self, delay: Duration) {
+    pub(crate) fn woke_up(&mut self, delay: Duration) {
         let (all, late) = self.wake_ups;
         self.wake_ups = (all.saturating_add(1), late.saturating_add(u32::from(delay > SLOW_MIN)));
     }
 
     /// The attempts for a frame that is published now.
-    pub(super) fn end(self, index_of: impl Fn(Slot) -> Option<u32>, now: Time) -> Attempts {
+    pub(crate) fn end(self, index_of: impl Fn(Slot) -> Option<u32>, now: Time) -> Attempts {
         let Self { from, count, wake_ups, flaws } = self;
         let flaw = |(at, _, slot, flaw)| Some((index_of(slot)?, now.since(at), flaw));
         let flaws = flaws.into_iter().filter_map(flaw).collect();

@@ -3,8 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use crate::identity::NodeName;
 use crate::limits::TRACE_HOPS_MAX;
-use crate::membership::identity::NodeName;
 use crate::row::cell::{Reader, put_varint};
 
 /// An attempt to connect. Routers use its ports to choose one of several parallel links.

@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use crate::core::{MemberView, Snapshot};
-use crate::measure::series::Outcome;
+use crate::pair::series::Outcome;
 
 /// A source is silent if its row is older than this, unless rows of this mesh are published less
 /// often.

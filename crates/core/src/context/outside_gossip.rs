@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::membership::identity::Record;
+use crate::identity::Record;
 
 /// Which members take no part in gossip, and at which pace they are measured and measure.
 ///

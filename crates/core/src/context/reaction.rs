@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::context::members::Slot;
-use crate::gossip::message::Exchange;
+use crate::message::Exchange;
 use crate::row::Version;
 
 /// The data that a peer is missing, according to its message.

@@ -7,8 +7,8 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::identity::{NodeName, is_invisible};
 use crate::limits::{SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
-use crate::membership::identity::{NodeName, is_invisible};
 use crate::row::cell::{Failure, PackError, Reader, TICK, put_varint};
 use crate::row::{Frame, Row};
 use crate::util::hash::stable_hash;

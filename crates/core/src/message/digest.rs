@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
+use crate::identity::Instance;
 use crate::limits::{CHANGE_STEPS_MAX, ENTRIES_ACCEPTED_MAX, EXCHANGE_BYTES_MAX};
-use crate::membership::identity::Instance;
 use crate::row::Version;
 use crate::row::cell::{PackError, Reader, put_varint, varint_len};
 use crate::util::hash::stable_hash;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::route::trace::Flow;
+use crate::row::route::trace::Flow;
 
 /// How one attempt to connect ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,9 +11,9 @@
 
 use std::time::Duration;
 
-use crate::measure::baseline::{Usual, is_slow};
-use crate::measure::loss_direction::Delay;
-use crate::measure::series::Timing;
+use crate::pair::baseline::{Usual, is_slow};
+use crate::pair::loss_direction::Delay;
+use crate::pair::series::Timing;
 use crate::row::latency_code::LatencyCode;
 use crate::util::time::Time;
 

@@ -1,5 +1,6 @@
 //! Publishes the own row: as a whole in a frame, and urgent changes in a patch.
 
+pub(crate) mod attempt_log;
 mod budget;
 
 use std::collections::BTreeSet;
@@ -7,39 +8,39 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::budget::{likely_nodes, time_to_send, unanswered};
+use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::per_member::PerMember;
 use crate::context::{Context, Timer};
-use crate::detector::liveness::Status;
+use crate::identity::{Instance, NodeName};
 use crate::limits::{
     FIRSTS_PUSHED_MAX, JUMP_INTERVAL, NEIGHBOURS_MAX, NEWS_PAUSE, PATCH_INTERVAL, PATCHES,
     PATCHES_MAX, ROSTER_FRAME_INTERVAL, ROSTER_PAUSES_MAX, ROSTER_WAIT_MAX, UNANSWERED_LISTED,
     YOUNG, YOUNG_EXTENSION_MAX,
 };
-use crate::measure::baseline::Slower;
-use crate::measure::loss_direction::Lost;
-use crate::measure::pair::Urgency;
-use crate::measure::series::Attempt;
-use crate::membership::identity::{Instance, NodeName};
-use crate::route::ecmp_ports::PortShare;
-use crate::route::trace::Trace;
-use crate::row::attempt_log::AttemptLog;
+use crate::pair::Urgency;
+use crate::pair::baseline::Slower;
+use crate::pair::loss_direction::Lost;
+use crate::pair::series::Attempt;
 use crate::row::cell::{Cell, Failure, TICK};
 use crate::row::entries::{Entries, RowEntry};
 use crate::row::roster::{Roster, RosterId};
+use crate::row::route::ecmp_ports::PortShare;
+use crate::row::route::trace::Trace;
+use crate::row::section::alerts::SentAlerts;
 use crate::row::section::attempts::Flaw;
 use crate::row::section::failure_detail::FailureDetail;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::refused_hosts::RefusedHost;
 use crate::row::section::release::Release;
 use crate::row::section::removal::End;
-use crate::row::section::sent_alerts::SentAlerts;
 use crate::row::section::tls::Secured;
+use crate::row::service_check::{CheckResult, HostChecks};
 use crate::row::{Frame, Merge, Patch, Row, Version};
-use crate::service_check::result::{CheckResult, HostChecks};
 use crate::util::time::{Moment, Time, Wall};
 use crate::util::token_bucket::Bucket;
+use attempt_log::AttemptLog;
 
 /// Typical size of a packed cell in bytes, used until the own frame shows the real size.
 const CELL_BYTES: usize = 4;

@@ -1,15 +1,18 @@
 //! Traces of routes, and source ports that fail, in a row. Both share one section, because released
 //! bots pass on only a few.
 
+pub(crate) mod ecmp_ports;
+pub(crate) mod trace;
+
 use std::time::Duration;
 
 use super::{Frame, Row};
 use crate::limits::ROUTE_ENTRIES_MAX;
-use crate::route::ecmp_ports::{FailingPorts, PortShare};
-use crate::route::trace::{DatedTrace, Trace};
 use crate::row::cell::{Reader, put_varint};
 use crate::row::section::kind;
 use crate::util::time::Time;
+use ecmp_ports::{FailingPorts, PortShare};
+use trace::{DatedTrace, Trace};
 
 /// The kinds of entries.
 const TRACE: u8 = 1;

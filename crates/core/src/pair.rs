@@ -1,18 +1,24 @@
 //! A pair: the measurements of one other node by this bot.
 
+pub(crate) mod baseline;
+pub(crate) mod delay_direction;
+pub(crate) mod loss_direction;
+pub(crate) mod mtu;
+pub(crate) mod series;
+
 use std::time::Duration;
 
 use crate::context::output::Packets;
 use crate::limits::VERIFY_AFTER;
-use crate::measure::baseline::Usual;
-use crate::measure::delay_direction::DelayTracker;
-use crate::measure::loss_direction::{Delay, Lost, UsualTransit};
-use crate::measure::series::{Attempt, Outcome, ProbeKind, Series, Timing};
 use crate::row::cell::{Cell, Failure, State};
 use crate::row::latency_code::LatencyCode;
 use crate::row::section::attempts::Flaw;
 use crate::row::section::failure_detail::FailureDetail;
 use crate::util::time::{Moment, Now, Time, Wall};
+use baseline::Usual;
+use delay_direction::DelayTracker;
+use loss_direction::{Delay, Lost, UsualTransit};
+use series::{Attempt, Outcome, ProbeKind, Series, Timing};
 
 /// The measurements of one other node by this bot.
 #[derive(Clone, Debug, Default)]
