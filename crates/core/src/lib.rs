@@ -62,15 +62,12 @@ mod service_check;
 mod util;
 
 pub use config::{Config, ConfigError, Kind, Setting, Value};
-pub use context::counters::{
-    BUCKETS_SECONDS, Event, EventKind, Events, Histogram, NATIVE_SCHEMA, Native, Refusal, Refusals,
-    Summary,
-};
+pub use context::counters::{Event, EventKind, Events, Refusal, Refusals};
 pub use context::liveness;
 pub use context::liveness::Status;
 pub use context::log_throttle::LogThrottle;
 pub use context::output::{
-    BurstId, CallError, CallId, Output, Packets, ProbeId, ProbeReport, RequestId, TraceId,
+    BurstId, CallError, CallId, Output, ProbeId, ProbeReport, RequestId, TraceId,
 };
 pub use context::outside_gossip::OutsideGossip;
 pub use core::freshness::{RowState, Unmeasured, unmeasured};
@@ -85,9 +82,9 @@ pub use message::digest::{Entry, Line, Lines, pack_entries, unpack_entries};
 pub use message::{
     Answer, Exchange, Heard, InstanceRange, JoinAnswer, Request, Response, RowNews, Suspicion,
 };
-pub use pair::baseline::{Slower, is_slow, is_unusual};
-pub use pair::loss_direction::{Delay, Lost};
-pub use pair::series::{Attempt, BothEnds, KernelTiming, Outcome, ProbeKind, Series, Timing};
+pub use pair::baseline::{is_slow, is_unusual};
+pub use pair::packets::Packets;
+pub use pair::series::{Attempt, BothEnds, KernelTiming, Outcome, Series, Timing};
 pub use pair::{Detail, Pair};
 pub use row::cell::{Cell, Failure, PackError, Reader, State, put_varint};
 pub use row::entries::{RowEntry, Topic};
@@ -99,16 +96,21 @@ pub use row::route::trace::{DatedTrace, Flow, Hop, NoTrace, Route, Trace, TraceE
 pub use row::section::alerts::{SentAlert, SentAlerts};
 pub use row::section::attempts::{Attempts, Flaw};
 pub use row::section::failure_detail::FailureDetail;
+pub use row::section::lost::Lost;
 pub use row::section::pending_joins::PendingJoin;
 pub use row::section::refused_hosts::{Client, RefusedFor, RefusedHost};
 pub use row::section::release::Release;
 pub use row::section::removal::End;
+pub use row::section::slower::Delay;
+pub use row::section::slower::Slower;
 pub use row::section::tls::Secured;
+pub use row::series::ProbeKind;
 pub use row::service_check::{
     CheckId, CheckKind, CheckResult, CheckState, CheckTextError, HostChecks, ServiceCheck,
 };
 pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
 pub use service_check::schedule::{CheckReport, PlannedCheck};
 pub use util::hash::{rendezvous, stable_hash};
+pub use util::histogram::{BUCKETS_SECONDS, Histogram, NATIVE_SCHEMA, Native, Summary};
 pub use util::time::{ActiveTime, Moment, Now, Time, Wall, rounded_time};
 pub use util::token_bucket::Bucket;

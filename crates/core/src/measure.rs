@@ -1,4 +1,4 @@
-//! Measurements of pairs: when they run, and what is derived from their results.
+//! Decides when pairs are measured. `pair` has what is derived from the results.
 
 pub(crate) mod dead_dials;
 pub(crate) mod schedule;

@@ -4,21 +4,25 @@ pub(crate) mod baseline;
 pub(crate) mod delay_direction;
 pub(crate) mod loss_direction;
 pub(crate) mod mtu;
+pub(crate) mod packets;
 pub(crate) mod series;
 
 use std::time::Duration;
 
-use crate::context::output::Packets;
 use crate::limits::VERIFY_AFTER;
 use crate::row::cell::{Cell, Failure, State};
 use crate::row::latency_code::LatencyCode;
 use crate::row::section::attempts::Flaw;
 use crate::row::section::failure_detail::FailureDetail;
+use crate::row::section::lost::Lost;
+use crate::row::section::slower::Delay;
+use crate::row::series::ProbeKind;
 use crate::util::time::{Moment, Now, Time, Wall};
 use baseline::Usual;
 use delay_direction::DelayTracker;
-use loss_direction::{Delay, Lost, UsualTransit};
-use series::{Attempt, Outcome, ProbeKind, Series, Timing};
+use loss_direction::UsualTransit;
+use packets::Packets;
+use series::{Attempt, Outcome, Series, Timing};
 
 /// The measurements of one other node by this bot.
 #[derive(Clone, Debug, Default)]

@@ -20,8 +20,6 @@ use crate::limits::{
     YOUNG, YOUNG_EXTENSION_MAX,
 };
 use crate::pair::Urgency;
-use crate::pair::baseline::Slower;
-use crate::pair::loss_direction::Lost;
 use crate::pair::series::Attempt;
 use crate::row::cell::{Cell, Failure, TICK};
 use crate::row::entries::{Entries, RowEntry};
@@ -31,10 +29,12 @@ use crate::row::route::trace::Trace;
 use crate::row::section::alerts::SentAlerts;
 use crate::row::section::attempts::Flaw;
 use crate::row::section::failure_detail::FailureDetail;
+use crate::row::section::lost::Lost;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::refused_hosts::RefusedHost;
 use crate::row::section::release::Release;
 use crate::row::section::removal::End;
+use crate::row::section::slower::Slower;
 use crate::row::section::tls::Secured;
 use crate::row::service_check::{CheckResult, HostChecks};
 use crate::row::{Frame, Merge, Patch, Row, Version};

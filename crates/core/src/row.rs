@@ -9,7 +9,7 @@ pub(crate) mod notes;
 pub(crate) mod roster;
 pub(crate) mod route;
 pub(crate) mod section;
-mod series;
+pub(crate) mod series;
 pub(crate) mod service_check;
 
 use std::borrow::Cow;
@@ -19,17 +19,16 @@ use std::time::Duration;
 
 use crate::identity::{Instance, NodeName};
 use crate::limits::{CELLS_BYTES_MAX, MISSING_MAX, PATCHES_MAX, ROSTER_NAMES_MAX};
-use crate::pair::baseline::Slower;
-use crate::pair::loss_direction;
-use crate::pair::loss_direction::Lost;
 use crate::row::cell::{Cell, PackError, Reader, put_varint};
 use crate::row::columns::{Cells, put_cells};
 use crate::row::roster::{Roster, RosterId};
 use crate::row::section::failure_detail::{self, FailureDetail};
+use crate::row::section::lost::{self, Lost};
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::refused_hosts::RefusedHost;
 use crate::row::section::release::Release;
 use crate::row::section::removal::End;
+use crate::row::section::slower::Slower;
 use crate::row::section::tls::Secured;
 use crate::row::section::{Carried, Sections, in_order, kind};
 use crate::util::time::{Now, Time, Wall};
@@ -209,7 +208,7 @@ impl Frame {
     /// cells.
     #[must_use]
     pub fn with_lost(self, lost: impl IntoIterator<Item = (u32, Lost)>) -> Self {
-        let packed = loss_direction::pack(lost).map(|packed| (kind::LOST, packed));
+        let packed = lost::pack(lost).map(|packed| (kind::LOST, packed));
         self.and(packed)
     }
 

@@ -1,3 +1,4 @@
-//! Checks of services outside the mesh, such as name servers.
+//! Checks of services outside the mesh, such as name servers. Their results are in
+//! `row/service_check.rs`.
 
 pub(crate) mod schedule;

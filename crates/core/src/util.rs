@@ -1,6 +1,7 @@
 //! Small types that know nothing about a mesh.
 
 pub(crate) mod hash;
+pub(crate) mod histogram;
 pub(crate) mod priority_queue;
 pub(crate) mod sorted_map;
 pub(crate) mod time;

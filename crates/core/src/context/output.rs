@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::identity::{Incarnation, Instance, NodeName, Record, Target};
 use crate::message::{Request, Response};
+use crate::pair::packets::Packets;
 use crate::pair::series::Timing;
 use crate::row::cell::Failure;
 use crate::row::route::trace::Flow;
@@ -114,33 +115,6 @@ pub enum Output {
     NameTaken(Arc<Record>),
     /// All goodbyes have been sent. The process may end.
     Left,
-}
-
-/// The size of the packets of a probe.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Packets {
-    /// As large as their content, which is small.
-    #[default]
-    Usual,
-    /// The request fills one packet. If large packets are lost, the answer to a small request is
-    /// reported, with [`FailureDetail::LargeLost`].
-    Full,
-    /// Like [`Packets::Full`], after large packets were lost. A single further loss shows that the
-    /// fault persists.
-    Again,
-    /// Small packets only, even for data that would fill larger ones, because large packets are
-    /// known to be lost.
-    Small,
-    /// Find the largest packet that arrives. This takes several seconds. The report is
-    /// [`ProbeReport::Discarded`], with [`FailureDetail::LargeLost`] if the size was found.
-    Largest,
-}
-
-impl Packets {
-    /// Whether the request fills a packet.
-    pub(crate) fn are_large(self) -> bool {
-        matches!(self, Self::Full | Self::Again)
-    }
 }
 
 /// How a probe ended.

@@ -10,11 +10,12 @@ use std::time::Duration;
 use crate::config::Config;
 use crate::context::member::Member;
 use crate::context::members::Slot;
-use crate::context::output::{Order, Packets, ProbeId, ProbeReport, RequestId};
+use crate::context::output::{Order, ProbeId, ProbeReport, RequestId};
 use crate::limits::{
     DEAD_DIALS_SHARE, INDIRECT_PROBE_RATE, INDIRECT_PROBES_IN_FLIGHT_MAX, PROBES_IN_FLIGHT_MAX,
     Rate,
 };
+use crate::pair::packets::Packets;
 use crate::pair::series::Timing;
 use crate::row::cell::Failure;
 use crate::row::route::trace::Flow;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Core;
-use crate::context::counters::{Events, Histogram, Refusals};
+use crate::context::counters::{Events, Refusals};
 use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
@@ -17,6 +17,7 @@ use crate::pair::Pair;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::{Row, Version};
 use crate::util::hash::all_runs;
+use crate::util::histogram::Histogram;
 use crate::util::time::{Now, Time};
 
 /// If a node outside gossip measures at all, a new row of it is published within this time.

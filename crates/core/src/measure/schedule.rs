@@ -9,7 +9,7 @@ mod turns;
 
 use std::time::Duration;
 
-use crate::context::counters::{Histogram, Refusal};
+use crate::context::counters::Refusal;
 use crate::context::member::Member;
 use crate::context::members::Slot;
 use crate::context::per_member::PerMember;
@@ -17,6 +17,7 @@ use crate::context::probes_in_flight::{Full, Lane, Purpose};
 use crate::context::{Context, Timer};
 use crate::limits::LARGE_ROUND_PAUSE;
 use crate::pair::mtu::MtuDiscovery;
+use crate::util::histogram::Histogram;
 use crate::util::priority_queue::Queue;
 use crate::util::time::Time;
 

@@ -12,9 +12,9 @@
 use std::time::Duration;
 
 use crate::pair::baseline::{Usual, is_slow};
-use crate::pair::loss_direction::Delay;
 use crate::pair::series::Timing;
 use crate::row::latency_code::LatencyCode;
+use crate::row::section::slower::Delay;
 use crate::util::time::Time;
 
 /// The largest drift between two clocks, in parts per million. Each quartz may be wrong by 100.

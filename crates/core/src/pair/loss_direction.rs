@@ -7,66 +7,14 @@
 //! * A request that was lost arrives late. If it is on time and its answer is late, the answer was
 //!   lost.
 //!
-//! `delay_direction.rs` finds the direction of a [`Delay`].
-
-use std::ops::AddAssign;
-use std::time::Duration;
+//! `delay_direction.rs` finds the direction of a [`Delay`](crate::Delay).
 
 use crate::pair::series::Timing;
-use crate::row::cell::{Reader, put_varint};
+use crate::row::section::lost::Lost;
 
 /// A packet that was retransmitted is late by at least this many microseconds: Linux waits for 200
 /// ms before it retransmits data.
 const LATE_MICROS: i32 = 150_000;
-
-/// Lost packets of a pair whose direction is known.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Lost {
-    /// Packets that were lost on the way to the target.
-    pub to_target: u64,
-    /// Packets that were lost on the way back to the source.
-    pub to_source: u64,
-}
-
-impl Lost {
-    pub(crate) fn is_none(self) -> bool {
-        self == Self::default()
-    }
-}
-
-impl AddAssign for Lost {
-    fn add_assign(&mut self, more: Self) {
-        self.to_target = self.to_target.saturating_add(more.to_target);
-        self.to_source = self.to_source.saturating_add(more.to_source);
-    }
-}
-
-/// How much longer than usual each way of a slow pair takes. A way that did not change has 0.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Delay {
-    /// Additional microseconds on the way to the target.
-    pub to_target_micros: u32,
-    /// Additional microseconds on the way back to the source.
-    pub to_source_micros: u32,
-}
-
-impl Delay {
-    /// The additional time on the way to the target.
-    pub fn to_target(self) -> Duration {
-        Duration::from_micros(self.to_target_micros.into())
-    }
-
-    /// The additional time on the way back to the source.
-    pub fn to_source(self) -> Duration {
-        Duration::from_micros(self.to_source_micros.into())
-    }
-
-    /// Whether the same ways are delayed in both.
-    pub(crate) fn has_same_ways(self, other: Self) -> bool {
-        (self.to_target_micros > 0) == (other.to_target_micros > 0)
-            && (self.to_source_micros > 0) == (other.to_source_micros > 0)
-    }
-}
 
 /// How long a request took to the target, and its answer back. Both include the offset between the
 /// two clocks and wrap around, so only differences have a meaning.
@@ -140,32 +88,4 @@ impl UsualTransit {
 /// shortest times contain the least noise. It follows a longer one by half, because clocks drift.
 fn next_usual(transit_micros: u32, late_micros: i32) -> u32 {
     transit_micros.wrapping_sub(late_micros.max(0).unsigned_abs() / 2)
-}
-
-/// Packs the counts of pairs in ascending order of their indices. Each has the number of indices
-/// that are skipped before it, and both counts. `None` if there are none.
-pub(crate) fn pack(lost: impl IntoIterator<Item = (u32, Lost)>) -> Option<Box<[u8]>> {
-    let mut packed = Vec::new();
-    let mut next = 0;
-    for (index, Lost { to_target, to_source }) in lost {
-        put_varint(&mut packed, u64::from(index - next));
-        put_varint(&mut packed, to_target);
-        put_varint(&mut packed, to_source);
-        next = index + 1;
-    }
-    if packed.is_empty() { None } else { Some(packed.into()) }
-}
-
-/// Reads counts up to the first one that is malformed.
-pub(crate) fn unpack(packed: &[u8]) -> impl Iterator<Item = (usize, Lost)> + '_ {
-    let mut reader = Reader(packed);
-    let mut next = 0_usize;
-    std::iter::from_fn(move || {
-        let skipped = usize::try_from(reader.varint().ok()?).ok()?;
-        let index = next.checked_add(skipped)?;
-        next = index.checked_add(1)?;
-        let to_target = reader.varint().ok()?;
-        let to_source = reader.varint().ok()?;
-        Some((index, Lost { to_target, to_source }))
-    })
 }

@@ -1,9 +1,9 @@
 //! Decides when probes use large packets: rarely while they arrive, at once after a hint, and often
 //! while they are lost.
 
-use crate::context::output::Packets;
 use crate::limits::{LARGE_EVERY, LARGE_EVERY_LOST};
 use crate::pair::Pair;
+use crate::pair::packets::Packets;
 use crate::util::time::Time;
 
 /// The schedule of large packets for one pair.

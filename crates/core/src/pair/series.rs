@@ -3,32 +3,11 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::context::counters::{Histogram, Native, Summary};
 use crate::limits::LOSS_WINDOW;
 use crate::row::cell::{Cell, Failure, State, TICK};
 use crate::row::latency_code::{JitterCode, LatencyCode};
+use crate::util::histogram::{Histogram, Native, Summary};
 use crate::util::time::{Moment, Time, Wall};
-
-/// A kind of probe. Bots only measure [`Self::MAIN`]. The type exists for the library API:
-/// [`Pair::series`](crate::Pair::series) and [`Row::series`](crate::Row::series) take it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ProbeKind(u8);
-
-impl ProbeKind {
-    /// The kind that every node answers: a connection and a request. Only this kind shows whether a
-    /// node is alive.
-    pub const MAIN: Self = Self(0);
-
-    /// Another kind. `number` identifies its cells on the wire.
-    pub const fn new(number: u8) -> Self {
-        Self(number)
-    }
-
-    /// Its number.
-    pub const fn number(self) -> u8 {
-        self.0
-    }
-}
 
 /// The times that the prober measured for each phase of a probe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -4,19 +4,20 @@ pub(crate) mod alerts;
 pub(crate) mod attempts;
 pub(crate) mod failure_detail;
 pub(crate) mod kind;
+pub(crate) mod lost;
 pub(crate) mod pending_joins;
 pub(crate) mod refused_hosts;
 pub(crate) mod release;
 pub(crate) mod removal;
+pub(crate) mod slower;
 pub(crate) mod tls;
 
 use std::borrow::Cow;
 
 use crate::limits::{FRAME_BYTES_MAX, SECTIONS_CARRIED_MAX};
-use crate::pair::loss_direction;
-use crate::pair::loss_direction::Lost;
 use crate::row::cell::{PackError, Reader, put_varint};
 use crate::row::section::failure_detail::FailureDetail;
+use crate::row::section::lost::Lost;
 use crate::row::section::pending_joins::PendingJoin;
 use crate::row::section::release::Release;
 
@@ -78,7 +79,7 @@ impl Carried {
 
     /// Lost packets whose direction is known, in ascending order of the places of their cells.
     pub(crate) fn lost(&self) -> impl Iterator<Item = (usize, Lost)> + '_ {
-        loss_direction::unpack(self.get(kind::LOST).unwrap_or_default())
+        lost::unpack(self.get(kind::LOST).unwrap_or_default())
     }
 }
 

@@ -1,14 +1,34 @@
 //! The results of other kinds of probes than the main one, in a row.
 
 use super::{CellView, Frame, Row, pack_all};
-use crate::pair::loss_direction::Lost;
-use crate::pair::series::ProbeKind;
 use crate::row::cell::{Cell, PackError};
 use crate::row::columns::Cells;
 use crate::row::section::kind;
+use crate::row::section::lost::Lost;
 
 fn section_of(probes: ProbeKind) -> u32 {
     kind::SERIES + u32::from(probes.number())
+}
+
+/// A kind of probe. Bots only measure [`Self::MAIN`]. The type exists for the library API:
+/// [`Pair::series`](crate::Pair::series) and [`Row::series`](crate::Row::series) take it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ProbeKind(u8);
+
+impl ProbeKind {
+    /// The kind that every node answers: a connection and a request. Only this kind shows whether a
+    /// node is alive.
+    pub const MAIN: Self = Self(0);
+
+    /// Another kind. `number` identifies its cells on the wire.
+    pub const fn new(number: u8) -> Self {
+        Self(number)
+    }
+
+    /// Its number.
+    pub const fn number(self) -> u8 {
+        self.0
+    }
 }
 
 impl Frame {
