@@ -1,7 +1,12 @@
-//! Checks that no files of a crate import each other in a circle, so that a reader can start with
-//! the files that have no imports. A module and the files in its folder may import each other, but
-//! the root of a crate may not. An item that is imported through a re-export counts for the file
-//! that defines it.
+//! Checks that the parts of a crate do not import each other in a circle, so that a reader can
+//! start with the parts that have no imports. There are two rules:
+//!
+//! - Files form no circle. A module and the files in its folder may import each other, but the root
+//!   of a crate may not.
+//! - Folders form no circle. `foo.rs` and all of `foo/` count as one, and are compared with their
+//!   siblings, at every level of the crate.
+//!
+//! An item that is imported through a re-export counts for the file that defines it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -12,14 +17,34 @@ use crate::files::files_below;
 /// The code of each file by the path of its module. The root has the empty path.
 type Files = BTreeMap<String, String>;
 
+/// For each module, the modules that it imports.
+type Imports = BTreeMap<String, BTreeSet<String>>;
+
 pub(crate) fn problems(root: &Path) -> Vec<String> {
-    let crates = fs::read_dir(root.join("crates")).into_iter().flatten().flatten();
-    let circle = |folder: std::path::PathBuf| {
-        let files = circle_in(&read(&folder.join("src")))?;
-        let name = folder.file_name()?.display();
-        Some(format!("files of {name} import each other in a circle, among {}", files.join(", ")))
-    };
-    crates.map(|entry| entry.path()).chain([root.join("xtask")]).filter_map(circle).collect()
+    let mut crates = vec![root.join("xtask")];
+    for entry in fs::read_dir(root.join("crates")).into_iter().flatten().flatten() {
+        crates.push(entry.path());
+    }
+    crates.sort();
+    let mut problems = Vec::new();
+    for folder in crates {
+        let name = folder.file_name().unwrap_or_default().display();
+        let imports = imports_of_files(&read(&folder.join("src")));
+        let files = circles_of_files(&imports);
+        if !files.is_empty() {
+            let files = files.join(", ");
+            problems.push(format!("files of {name} import each other in a circle: {files}"));
+        }
+        let folders = circles_of_folders(&imports);
+        if !folders.is_empty() {
+            let folders = folders.join("\n  ");
+            problems.push(format!(
+                "folders of {name} import each other in a circle; move what they share below \
+                 both:\n  {folders}"
+            ));
+        }
+    }
+    problems
 }
 
 /// Reads the sources of a crate, without comments and tests.
@@ -57,10 +82,10 @@ fn named(code: &str, module: &str, files: &Files) -> Vec<String> {
     paths
 }
 
-/// Returns the files of a crate that are part of a circle or between two circles. Each is listed
-/// with its imports from this group.
-fn circle_in(files: &Files) -> Option<Vec<String>> {
-    let (mut exports, mut used) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
+/// Returns the files that each file imports, except those above and below it.
+fn imports_of_files(files: &Files) -> Imports {
+    let mut exports = BTreeMap::new();
+    let mut used = BTreeMap::<_, Vec<_>>::new();
     for (module, code) in files {
         for statement in code.split(';') {
             let paths = named(statement, module, files);
@@ -78,37 +103,112 @@ fn circle_in(files: &Files) -> Option<Vec<String>> {
             }
         }
     }
-    let is_below = |a: &str, b: &str| a.starts_with(&format!("{b}::"));
-    let imports_of = |(module, paths): (&String, Vec<String>)| {
-        let others = paths.into_iter().map(|path| file_of(&path, files, &exports));
-        let is_other = |other: &String| {
-            other != module && !is_below(other, module) && !is_below(module, other)
-        };
-        (module.clone(), others.filter(is_other).collect())
-    };
-    let mut imports: BTreeMap<String, BTreeSet<String>> =
-        used.into_iter().map(imports_of).collect();
-    // A file without imports from the remaining files is not part of a circle, and neither is a
-    // file that no remaining file imports.
-    loop {
-        let before = imports.len();
-        let left: BTreeSet<_> = imports.keys().cloned().collect();
-        imports.retain(|_, used| {
-            used.retain(|other| left.contains(other));
-            !used.is_empty()
-        });
-        let used: BTreeSet<_> = imports.values().flatten().cloned().collect();
-        imports.retain(|file, _| used.contains(file));
-        if imports.is_empty() {
-            return None;
-        }
-        if imports.len() == before {
-            let shown = |(file, used): (String, BTreeSet<String>)| {
-                format!("{file} (of {})", used.into_iter().collect::<Vec<_>>().join(" "))
-            };
-            return Some(imports.into_iter().map(shown).collect());
+    let mut imports = Imports::new();
+    for (module, paths) in used {
+        for path in paths {
+            let other = file_of(&path, files, &exports);
+            if !is_within(&other, module) && !is_within(module, &other) {
+                imports.entry(module.clone()).or_default().insert(other);
+            }
         }
     }
+    imports
+}
+
+/// Whether `module` is `folder` itself or lies below it. Nothing lies below the root.
+fn is_within(module: &str, folder: &str) -> bool {
+    module == folder || module.starts_with(&format!("{folder}::"))
+}
+
+/// Describes each import that is part of a circle of files.
+fn circles_of_files(imports: &Imports) -> Vec<String> {
+    let mut found = Vec::new();
+    for (file, others) in imports {
+        for other in others {
+            if leads_to(imports, other, file) {
+                found.push(format!("{} uses {}", shown(file), shown(other)));
+            }
+        }
+    }
+    found
+}
+
+/// Describes each import of a file that is part of a circle of folders.
+fn circles_of_folders(imports: &Imports) -> Vec<String> {
+    let crossings = crossings(imports);
+    let mut folders = Imports::new();
+    for crossing in &crossings {
+        folders.entry(crossing.from.clone()).or_default().insert(crossing.to.clone());
+    }
+    let mut found = Vec::new();
+    for Crossing { from, to, file, imported } in &crossings {
+        if leads_to(&folders, to, from) {
+            found.push(format!("{from} -> {to}: {file} uses {imported}"));
+        }
+    }
+    found.sort();
+    found
+}
+
+/// An import that leads from a folder to one of its siblings.
+struct Crossing {
+    from: String,
+    to: String,
+    /// The importing file, within `from`.
+    file: String,
+    /// The imported file, within `to`.
+    imported: String,
+}
+
+fn crossings(imports: &Imports) -> Vec<Crossing> {
+    let mut crossings = Vec::new();
+    for (file, others) in imports {
+        for imported in others {
+            // The root has no siblings.
+            if file.is_empty() || imported.is_empty() {
+                continue;
+            }
+            crossings.push(Crossing {
+                from: largest_folder_without(file, imported).to_owned(),
+                to: largest_folder_without(imported, file).to_owned(),
+                file: file.clone(),
+                imported: imported.clone(),
+            });
+        }
+    }
+    crossings
+}
+
+/// Returns the largest module that contains `file` and not `other`. This may be `file` itself.
+fn largest_folder_without<'a>(file: &'a str, other: &str) -> &'a str {
+    let mut folder = file;
+    while let Some(end) = folder.rfind("::") {
+        let parent = &folder[..end];
+        if is_within(other, parent) {
+            break;
+        }
+        folder = parent;
+    }
+    folder
+}
+
+/// Whether a chain of imports leads from `start` to `goal`.
+fn leads_to(imports: &Imports, start: &str, goal: &str) -> bool {
+    let mut seen = BTreeSet::new();
+    let mut open = vec![start];
+    while let Some(module) = open.pop() {
+        if module == goal {
+            return true;
+        }
+        if seen.insert(module) {
+            open.extend(imports.get(module).into_iter().flatten().map(String::as_str));
+        }
+    }
+    false
+}
+
+fn shown(module: &str) -> &str {
+    if module.is_empty() { "the root" } else { module }
 }
 
 /// Returns the paths after each `start` in a source, below `parent`. Groups in braces are split
@@ -166,7 +266,52 @@ mod tests {
         for (what, code, is_circle) in table {
             let files =
                 ["", "a", "b", "b::c"].map(String::from).into_iter().zip(code.map(String::from));
-            assert_eq!(circle_in(&files.collect()).is_some(), is_circle, "{what}");
+            let circles = circles_of_files(&imports_of_files(&files.collect()));
+            assert_eq!(!circles.is_empty(), is_circle, "{what}");
+        }
+    }
+
+    struct Case {
+        what: &'static str,
+        /// Lines of code, each after the name of its file.
+        code: &'static [&'static str],
+        /// The folders in a circle.
+        found: &'static [&'static str],
+    }
+
+    impl Case {
+        fn files(&self) -> Files {
+            let mut files = Files::new();
+            for module in ["", "a", "a::x", "a::x::p", "a::x::q", "a::y", "ab", "b", "b::x", "c"] {
+                let mut code = String::new();
+                for line in self.code {
+                    code += line.strip_prefix(&format!("{module}: ")).unwrap_or_default();
+                }
+                files.insert(module.to_owned(), code);
+            }
+            files
+        }
+    }
+
+    #[test]
+    fn circles_of_folders_are_found_where_the_files_form_none() {
+        #[rustfmt::skip]
+        let table = [
+            Case { what: "in one direction",    found: &[],               code: &["a::x: use crate::b::B;", "a::y: use crate::b::x::X;"] },
+            Case { what: "two folders",         found: &["a", "b"],       code: &["a::x: use crate::b::B;", "b::x: use crate::a::y::Y;"] },
+            Case { what: "a folder and a file", found: &["a", "c"],       code: &["a: use crate::c::C;", "c: use crate::a::y::Y;"] },
+            Case { what: "three folders",       found: &["a", "b", "c"],  code: &["a::x: use crate::b::B;", "b::x: use crate::c::C;", "c: use crate::a::A;"] },
+            Case { what: "inside a folder",     found: &["a::x", "a::y"], code: &["a::x::p: use crate::a::y::Y;", "a::y: use super::x::q::Q;"] },
+            Case { what: "through an export",   found: &["a", "c"],       code: &[": pub use a::y::Y;", "a::x: use crate::c::C;", "c: use crate::Y;"] },
+            Case { what: "similar names",       found: &["a", "ab"],      code: &["a::x: use crate::ab::B;", "ab: use crate::a::y::Y;"] },
+            Case { what: "a folder's own file", found: &[],               code: &["a: use x::p::P;", "a::x::q: use crate::a::A;"] },
+        ];
+        for case in table {
+            let imports = imports_of_files(&case.files());
+            assert!(circles_of_files(&imports).is_empty(), "{}", case.what);
+            let circles = circles_of_folders(&imports);
+            let found: Vec<_> = circles.iter().filter_map(|line| line.split(' ').next()).collect();
+            assert_eq!(found, case.found, "{}", case.what);
         }
     }
 }
