@@ -12,6 +12,7 @@ mod documents;
 mod files;
 mod machines;
 mod steps;
+mod subjects;
 mod test_programs;
 mod tidy;
 mod upgrade;
