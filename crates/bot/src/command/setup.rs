@@ -137,8 +137,7 @@ pub(crate) async fn run(
         SetupError::Undone(error)
     } else {
         SetupError::NotUndone(error, left)
-    }
-    .into())
+    })
 }
 
 fn check_ports(settings: &Settings, is_running: bool) -> Result<(), SetupError> {
