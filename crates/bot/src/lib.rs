@@ -7,9 +7,12 @@ mod command;
 mod daemon;
 #[doc(hidden)]
 pub mod fuzz;
+pub mod insight;
+pub mod origin;
 mod render;
 mod settings;
 mod text;
+pub mod tls;
 mod url;
 
 pub use canary_api::{
@@ -19,8 +22,7 @@ pub use canary_core::{
     Attempt, Config, Failure, Labels, MemberView, NodeName, Pair, Record, Row, Snapshot, State,
     Status, Target, Timing,
 };
-pub use canary_insight as insight;
-pub use canary_net::{Guard, Live, Token, Tokens, origin, tls};
+pub use canary_net::{Guard, Live, Token, Tokens};
 pub use canary_node::{Bot, Builder, End, Protocol, Reader, Seed, StartError};
 pub use daemon::api_source::serve_api;
 
