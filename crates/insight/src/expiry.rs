@@ -5,14 +5,19 @@ use std::time::Duration;
 
 use crate::limits::{EXPIRY_CRITICAL, EXPIRY_WARNING};
 
+/// A warning begins in the last quarter of the lifetime at the earliest. The renewal is late then.
+const WARNING_DIVISOR: u32 = 4;
+/// It becomes critical in the last quarter of that quarter at the earliest.
+const CRITICAL_DIVISOR: u32 = 16;
+
 /// The remaining validity from which a certificate is reported.
 pub fn warning(lifetime: Option<Duration>) -> Duration {
-    lifetime.map_or(EXPIRY_WARNING, |lifetime| EXPIRY_WARNING.min(lifetime / 4))
+    lifetime.map_or(EXPIRY_WARNING, |lifetime| EXPIRY_WARNING.min(lifetime / WARNING_DIVISOR))
 }
 
 /// The remaining validity from which that is critical.
 pub(crate) fn critical(lifetime: Option<Duration>) -> Duration {
-    lifetime.map_or(EXPIRY_CRITICAL, |lifetime| EXPIRY_CRITICAL.min(lifetime / 16))
+    lifetime.map_or(EXPIRY_CRITICAL, |lifetime| EXPIRY_CRITICAL.min(lifetime / CRITICAL_DIVISOR))
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! The parameters of the test that opens, revises and closes an incident.
 //!
 //! Evidence is the logarithm of a ratio of probabilities, in nats: with 7 nats, the results are a
-//! thousand times as probable with the cause as without it.
+//! thousand times as probable with the cause as without it. The *price* of a cause is also in nats.
+//! It is the length of its description, and is subtracted from its evidence.
 
 use std::time::Duration;
 
@@ -32,8 +33,8 @@ pub(crate) struct Model {
     pub(crate) window: Duration,
     /// The times at which a cause may begin and end are this far apart.
     pub(crate) step: Duration,
-    /// Attempts that went wrong that one bot remembers, of all sources together. With more, the
-    /// window is shorter: so many show any fault.
+    /// The most attempts that went wrong that one bot stores, of all sources together. With more,
+    /// the window is shorter, because so many attempts show any fault.
     pub(crate) flaws_max: usize,
     /// Nats above its price with which a cause explains its pairs, so that they need no other one.
     pub(crate) explains: f64,
@@ -52,35 +53,37 @@ pub(crate) struct Model {
     pub(crate) pause_max: Duration,
     /// A longer outage is no episode of such a cause.
     pub(crate) episode_max: Duration,
-    /// So long after its last sign, the attempts of a closed incident no longer count.
+    /// The attempts of a closed incident no longer count this long after its last sign.
     pub(crate) forgotten_after: Duration,
-    /// The lead in nats over all rivals with which a cause is opened or replaces another one, and
-    /// with which the confidence is high.
+    /// The lead in nats over all rivals with which a cause is opened or replaces another one.
     pub(crate) lead: f64,
+    /// The lead with which the confidence is high.
     pub(crate) lead_sure: f64,
-    /// No fault follows the model exactly, so this share of its evidence may be an error: usually,
-    /// and at most. A cause must lead by the first to replace another, and by the second to be sure.
+    /// No fault follows the model exactly, so this share of its evidence is usually an error. A
+    /// cause must lead by this share to replace another one.
     pub(crate) misfit_usual: f64,
+    /// The largest such share. A cause must lead by it for a high confidence.
     pub(crate) misfit_max: f64,
     /// After this time a cause is opened without that lead, and its rival is named.
     pub(crate) undecided_max: Duration,
     /// A cause lasts at least this long. All pairs fail together in a short break, so their number
     /// is no evidence that it will happen again.
     pub(crate) lasts: Duration,
-    /// The share of attempts that go wrong in a healthy mesh: at least, and at most. The second is
-    /// that of a network that loses one packet in a hundred.
+    /// The least share of attempts that is assumed to go wrong in a healthy mesh.
     pub(crate) healthy_min: f64,
+    /// The largest such share: that of a network that loses one packet in a hundred.
     pub(crate) healthy_max: f64,
-    /// The share of attempts that fail by chance: in a quiet mesh, and at most.
+    /// The share of attempts that fail by chance in a quiet mesh.
     pub(crate) fails_by_chance_min: f64,
+    /// The largest share of attempts that may fail by chance.
     pub(crate) fails_by_chance_max: f64,
-    /// How probably a pair of an outage fails.
+    /// The probability that a pair of an outage fails.
     pub(crate) fails_under_cause: f64,
-    /// How probably another pair fails: at least, and at most. It is the share of pairs that fail
-    /// now, with `unexplained_pairs` added. So a failure weighs more in a large mesh, where naming
-    /// its path costs more.
+    /// The bounds of the probability that any other pair fails. It is the share of pairs that fail
+    /// now. So a failure weighs more in a large mesh, where naming its path costs more.
     pub(crate) unexplained_min: f64,
     pub(crate) unexplained_max: f64,
+    /// This many pairs are added to those that fail now, for that share.
     pub(crate) unexplained_pairs: usize,
     /// The most failures in a row that count for the shape of an outage.
     pub(crate) streak_max: u8,
@@ -104,15 +107,16 @@ pub(crate) struct Model {
     pub(crate) fails_often: f64,
     /// Pairs under one cause differ by up to this factor, so less is no sign of a second cause.
     pub(crate) unevenness: f64,
-    /// Packets of an attempt whose loss causes a retransmission, and those of one direction.
+    /// The packets of an attempt whose loss causes a retransmission.
     pub(crate) packets_both_ways: f64,
+    /// Those of them that travel in one direction.
     pub(crate) packets_one_way: f64,
     /// The price in nats of a service that ignores some requests, over a fault of the hosts that
     /// sent them. If it answers with errors, the fault of these hosts pays this price.
     pub(crate) flaky_service: f64,
     /// A host lacks CPU time if it wakes up late this often for each probe that suffers.
     pub(crate) starved: f64,
-    /// The share of the results of a held connection that go wrong by chance: at least, and at most.
+    /// The bounds of the share of the results of a held connection that go wrong by chance.
     pub(crate) pulse_by_chance_min: f64,
     pub(crate) pulse_by_chance_max: f64,
     /// A cause affects at least this share of its held connections.

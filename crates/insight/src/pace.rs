@@ -2,23 +2,26 @@
 
 use std::time::Duration;
 
-/// The analysis takes at most one of this many seconds.
-const SHARE: u32 = 100;
+/// A pause is this many times as long as the analysis, which so uses 1 % of a CPU.
+const PAUSE_FACTOR: u32 = 100;
 /// The longest pause between two observations.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// On an overloaded host, the time in which the analysis waited for the CPU counts as well. But the
-/// verdict is needed most at such a time. So waiting does not lower the share below this one.
-const OVERLOADED_SHARE: u32 = 2_000;
-/// The longest pause that waiting causes: for a cheap analysis, and for any.
-const OVERLOADED_PAUSE_MAX: (Duration, Duration) =
-    (Duration::from_secs(4), Duration::from_secs(10));
+/// verdict is needed most at such a time. So waiting extends the pause to at most this many times
+/// the CPU time.
+const OVERLOADED_FACTOR_MAX: u32 = 2_000;
+/// The longest pause that waiting causes after a cheap analysis.
+const OVERLOADED_CHEAP_PAUSE_MAX: Duration = Duration::from_secs(4);
+/// The longest pause that waiting causes after any analysis.
+const OVERLOADED_PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// The pause after an observation that used so much CPU time, and took so long in all.
 #[doc(hidden)]
 pub fn pause_after(used: Duration, took: Duration) -> Duration {
-    let (of_cheap, of_any) = OVERLOADED_PAUSE_MAX;
-    let overloaded = (took * SHARE).min((used * OVERLOADED_SHARE).clamp(of_cheap, of_any));
-    (used * SHARE).max(overloaded).min(PAUSE_MAX)
+    let overloaded_max =
+        (used * OVERLOADED_FACTOR_MAX).clamp(OVERLOADED_CHEAP_PAUSE_MAX, OVERLOADED_PAUSE_MAX);
+    let overloaded = (took * PAUSE_FACTOR).min(overloaded_max);
+    (used * PAUSE_FACTOR).max(overloaded).min(PAUSE_MAX)
 }
 
 #[cfg(test)]

@@ -1,6 +1,10 @@
-//! The test of the diagnosis, for counts of attempts that were recorded earlier.
+//! The test of the diagnosis, for counts of attempts that were recorded earlier. It compares the
+//! observed share of bad attempts with the share that chance explains.
 
 use crate::model::{MODEL, evidence};
+
+/// The largest share that is tested. The evidence is not defined for a share of 1.
+const SHARE_MAX: f64 = 0.99;
 
 /// The result of the test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,14 +19,15 @@ pub enum Weight {
 
 /// The evidence that more than the share `chance` of all attempts go wrong.
 fn excess(bad: f64, all: f64, chance: f64) -> f64 {
-    let share = (bad / all.max(1.0)).min(0.99);
+    let share = (bad / all.max(1.0)).min(SHARE_MAX);
     if share > chance { evidence(bad.min(all), all, share, chance) } else { 0.0 }
 }
 
 /// Tests `bad` attempts among `all`. `usual` is the share that goes wrong at other times, and
 /// `tries` the number of periods from which the caller chooses the worst.
 pub fn weigh(bad: f64, all: f64, usual: f64, tries: f64) -> Weight {
-    let value = excess(bad, all, usual.clamp(MODEL.healthy_min, MODEL.healthy_max)) - tries.ln();
+    let chance = usual.clamp(MODEL.healthy_min, MODEL.healthy_max);
+    let value = excess(bad, all, chance) - tries.ln();
     if value >= MODEL.opens && excess(bad, all, MODEL.healthy_max) >= MODEL.lead {
         Weight::Fault
     } else if value >= MODEL.explains {
