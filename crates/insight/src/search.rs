@@ -1,6 +1,13 @@
-//! Finds the fewest causes that explain the pairs that fail now. The search takes the best cause,
-//! then the best one for the remaining pairs, and so on. Finally it drops causes that are not
-//! needed. [`rates`] does the same for attempts that go wrong only now and then.
+//! Finds the fewest causes that explain the pairs that fail now. [`rates`] does the same for
+//! attempts that go wrong only now and then.
+//!
+//! The *value* of a cause is the weight of the bad pairs that only it explains, minus the weight of
+//! the good pairs that it covers, minus its price. The search has three steps:
+//!
+//! 1. It keeps the causes of open incidents, the *incumbents*, while they still explain something.
+//! 2. It takes the best of the [`candidates`] for the remaining pairs, improves its [`shape`], and
+//!    repeats that until no cause is better than chance.
+//! 3. It drops causes that the others make unnecessary.
 
 use std::collections::BTreeSet;
 
@@ -14,16 +21,23 @@ use crate::model::{Layer, MODEL};
 use crate::search::cause::Cause;
 use crate::search::groups::LabelGroups;
 
+mod background;
 mod candidates;
 pub(crate) mod cause;
 pub(crate) mod fit;
 pub(crate) mod groups;
 pub(crate) mod lateness;
+mod moves;
 mod partition;
+mod ranking;
 pub(crate) mod rates;
 mod shape;
 
 use candidates::candidates;
+
+/// An incumbent block is given up if a rival is better by this many nats. The first results may have
+/// shown other sides than all results do.
+const INCUMBENT_DEFICIT_MAX: f64 = 2.0 * MODEL.lead_sure;
 
 /// A cause that was found, with its score.
 #[derive(Clone, Debug)]
@@ -40,6 +54,11 @@ impl ScoredCause {
     }
 }
 
+/// The value of these causes together.
+fn total_value(causes: &[ScoredCause]) -> f64 {
+    causes.iter().map(|cause| cause.score.value).sum()
+}
+
 /// The pairs that are explained: for each source, their targets.
 type ExplainedPairs = Vec<FixedBitSet>;
 
@@ -47,7 +66,7 @@ type ExplainedPairs = Vec<FixedBitSet>;
 pub(crate) struct OutageSearch<'a> {
     pub(crate) evidence: &'a Evidence<'a>,
     pub(crate) groups: &'a LabelGroups,
-    /// Causes that are stated already.
+    /// The causes of open incidents.
     pub(crate) incumbents: &'a BTreeSet<Cause>,
     /// Causes of worse layers. The pairs that they cover need no other explanation.
     pub(crate) worse: &'a [Cause],
@@ -58,59 +77,74 @@ impl OutageSearch<'_> {
     pub(crate) fn explain(&self) -> Vec<ScoredCause> {
         let mut explained = self.explained_by(self.worse);
         let mut found: Vec<ScoredCause> = Vec::new();
-        // A stated cause stays as long as it explains something, and no rival is far better.
-        for incumbent in self.incumbents {
-            let stated = self.extended(self.score(incumbent.clone(), &explained), &explained);
-            let is_known = found.iter().any(|found| found.cause == stated.cause);
-            // A single bad pair that remains is a path, if others still reach the node.
-            let is_path_by_now = !matches!(stated.cause, Cause::Path { .. })
-                && stated.score.bad == 1
-                && stated.score.good > 0;
-            if stated.is_accepted() && !is_known && !is_path_by_now {
-                let stated = self.compared(stated, &explained);
-                // The first results may have shown other sides than all results do.
-                if matches!(stated.cause, Cause::Block(_)) && stated.margin < -2.0 * MODEL.lead_sure
-                {
-                    continue;
-                }
-                mark(self.evidence, &stated.cause, &mut explained);
-                found.push(stated);
-            }
-        }
+        self.keep_incumbents(&mut found, &mut explained);
         while found.len() < CAUSES_MAX {
             let Some(best) = self.best(&explained) else { break };
-            // If even all causes together could not explain the failures, they have no pattern.
-            let left = Block::across(&[], &self.evidence.all).weigh(self.evidence, &explained);
-            if best.score.gained * (CAUSES_MAX as f64) < left.gained
-                && left.bad > COMPARED_PAIRS_MAX
-            {
+            if self.has_no_pattern(&best, &explained) {
                 break;
             }
-            let parts = self.split(&best, &explained);
-            let whole = self.with_best_nodes(best, &explained);
-            let value =
-                |parts: &[ScoredCause]| parts.iter().map(|part| part.score.value).sum::<f64>();
-            let is_better_in_parts = parts.len() > 1
-                && parts.iter().all(ScoredCause::is_accepted)
-                && value(&parts) >= whole.score.value;
-            let chosen = if is_better_in_parts { parts } else { vec![whole] };
-            chosen.iter().for_each(|found| mark(self.evidence, &found.cause, &mut explained));
-            found.extend(chosen);
+            for chosen in self.whole_or_parts(best, &explained) {
+                self.mark(&chosen.cause, &mut explained);
+                found.push(chosen);
+            }
         }
         self.prune(&mut found);
         found
     }
 
+    /// An incumbent stays as long as it explains something, and no rival is far better.
+    fn keep_incumbents(&self, found: &mut Vec<ScoredCause>, explained: &mut ExplainedPairs) {
+        for incumbent in self.incumbents {
+            let stated = self.score(incumbent.clone(), explained);
+            let stated = self.extended(stated, explained);
+            let is_known = found.iter().any(|found| found.cause == stated.cause);
+            // A single bad pair that remains is a path, if others still reach the node.
+            let is_path_by_now = !matches!(stated.cause, Cause::Path { .. })
+                && stated.score.bad == 1
+                && stated.score.good > 0;
+            if !stated.is_accepted() || is_known || is_path_by_now {
+                continue;
+            }
+            let stated = self.compared(stated, explained);
+            if matches!(stated.cause, Cause::Block(_)) && stated.margin < -INCUMBENT_DEFICIT_MAX {
+                continue;
+            }
+            self.mark(&stated.cause, explained);
+            found.push(stated);
+        }
+    }
+
+    /// Whether very many failures remain, and even the most causes that the search may take could
+    /// not explain them.
+    fn has_no_pattern(&self, best: &ScoredCause, explained: &ExplainedPairs) -> bool {
+        let left = Block::across(&[], &self.evidence.all).weigh(self.evidence, explained);
+        best.score.gained * (CAUSES_MAX as f64) < left.gained && left.bad > COMPARED_PAIRS_MAX
+    }
+
+    /// The cause with its best nodes, or its parts if they explain the evidence at least as well.
+    fn whole_or_parts(&self, found: ScoredCause, explained: &ExplainedPairs) -> Vec<ScoredCause> {
+        let parts = self.split(&found, explained);
+        let whole = self.with_best_nodes(found, explained);
+        let is_better_in_parts = parts.len() > 1
+            && parts.iter().all(ScoredCause::is_accepted)
+            && total_value(&parts) >= whole.score.value;
+        if is_better_in_parts { parts } else { vec![whole] }
+    }
+
     /// The cause that explains the remaining pairs best, if it is better than chance.
     fn best(&self, explained: &ExplainedPairs) -> Option<ScoredCause> {
-        let candidates = candidates(self.evidence, self.groups, explained);
-        let mut scored: Vec<ScoredCause> =
-            candidates.into_iter().map(|cause| self.score(cause, explained)).collect();
+        let mut scored = self.scored_candidates(explained);
         scored.sort_by(|a, b| {
             b.score.value.total_cmp(&a.score.value).then_with(|| a.cause.cmp(&b.cause))
         });
         let best = scored.first().filter(|best| best.is_accepted())?.clone();
-        Some(self.with_margin(best, scored))
+        let margin = self.margin(&best, &scored);
+        Some(ScoredCause { margin, ..best })
+    }
+
+    fn scored_candidates(&self, explained: &ExplainedPairs) -> Vec<ScoredCause> {
+        let causes = candidates(self.evidence, self.groups, explained);
+        causes.into_iter().map(|cause| self.score(cause, explained)).collect()
     }
 
     /// Compares the cause of an open incident with its rivals again, so that its confidence follows
@@ -119,30 +153,30 @@ impl OutageSearch<'_> {
         if stated.score.bad > COMPARED_PAIRS_MAX {
             return stated;
         }
-        let rivals = candidates(self.evidence, self.groups, explained).into_iter();
-        let rivals = rivals.map(|cause| self.score(cause, explained)).collect();
+        let margin = self.margin(&stated, &self.scored_candidates(explained));
         // Its lower price only keeps it open. It is no evidence.
-        let discount =
-            (1.0 - MODEL.incumbent_price) * stated.cause.price(self.evidence, self.groups);
-        let stated = self.with_margin(stated, rivals);
-        ScoredCause { margin: stated.margin - discount, ..stated }
+        ScoredCause { margin: margin - self.incumbent_discount(&stated.cause), ..stated }
     }
 
-    fn with_margin(&self, best: ScoredCause, rivals: Vec<ScoredCause>) -> ScoredCause {
-        // The same block in another direction does not compete with it.
-        let both_ways = best.cause.both_ways();
-        let is_rival = |rival: &ScoredCause| {
-            rival.score.value > 0.0
-                && rival.score.gained >= best.score.gained * MODEL.rival_share
-                && rival.cause != best.cause
-                && rival.cause.node().is_none_or(|node| Some(node) != best.cause.node())
-                && self.overlap(&best, rival)
-                && (both_ways.is_none() || rival.cause.both_ways() != both_ways)
-                && !self.is_same_silent_node(&best.cause, &rival.cause)
-        };
-        let rivals = rivals.into_iter().filter(is_rival);
-        let rival = rivals.map(|rival| rival.score.value).fold(0.0, f64::max);
-        ScoredCause { margin: best.score.value - rival, ..best }
+    /// By how many nats the price of a cause is lower if it is an incumbent.
+    fn incumbent_discount(&self, cause: &Cause) -> f64 {
+        (1.0 - MODEL.incumbent_price) * cause.price(self.evidence, self.groups)
+    }
+
+    /// By how many nats a cause is better than its best rival among `others`, and than chance.
+    fn margin(&self, best: &ScoredCause, others: &[ScoredCause]) -> f64 {
+        let rivals = others.iter().filter(|other| self.is_rival(best, other));
+        best.score.value - rivals.map(|rival| rival.score.value).fold(0.0, f64::max)
+    }
+
+    /// Whether another cause is a different explanation of about the same pairs.
+    fn is_rival(&self, best: &ScoredCause, other: &ScoredCause) -> bool {
+        other.score.value > 0.0
+            && other.score.gained >= best.score.gained * MODEL.rival_share
+            && other.cause != best.cause
+            && !other.cause.has_same_culprit(&best.cause)
+            && self.overlap(best, other)
+            && !self.is_same_silent_node(&best.cause, &other.cause)
     }
 
     /// Whether two causes explain mostly the same pairs. Otherwise both may be true.
@@ -168,86 +202,93 @@ impl OutageSearch<'_> {
         let share = if self.incumbents.contains(&cause) { MODEL.incumbent_price } else { 1.0 };
         let price = share * cause.price(self.evidence, self.groups);
         score.value = score.gained - score.against - price;
-        if let Cause::Block(block) = &cause
-            && [&block.from, &block.to]
-                .into_iter()
-                .any(|side| self.evidence.failed_apart(side) && !self.groups.are_whole(side))
-        {
-            score.value = f64::NEG_INFINITY;
-        }
-        // Failures without a pattern are not the fault of all paths if most paths work.
-        // Nodes that are lost show nothing about the paths between the others.
-        if matches!(cause, Cause::Shared { .. })
-            && score.good + self.pairs_to_lost(&cause) > score.bad
-        {
-            score.value = f64::NEG_INFINITY;
-        }
-        let source = match cause {
-            Cause::From(source) => Some(source),
-            // If no pair to the node fails, this only blames its row, too.
-            Cause::Node(node) if self.is_reached_by_all(node) => Some(node),
-            _ => None,
-        };
-        if source.is_some_and(|source| self.failed_targets_are_mostly_dead(source)) {
+        if self.is_ruled_out(&cause, &score) {
             score.value = f64::NEG_INFINITY;
         }
         ScoredCause { cause, score, margin: score.value }
     }
 
+    /// Whether a cause is no explanation, however many bad pairs it covers.
+    fn is_ruled_out(&self, cause: &Cause, score: &Score) -> bool {
+        match cause {
+            Cause::Block(block) => self.is_no_unit(&block.from) || self.is_no_unit(&block.to),
+            // Failures without a pattern are not the fault of all paths if most paths work.
+            // Nodes that are lost show nothing about the paths between the others.
+            Cause::Shared { .. } => score.good + self.pairs_to_lost(cause) > score.bad,
+            Cause::From(source) => self.failed_targets_are_mostly_dead(*source),
+            // If no pair to the node fails, this only blames its row, too.
+            Cause::Node(node) => {
+                self.is_reached_by_all(*node) && self.failed_targets_are_mostly_dead(*node)
+            }
+            Cause::To(_) | Cause::Path { .. } => false,
+        }
+    }
+
+    /// Whether the nodes of a side failed independently, and no label joins them.
+    fn is_no_unit(&self, side: &FixedBitSet) -> bool {
+        self.evidence.failed_apart(side) && !self.groups.are_whole(side)
+    }
+
     /// How many failing pairs of a cause lead to nodes whose rows do not arrive.
     fn pairs_to_lost(&self, cause: &Cause) -> usize {
-        let Evidence { bad, lost, .. } = self.evidence;
-        let of_direction = |Direction { from, to }: Direction<'_>| {
-            let all = from.intersection(&self.evidence.witnesses).flat_map(|source| &bad[source]);
-            all.filter(|bad| to.contains(bad.target) && lost[bad.target].is_some()).count()
-        };
-        cause.block(self.evidence).directions().map(of_direction).sum()
+        let Evidence { bad, lost, witnesses, .. } = self.evidence;
+        let mut pairs = 0;
+        for Direction { from, to } in cause.block(self.evidence).directions() {
+            let all = from.intersection(witnesses).flat_map(|source| &bad[source]);
+            pairs +=
+                all.filter(|bad| to.contains(bad.target) && lost[bad.target].is_some()).count();
+        }
+        pairs
     }
 
     fn is_reached_by_all(&self, node: Index) -> bool {
-        self.evidence.streaks.iter().flatten().all(|(.., targets)| !targets.contains(node))
+        self.evidence.streaks.iter().flatten().all(|streak| !streak.targets.contains(node))
     }
 
     /// Whether a node reaches some others, and most nodes that it does not reach are dead. If most
     /// nodes die, blaming the few survivors would otherwise be the simplest explanation.
     fn failed_targets_are_mostly_dead(&self, source: Index) -> bool {
-        let is_dead = |target: Index| {
-            self.evidence.matrix.node(target).is_some_and(|node| !node.status.is_present())
-        };
         let bad = &self.evidence.bad[source];
-        let dead = bad.iter().filter(|bad| is_dead(bad.target)).count();
+        let dead = bad.iter().filter(|bad| self.is_dead(bad.target)).count();
         self.evidence.layer == Layer::Failing
             && dead * 2 >= bad.len()
-            && self.evidence.good[source].ones().any(|target| !is_dead(target))
+            && self.evidence.good[source].ones().any(|target| !self.is_dead(target))
+    }
+
+    fn is_dead(&self, node: Index) -> bool {
+        self.evidence.matrix.node(node).is_some_and(|node| !node.status.is_present())
     }
 
     /// Drops causes whose pairs the other causes explain as well, the weakest first.
     fn prune(&self, found: &mut Vec<ScoredCause>) {
-        for at in (0..found.len()).rev() {
-            let others = found
-                .iter()
-                .enumerate()
-                .filter(|(other, _)| *other != at)
-                .map(|(_, found)| &found.cause);
+        for position in (0..found.len()).rev() {
+            if found.len() == 1 {
+                break;
+            }
+            let others = found[..position].iter().chain(&found[position + 1..]);
+            let others = others.map(|other| &other.cause);
             let by_others = self.explained_by(self.worse.iter().chain(others));
-            if found.len() > 1 && self.score(found[at].cause.clone(), &by_others).score.value < 0.0
-            {
-                found.remove(at);
+            let given_others = self.score(found[position].cause.clone(), &by_others);
+            if given_others.score.value < 0.0 {
+                found.remove(position);
             }
         }
     }
 
     fn explained_by<'c>(&self, causes: impl IntoIterator<Item = &'c Cause>) -> ExplainedPairs {
         let mut explained = vec![FixedBitSet::new(); self.evidence.len()];
-        causes.into_iter().for_each(|cause| mark(self.evidence, cause, &mut explained));
+        for cause in causes {
+            self.mark(cause, &mut explained);
+        }
         explained
     }
-}
 
-fn mark(evidence: &Evidence<'_>, cause: &Cause, explained: &mut ExplainedPairs) {
-    for Direction { from, to } in cause.block(evidence).directions() {
-        for source in from.intersection(&evidence.witnesses) {
-            explained[source].union_with(to);
+    /// Adds the pairs of a cause to those that are explained.
+    fn mark(&self, cause: &Cause, explained: &mut ExplainedPairs) {
+        for Direction { from, to } in cause.block(self.evidence).directions() {
+            for source in from.intersection(&self.evidence.witnesses) {
+                explained[source].union_with(to);
+            }
         }
     }
 }

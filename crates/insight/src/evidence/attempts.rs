@@ -8,15 +8,22 @@ use canary_core::{Failure, Flaw, Lost, Time};
 
 use crate::model::{Layer, MODEL};
 
-/// The time of one frame.
+/// The attempts that one frame of a row reports.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FrameAttempts {
     pub(crate) from: Time,
     pub(crate) to: Time,
     /// The attempts of each pair, on average.
     pub(crate) per_pair: f64,
-    /// How often the source woke up, and how often late.
-    pub(crate) wake_ups: (u32, u32),
+    pub(crate) wake_ups: WakeUps,
+}
+
+/// How often a source woke up to probe or gossip.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct WakeUps {
+    pub(crate) all: u32,
+    /// Those that were late for lack of CPU time.
+    pub(crate) late: u32,
 }
 
 /// An attempt that went wrong.
@@ -30,6 +37,7 @@ pub(crate) struct FlawedAttempt {
 }
 
 impl FlawedAttempt {
+    /// The kind of its failure, if it failed.
     pub(crate) fn failure(&self) -> Option<Failure> {
         if let Some(Flaw::Failed(kind)) = self.flaw { Some(kind) } else { None }
     }
@@ -56,6 +64,7 @@ pub(crate) struct LostPackets {
 /// The attempts of one source within the window, the oldest frame first.
 #[derive(Debug, Default)]
 pub(crate) struct RecentAttempts {
+    /// The time and the number of attempts of each frame.
     pub(crate) spans: VecDeque<FrameAttempts>,
     pub(crate) flawed: VecDeque<FlawedAttempt>,
     /// Lost packets whose direction is known.
@@ -66,40 +75,40 @@ impl RecentAttempts {
     /// Adds the attempts of a frame, and drops the oldest frames beyond the limits.
     pub(crate) fn add(
         &mut self,
-        span: FrameAttempts,
+        frame: FrameAttempts,
         flawed: Vec<FlawedAttempt>,
         flaws_max: usize,
     ) {
-        self.spans.push_back(span);
+        self.spans.push_back(frame);
         self.flawed.extend(flawed);
-        while let Some(oldest) =
-            self.spans.front().filter(|_| self.spans.len() > 1).map(|span| span.to)
-            && (span.to.since(oldest) > MODEL.window || self.flawed.len() > flaws_max)
-        {
+        while self.spans.len() > 1 {
+            let oldest_end = self.spans[0].to;
+            if frame.to.since(oldest_end) <= MODEL.window && self.flawed.len() <= flaws_max {
+                break;
+            }
             self.spans.pop_front();
-            while self.flawed.front().is_some_and(|flawed| flawed.at <= oldest) {
+            while self.flawed.front().is_some_and(|flawed| flawed.at <= oldest_end) {
                 self.flawed.pop_front();
             }
         }
-        let excess = self.lost.len().saturating_sub(flaws_max);
-        self.lost.drain(
-            ..excess.max(self.lost.partition_point(|lost| span.to.since(lost.at) > MODEL.window)),
-        );
+        let too_many = self.lost.len().saturating_sub(flaws_max);
+        let too_old = self.lost.partition_point(|lost| frame.to.since(lost.at) > MODEL.window);
+        self.lost.drain(..too_many.max(too_old));
     }
 
     /// The share of its wake-ups in these times that were late; `None` if it has reported none.
     /// Each frame counts the same, because a starved source wakes up less often.
     pub(crate) fn late_share(&self, times: &[Range<Time>]) -> Option<f64> {
-        let counts = |span: &&FrameAttempts| {
-            span.wake_ups.0 > 0
-                && times.iter().any(|time| span.to > time.start && span.from < time.end)
-        };
-        let (frames, sum) =
-            self.spans.iter().filter(counts).fold((0.0, 0.0), |(frames, sum), span| {
-                let (all, late) = span.wake_ups;
-                (frames + 1.0, sum + f64::from(late.min(all)) / f64::from(all))
-            });
-        (frames > 0.0).then(|| sum / frames)
+        let mut frames = 0.0;
+        let mut shares = 0.0;
+        for frame in &self.spans {
+            let WakeUps { all, late } = frame.wake_ups;
+            if all > 0 && times.iter().any(|time| frame.to > time.start && frame.from < time.end) {
+                frames += 1.0;
+                shares += f64::from(late.min(all)) / f64::from(all);
+            }
+        }
+        (frames > 0.0).then(|| shares / frames)
     }
 
     /// Whether an attempt to reach this target failed in the time before `now`.

@@ -1,17 +1,24 @@
 //! Counts the attempts of any set of pairs, step by step through the window.
+//!
+//! A row lists each attempt that went wrong, but has only one number for all its attempts. So the
+//! attempts of a source are assumed to be spread evenly over its pairs and over the time of a
+//! frame. Attempts during a known outage of their pair do not count.
 
 use std::ops::Range;
 
 use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::attempts::FlawedAttempt;
+use crate::evidence::attempts::{FlawedAttempt, FrameAttempts};
 use crate::evidence::block::Block;
 use crate::evidence::matrix::Index;
-use crate::evidence::outages::KnownOutages;
+use crate::evidence::outages::{IgnoredTime, KnownOutages};
 use crate::evidence::{Evidence, empty};
 use crate::limits::RATED_CAUSES_MAX;
 use crate::model::{Layer, MODEL, STEPS};
+
+/// A frame counts as at least this long, so that a rate of attempts is always finite.
+const FRAME_SECS_MIN: f64 = 0.001;
 
 /// A number for each step of the window, the oldest first.
 pub(crate) type Steps = [f32; STEPS];
@@ -30,6 +37,20 @@ pub(crate) struct FlawInStep<'a> {
     pub(crate) step: usize,
 }
 
+/// Targets of one source whose attempts do not count in some steps, because of an outage.
+#[derive(Clone, Debug)]
+pub(crate) struct Gap {
+    pub(crate) targets: FixedBitSet,
+    /// One bit for each step.
+    pub(crate) steps: u128,
+}
+
+impl Gap {
+    fn has_step(&self, step: usize) -> bool {
+        self.steps >> step & 1 == 1
+    }
+}
+
 /// The attempts of all pairs in one layer: those that lost packets or failed, those that lost
 /// large packets, or the slow ones.
 #[derive(Debug)]
@@ -43,11 +64,11 @@ pub(crate) struct AttemptCounts<'a> {
     pub(crate) per_pair: Vec<Steps>,
     /// By source: the targets whose attempts count.
     pub(crate) measured: Vec<FixedBitSet>,
-    /// By source: targets whose attempts do not count in some steps, because of an outage. Each step
-    /// has one bit, and each target is in one set at most.
-    pub(crate) gaps: Vec<Vec<(FixedBitSet, u128)>>,
-    /// Old bots, and how much less often than others they are measured.
-    old_bots: (FixedBitSet, f32),
+    /// By source: its gaps. Each target is in one of them at most.
+    pub(crate) gaps: Vec<Vec<Gap>>,
+    old_bots: FixedBitSet,
+    /// How often an old bot is measured, as a share of how often other nodes are.
+    old_bot_weight: f32,
     /// By source: the target and the step of each attempt that went wrong.
     pub(crate) bad: Vec<Vec<TargetAndStep>>,
     /// The same for attempts that show nothing: one that lost a packet is neither slow nor fast.
@@ -62,12 +83,12 @@ impl<'a> AttemptCounts<'a> {
         broken: &[Block],
         outages: &KnownOutages,
     ) -> Option<Self> {
-        let is_of_layer = |flawed: &FlawedAttempt| flawed.layer() == evidence.layer;
-        let mut nodes = evidence.matrix.nodes();
-        nodes.find(|(_, node)| node.row_data.attempts.flawed.iter().any(is_of_layer))?;
-        let (matrix, step) = (evidence.matrix, MODEL.step.as_micros() as u64);
-        // Steps have fixed times, so that they have the same attempts in the next observation.
-        let start = Time::from_micros((matrix.now().micros() / step + 1) * step).back(MODEL.window);
+        let matrix = evidence.matrix;
+        let mut flawed = matrix.nodes().flat_map(|(_, node)| &node.row_data.attempts.flawed);
+        if !flawed.any(|flawed| flawed.layer() == evidence.layer) {
+            return None;
+        }
+        let start = window_start(matrix.now());
         let mut counts = Self {
             evidence,
             start,
@@ -75,41 +96,18 @@ impl<'a> AttemptCounts<'a> {
             per_pair: Vec::new(),
             measured: vec![FixedBitSet::new(); matrix.len()],
             gaps: vec![Vec::new(); matrix.len()],
-            old_bots: (empty(matrix), 1.0),
+            old_bots: empty(matrix),
+            old_bot_weight: 1.0,
             bad: vec![Vec::new(); matrix.len()],
             untimed: vec![Vec::new(); matrix.len()],
         };
-        let steps = |time: Range<Time>| {
-            (counts.step(time.start)..=counts.step(time.end)).fold(0, |all, step| all | 1 << step)
-        };
-        let outages =
-            outages.ignored_times(evidence).map(|ignored| (ignored.block, steps(ignored.time)));
-        let outages: Vec<_> = outages.collect();
-        for (source, node) in
-            matrix.nodes().filter(|(source, _)| evidence.witnesses.contains(*source))
-        {
-            let mut measured = &node.row_data.known & &evidence.witnesses;
-            measured.grow(matrix.len());
-            measured.remove(source);
-            let broken = broken.iter().flat_map(|block| block.peers_of(source));
-            broken.for_each(|peers| measured.difference_with(peers));
-            for (block, steps) in &outages {
-                for peers in block.peers_of(source) {
-                    add_gap(&mut counts.gaps[source], peers & &measured, *steps);
-                }
+        counts.find_measured_pairs(broken);
+        counts.find_gaps(outages);
+        for source in evidence.witnesses.ones() {
+            counts.bad[source] = counts.targets_and_steps(source, evidence.layer);
+            if evidence.layer == Layer::Slow {
+                counts.untimed[source] = counts.targets_and_steps(source, Layer::Lossy);
             }
-            counts.measured[source] = measured;
-            let of = |layer| {
-                counts
-                    .flawed(source, layer)
-                    .map(|FlawInStep { flawed, step }| TargetAndStep {
-                        target: flawed.target,
-                        step: step as u8,
-                    })
-                    .collect()
-            };
-            let untimed = if evidence.layer == Layer::Slow { of(Layer::Lossy) } else { Vec::new() };
-            (counts.bad[source], counts.untimed[source]) = (of(evidence.layer), untimed);
         }
         if counts.bad.iter().all(Vec::is_empty) {
             return None;
@@ -117,49 +115,93 @@ impl<'a> AttemptCounts<'a> {
         counts.per_pair = vec![[0.0; STEPS]; matrix.len()];
         for (index, node) in matrix.nodes() {
             if !node.can_gossip {
-                counts.old_bots.0.insert(index);
-                counts.old_bots.1 = matrix.weight_of(node) as f32;
+                counts.old_bots.insert(index);
+                counts.old_bot_weight = matrix.weight_of(node) as f32;
             }
-            for span in node.row_data.attempts.spans.iter().filter(|span| span.to > counts.since) {
-                let [from, to] = [span.from.max(since), span.to]
-                    .map(|at| at.since(start).div_duration_f64(MODEL.step));
-                let per_step = span.per_pair * MODEL.step.as_secs_f64()
-                    / span.to.since(span.from).as_secs_f64().max(0.001);
-                for step in from as usize..(to.ceil() as usize).min(STEPS) {
-                    let part = to.min(step as f64 + 1.0) - from.max(step as f64);
-                    counts.per_pair[index][step] += (per_step * part) as f32;
-                }
+            for frame in &node.row_data.attempts.spans {
+                counts.spread_frame(index, frame);
             }
         }
         Some(counts)
     }
 
-    /// The attempts of a source that went wrong in a layer, each with its step.
+    /// Finds the pairs between witnesses that have a result and are not `broken`.
+    fn find_measured_pairs(&mut self, broken: &[Block]) {
+        let Evidence { matrix, witnesses, .. } = self.evidence;
+        for (source, node) in matrix.nodes().filter(|(source, _)| witnesses.contains(*source)) {
+            let mut measured = &node.row_data.known & witnesses;
+            measured.grow(matrix.len());
+            measured.remove(source);
+            for peers in broken.iter().flat_map(|block| block.peers_of(source)) {
+                measured.difference_with(peers);
+            }
+            self.measured[source] = measured;
+        }
+    }
+
+    /// Finds the steps in which measured pairs had an outage.
+    fn find_gaps(&mut self, outages: &KnownOutages) {
+        for IgnoredTime { block, time } in outages.ignored_times(self.evidence) {
+            let mut steps = 0;
+            for step in self.step(time.start)..=self.step(time.end) {
+                steps |= 1 << step;
+            }
+            for source in self.evidence.witnesses.ones() {
+                for peers in block.peers_of(source) {
+                    let targets = peers & &self.measured[source];
+                    add_gap(&mut self.gaps[source], Gap { targets, steps });
+                }
+            }
+        }
+    }
+
+    /// Spreads the attempts of one frame evenly over the steps of its time.
+    fn spread_frame(&mut self, source: Index, frame: &FrameAttempts) {
+        if frame.to <= self.since {
+            return;
+        }
+        // Both are in steps since the start of the window.
+        let from = frame.from.max(self.since).since(self.start).div_duration_f64(MODEL.step);
+        let to = frame.to.since(self.start).div_duration_f64(MODEL.step);
+        let frame_secs = frame.to.since(frame.from).as_secs_f64().max(FRAME_SECS_MIN);
+        let per_step = frame.per_pair * MODEL.step.as_secs_f64() / frame_secs;
+        for step in from as usize..(to.ceil() as usize).min(STEPS) {
+            let part = to.min(step as f64 + 1.0) - from.max(step as f64);
+            self.per_pair[source][step] += (per_step * part) as f32;
+        }
+    }
+
+    fn targets_and_steps(&self, source: Index, layer: Layer) -> Vec<TargetAndStep> {
+        self.flawed(source, layer)
+            .map(|flaw| TargetAndStep { target: flaw.flawed.target, step: flaw.step as u8 })
+            .collect()
+    }
+
+    /// The attempts of a source that went wrong in a layer and count, each with its step.
     pub(crate) fn flawed(
         &self,
         source: Index,
         layer: Layer,
     ) -> impl Iterator<Item = FlawInStep<'a>> {
-        let all = self
-            .evidence
-            .matrix
-            .node(source)
-            .into_iter()
-            .flat_map(|node| &node.row_data.attempts.flawed);
-        let counts = move |flawed: &&FlawedAttempt| {
-            flawed.at > self.since
-                && flawed.layer() == layer
-                && self.measured[source].contains(flawed.target as usize)
-        };
-        let all =
-            all.filter(counts).map(|flawed| FlawInStep { flawed, step: self.step(flawed.at) });
-        all.filter(move |FlawInStep { flawed, step }| {
-            let mut gaps = self.gaps[source].iter();
-            !gaps.any(|(of, steps)| steps >> step & 1 == 1 && of.contains(flawed.target as usize))
-        })
+        let node = self.evidence.matrix.node(source);
+        let all = node.into_iter().flat_map(|node| &node.row_data.attempts.flawed);
+        all.filter(move |flawed| flawed.at > self.since && flawed.layer() == layer)
+            .filter_map(move |flawed| self.with_step(source, flawed))
     }
 
-    /// An attempt at the very end of a step belongs to it, as in the span of its frame.
+    /// An attempt with its step; `None` if its pair does not count in that step.
+    fn with_step(&self, source: Index, flawed: &'a FlawedAttempt) -> Option<FlawInStep<'a>> {
+        let target = flawed.target as usize;
+        if !self.measured[source].contains(target) {
+            return None;
+        }
+        let step = self.step(flawed.at);
+        let mut gaps = self.gaps[source].iter();
+        let is_in_gap = gaps.any(|gap| gap.has_step(step) && gap.targets.contains(target));
+        (!is_in_gap).then_some(FlawInStep { flawed, step })
+    }
+
+    /// An attempt at the very end of a step belongs to it, as in the time of its frame.
     fn step(&self, at: Time) -> usize {
         let step = at.since(self.start).as_micros().saturating_sub(1) / MODEL.step.as_micros();
         (step as usize).min(STEPS - 1)
@@ -167,13 +209,18 @@ impl<'a> AttemptCounts<'a> {
 
     /// The number of pairs with the targets that are in both sets. Old bots count less.
     fn pairs(&self, targets: &FixedBitSet, among: &FixedBitSet) -> f32 {
-        let (old_bots, weight) = &self.old_bots;
-        let is_counted = |old_bot: &Index| targets.contains(*old_bot) && among.contains(*old_bot);
-        let old = if *weight < 1.0 { old_bots.ones().filter(is_counted).count() } else { 0 };
-        targets.intersection_count(among) as f32 - old as f32 * (1.0 - weight)
+        let old_bots = if self.old_bot_weight < 1.0 {
+            self.old_bots
+                .ones()
+                .filter(|bot| targets.contains(*bot) && among.contains(*bot))
+                .count()
+        } else {
+            0
+        };
+        targets.intersection_count(among) as f32 - old_bots as f32 * (1.0 - self.old_bot_weight)
     }
 
-    /// Adds the attempts of a source to reach the targets that are in both sets.
+    /// Adds to `sums` the attempts of a source to reach the targets that are in both sets.
     pub(crate) fn add_attempts(
         &self,
         sums: &mut Steps,
@@ -181,16 +228,21 @@ impl<'a> AttemptCounts<'a> {
         to: &FixedBitSet,
         among: &FixedBitSet,
     ) {
-        let (pairs, attempts) = (self.pairs(to, among), &self.per_pair[source]);
+        let pairs = self.pairs(to, among);
         if pairs <= 0.0 {
             return;
         }
         let mut pairs = [pairs; STEPS];
-        for (targets, steps) in self.gaps[source].iter().filter(|(of, _)| !of.is_disjoint(to)) {
-            let broken = self.pairs(to, &(targets & among));
-            (0..STEPS).filter(|step| steps >> step & 1 == 1).for_each(|step| pairs[step] -= broken);
+        for gap in self.gaps[source].iter().filter(|gap| !gap.targets.is_disjoint(to)) {
+            let broken = self.pairs(to, &(&gap.targets & among));
+            for step in (0..STEPS).filter(|step| gap.has_step(*step)) {
+                pairs[step] -= broken;
+            }
         }
-        (0..STEPS).for_each(|step| sums[step] += attempts[step] * pairs[step]);
+        let per_pair = &self.per_pair[source];
+        for step in 0..STEPS {
+            sums[step] += per_pair[step] * pairs[step];
+        }
     }
 
     /// The time of these steps.
@@ -199,17 +251,26 @@ impl<'a> AttemptCounts<'a> {
     }
 }
 
-/// Adds steps to the gaps of these targets. Each set costs every search time, so there are only few.
-fn add_gap(gaps: &mut Vec<(FixedBitSet, u128)>, mut targets: FixedBitSet, steps: u128) {
+/// When the first step begins. Steps have fixed times, so that they have the same attempts in the
+/// next observation.
+fn window_start(now: Time) -> Time {
+    let step_micros = MODEL.step.as_micros() as u64;
+    let end = Time::from_micros((now.micros() / step_micros + 1) * step_micros);
+    end.back(MODEL.window)
+}
+
+/// Adds a gap, and splits the gaps that share targets with it. Each gap slows down every search, so
+/// their number is limited.
+fn add_gap(gaps: &mut Vec<Gap>, mut new: Gap) {
     if gaps.len() >= RATED_CAUSES_MAX {
         return;
     }
-    for (mut known, earlier) in std::mem::take(gaps) {
-        let common = &known & &targets;
-        known.difference_with(&common);
-        targets.difference_with(&common);
-        gaps.extend([(known, earlier), (common, earlier | steps)]);
+    for mut known in std::mem::take(gaps) {
+        let common = Gap { targets: &known.targets & &new.targets, steps: known.steps | new.steps };
+        known.targets.difference_with(&common.targets);
+        new.targets.difference_with(&common.targets);
+        gaps.extend([known, common]);
     }
-    gaps.push((targets, steps));
-    gaps.retain(|(targets, _)| !targets.is_clear());
+    gaps.push(new);
+    gaps.retain(|gap| !gap.targets.is_clear());
 }

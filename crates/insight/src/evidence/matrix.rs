@@ -3,7 +3,7 @@
 //! A row is read when it changes, and only its new data. Each node has an index that stays the same
 //! while the node is known.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,18 +16,22 @@ use crate::limits::{ATTEMPT, PROPAGATION};
 use crate::model::MODEL;
 
 mod estimate;
+mod pairs;
 mod row_data;
 
 use estimate::SourceTiming;
-pub(crate) use row_data::{
-    FailingPair, PresentedCertificate, RecoveredPair, RowData, SamePorts, SlowPair,
-};
+use pairs::EndedRefusal;
+pub(crate) use pairs::{FailingPair, PresentedCertificate, SamePorts, SlowPair};
+pub(crate) use row_data::RowData;
+use row_data::RowToRead;
 
 /// The index of a node.
 pub(crate) type Index = usize;
 
 /// Marks an entry of a roster whose node is not known here.
 const UNKNOWN_NODE: u32 = u32::MAX;
+/// Unused rosters are forgotten once there are more than this. Finding them reads every row.
+const ROSTERS_KEPT: usize = 8;
 
 /// The state of all pairs.
 #[derive(Debug, Default)]
@@ -84,7 +88,7 @@ pub(crate) struct NodeState {
 }
 
 /// The state of one node in a snapshot.
-struct Observed<'a> {
+struct ObservedNode<'a> {
     record: &'a Arc<Record>,
     status: Status,
     expected: bool,
@@ -97,8 +101,23 @@ struct Observed<'a> {
     row_holds_at: Time,
 }
 
-impl<'a> Observed<'a> {
-    fn of(view: &'a MemberView, snapshot: &Snapshot) -> Self {
+impl<'a> ObservedNode<'a> {
+    fn this_bot(snapshot: &'a Snapshot) -> Self {
+        Self {
+            record: &snapshot.me,
+            status: Status::Alive,
+            expected: true,
+            evidence_at: snapshot.now.time,
+            interval: snapshot.pair_interval,
+            can_gossip: true,
+            row: snapshot.own_row.as_deref(),
+            row_state: RowState::Current,
+            row_holds: true,
+            row_holds_at: snapshot.now.time,
+        }
+    }
+
+    fn member(view: &'a MemberView, snapshot: &Snapshot) -> Self {
         Self {
             record: &view.record,
             status: view.status,
@@ -119,6 +138,12 @@ fn records(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<Record>> {
     std::iter::once(&snapshot.me).chain(snapshot.nodes().map(|view| &view.record))
 }
 
+/// Whether an attempt failed before its target was up again. That shows nothing about the path.
+fn is_of_restart(flawed: &FlawedAttempt, restarted_at: &[Time]) -> bool {
+    flawed.failure().is_some()
+        && restarted_at.get(flawed.target as usize).is_some_and(|at| flawed.at < *at + ATTEMPT)
+}
+
 impl Matrix {
     /// Reads the new data of a snapshot.
     pub(crate) fn read(&mut self, snapshot: &Snapshot) {
@@ -128,94 +153,78 @@ impl Matrix {
             self.is_renumbered = false;
             self.freed.clear();
         } else {
-            self.number(snapshot);
+            self.renumber(snapshot);
         }
         self.forget_rosters(snapshot);
+        self.read_nodes(snapshot);
+    }
+
+    /// Reads the state and the row of each node.
+    fn read_nodes(&mut self, snapshot: &Snapshot) {
         let now = snapshot.now.time;
-        let present = self.present(snapshot);
-        let own = Observed {
-            record: &snapshot.me,
-            status: Status::Alive,
-            expected: true,
-            evidence_at: now,
-            interval: snapshot.pair_interval,
-            can_gossip: true,
-            row: snapshot.own_row.as_deref(),
-            row_state: RowState::Current,
-            row_holds: true,
-            row_holds_at: now,
-        };
-        let others = snapshot.nodes().map(|view| Observed::of(view, snapshot));
+        let regular = self.regular_nodes(snapshot);
         let old_bot = snapshot.members.iter().find(|view| !view.takes_part);
-        let pace_of = |source: Option<&MemberView>| SourceTiming {
-            pair_interval: snapshot.pair_interval,
-            behind_after: snapshot.success_valid_for(None, None),
-            publish_interval: snapshot.publish_interval,
-            flaws_max: MODEL.flaws_max / self.index.len().max(1),
-            old_bot_weight: old_bot.map_or(1.0, |view| {
-                snapshot.pair_interval.div_duration_f64(view.interval).min(1.0)
-            }),
-            is_old_bot: source.is_some(),
-            source: 0,
-            valid_for: snapshot.success_valid_for(source, None),
-            to_old_bot_valid_for: snapshot.success_valid_for(source, old_bot),
+        let usual_timing = self.usual_timing(snapshot, old_bot);
+        let old_bot_timing = SourceTiming {
+            is_old_bot: old_bot.is_some(),
+            valid_for: snapshot.success_valid_for(old_bot, None),
+            to_old_bot_valid_for: snapshot.success_valid_for(old_bot, old_bot),
+            ..usual_timing
         };
-        let (pace, pace_of_old_bots) = (pace_of(None), pace_of(old_bot));
-        for (observed, index) in std::iter::once(own).chain(others).zip(self.order.clone()) {
-            let Observed { record, can_gossip, row, row_state, .. } = observed;
-            let positions = row.and_then(|row| self.indices_of(row));
-            let nodes = self.nodes.len();
+        let members = snapshot.nodes().map(|view| ObservedNode::member(view, snapshot));
+        let all = std::iter::once(ObservedNode::this_bot(snapshot)).chain(members);
+        let index_count = self.nodes.len();
+        for (observed, index) in all.zip(self.order.clone()) {
+            let positions = observed.row.and_then(|row| self.indices_of(row));
             let Some(Some(node)) = self.nodes.get_mut(index) else { continue };
-            node.row_data.fit(nodes);
-            if let (Some(row), Some(positions)) = (row, positions) {
-                let pace = SourceTiming {
-                    source: index,
-                    ..if can_gossip { pace } else { pace_of_old_bots }
-                };
-                node.row_data.read(row, record.succession(), &positions, &present, now, pace);
+            node.row_data.grow(index_count);
+            if let Some(row) = observed.row
+                && let Some(positions) = &positions
+            {
+                let timing = if observed.can_gossip { usual_timing } else { old_bot_timing };
+                node.row_data.read(&RowToRead {
+                    row,
+                    succession: observed.record.succession(),
+                    positions,
+                    regular: &regular,
+                    now,
+                    timing: SourceTiming { source: index, ..timing },
+                });
             }
-            if node.record.instance != record.instance {
-                node.restarted_at = now;
-            }
-            node.record = Arc::clone(record);
-            node.status = observed.status;
-            node.interval = observed.interval;
-            node.expected = observed.expected;
-            node.evidence_at = observed.evidence_at;
-            if !row_state.is_heard() {
-                node.silence = node.row_data.framed_at..now + ATTEMPT;
-            }
-            node.can_gossip = can_gossip;
-            node.row_state = row_state;
-            node.is_heard = row_state.is_heard();
-            // An old bot does not publish changes at once, and measures rarely. So its row is
-            // only right up to its latest frame.
-            node.holds_at =
-                if can_gossip { observed.row_holds_at } else { node.row_data.framed_at };
-            // If a newer row has not arrived yet, it may contradict this one.
-            node.row_holds = observed.row_holds || !can_gossip;
-            let is_behind = node.is_heard && node.row_data.has_no_time();
-            node.is_witness = row_state == RowState::Current && !is_behind;
-            // An old bot measures each pair rarely. That is no fault, but its results are
-            // still old.
-            node.is_behind = is_behind && can_gossip;
-            for (target, refused) in std::mem::take(&mut node.row_data.ended_refusals) {
+            node.update(&observed, now);
+            for EndedRefusal { target, time } in std::mem::take(&mut node.row_data.ended_refusals) {
                 if let Some(Some(target)) = self.nodes.get_mut(target) {
-                    target.refused = refused;
+                    target.refused = time;
                 }
             }
         }
     }
 
-    /// Present nodes without those that are measured less often than others: the age of a result
-    /// about such a node shows nothing.
-    fn present(&self, snapshot: &Snapshot) -> FixedBitSet {
-        let mut present = FixedBitSet::with_capacity(self.nodes.len());
-        present.insert(self.me);
-        for (view, index) in snapshot.nodes().zip(self.order.iter().skip(1)) {
-            present.set(*index, view.is_listed() && view.takes_part);
+    /// The timing of a source that takes part in gossip. `old_bot` is any old bot of the mesh.
+    fn usual_timing(&self, snapshot: &Snapshot, old_bot: Option<&MemberView>) -> SourceTiming {
+        let valid_for = snapshot.success_valid_for(None, None);
+        SourceTiming {
+            pair_interval: snapshot.pair_interval,
+            behind_after: valid_for,
+            publish_interval: snapshot.publish_interval,
+            flaws_max: MODEL.flaws_max / self.index.len().max(1),
+            old_bot_weight: old_bot.map_or(1.0, |view| self.weight_at(view.interval)),
+            is_old_bot: false,
+            source: 0,
+            valid_for,
+            to_old_bot_valid_for: snapshot.success_valid_for(None, old_bot),
         }
-        present
+    }
+
+    /// The present nodes that are measured at the usual interval. The age of a result about any
+    /// other node shows nothing.
+    fn regular_nodes(&self, snapshot: &Snapshot) -> FixedBitSet {
+        let mut regular = FixedBitSet::with_capacity(self.nodes.len());
+        regular.insert(self.me);
+        for (view, index) in snapshot.nodes().zip(self.order.iter().skip(1)) {
+            regular.set(*index, view.is_listed() && view.takes_part);
+        }
+        regular
     }
 
     /// Whether a snapshot has the same nodes as the previous one. Most have, and comparing their
@@ -226,23 +235,19 @@ impl Matrix {
     }
 
     /// Assigns an index to every known node, and frees the indexes of forgotten nodes.
-    fn number(&mut self, snapshot: &Snapshot) {
+    fn renumber(&mut self, snapshot: &Snapshot) {
         let known: BTreeMap<_, _> =
             records(snapshot).map(|record| (&record.name, record)).collect();
-        let gone: Vec<_> = self
-            .index
-            .iter()
-            .filter(|(name, _)| !known.contains_key(name))
-            .map(|(name, index)| (name.clone(), *index))
-            .collect();
-        for (name, index) in &gone {
-            self.index.remove(name);
-            self.nodes[*index] = None;
+        let gone = self.index.iter().filter(|(name, _)| !known.contains_key(name));
+        self.freed = gone.map(|(_, index)| *index).collect();
+        self.index.retain(|name, _| known.contains_key(name));
+        for &index in &self.freed {
+            self.nodes[index] = None;
             for node in self.nodes.iter_mut().flatten() {
-                node.row_data.forget(*index);
+                node.row_data.forget(index);
             }
         }
-        let mut has_changed = !gone.is_empty();
+        let mut has_changed = !self.freed.is_empty();
         for (name, record) in known {
             if self.index.contains_key(name) {
                 continue;
@@ -256,7 +261,6 @@ impl Matrix {
             self.index.insert(name.clone(), free);
         }
         self.is_renumbered = has_changed;
-        self.freed = gone.into_iter().map(|(_, index)| index).collect();
         if has_changed {
             self.positions.clear();
         }
@@ -264,26 +268,25 @@ impl Matrix {
         self.order = records(snapshot).filter_map(|record| self.index(&record.name)).collect();
     }
 
+    /// The node index of each position in the roster of a row.
     fn indices_of(&mut self, row: &Row) -> Option<Arc<[u32]>> {
         let roster = row.roster()?;
         let index = &self.index;
         let positions = self.positions.entry(roster.id()).or_insert_with(|| {
-            let position =
-                |name: &NodeName| index.get(name).map_or(UNKNOWN_NODE, |index| *index as u32);
-            roster.names().iter().map(position).collect()
+            let indexes = roster.names().iter().map(|name| index.get(name));
+            indexes.map(|index| index.map_or(UNKNOWN_NODE, |index| *index as u32)).collect()
         });
         Some(Arc::clone(positions))
     }
 
     fn forget_rosters(&mut self, snapshot: &Snapshot) {
-        if self.positions.len() > 8 {
+        if self.positions.len() > ROSTERS_KEPT {
             let rows = snapshot
                 .members
                 .iter()
                 .filter_map(|view| view.row.as_deref())
                 .chain(snapshot.own_row.as_deref());
-            let used: std::collections::BTreeSet<_> =
-                rows.filter_map(|row| Some(row.roster()?.id())).collect();
+            let used: BTreeSet<_> = rows.filter_map(|row| Some(row.roster()?.id())).collect();
             self.positions.retain(|id, _| used.contains(id));
         }
     }
@@ -303,6 +306,16 @@ impl Matrix {
         self.nodes.iter().enumerate().filter_map(|(index, node)| Some((index, node.as_ref()?)))
     }
 
+    /// The nodes whose rows are evidence of failures, with their indexes.
+    pub(crate) fn witnesses(&self) -> impl Iterator<Item = (Index, &NodeState)> {
+        self.nodes().filter(|(_, node)| node.is_witness)
+    }
+
+    /// Whether the row of at least one of these nodes advances.
+    pub(crate) fn hears_any(&self, nodes: &FixedBitSet) -> bool {
+        nodes.ones().any(|index| self.node(index).is_some_and(|node| node.is_heard))
+    }
+
     /// The index of a node.
     pub(crate) fn index(&self, name: &NodeName) -> Option<Index> {
         self.index.get(name).copied()
@@ -315,7 +328,11 @@ impl Matrix {
 
     /// How often a node is measured, as a share of how often most are.
     pub(crate) fn weight_of(&self, node: &NodeState) -> f64 {
-        self.pair_interval.div_duration_f64(node.interval).min(1.0)
+        self.weight_at(node.interval)
+    }
+
+    fn weight_at(&self, interval: Duration) -> f64 {
+        self.pair_interval.div_duration_f64(interval).min(1.0)
     }
 
     /// Forgets the attempts that went wrong for a reason that is known.
@@ -325,17 +342,11 @@ impl Matrix {
             .iter()
             .map(|node| node.as_ref().map_or(Time::ZERO, |node| node.restarted_at))
             .collect();
-        // A restart shows nothing about the path to a node.
-        let is_of_restart = |flawed: &FlawedAttempt| {
-            flawed.failure().is_some()
-                && restarted.get(flawed.target as usize).is_some_and(|at| flawed.at < *at + ATTEMPT)
-        };
         for (source, node) in self.nodes.iter_mut().enumerate() {
             let Some(node) = node else { continue };
-            node.row_data
-                .attempts
-                .flawed
-                .retain(|flawed| !is_of_restart(flawed) && !is_explained(source, flawed));
+            node.row_data.attempts.flawed.retain(|flawed| {
+                !is_of_restart(flawed, &restarted) && !is_explained(source, flawed)
+            });
         }
     }
 
@@ -377,6 +388,34 @@ impl NodeState {
             interval: Duration::ZERO,
             row_data: RowData::default(),
         }
+    }
+
+    /// Takes over the state of the node from a snapshot. Its row must have been read before.
+    fn update(&mut self, observed: &ObservedNode<'_>, now: Time) {
+        if self.record.instance != observed.record.instance {
+            self.restarted_at = now;
+        }
+        self.record = Arc::clone(observed.record);
+        self.status = observed.status;
+        self.interval = observed.interval;
+        self.expected = observed.expected;
+        self.evidence_at = observed.evidence_at;
+        self.can_gossip = observed.can_gossip;
+        self.row_state = observed.row_state;
+        self.is_heard = observed.row_state.is_heard();
+        if !self.is_heard {
+            self.silence = self.row_data.framed_at..now + ATTEMPT;
+        }
+        // An old bot does not publish changes at once, and measures rarely. So its row is only
+        // right up to its latest frame.
+        self.holds_at =
+            if self.can_gossip { observed.row_holds_at } else { self.row_data.framed_at };
+        // If a newer row has not arrived yet, it may contradict this one.
+        self.row_holds = observed.row_holds || !self.can_gossip;
+        let has_old_results = self.is_heard && self.row_data.has_no_time();
+        self.is_witness = self.row_state == RowState::Current && !has_old_results;
+        // An old bot measures each pair rarely. Its results are old, but that is no fault.
+        self.is_behind = has_old_results && self.can_gossip;
     }
 
     /// Whether its address refused connections while its bot ran, shortly before this time or later.

@@ -1,18 +1,29 @@
 //! Causes that could explain some of the bad pairs. The search scores each of them.
+//!
+//! There are too many blocks to try them all. So the candidates come from the pairs that nothing
+//! explains yet: their heaviest nodes, paths and labels, the nodes that were lost together, and the
+//! sources that fail alike.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canary_core::{Failure, Time};
+use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
 use super::{ExplainedPairs, partition};
 use crate::evidence::block::Block;
+use crate::evidence::lost::FailuresToNode;
 use crate::evidence::matrix::Index;
 use crate::evidence::{Evidence, empty};
 use crate::limits::CANDIDATES_MAX;
 use crate::model::{Layer, MODEL};
 use crate::search::cause::Cause;
 use crate::search::groups::{LabelGroup, LabelGroups};
+use crate::search::ranking::{Weighted, heaviest};
+
+/// A cause with less weight is neither accepted nor the rival of an accepted one.
+const WEIGHT_MIN: f64 = MODEL.explains_failing * MODEL.rival_share;
+/// Most witnesses have lost a node if more than this many fail for each one that reaches it.
+const FAILING_PER_REACHING: usize = 3;
 
 /// Causes that could explain some of the remaining pairs.
 pub(super) fn candidates(
@@ -20,23 +31,14 @@ pub(super) fn candidates(
     groups: &LabelGroups,
     explained: &ExplainedPairs,
 ) -> BTreeSet<Cause> {
-    // A cause with less weight is neither accepted nor the rival of an accepted one.
-    let least = MODEL.explains_failing * MODEL.rival_share;
-    let unexplained = Unexplained::of(evidence, explained, least);
+    let unexplained = UnexplainedPairs::new(evidence, explained);
     let mut causes = BTreeSet::new();
-    if unexplained.to.iter().sum::<f64>() < least {
+    if unexplained.weight_to.iter().sum::<f64>() < WEIGHT_MIN {
         return causes;
     }
-    let (to, from) = (top(&unexplained.to), top(&unexplained.from));
-    causes.extend(to.iter().map(|index| Cause::To(*index)));
-    causes.extend(from.iter().map(|index| Cause::From(*index)));
-    let both = to
-        .iter()
-        .chain(&from)
-        .filter(|index| unexplained.to[**index] > 0.0 && unexplained.from[**index] > 0.0);
-    causes.extend(both.map(|index| Cause::Node(*index)));
+    causes.extend(unexplained.nodes());
     causes.extend(unexplained.paths());
-    causes.extend(labelled(evidence, groups, &unexplained));
+    causes.extend(unexplained.labelled_blocks(groups));
     // A few nodes that reach no other cannot tell whether the others reach each other.
     if evidence.layer == Layer::Large
         || 2 * evidence.witnesses.count_ones(..) > evidence.all.count_ones(..)
@@ -45,210 +47,267 @@ pub(super) fn candidates(
         let islands = partition::cause(&partition::islands(evidence), evidence);
         causes.extend(islands.filter(|cause| matches!(cause, Cause::Shared { .. })));
     }
-    causes.extend(together(evidence, &unexplained));
-    causes.extend(alike(evidence, &unexplained));
+    causes.extend(unexplained.lost_together());
+    causes.extend(unexplained.failing_alike());
     causes.retain(|cause| !matches!(cause, Cause::Block(block) if groups.is_of_one(block)));
     causes
 }
 
-/// The nodes with the greatest weights.
-fn top(weights: &[f64]) -> Vec<Index> {
-    let mut order: Vec<_> = weights
-        .iter()
-        .enumerate()
-        .filter(|(_, weight)| **weight > 0.0)
-        .map(|(index, weight)| (*weight, index))
-        .collect();
-    order.sort_by(|(a, one), (b, other)| b.total_cmp(a).then(one.cmp(other)));
-    order.into_iter().take(CANDIDATES_MAX).map(|(_, index)| index).collect()
-}
-
 /// Bad pairs that nothing explains yet.
-struct Unexplained {
+struct UnexplainedPairs<'a> {
+    evidence: &'a Evidence<'a>,
     /// By source: the targets.
     targets: Vec<FixedBitSet>,
-    /// Weights by target and by source.
-    to: Vec<f64>,
-    from: Vec<f64>,
-    /// The heaviest pairs.
-    pairs: Vec<(f64, Index, Index)>,
+    /// By node: the weight of the pairs to it.
+    weight_to: Vec<f64>,
+    /// By node: the weight of the pairs from it.
+    weight_from: Vec<f64>,
+    heaviest_pairs: Vec<HeavyPair>,
 }
 
-impl Unexplained {
-    /// Leaves out pairs whose path has less than the `least` weight in both directions together.
-    fn of(evidence: &Evidence<'_>, explained: &ExplainedPairs, least: f64) -> Self {
-        let mut unexplained = Self {
-            targets: vec![empty(evidence.matrix); evidence.len()],
-            to: vec![0.0; evidence.len()],
-            from: vec![0.0; evidence.len()],
-            pairs: Vec::new(),
-        };
-        let mut lightest = least / 2.0;
+struct HeavyPair {
+    source: Index,
+    target: Index,
+    weight: f64,
+}
+
+/// A node that most witnesses fail to reach.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct UnreachedNode {
+    since: Time,
+    index: Index,
+}
+
+impl<'a> UnexplainedPairs<'a> {
+    fn new(evidence: &'a Evidence<'a>, explained: &ExplainedPairs) -> Self {
+        let mut targets = vec![empty(evidence.matrix); evidence.len()];
+        let mut weight_to = vec![0.0; evidence.len()];
+        let mut weight_from = vec![0.0; evidence.len()];
+        let mut heaviest_pairs = Vec::new();
+        // A path needs the least weight in both directions together.
+        let mut lightest = WEIGHT_MIN / 2.0;
         for source in evidence.witnesses.ones() {
-            for bad in
-                evidence.bad[source].iter().filter(|bad| !explained[source].contains(bad.target))
-            {
-                unexplained.targets[source].set(bad.target, true);
-                unexplained.to[bad.target] += bad.weight;
-                unexplained.from[source] += bad.weight;
+            for bad in &evidence.bad[source] {
+                if explained[source].contains(bad.target) {
+                    continue;
+                }
+                targets[source].insert(bad.target);
+                weight_to[bad.target] += bad.weight;
+                weight_from[source] += bad.weight;
                 if bad.weight > lightest {
-                    unexplained.pairs.push((bad.weight, source, bad.target));
+                    heaviest_pairs.push(HeavyPair {
+                        source,
+                        target: bad.target,
+                        weight: bad.weight,
+                    });
                 }
             }
             // Keep only the heaviest pairs: there may be a hundred thousand.
-            unexplained.pairs.sort_by(|(a, ..), (b, ..)| b.total_cmp(a));
-            unexplained.pairs.truncate(CANDIDATES_MAX);
-            lightest = unexplained.pairs.get(CANDIDATES_MAX - 1).map_or(lightest, |pair| pair.0);
+            heaviest_pairs.sort_by(|a, b| b.weight.total_cmp(&a.weight));
+            heaviest_pairs.truncate(CANDIDATES_MAX);
+            if let Some(last) = heaviest_pairs.get(CANDIDATES_MAX - 1) {
+                lightest = last.weight;
+            }
         }
-        unexplained
+        Self { evidence, targets, weight_to, weight_from, heaviest_pairs }
     }
 
-    fn paths(&self) -> Vec<Cause> {
+    /// The columns and rows of the heaviest nodes.
+    fn nodes(&self) -> Vec<Cause> {
+        let targets = heaviest_nodes(&self.weight_to);
+        let sources = heaviest_nodes(&self.weight_from);
         let mut causes = Vec::new();
-        for (_, from, to) in self.pairs.iter().copied() {
-            causes.push(Cause::Path { from, to, both: false });
-            if self.targets[to].contains(from) {
-                causes.push(Cause::Path { from: from.min(to), to: from.max(to), both: true });
+        causes.extend(targets.iter().copied().map(Cause::To));
+        causes.extend(sources.iter().copied().map(Cause::From));
+        for &node in targets.iter().chain(&sources) {
+            if self.weight_to[node] > 0.0 && self.weight_from[node] > 0.0 {
+                causes.push(Cause::Node(node));
             }
         }
         causes
     }
-}
 
-/// Blocks between groups that share a label, and between such a group and all others.
-fn labelled(
-    evidence: &Evidence<'_>,
-    groups: &LabelGroups,
-    unexplained: &Unexplained,
-) -> Vec<Cause> {
-    let mut causes = Vec::new();
-    let weight = |group: &&LabelGroup| {
-        group.nodes.ones().map(|node| unexplained.to[node] + unexplained.from[node]).sum::<f64>()
-    };
-    let mut weighed: Vec<_> = groups
-        .iter()
-        .map(|group| (weight(&group), group))
-        .filter(|(weight, _)| *weight > 0.0)
-        .collect();
-    weighed
-        .sort_by(|(a, one), (b, other)| b.total_cmp(a).then_with(|| one.label.cmp(&other.label)));
-    let groups: Vec<_> =
-        weighed.into_iter().take(2 * CANDIDATES_MAX).map(|(_, group)| group).collect();
-    let has_bad = |from: &FixedBitSet, to: &FixedBitSet| {
-        from.ones().any(|source| !unexplained.targets[source].is_disjoint(to))
-    };
-    let mut add = |from: &FixedBitSet, to: &FixedBitSet| {
-        let (there, back) = (has_bad(from, to), has_bad(to, from));
-        if there {
-            causes.push(Cause::Block(Block::one_way(from.clone(), to.clone())));
+    /// The paths of the heaviest pairs.
+    fn paths(&self) -> Vec<Cause> {
+        let mut causes = Vec::new();
+        for &HeavyPair { source, target, .. } in &self.heaviest_pairs {
+            causes.push(Cause::Path { from: source, to: target, both: false });
+            if self.targets[target].contains(source) {
+                causes.push(Cause::two_way_path(source, target));
+            }
         }
-        if back {
-            causes.push(Cause::Block(Block::one_way(to.clone(), from.clone())));
+        causes
+    }
+
+    /// Blocks between groups that share a label, and between such a group and all others.
+    fn labelled_blocks(&self, groups: &LabelGroups) -> Vec<Cause> {
+        let mut by_label: Vec<&LabelGroup> = groups.iter().collect();
+        by_label.sort_by_key(|group| &group.label);
+        let weighted = by_label
+            .into_iter()
+            .map(|group| Weighted { item: group, weight: self.weight(&group.nodes) });
+        let groups = heaviest(weighted, 2 * CANDIDATES_MAX);
+        let mut causes = Vec::new();
+        for (position, group) in groups.iter().enumerate() {
+            let size = group.nodes.count_ones(..);
+            let mut rest = self.evidence.all.clone();
+            rest.difference_with(&group.nodes);
+            if size > 1 || rest.count_ones(..) > 1 {
+                self.add_blocks(&group.nodes, &rest, &mut causes);
+            }
+            for other in &groups[position + 1..] {
+                if other.key == group.key && size + other.nodes.count_ones(..) > 2 {
+                    self.add_blocks(&group.nodes, &other.nodes, &mut causes);
+                }
+            }
         }
-        if there && back {
-            causes.push(Cause::Block(Block::between(from.clone(), to.clone())));
+        causes
+    }
+
+    /// The weight of the pairs to and from these nodes.
+    fn weight(&self, nodes: &FixedBitSet) -> f64 {
+        nodes.ones().map(|node| self.weight_to[node] + self.weight_from[node]).sum()
+    }
+
+    /// Adds the blocks between two sides, for the directions that have unexplained pairs.
+    fn add_blocks(&self, one: &FixedBitSet, other: &FixedBitSet, causes: &mut Vec<Cause>) {
+        let fails_there = self.has_pair(one, other);
+        let fails_back = self.has_pair(other, one);
+        if fails_there {
+            causes.push(Cause::Block(Block::one_way(one.clone(), other.clone())));
         }
-    };
-    for (at, group) in groups.iter().enumerate() {
-        let mut rest = evidence.all.clone();
-        rest.difference_with(&group.nodes);
-        if group.nodes.count_ones(..) > 1 || rest.count_ones(..) > 1 {
-            add(&group.nodes, &rest);
+        if fails_back {
+            causes.push(Cause::Block(Block::one_way(other.clone(), one.clone())));
         }
-        let others = groups[at + 1..].iter().filter(|other| other.key == group.key);
-        for other in
-            others.filter(|other| group.nodes.count_ones(..) + other.nodes.count_ones(..) > 2)
+        if fails_there && fails_back {
+            causes.push(Cause::Block(Block::between(one.clone(), other.clone())));
+        }
+    }
+
+    fn has_pair(&self, from: &FixedBitSet, to: &FixedBitSet) -> bool {
+        from.ones().any(|source| !self.targets[source].is_disjoint(to))
+    }
+
+    /// Blocks that cut off nodes which were lost at the same moment: one cut is more likely than
+    /// many deaths.
+    fn lost_together(&self) -> Vec<Cause> {
+        let mut unreached = self.unreached_nodes();
+        unreached.sort_unstable();
+        let together = self.evidence.together();
+        let mut causes = Vec::new();
+        for nodes in
+            unreached.chunk_by(|earlier, later| later.since.since(earlier.since) <= together)
         {
-            add(&group.nodes, &other.nodes);
+            if nodes.len() < 2 {
+                continue;
+            }
+            let mut to = empty(self.evidence.matrix);
+            to.extend(nodes.iter().map(|node| node.index));
+            let mut from = self.evidence.present.clone();
+            from.difference_with(&to);
+            if !from.is_clear() {
+                causes.push(Cause::Block(Block::one_way(from.clone(), to.clone())));
+                causes.push(Cause::Block(Block::between(from, to)));
+            }
         }
+        causes
     }
-    causes
-}
 
-/// Nodes that most witnesses lost at the same moment, and whose hosts did not refuse: one cut
-/// is more likely than many deaths.
-fn together(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
-    let mut failures = vec![(Vec::new(), 0); evidence.len()];
-    for (bad, targets) in evidence.bad.iter().zip(&unexplained.targets) {
-        for bad in bad.iter().filter(|bad| targets.contains(bad.target)) {
-            failures[bad.target].0.push(bad.first);
-            failures[bad.target].1 += usize::from(bad.kind.is_some_and(Failure::is_refusal));
+    /// The nodes that most witnesses have lost, and whose hosts do not refuse connections.
+    fn unreached_nodes(&self) -> Vec<UnreachedNode> {
+        let evidence = self.evidence;
+        let mut by_node = vec![FailuresToNode::default(); evidence.len()];
+        for (bad, targets) in evidence.bad.iter().zip(&self.targets) {
+            for bad in bad.iter().filter(|bad| targets.contains(bad.target)) {
+                by_node[bad.target].add(bad);
+            }
         }
+        let mut unreached = Vec::new();
+        for (index, mut failures) in by_node.into_iter().enumerate() {
+            if failures.refused * 2 >= failures.count() && !evidence.rejected.contains(index) {
+                continue;
+            }
+            let Some(since) = failures.median_first() else { continue };
+            let reaching_max = (failures.count() - 1) / FAILING_PER_REACHING;
+            let sources = evidence.witnesses.ones();
+            let mut reaching = sources.filter(|source| self.reaches(*source, index, since));
+            if reaching.nth(reaching_max).is_none() {
+                unreached.push(UnreachedNode { since, index });
+            }
+        }
+        unreached
     }
-    let mut lost: Vec<(Time, Index)> = Vec::new();
-    for (target, (mut firsts, refused)) in failures.into_iter().enumerate() {
-        let failed = firsts.len();
-        if failed == 0 || refused * 2 >= failed && !evidence.rejected.contains(target) {
-            continue;
-        }
-        let median = *firsts.select_nth_unstable(failed / 2).1;
-        let reaches = |source: &Index| {
-            evidence.good[*source].contains(target)
-                && evidence.works(*source, Some(median)).is_some_and(|works| works.contains(target))
-        };
-        if evidence.witnesses.ones().filter(reaches).nth((failed - 1) / 3).is_none() {
-            lost.push((median, target));
-        }
+
+    /// Whether a source has reached a target since that time.
+    fn reaches(&self, source: Index, target: Index, since: Time) -> bool {
+        self.evidence.good[source].contains(target)
+            && self.evidence.works(source, Some(since)).is_some_and(|good| good.contains(target))
     }
-    lost.sort_unstable();
-    let mut causes = Vec::new();
-    for run in lost.chunk_by(|(one, _), (other, _)| other.since(*one) <= evidence.together()) {
-        if run.len() < 2 {
-            continue;
-        }
-        let mut to = empty(evidence.matrix);
-        run.iter().for_each(|(_, target)| to.set(*target, true));
-        let mut from = evidence.present.clone();
-        from.difference_with(&to);
-        if from.count_ones(..) > 0 {
+
+    /// Blocks of sources that fail to reach about the same targets.
+    fn failing_alike(&self) -> Vec<Cause> {
+        let mut causes = Vec::new();
+        for pattern in self.largest_patterns() {
+            let from = self.sources_like(pattern);
+            let to = self.targets_of_most(&from, pattern);
+            if from.count_ones(..) * to.count_ones(..) < 2 {
+                continue;
+            }
             causes.push(Cause::Block(Block::one_way(from.clone(), to.clone())));
-            causes.push(Cause::Block(Block::between(from, to)));
+            if from.is_disjoint(&to) {
+                causes.push(Cause::Block(Block::between(from, to)));
+            }
         }
+        causes
     }
-    causes
+
+    /// A *pattern* is the set of targets of a source. Returns the patterns with the most pairs.
+    fn largest_patterns(&self) -> Vec<&FixedBitSet> {
+        let mut sources: BTreeMap<&FixedBitSet, usize> = BTreeMap::new();
+        for pattern in self.targets.iter().filter(|targets| !targets.is_clear()) {
+            *sources.entry(pattern).or_default() += 1;
+        }
+        let weighted = sources.into_iter().map(|(pattern, sources)| Weighted {
+            item: pattern,
+            weight: (sources * pattern.count_ones(..)) as f64,
+        });
+        heaviest(weighted, CANDIDATES_MAX)
+    }
+
+    /// The sources that fail to reach most targets of a pattern.
+    fn sources_like(&self, pattern: &FixedBitSet) -> FixedBitSet {
+        let size = pattern.count_ones(..);
+        let mut sources = empty(self.evidence.matrix);
+        for source in self.evidence.witnesses.ones() {
+            let targets = &self.targets[source];
+            // A node does not measure itself, so that pair counts as failing.
+            let failing =
+                targets.intersection_count(pattern) + usize::from(pattern.contains(source));
+            sources.set(source, are_most(failing, size) && !targets.is_clear());
+        }
+        sources
+    }
+
+    /// The targets of a pattern that most of these sources fail to reach.
+    fn targets_of_most(&self, sources: &FixedBitSet, pattern: &FixedBitSet) -> FixedBitSet {
+        let size = sources.count_ones(..);
+        let mut targets = empty(self.evidence.matrix);
+        for target in pattern.ones() {
+            let others = sources.ones().filter(|source| self.targets[*source].contains(target));
+            let failing = others.count() + usize::from(sources.contains(target));
+            targets.set(target, are_most(failing, size));
+        }
+        targets
+    }
 }
 
-/// Blocks of sources that fail to reach the same targets.
-fn alike(evidence: &Evidence<'_>, unexplained: &Unexplained) -> Vec<Cause> {
-    let mut patterns: BTreeMap<&FixedBitSet, usize> = BTreeMap::new();
-    for source in evidence.witnesses.ones() {
-        let targets = &unexplained.targets[source];
-        if targets.count_ones(..) > 0 {
-            *patterns.entry(targets).or_default() += 1;
-        }
-    }
-    let mut order: Vec<_> = patterns
-        .into_iter()
-        .map(|(targets, count)| (count * targets.count_ones(..), targets))
-        .collect();
-    order.sort_by(|(a, one), (b, other)| b.cmp(a).then_with(|| one.cmp(other)));
-    let mut causes = Vec::new();
-    for (_, pattern) in order.into_iter().take(CANDIDATES_MAX) {
-        let size = pattern.count_ones(..);
-        let mut from = empty(evidence.matrix);
-        for source in evidence.witnesses.ones() {
-            let shared = unexplained.targets[source].intersection_count(pattern)
-                + usize::from(pattern.contains(source));
-            from.set(
-                source,
-                shared * 5 >= size * 4 && unexplained.targets[source].count_ones(..) > 0,
-            );
-        }
-        let sources = from.count_ones(..);
-        let mut to = empty(evidence.matrix);
-        for target in pattern.ones() {
-            let failing =
-                from.ones().filter(|source| unexplained.targets[*source].contains(target)).count()
-                    + usize::from(from.contains(target));
-            to.set(target, failing * 5 >= sources * 4);
-        }
-        if sources * to.count_ones(..) < 2 {
-            continue;
-        }
-        causes.push(Cause::Block(Block::one_way(from.clone(), to.clone())));
-        if from.is_disjoint(&to) {
-            causes.push(Cause::Block(Block::between(from, to)));
-        }
-    }
-    causes
+/// The nodes with the greatest weights.
+fn heaviest_nodes(weights: &[f64]) -> Vec<Index> {
+    let nodes = weights.iter().enumerate().map(|(node, &weight)| Weighted { item: node, weight });
+    heaviest(nodes, CANDIDATES_MAX)
+}
+
+/// Whether at least four of five pairs fail. The others may not have been measured yet.
+fn are_most(failing: usize, all: usize) -> bool {
+    failing * 5 >= all * 4
 }

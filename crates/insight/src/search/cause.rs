@@ -8,10 +8,23 @@
 
 use fixedbitset::FixedBitSet;
 
-use crate::evidence::Evidence;
 use crate::evidence::block::Block;
 use crate::evidence::matrix::Index;
-use crate::search::groups::LabelGroups;
+use crate::evidence::{Evidence, empty};
+use crate::search::groups::{LabelGroups, LabelPartition};
+
+// The price of a cause is that of the names in it, plus these nats for its shape. Of two causes that
+// explain the same pairs, the one that claims less is cheaper.
+
+/// The price of each direction that a cause of one node breaks, and of the second one of a path.
+const DIRECTION_PRICE: f64 = 1.0;
+/// What all groups of a label share costs this much more than a single group, so that it is only
+/// chosen if several groups show it.
+const SHARED_BY_LABEL_PRICE: f64 = 1.0;
+/// The price of what all paths share, or all paths between groups without a label.
+const SHARED_PRICE: f64 = 3.0;
+/// A zone rarely has a single host, unless the zones have at most this many hosts on average.
+const SMALL_ZONE_HOSTS: f64 = 3.0;
 
 /// A possible cause of bad pairs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,57 +60,53 @@ impl Cause {
 
     /// The causes that all paths share, or all paths between the groups of one label.
     pub(crate) fn shared(evidence: &Evidence<'_>, groups: &LabelGroups) -> Vec<Self> {
-        let by_label =
-            groups.partitions().map(|(key, parts)| Self::Shared { label: Some(key), parts });
-        (evidence.all.count_ones(..) > 2)
-            .then_some(Self::EVERYWHERE)
-            .into_iter()
-            .chain(by_label)
-            .collect()
+        let mut causes = Vec::new();
+        if evidence.all.count_ones(..) > 2 {
+            causes.push(Self::EVERYWHERE);
+        }
+        for LabelPartition { key, parts } in groups.partitions() {
+            causes.push(Self::Shared { label: Some(key), parts });
+        }
+        causes
     }
 
-    /// The simplest cause that breaks the pairs between two sides, in both directions.
+    /// The simplest cause that breaks the pairs between two sides, in both directions. `None` if a
+    /// side is empty.
     pub(crate) fn between(
         one: &FixedBitSet,
         other: &FixedBitSet,
         evidence: &Evidence<'_>,
     ) -> Option<Self> {
-        let (a, b) = (one.minimum()?, other.minimum()?);
-        let rest = evidence.all.count_ones(..) - 1;
+        let first_of_one = one.minimum()?;
+        let first_of_other = other.minimum()?;
+        let all_but_one = evidence.all.count_ones(..) - 1;
         Some(match (one.count_ones(..), other.count_ones(..)) {
-            (1, 1) => Self::Path { from: a.min(b), to: a.max(b), both: true },
-            (1, others) if others == rest => Self::Node(a),
-            (others, 1) if others == rest => Self::Node(b),
-            _ => {
-                let sized = |side: &FixedBitSet| {
-                    let mut side = side.clone();
-                    side.grow(evidence.len());
-                    side
-                };
-                Self::Block(Block::between(sized(one), sized(other)))
-            }
+            (1, 1) => Self::two_way_path(first_of_one, first_of_other),
+            (1, others) if others == all_but_one => Self::Node(first_of_one),
+            (others, 1) if others == all_but_one => Self::Node(first_of_other),
+            _ => Self::Block(Block::between(resized(one, evidence), resized(other, evidence))),
         })
+    }
+
+    /// The path between two nodes in both directions. Their order does not matter.
+    pub(super) fn two_way_path(one: Index, other: Index) -> Self {
+        Self::Path { from: one.min(other), to: one.max(other), both: true }
     }
 
     /// The pairs that the cause breaks.
     pub(crate) fn block(&self, evidence: &Evidence<'_>) -> Block {
-        let only = |index: Index| {
-            let mut set = FixedBitSet::with_capacity(evidence.len());
-            set.set(index, true);
-            set
-        };
-        let all_but = |index: Index| {
-            let mut set = evidence.all.clone();
-            set.set(index, false);
-            set
-        };
-        match self {
-            Self::To(index) => Block::one_way(all_but(*index), only(*index)),
-            Self::From(index) => Block::one_way(only(*index), all_but(*index)),
-            Self::Node(index) => Block::new(only(*index), all_but(*index), true),
-            Self::Block(block) => block.clone(),
-            Self::Path { from, to, both } => Block::new(only(*from), only(*to), *both),
-            Self::Shared { parts, .. } => Block::across(parts, &evidence.all),
+        match *self {
+            Self::To(node) => Block::one_way(all_but(node, evidence), only(node, evidence)),
+            Self::From(node) => Block::one_way(only(node, evidence), all_but(node, evidence)),
+            Self::Node(node) => Block::two_way(only(node, evidence), all_but(node, evidence)),
+            Self::Block(ref block) => block.clone(),
+            Self::Path { from, to, both: false } => {
+                Block::one_way(only(from, evidence), only(to, evidence))
+            }
+            Self::Path { from, to, both: true } => {
+                Block::two_way(only(from, evidence), only(to, evidence))
+            }
+            Self::Shared { ref parts, .. } => Block::across(parts, &evidence.all),
         }
     }
 
@@ -115,10 +124,15 @@ impl Cause {
         }
     }
 
-    /// A block in both directions between the same sides; `None` for any other cause.
-    pub(crate) fn both_ways(&self) -> Option<Block> {
-        let Self::Block(block) = self else { return None };
-        Some(Block::between(block.from.clone(), block.to.clone()))
+    /// Whether both blame the same node, or are blocks between the same sides, in any direction.
+    pub(super) fn has_same_culprit(&self, other: &Self) -> bool {
+        if let Self::Block(own) = self
+            && let Self::Block(other) = other
+        {
+            return (own.from == other.from && own.to == other.to)
+                || (own.from == other.to && own.to == other.from);
+        }
+        self.node().is_some() && self.node() == other.node()
     }
 
     /// The price of the cause in the score, in nats. Naming one path of n² costs more than naming
@@ -126,21 +140,50 @@ impl Cause {
     pub(crate) fn price(&self, evidence: &Evidence<'_>, groups: &LabelGroups) -> f64 {
         let name = evidence.name_price();
         match self {
-            Self::To(_) | Self::From(_) => name + 1.0,
-            Self::Node(_) => name + 2.0,
-            Self::Path { both, .. } => 2.0 * name + if *both { 1.0 } else { 0.0 },
+            Self::To(_) | Self::From(_) => name + DIRECTION_PRICE,
+            Self::Node(_) => name + 2.0 * DIRECTION_PRICE,
+            Self::Path { both: false, .. } => 2.0 * name,
+            Self::Path { both: true, .. } => 2.0 * name + DIRECTION_PRICE,
             Self::Block(block) => name + groups.describe(block, name).price,
-            // More than a single group, so that it is only chosen if several groups show it.
-            Self::Shared { label: Some(_), .. } => name + groups.label_price() + 1.0,
-            Self::Shared { parts, .. } => {
-                let all = evidence.all.count_ones(..) as f64;
-                let sizes = parts.iter().map(|part| part.count_ones(..) as f64);
-                // A zone rarely has a single host, unless the mesh has hardly more hosts than zones.
-                let alone = if all > 3.0 * parts.len() as f64 { 2.0 * name } else { 0.0 };
-                let of_part =
-                    |size: f64| size * (all / size).ln() + if size > 1.0 { 0.0 } else { alone };
-                name + 3.0 + sizes.map(of_part).sum::<f64>()
+            Self::Shared { label: Some(_), .. } => {
+                name + groups.label_price() + SHARED_BY_LABEL_PRICE
+            }
+            Self::Shared { label: None, parts } => {
+                name + SHARED_PRICE + parts_price(parts, evidence)
             }
         }
     }
+}
+
+/// The price of saying which node is in which part, in nats.
+fn parts_price(parts: &[FixedBitSet], evidence: &Evidence<'_>) -> f64 {
+    let all = evidence.all.count_ones(..) as f64;
+    let has_large_zones = all > SMALL_ZONE_HOSTS * parts.len() as f64;
+    let single_host_price = if has_large_zones { 2.0 * evidence.name_price() } else { 0.0 };
+    let mut price = 0.0;
+    for part in parts {
+        let size = part.count_ones(..) as f64;
+        let surcharge = if size > 1.0 { 0.0 } else { single_host_price };
+        price += size * (all / size).ln() + surcharge;
+    }
+    price
+}
+
+fn only(node: Index, evidence: &Evidence<'_>) -> FixedBitSet {
+    let mut set = empty(evidence.matrix);
+    set.insert(node);
+    set
+}
+
+fn all_but(node: Index, evidence: &Evidence<'_>) -> FixedBitSet {
+    let mut set = evidence.all.clone();
+    set.remove(node);
+    set
+}
+
+/// The same set with room for all nodes. Only sets of the same length can be equal.
+fn resized(side: &FixedBitSet, evidence: &Evidence<'_>) -> FixedBitSet {
+    let mut side = side.clone();
+    side.grow(evidence.len());
+    side
 }

@@ -1,4 +1,7 @@
-//! Groups of nodes that share a label.
+//! Groups of nodes that share a label, and the names that they give to the sides of a block.
+//!
+//! A shorter name has a lower price. A label is cheap, a list of nodes is expensive, and "all other
+//! nodes" is free. So the search prefers a block that follows the labels.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -8,6 +11,9 @@ use fixedbitset::FixedBitSet;
 use crate::evidence::Evidence;
 use crate::evidence::block::Block;
 use crate::limits::{ALL_GROUPS_MAX, GROUPS_MAX};
+
+/// A name allows one exception for this many nodes of the side that it names.
+const NODES_PER_EXCEPTION: usize = 3;
 
 /// Groups by label.
 #[derive(Debug)]
@@ -24,10 +30,17 @@ pub(crate) struct LabelGroups {
 /// The nodes with one label.
 #[derive(Clone, Debug)]
 pub(crate) struct LabelGroup {
+    /// The label as `key=value`.
     pub(crate) label: String,
     /// The index of the label's key.
     pub(crate) key: usize,
     pub(crate) nodes: FixedBitSet,
+}
+
+/// The groups of one label key that together have all nodes.
+pub(crate) struct LabelPartition {
+    pub(crate) key: String,
+    pub(crate) parts: Vec<FixedBitSet>,
 }
 
 /// How a set of nodes can be named.
@@ -47,7 +60,7 @@ impl LabelGroups {
     /// Builds the groups of all expected nodes. A label makes no group if every node has it, or if
     /// its values identify single nodes.
     pub(crate) fn from_labels(evidence: &Evidence<'_>) -> Self {
-        let (matrix, all) = (evidence.matrix, &evidence.all);
+        let Evidence { matrix, all, .. } = evidence;
         let mut keys: BTreeMap<&str, BTreeMap<&str, FixedBitSet>> = BTreeMap::new();
         for (index, node) in matrix.nodes().filter(|(index, _)| all.contains(*index)) {
             for (key, value) in node.record.labels.iter() {
@@ -85,16 +98,18 @@ impl LabelGroups {
         self.by_label.iter()
     }
 
-    /// The key and the groups of each label that divides all nodes into more than two groups.
-    pub(crate) fn partitions(&self) -> impl Iterator<Item = (String, Vec<FixedBitSet>)> {
-        let is_whole = |groups: &&[LabelGroup]| {
+    /// The label keys that divide all nodes into more than two groups.
+    pub(crate) fn partitions(&self) -> Vec<LabelPartition> {
+        let mut partitions = Vec::new();
+        for groups in self.by_label.chunk_by(|a, b| a.key == b.key) {
             let nodes: usize = groups.iter().map(|group| group.nodes.count_ones(..)).sum();
-            groups.len() > 2 && nodes == self.all.count_ones(..)
-        };
-        self.by_label.chunk_by(|a, b| a.key == b.key).filter(is_whole).map(|groups| {
-            let key = groups[0].label.split('=').next().unwrap_or_default().to_owned();
-            (key, groups.iter().map(|group| group.nodes.clone()).collect())
-        })
+            if groups.len() > 2 && nodes == self.all.count_ones(..) {
+                let key = groups[0].label.split('=').next().unwrap_or_default().to_owned();
+                let parts = groups.iter().map(|group| group.nodes.clone()).collect();
+                partitions.push(LabelPartition { key, parts });
+            }
+        }
+        partitions
     }
 
     /// The price of naming one group, in nats.
@@ -102,27 +117,30 @@ impl LabelGroups {
         (self.by_label.len().max(2) as f64).ln() + 1.0
     }
 
-    /// Finds the cheapest way to name both sides of a block. `name` is the price of one node.
-    pub(crate) fn describe(&self, block: &Block, name: f64) -> BlockNames {
-        let (from, to) = (self.name(&block.from), self.name(&block.to));
-        let (from_price, to_price) =
-            (self.price(&from, &block.from, name), self.price(&to, &block.to, name));
-        let apart = BlockNames { from, to, price: from_price + to_price };
-        let Some(spared) = self.spared(block) else { return apart };
-        // If both cost the same, every bot must make the same choice.
+    /// Finds the cheapest way to name both sides of a block. `node_price` is the price of one node.
+    pub(crate) fn describe(&self, block: &Block, node_price: f64) -> BlockNames {
+        let from = self.name(&block.from);
+        let to = self.name(&block.to);
+        let from_price = self.price(&from, &block.from, node_price);
+        let to_price = self.price(&to, &block.to, node_price);
+        let both_named = BlockNames { from, to, price: from_price + to_price };
+        // The more expensive side may be "the rest" instead, without the spared nodes.
+        let Some(spared) = self.spared(block) else { return both_named };
         let is_from_named = match from_price.total_cmp(&to_price) {
-            Ordering::Equal => apart.from <= apart.to,
+            // If both cost the same, every bot must make the same choice.
+            Ordering::Equal => both_named.from <= both_named.to,
             order => order == Ordering::Less,
         };
-        let (named, rest) =
-            if is_from_named { (&apart.from, &block.to) } else { (&apart.to, &block.from) };
-        let price = from_price.min(to_price) + spared as f64 / 2.0 * name;
-        let is_rest = spared == 0
-            || (self.has_bridges && spared * 3 <= rest.count_ones(..) && price < apart.price);
-        match (is_rest, named.clone()) {
-            (false, _) => apart,
-            (true, from) if is_from_named => BlockNames { from, to: SideName::Rest, price },
-            (true, to) => BlockNames { from: SideName::Rest, to, price },
+        let rest = if is_from_named { &block.to } else { &block.from };
+        let price = from_price.min(to_price) + spared as f64 / 2.0 * node_price;
+        let are_bridges = self.has_bridges && spared * NODES_PER_EXCEPTION <= rest.count_ones(..);
+        let is_rest = spared == 0 || (are_bridges && price < both_named.price);
+        if !is_rest {
+            both_named
+        } else if is_from_named {
+            BlockNames { from: both_named.from, to: SideName::Rest, price }
+        } else {
+            BlockNames { from: SideName::Rest, to: both_named.to, price }
         }
     }
 
@@ -133,15 +151,19 @@ impl LabelGroups {
 
     /// Whether a label names these nodes, or all others.
     pub(crate) fn are_whole(&self, side: &FixedBitSet) -> bool {
+        if self.has_name(side) {
+            return true;
+        }
         let rest: FixedBitSet = self.all.difference(side).collect();
-        let is_rest = |group: &LabelGroup| group.nodes.ones().eq(rest.ones());
-        self.has_name(side) || rest.count_ones(..) > 1 && self.by_label.iter().any(is_rest)
+        rest.count_ones(..) > 1 && self.iter().any(|group| group.nodes.ones().eq(rest.ones()))
     }
 
     /// Whether a block is equivalent to a single node, or to the path between two nodes.
     pub(crate) fn is_of_one(&self, block: &Block) -> bool {
-        let (from, to) = (block.from.count_ones(..), block.to.count_ones(..));
-        (from == 1 && to == 1) || ((from == 1 || to == 1) && self.are_all(block))
+        let has_one_source = block.from.count_ones(..) == 1;
+        let has_one_target = block.to.count_ones(..) == 1;
+        let is_path = has_one_source && has_one_target;
+        is_path || ((has_one_source || has_one_target) && self.are_all(block))
     }
 
     /// Whether the two sides are all nodes.
@@ -152,34 +174,40 @@ impl LabelGroups {
     /// How many present nodes are on neither side; `None` if the sides overlap. For nodes that are
     /// not present it is unknown to which side they belong.
     fn spared(&self, block: &Block) -> Option<usize> {
-        let is_spared = |node: &usize| !block.from.contains(*node) && !block.to.contains(*node);
-        let spared = self.present.intersection(&self.all).filter(is_spared);
-        block.from.is_disjoint(&block.to).then(|| spared.count())
+        if !block.from.is_disjoint(&block.to) {
+            return None;
+        }
+        let present = self.present.intersection(&self.all);
+        Some(
+            present.filter(|node| !block.from.contains(*node) && !block.to.contains(*node)).count(),
+        )
     }
 
+    /// The label that fits a side best, if any does.
     fn name(&self, side: &FixedBitSet) -> SideName {
-        let size = side.count_ones(..);
-        if let Some(group) = self.by_label.iter().find(|group| group.nodes == *side) {
+        if let Some(group) = self.iter().find(|group| group.nodes == *side) {
             return SideName::Label(group.label.clone());
         }
-        let near = self.by_label.iter().filter_map(|group| {
-            let missing = group.nodes.difference(side).count();
-            let is_near = side.is_subset(&group.nodes) && missing * 3 <= size && size > 1;
-            is_near.then_some((missing, group))
-        });
-        match near.min_by_key(|(missing, _)| *missing) {
-            Some((missing, group)) => SideName::LabelBut(group.label.clone(), missing),
-            None => SideName::Nodes,
+        let size = side.count_ones(..);
+        let around = self.iter().filter(|group| side.is_subset(&group.nodes));
+        let Some(smallest) = around.min_by_key(|group| group.nodes.count_ones(..)) else {
+            return SideName::Nodes;
+        };
+        let missing = smallest.nodes.count_ones(..) - size;
+        if size > 1 && missing * NODES_PER_EXCEPTION <= size {
+            SideName::LabelBut(smallest.label.clone(), missing)
+        } else {
+            SideName::Nodes
         }
     }
 
-    fn price(&self, named: &SideName, side: &FixedBitSet, name: f64) -> f64 {
-        let label = self.label_price();
-        match named {
-            SideName::Label(_) => label,
-            SideName::LabelBut(_, missing) => label + *missing as f64 * name,
+    /// The price of the name of a side, in nats.
+    fn price(&self, name: &SideName, side: &FixedBitSet, node_price: f64) -> f64 {
+        match name {
+            SideName::Label(_) => self.label_price(),
+            SideName::LabelBut(_, missing) => self.label_price() + *missing as f64 * node_price,
             SideName::Rest => 0.0,
-            SideName::Nodes => (1.0 + side.count_ones(..) as f64 / 2.0) * name,
+            SideName::Nodes => (1.0 + side.count_ones(..) as f64 / 2.0) * node_price,
         }
     }
 }

@@ -1,11 +1,14 @@
 //! Tells a host without CPU time from a slow network. A host that wakes up late also answers late,
 //! whatever the network does.
 
+use std::ops::Range;
+
+use canary_core::Time;
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::block::Block;
 use crate::evidence::counts::AttemptCounts;
-use crate::evidence::matrix::Index;
+use crate::evidence::matrix::{Index, Matrix};
 use crate::limits::CANDIDATES_MAX;
 use crate::model::{Layer, MODEL};
 use crate::search::fit::Fit;
@@ -13,7 +16,7 @@ use crate::search::fit::Fit;
 /// How late wake-ups explain the slow attempts of a cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lateness {
-    /// Its hosts are punctual, so the network is slow.
+    /// Its hosts wake up on time, so the network is slow.
     None,
     /// It blames one host, which is late far more often than the others.
     OneHost(Index),
@@ -22,32 +25,48 @@ pub(crate) enum Lateness {
 }
 
 impl Lateness {
+    /// Compares the late wake-ups of both sides of a block, in the time of its fit.
     pub(crate) fn classify(block: &Block, fit: &Fit, counts: &AttemptCounts<'_>) -> Self {
         if counts.evidence.layer != Layer::Slow {
             return Self::None;
         }
         let active = fit.steps().filter(|step| fit.has(*step));
         let times: Vec<_> = active.map(|step| counts.time(&(step..step + 1))).collect();
-        let late = |node: Index| {
-            let node = counts.evidence.matrix.node(node);
-            node.and_then(|node| node.row_data.attempts.late_share(&times)).unwrap_or_default()
-        };
-        // The size of a side, the median of some of its hosts, and its first host.
-        let of_side = |side: &FixedBitSet| {
-            let size = side.count_ones(..);
-            let mut shares: Vec<_> =
-                side.ones().step_by(size / CANDIDATES_MAX + 1).map(late).collect();
-            shares.sort_by(f64::total_cmp);
-            (size, shares.get(shares.len() / 2).copied().unwrap_or_default(), side.minimum())
-        };
-        let mut sides = [&block.from, &block.to].map(of_side);
-        sides.sort_by(|a, b| a.0.cmp(&b.0).then(b.1.total_cmp(&a.1)));
-        match sides {
-            [(_, own, _), _] if own < MODEL.starved * fit.bad / fit.all.max(fit.bad) => Self::None,
-            [(1, own, Some(host)), (_, others, _)] if own * MODEL.starved > others => {
-                Self::OneHost(host)
-            }
+        let matrix = counts.evidence.matrix;
+        let mut sides =
+            [&block.from, &block.to].map(|side| SideLateness::new(side, &times, matrix));
+        // The smaller side is blamed. Of two equal ones, it is the one that is late more often.
+        sides.sort_by(|a, b| a.size.cmp(&b.size).then(b.late_share.total_cmp(&a.late_share)));
+        let [blamed, others] = sides;
+        if blamed.late_share < MODEL.starved * fit.bad / fit.all.max(fit.bad) {
+            return Self::None;
+        }
+        let stands_out = blamed.size == 1 && blamed.late_share * MODEL.starved > others.late_share;
+        match blamed.first_host {
+            Some(host) if stands_out => Self::OneHost(host),
             _ => Self::Common,
         }
+    }
+}
+
+/// How often the hosts on one side of a block wake up late.
+struct SideLateness {
+    size: usize,
+    /// The median share of late wake-ups, in a sample of the hosts.
+    late_share: f64,
+    first_host: Option<Index>,
+}
+
+impl SideLateness {
+    fn new(side: &FixedBitSet, times: &[Range<Time>], matrix: &Matrix) -> Self {
+        let size = side.count_ones(..);
+        let mut shares = Vec::new();
+        for host in side.ones().step_by(size / CANDIDATES_MAX + 1) {
+            let share = matrix.node(host).and_then(|node| node.row_data.attempts.late_share(times));
+            shares.push(share.unwrap_or_default());
+        }
+        shares.sort_by(f64::total_cmp);
+        let late_share = shares.get(shares.len() / 2).copied().unwrap_or_default();
+        Self { size, late_share, first_host: side.minimum() }
     }
 }

@@ -1,18 +1,29 @@
 //! Changes the nodes of a cause so that it explains the evidence best.
+//!
+//! The rows arrive one after the other, so a candidate rarely has exactly the right nodes. This file
+//! extends it, moves nodes between its sides, removes *bridges* (nodes that reach both sides), or
+//! splits it into several causes. A change stays only if the score does not get worse.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use fixedbitset::FixedBitSet;
-
-use super::{ExplainedPairs, OutageSearch, ScoredCause, mark};
+use super::{ExplainedPairs, OutageSearch, ScoredCause, total_value};
 use crate::evidence::block::{Block, Direction};
-use crate::evidence::contradiction;
 use crate::evidence::matrix::Index;
 use crate::limits::{BRIDGES_MAX, CANDIDATES_MAX, PARTS_MAX, REFINEMENTS_MAX};
-use crate::model::MODEL;
 use crate::search::cause::Cause;
 use crate::search::groups::LabelGroup;
+use crate::search::moves::{Move, promising_moves};
+
+/// The side of a block that is split.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SplitSide {
+    /// Each part is cut from all other nodes.
+    Smaller,
+    /// The smaller side is cut from each part. The parts may be two zones, or a zone and a dead
+    /// node.
+    Larger,
+}
 
 impl OutageSearch<'_> {
     /// Extends a stated block to all other nodes but bridges, and a path to both directions, if that
@@ -22,20 +33,16 @@ impl OutageSearch<'_> {
             Cause::Block(ref block) if !self.groups.has_name(block.larger_side()) => {
                 Cause::Block(block.with_side(block.smaller_side(), &self.evidence.all))
             }
-            Cause::Path { from, to, .. } => {
-                Cause::Path { from: from.min(to), to: from.max(to), both: true }
-            }
+            Cause::Path { from, to, .. } => Cause::two_way_path(from, to),
             _ => return stated,
         };
         if whole == stated.cause {
             return stated;
         }
         let mut extended = self.without_bridges(self.score(whole, explained), explained);
-        let whole = &extended.cause;
         // It is the same cause, so it pays only the price of a stated one.
-        if !self.incumbents.contains(whole) {
-            extended.score.value +=
-                (1.0 - MODEL.incumbent_price) * whole.price(self.evidence, self.groups);
+        if !self.incumbents.contains(&extended.cause) {
+            extended.score.value += self.incumbent_discount(&extended.cause);
         }
         if extended.score.value >= stated.score.value { extended } else { stated }
     }
@@ -45,8 +52,11 @@ impl OutageSearch<'_> {
         let mut best = found;
         for _ in 0..BRIDGES_MAX {
             let Cause::Block(block) = &best.cause else { break };
-            let rest = self.bridge(block).and_then(|bridge| block.without(bridge));
-            let Some(rest) = rest.filter(|_| best.score.good > 0) else { break };
+            if best.score.good == 0 {
+                break;
+            }
+            let Some(bridge) = self.bridge(block) else { break };
+            let Some(rest) = block.without(bridge) else { break };
             let rest = self.score(Cause::Block(rest), explained);
             if rest.score.value <= best.score.value {
                 break;
@@ -62,20 +72,15 @@ impl OutageSearch<'_> {
         let mut works_with = vec![0; self.evidence.len()];
         for Direction { from, to } in block.directions() {
             for source in from.intersection(&self.evidence.witnesses) {
-                for target in self
-                    .evidence
-                    .works(source, began)
-                    .into_iter()
-                    .flat_map(|works| works.intersection(to))
-                {
+                let Some(reached) = self.evidence.works(source, began) else { continue };
+                for target in reached.intersection(to) {
                     works_with[source] += 1;
                     works_with[target] += 1;
                 }
             }
         }
-        let most =
-            works_with.iter().enumerate().max_by_key(|(index, works)| (**works, Reverse(*index)));
-        most.filter(|(_, works)| **works > 0).map(|(index, _)| index)
+        let nodes = (0..works_with.len()).filter(|node| works_with[*node] > 0);
+        nodes.max_by_key(|node| (works_with[*node], Reverse(*node)))
     }
 
     /// Chooses the nodes of a cause so that it explains the evidence best. If a side has a label,
@@ -110,79 +115,75 @@ impl OutageSearch<'_> {
         explained: &ExplainedPairs,
     ) -> Vec<ScoredCause> {
         let Cause::Block(block) = &whole.cause else { return Vec::new() };
-        let smaller = block.smaller_side();
-        let larger = block.larger_side();
-        // The larger side may be two zones, or a zone and a dead node. Then the smaller side is cut
-        // from each of them.
-        let is_larger = self.groups.has_name(smaller);
-        if is_larger
-            && (self.groups.has_name(larger)
-                || !block.from.is_disjoint(&block.to)
-                || self.groups.are_all(block))
-        {
-            return Vec::new();
-        }
-        let side = if is_larger { larger } else { smaller };
-        let part_of = |nodes: &FixedBitSet| match is_larger {
-            true => block.with_larger_side(nodes),
-            false => block.with_side(nodes, &self.evidence.all),
-        };
-        let mut groups: Vec<_> = self
-            .groups
-            .iter()
-            .map(|group| (group.nodes.count_ones(..), group))
-            .filter(|(size, _)| *size > 1)
-            .collect();
-        groups.sort_by(|(one, a), (other, b)| other.cmp(one).then_with(|| a.label.cmp(&b.label)));
-        // Try the groups of all labels together, and those of each label alone. Groups of different
+        let Some(side) = self.side_to_split(block) else { return Vec::new() };
+        let mut groups: Vec<&LabelGroup> =
+            self.groups.iter().filter(|group| group.nodes.count_ones(..) > 1).collect();
+        groups.sort_by_cached_key(|group| (Reverse(group.nodes.count_ones(..)), &group.label));
+        // Try the groups of each label alone, and those of all labels together. Groups of different
         // labels may overlap.
-        let keys: BTreeSet<_> = groups.iter().map(|(_, group)| Some(group.key)).collect();
-        let choices = keys.into_iter().chain([None]).map(|key| {
-            let of_key = |group: &&LabelGroup| key.is_none_or(|key| group.key == key);
-            let groups = groups.iter().map(|(_, group)| *group).filter(of_key);
-            self.split_side(side, groups, is_larger, part_of, explained)
-        });
-        let value = |parts: &[ScoredCause]| parts.iter().map(|part| part.score.value).sum::<f64>();
-        choices
-            .max_by(|one, other| value(one).total_cmp(&value(other)))
-            .unwrap_or_default()
-            .into_iter()
-            .map(|part| ScoredCause { margin: part.margin.min(whole.margin), ..part })
-            .collect()
+        let keys: BTreeSet<usize> = groups.iter().map(|group| group.key).collect();
+        let mut choices = Vec::new();
+        for key in keys {
+            let of_key = groups.iter().copied().filter(|group| group.key == key);
+            choices.push(self.split_side(block, side, of_key, explained));
+        }
+        choices.push(self.split_side(block, side, groups.into_iter(), explained));
+        let best = choices.into_iter().max_by(|a, b| total_value(a).total_cmp(&total_value(b)));
+        let mut parts = best.unwrap_or_default();
+        for part in &mut parts {
+            part.margin = part.margin.min(whole.margin);
+        }
+        parts
+    }
+
+    /// The side of a block that has no name, the smaller one first.
+    fn side_to_split(&self, block: &Block) -> Option<SplitSide> {
+        if !self.groups.has_name(block.smaller_side()) {
+            return Some(SplitSide::Smaller);
+        }
+        let may_split = !self.groups.has_name(block.larger_side())
+            && block.from.is_disjoint(&block.to)
+            && !self.groups.are_all(block);
+        may_split.then_some(SplitSide::Larger)
     }
 
     /// Splits a side into those of these groups that lie in it, and the remaining nodes. Each part
     /// explains only pairs that the earlier parts do not explain.
     fn split_side<'g>(
         &self,
-        side: &FixedBitSet,
+        block: &Block,
+        side: SplitSide,
         groups: impl Iterator<Item = &'g LabelGroup>,
-        is_larger: bool,
-        part_of: impl Fn(&FixedBitSet) -> Block,
         explained: &ExplainedPairs,
     ) -> Vec<ScoredCause> {
         let mut explained = explained.clone();
         let mut parts: Vec<ScoredCause> = Vec::new();
-        let mut left = side.clone();
+        let mut left = match side {
+            SplitSide::Smaller => block.smaller_side().clone(),
+            SplitSide::Larger => block.larger_side().clone(),
+        };
         for group in groups {
-            if group.nodes.is_subset(&left) {
-                left.difference_with(&group.nodes);
-                let part = self.score(Cause::Block(part_of(&group.nodes)), &explained);
-                mark(self.evidence, &part.cause, &mut explained);
-                parts.push(part);
+            if !group.nodes.is_subset(&left) {
+                continue;
             }
+            left.difference_with(&group.nodes);
+            let part = match side {
+                SplitSide::Smaller => block.with_side(&group.nodes, &self.evidence.all),
+                SplitSide::Larger => block.with_larger_side(&group.nodes),
+            };
+            let part = self.score(Cause::Block(part), &explained);
+            self.mark(&part.cause, &mut explained);
+            parts.push(part);
         }
         // A zone that is cut from nearly all others is a single cut.
-        if is_larger && parts.len() > PARTS_MAX {
+        if side == SplitSide::Larger && parts.len() > PARTS_MAX {
             return Vec::new();
         }
-        for index in left.ones().take(CANDIDATES_MAX) {
-            let shapes = [Cause::To(index), Cause::From(index), Cause::Node(index)];
-            let scored = shapes.map(|cause| self.score(cause, &explained));
-            if let Some(best) =
-                scored.into_iter().max_by(|a, b| a.score.value.total_cmp(&b.score.value))
-            {
-                mark(self.evidence, &best.cause, &mut explained);
+        for node in left.ones().take(CANDIDATES_MAX) {
+            let shapes = [Cause::To(node), Cause::From(node), Cause::Node(node)];
+            let scored = shapes.into_iter().map(|cause| self.score(cause, &explained));
+            if let Some(best) = scored.max_by(|a, b| a.score.value.total_cmp(&b.score.value)) {
+                self.mark(&best.cause, &mut explained);
                 parts.push(best);
             }
         }
@@ -195,67 +196,39 @@ impl OutageSearch<'_> {
         let mut best = found;
         for _ in 0..REFINEMENTS_MAX {
             let Cause::Block(block) = &best.cause else { break };
-            let side = block.smaller_side();
-            if self.groups.has_name(side) {
+            if self.groups.has_name(block.smaller_side()) {
                 break;
             }
-            let moves = self.moves(block, explained);
-            let most = moves.iter().max_by(|(_, one), (_, other)| one.total_cmp(other));
-            let moved = |nodes: &[(Index, f64)]| {
-                let mut side = side.clone();
-                nodes.iter().for_each(|(node, _)| side.toggle(*node));
-                let rest = self.evidence.all.difference(&side).count();
-                let is_block = side.count_ones(..) > 1 && rest > 1;
-                let block = is_block.then(|| block.with_side(&side, &self.evidence.all))?;
-                let moved = self.score(Cause::Block(block), explained);
-                (moved.score.value > best.score.value).then_some(moved)
-            };
+            let moves = promising_moves(block, self.evidence, explained);
             // Move all nodes at once. If that is no improvement, move only the most promising one.
-            let better = moved(&moves).or_else(|| moved(&[*most?]));
+            let mut better = self.improved(block, best.score.value, &moves, explained);
+            if better.is_none()
+                && let Some(most) = moves.iter().max_by(|a, b| a.gain.total_cmp(&b.gain))
+            {
+                better = self.improved(block, best.score.value, &[*most], explained);
+            }
             let Some(better) = better else { break };
             best = ScoredCause { margin: best.margin, ..better };
         }
         best
     }
 
-    /// Nodes that should be on the other side of a block, and by how much each move would improve
-    /// the score. This is an estimate from the sums over each node's pairs.
-    fn moves(&self, block: &Block, explained: &ExplainedPairs) -> Vec<(Index, f64)> {
-        let evidence = self.evidence;
-        let side = block.smaller_side();
-        let rest = evidence.all.difference(side).collect();
-        let began = block.began(evidence);
-        // Arrays have two values: for pairs with the rest, and for pairs with the side.
-        let outwards = f64::from(block.both || *side == block.from);
-        let inwards = f64::from(block.both || *side == block.to);
-        let (leaving, arriving) = ([outwards, inwards], [inwards, outwards]);
-        // The evidence that the pairs of each node are broken.
-        let mut broken = vec![[0.0; 2]; evidence.len()];
-        // The evidence against that if all of these pairs were good.
-        let mut good = [0.0; 2];
-        for source in evidence.witnesses.ones() {
-            let here = usize::from(side.contains(source));
-            let against = contradiction();
-            let says = if evidence.works(source, began).is_some() { against } else { 0.0 };
-            good[here] += says * arriving[here];
-            for (there, nodes) in [&rest, side].into_iter().enumerate() {
-                let works = evidence.contradicting(source, nodes, began) as f64;
-                broken[source][there] -= works * against * leaving[there];
-            }
-            for bad in &evidence.bad[source] {
-                let there = usize::from(side.contains(bad.target));
-                let weight = if explained[source].contains(bad.target) { 0.0 } else { bad.weight };
-                broken[source][there] += weight * leaving[there];
-                broken[bad.target][here] += (weight + says) * arriving[here];
-            }
+    /// The block after some moves, if both sides keep several nodes and it exceeds its old `value`.
+    fn improved(
+        &self,
+        block: &Block,
+        value: f64,
+        moves: &[Move],
+        explained: &ExplainedPairs,
+    ) -> Option<ScoredCause> {
+        let mut side = block.smaller_side().clone();
+        for one in moves {
+            side.toggle(one.node);
         }
-        let gain = |node: Index| {
-            let [with_rest, with_side] = [0, 1].map(|other| broken[node][other] - good[other]);
-            // Each node on the side adds to the price.
-            let gain = with_rest - with_side - evidence.name_price() / 2.0;
-            let gain = if side.contains(node) { -gain } else { gain };
-            (gain > 0.0).then_some((node, gain))
-        };
-        evidence.all.ones().filter_map(gain).collect()
+        if side.count_ones(..) < 2 || self.evidence.all.difference(&side).count() < 2 {
+            return None;
+        }
+        let moved = self.score(Cause::Block(block.with_side(&side, &self.evidence.all)), explained);
+        (moved.score.value > value).then_some(moved)
     }
 }

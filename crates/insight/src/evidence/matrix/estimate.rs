@@ -1,11 +1,18 @@
 //! Estimates the attempts of a source that does not count them: a released bot, or an old one.
+//!
+//! Its row has only the latest state of each pair. The estimate assumes one attempt in each turn,
+//! and that all attempts since the previous frame had the published result.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::{CellNews, Failure, FailureDetail, Flaw, Row, Slower, State, Time, is_slow};
+use fixedbitset::FixedBitSet;
 
 use crate::evidence::attempts::FlawedAttempt;
+
+/// The golden ratio. Its multiples are spread evenly over a turn.
+const PHASE_STEP: f64 = 0.618;
 
 /// How often the source of a row measures and publishes.
 #[derive(Clone, Copy, Debug)]
@@ -14,6 +21,7 @@ pub(super) struct SourceTiming {
     /// Results that are older than this show that the source has no time to measure.
     pub(super) behind_after: Duration,
     pub(super) publish_interval: Duration,
+    /// The most attempts that went wrong that are stored for it.
     pub(super) flaws_max: usize,
     /// How often an old bot is measured, as a share of how often other nodes are.
     pub(super) old_bot_weight: f64,
@@ -32,91 +40,91 @@ pub(super) struct SourceTiming {
 pub(super) struct Estimate {
     /// The time of its frame.
     span: Range<Time>,
-    pace: SourceTiming,
+    timing: SourceTiming,
     slower: Vec<Slower>,
     pub(super) count: f64,
     pub(super) flawed: Vec<FlawedAttempt>,
 }
 
 impl Estimate {
-    pub(super) fn new(row: &Row, span: Range<Time>, pace: SourceTiming) -> Self {
+    pub(super) fn new(row: &Row, span: Range<Time>, timing: SourceTiming) -> Self {
         let slower = row.frame().slower().unwrap_or_default();
-        Self { span, pace, slower, count: 0.0, flawed: Vec::new() }
+        Self { span, timing, slower, count: 0.0, flawed: Vec::new() }
     }
 
-    /// Reads a cell. `failed_at` is the latest known attempt of its pair, if that failed. Only
-    /// pairs that are `regular` are measured at the usual interval.
+    /// Reads a cell. `failed_at` is the latest known attempt of its pair, if that failed. Only the
+    /// `regular` targets are measured at the usual interval.
     pub(super) fn add(
         &mut self,
         target: u32,
         news: &CellNews,
         failed_at: Option<Time>,
-        is_regular: bool,
+        regular: &FixedBitSet,
     ) {
-        let interval = self.pace.pair_interval;
-        let is_regular = is_regular && !self.pace.is_old_bot;
-        let length = self.span.end.since(self.span.start);
+        let is_regular = regular.contains(target as usize) && !self.timing.is_old_bot;
         // A frame repeats the attempts of earlier frames, and a patch has only changes.
-        let attempts = match news.is_patch {
-            false if is_regular => length.div_duration_f64(interval),
-            false if news.attempted > self.span.start => 1.0,
-            _ => 0.0,
+        let attempts = if news.is_patch {
+            0.0
+        } else if is_regular {
+            self.turns_in(&self.span)
+        } else if news.attempted > self.span.start {
+            1.0
+        } else {
+            0.0
         };
         self.count += attempts;
-        let mut add = |flaw: Flaw, count: f64, from: Time, to: Time| {
-            let at = |number: u32| to.back(to.since(from).mul_f64(f64::from(number) / count));
-            self.flawed.extend((0..count.round() as u32).map(|number| FlawedAttempt {
-                at: at(number),
-                target,
-                flaw: Some(flaw),
-            }));
-        };
         match news.cell.state {
             State::Unknown | State::Failed(Failure::Local) => {}
             State::Failed(_) if news.note.is_some_and(FailureDetail::is_large_lost) => {}
             State::Failed(kind) => {
                 // A source publishes a change at once, so the attempts in between failed, too.
-                let from = failed_at
-                    .unwrap_or(news.attempted.back(interval))
-                    .max(self.span.start.back(interval));
-                let turns = news.attempted.since(from).div_duration_f64(interval);
-                add(
-                    Flaw::Failed(kind),
-                    if is_regular { turns } else { turns.min(1.0) },
-                    from,
-                    news.attempted,
-                );
+                let interval = self.timing.pair_interval;
+                let from = failed_at.unwrap_or(news.attempted.back(interval));
+                let time = from.max(self.span.start.back(interval))..news.attempted;
+                let turns = self.turns_in(&time);
+                let count = if is_regular { turns } else { turns.min(1.0) };
+                self.add_flaws(target, Flaw::Failed(kind), count, time);
+            }
+            State::Ok { .. } if news.cell.retransmissions > 0 && attempts > 0.0 => {
+                let count = f64::from(news.cell.retransmissions).min(attempts.ceil());
+                self.add_flaws(target, Flaw::Retransmitted, count, self.span.clone());
             }
             State::Ok { total, .. } => {
-                let (from, to) = (self.span.start, self.span.end);
                 let slower =
                     self.slower.binary_search_by_key(&news.place, |pair| pair.place as usize);
-                let usual = slower.ok().map(|position| self.slower[position].usual);
-                match usual.filter(|usual| is_slow(total, *usual)) {
-                    _ if news.cell.retransmissions > 0 && attempts > 0.0 => {
-                        add(
-                            Flaw::Retransmitted,
-                            f64::from(news.cell.retransmissions).min(attempts.ceil()),
-                            from,
-                            to,
-                        );
-                    }
-                    Some(usual) => {
-                        // Parts of an attempt add up over the frames, at another time for each pair.
-                        let phase = (self.pace.source + target as usize) as f64 * 0.618;
-                        let turns = |at: Time| {
-                            (at.since(Time::ZERO).div_duration_f64(interval) + phase).floor()
-                        };
-                        let whole = if is_regular && attempts > 0.0 {
-                            turns(to) - turns(from)
-                        } else {
-                            attempts
-                        };
-                        add(Flaw::Slow { total, usual }, whole, from, to);
-                    }
-                    None => {}
+                let Ok(position) = slower else { return };
+                let usual = self.slower[position].usual;
+                if is_slow(total, usual) {
+                    let count = if is_regular && attempts > 0.0 {
+                        self.whole_turns(target)
+                    } else {
+                        attempts
+                    };
+                    self.add_flaws(target, Flaw::Slow { total, usual }, count, self.span.clone());
                 }
             }
+        }
+    }
+
+    fn turns_in(&self, time: &Range<Time>) -> f64 {
+        time.end.since(time.start).div_duration_f64(self.timing.pair_interval)
+    }
+
+    /// How many turns of a pair end in the time of the frame. Parts of a turn add up over the
+    /// frames, at another time for each pair.
+    fn whole_turns(&self, target: u32) -> f64 {
+        let phase = (self.timing.source + target as usize) as f64 * PHASE_STEP;
+        let at_start = self.turns_in(&(Time::ZERO..self.span.start)) + phase;
+        let at_end = self.turns_in(&(Time::ZERO..self.span.end)) + phase;
+        at_end.floor() - at_start.floor()
+    }
+
+    /// Adds `count` attempts with a flaw, spread evenly over a time.
+    fn add_flaws(&mut self, target: u32, flaw: Flaw, count: f64, time: Range<Time>) {
+        let length = time.end.since(time.start);
+        for number in 0..count.round() as u32 {
+            let at = time.end.back(length.mul_f64(f64::from(number) / count));
+            self.flawed.push(FlawedAttempt { at, target, flaw: Some(flaw) });
         }
     }
 }

@@ -1,19 +1,27 @@
-//! The contents of the row of one node, read frame by frame.
+//! The contents of the row of one node, kept up to date from its frames and patches.
+//!
+//! A *frame* has a cell for every pair, and the attempts since the previous frame. A *patch* has
+//! only the pairs that changed. A cell shows only the latest attempt, so this file remembers since
+//! when a pair fails and when it recovered.
 
-use std::ops::Range;
 use std::time::Duration;
 
-use canary_core::limits::LARGE_EVERY_LOST;
 use canary_core::{
-    CellNews, DatedTrace, Delay, FailingPorts, Failure, FailureDetail, Flaw, Incarnation, Instance,
-    Lost, NodeName, PortShare, Row, State, Time, TraceEnd, Unmeasured, Version, unmeasured,
+    Attempts, CellNews, FailingPorts, Failure, Flaw, Incarnation, Instance, Lost, Row, State, Time,
+    TraceEnd, Unmeasured, Version, unmeasured,
 };
 use fixedbitset::FixedBitSet;
 
 use super::estimate::{Estimate, SourceTiming};
+use super::pairs::{
+    EndedRefusal, FailingPair, Flicker, PresentedCertificate, RecoveredPair, RefusedTrace,
+    SamePorts, SlowPair, update_failing,
+};
 use super::{Index, UNKNOWN_NODE};
-use crate::evidence::attempts::{FlawedAttempt, FrameAttempts, LostPackets, RecentAttempts};
-use crate::limits::{ENDED_KEPT, PROPAGATION, REPEATED_WITHIN};
+use crate::evidence::attempts::{
+    FlawedAttempt, FrameAttempts, LostPackets, RecentAttempts, WakeUps,
+};
+use crate::limits::ENDED_KEPT;
 use crate::model::{Layer, MODEL};
 
 /// A source counts as if it measured at most this many times as often as this bot, so that one row
@@ -23,6 +31,7 @@ const PACE_MAX: f64 = 16.0;
 /// The contents of the row of one node.
 #[derive(Debug, Default)]
 pub(crate) struct RowData {
+    /// The process that wrote the row.
     succession: Option<(Incarnation, Instance)>,
     version: Version,
     /// The time of the latest frame that was read, by this bot's clock.
@@ -39,8 +48,8 @@ pub(crate) struct RowData {
     pub(crate) large_lost: Vec<FailingPair>,
     /// Nodes that it failed to reach lately, and reaches again, in ascending order.
     pub(crate) recovered: Vec<RecoveredPair>,
-    /// Nodes that refused it and answer again, with the period. The matrix empties this list.
-    pub(super) ended_refusals: Vec<(Index, Range<Time>)>,
+    /// Nodes that refused it and answer again. The matrix empties this list.
+    pub(super) ended_refusals: Vec<EndedRefusal>,
     /// No node of `recovered` recovered before this time.
     first_recovered: Time,
     /// When its certificate expires.
@@ -52,90 +61,45 @@ pub(crate) struct RowData {
     pub(crate) attempts: RecentAttempts,
     /// Attempts that went wrong since the latest frame.
     unframed: Vec<FlawedAttempt>,
-    /// Nodes to which the same source ports fail every time, and for how long they have.
+    /// Nodes to which the same source ports fail every time.
     pub(crate) same_ports: Vec<SamePorts>,
-    /// Nodes to which its traces are refused, and whether a firewall reported that. A host without a
-    /// bot sends no such report.
-    pub(crate) refusals: Vec<(NodeName, bool)>,
-    /// Nodes to which it is much slower than usual, and how much longer each way takes.
+    pub(crate) refused_traces: Vec<RefusedTrace>,
+    /// Nodes to which it is much slower than usual.
     pub(crate) delays: Vec<SlowPair>,
     /// Frames in a row in which most cells were old.
-    behind: u8,
+    old_frames: u8,
 }
 
-/// A pair that fails.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct FailingPair {
-    pub(crate) target: u32,
-    pub(crate) kind: Failure,
-    pub(crate) detail: Option<FailureDetail>,
-    /// Start of the first failed attempt in a row, and when its failure was published.
-    pub(crate) first: Time,
-    published: Time,
-    /// Start of the latest failed attempt that was published.
-    pub(crate) latest: Time,
+/// A row, with all that is needed to read it.
+pub(super) struct RowToRead<'a> {
+    pub(super) row: &'a Row,
+    /// The process that wrote it.
+    pub(super) succession: (Incarnation, Instance),
+    /// The node index of each position in its roster.
+    pub(super) positions: &'a [u32],
+    /// The nodes that are present and are measured at the usual interval.
+    pub(super) regular: &'a FixedBitSet,
+    pub(super) now: Time,
+    pub(super) timing: SourceTiming,
 }
 
-/// A pair that works again.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RecoveredPair {
-    pub(crate) target: u32,
-    /// Start of the first attempt that was answered.
-    pub(crate) at: Time,
-}
-
-/// A pair that failed in its latest turns although its target answers.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Flicker {
-    pub(crate) target: Index,
-    /// When it recovered, or when its latest attempt failed.
-    pub(crate) at: Time,
-}
-
-/// A pair in which the same source ports fail every time.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SamePorts {
-    pub(crate) target: u32,
-    /// For how long they have failed.
-    pub(crate) lasting: Duration,
-    pub(crate) share: PortShare,
-}
-
-/// A pair that is much slower than usual.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SlowPair {
-    pub(crate) target: u32,
-    /// How much longer each direction takes, if that is known.
-    pub(crate) delay: Option<Delay>,
-}
-
-/// The certificate that a peer presented.
-#[derive(Clone, Debug)]
-pub(crate) struct PresentedCertificate {
-    pub(crate) name: NodeName,
-    pub(crate) expires: u64,
-}
-
-impl FailingPair {
-    /// Whether another connection was answered during the latest failed attempt.
-    pub(crate) fn is_intermittent(&self) -> bool {
-        self.detail == Some(FailureDetail::Intermittent)
+impl RowToRead<'_> {
+    /// The node at a position of the roster, if it is known here.
+    fn target(&self, position: usize) -> Option<u32> {
+        self.positions.get(position).copied().filter(|target| *target != UNKNOWN_NODE)
     }
+}
 
-    /// How many attempts in a row failed. The source published no other state until `holds_at`.
-    pub(crate) fn streak(&self, holds_at: Time, interval: Duration) -> u8 {
-        let lasting = holds_at.since(self.published + PROPAGATION);
-        let turns = lasting.as_secs_f64() / interval.as_secs_f64().max(0.001);
-        if self.detail.is_some_and(FailureDetail::is_large_lost) {
-            return ((turns / f64::from(LARGE_EVERY_LOST)) as u8).saturating_add(1);
-        }
-        let repeated = u8::from(lasting >= REPEATED_WITHIN);
-        (turns.min(100.0) as u8).saturating_add(1 + repeated)
-    }
+/// Counts the cells whose age shows whether their source has time to measure.
+#[derive(Default)]
+struct CellAges {
+    all: u32,
+    old: u32,
 }
 
 impl RowData {
-    pub(super) fn fit(&mut self, nodes: usize) {
+    /// Makes room for this many nodes.
+    pub(super) fn grow(&mut self, nodes: usize) {
         self.known.grow(nodes);
         self.overdue.grow(nodes);
     }
@@ -154,168 +118,249 @@ impl RowData {
         self.delays.retain(|pair| pair.target as usize != index);
     }
 
-    /// Reads the cells of a row that are new.
-    pub(super) fn read(
-        &mut self,
-        row: &Row,
-        succession: (Incarnation, Instance),
-        positions: &[u32],
-        present: &FixedBitSet,
-        now: Time,
-        pace: SourceTiming,
-    ) {
-        if self.succession != Some(succession) {
-            // This is a new process. Failures of the previous process may be over.
-            (self.succession, self.version, self.framed_at) = (Some(succession), 0, Time::ZERO);
-            self.attempted_at = Time::ZERO;
-            self.failing.clear();
-            self.large_lost.clear();
-            self.recovered.clear();
-            self.known.clear();
-            self.overdue.clear();
+    /// Reads the parts of a row that are new.
+    pub(super) fn read(&mut self, input: &RowToRead<'_>) {
+        let RowToRead { row, now, timing, .. } = *input;
+        if self.succession != Some(input.succession) {
+            self.start_process(input.succession);
         }
         if self.version >= row.version() {
             return;
         }
-        let framed_at = now.back(row.frame_age(now));
         let is_new_frame = row.frame().version() > self.version;
-        let read_until = std::mem::replace(&mut self.framed_at, framed_at);
+        let previous_frame_at = self.framed_at;
+        self.framed_at = now.back(row.frame_age(now));
+        self.forget_old_recoveries(now);
+        if is_new_frame {
+            // A frame has a cell for every node that its source knows.
+            self.known.clear();
+            self.overdue.clear();
+        }
+        let counted = row.attempts();
+        self.counts_attempts = counted.is_some();
+        // If a frame was missed, its attempts are unknown. So at most those of one frame count.
+        let from = previous_frame_at.max(self.framed_at.back(timing.publish_interval));
+        let mut estimate =
+            counted.is_none().then(|| Estimate::new(row, from..self.framed_at, timing));
+        let ages = self.read_cells(input, estimate.as_mut());
+        self.version = row.version();
+        if let Some(estimate) = &mut estimate {
+            self.unframed.append(&mut estimate.flawed);
+        }
+        if !is_new_frame {
+            return;
+        }
+        self.failing.retain(|pair| self.known.contains(pair.target as usize));
+        let is_mostly_old = ages.all > 1 && ages.old * 2 > ages.all;
+        self.old_frames = if is_mostly_old { self.old_frames.saturating_add(1) } else { 0 };
+        self.read_details(input);
+        if let Some(counted) = counted {
+            self.add_counted_frame(counted, input);
+        } else if let Some(estimate) = estimate {
+            self.add_frame(self.framed_at.since(from), estimate.count, WakeUps::default(), input);
+        }
+        self.add_failures_of_same_ports(timing.pair_interval);
+    }
+
+    /// Begins to read the rows of a new process. The failures of the previous one may be over.
+    fn start_process(&mut self, succession: (Incarnation, Instance)) {
+        self.succession = Some(succession);
+        self.version = 0;
+        self.framed_at = Time::ZERO;
+        self.attempted_at = Time::ZERO;
+        self.failing.clear();
+        self.large_lost.clear();
+        self.recovered.clear();
+        self.known.clear();
+        self.overdue.clear();
+    }
+
+    fn forget_old_recoveries(&mut self, now: Time) {
         if now.since(self.first_recovered) >= ENDED_KEPT {
             self.recovered.retain(|recovered| now.since(recovered.at) < ENDED_KEPT);
             let first = self.recovered.iter().map(|recovered| recovered.at).min();
             self.first_recovered = first.unwrap_or(now);
         }
-        if is_new_frame {
-            // A frame has a cell for every node that its source knows.
-            self.known.clear();
-            self.overdue.clear();
-            self.expires = row.frame().secured().map(|secured| secured.expires);
-            self.presented = row.peer_certificates().map(|all| {
-                all.into_iter()
-                    .map(|(name, expires)| PresentedCertificate { name, expires })
-                    .collect()
-            });
-        }
-        let counted = row.attempts();
-        self.counts_attempts = counted.is_some();
-        // If a frame was missed, its attempts are unknown. So at most those of one frame count.
-        let from = read_until.max(framed_at.back(pace.publish_interval));
-        let mut estimate = counted.is_none().then(|| Estimate::new(row, from..framed_at, pace));
-        let (mut old, mut all) = (0, 0);
-        for news in row.news(self.version) {
-            let Some(target) =
-                positions.get(news.place).copied().filter(|target| *target != UNKNOWN_NODE)
-            else {
-                continue;
-            };
+    }
+
+    /// Reads the new cells, and passes them to the estimate if there is one.
+    fn read_cells(
+        &mut self,
+        input: &RowToRead<'_>,
+        mut estimate: Option<&mut Estimate>,
+    ) -> CellAges {
+        let timing = &input.timing;
+        let mut ages = CellAges::default();
+        for news in input.row.news(self.version) {
+            let Some(target) = input.target(news.place) else { continue };
+            let is_regular = input.regular.contains(target as usize);
             // Failures do not count, except `Local`. A pair that fails is soon measured less often,
             // so its age shows nothing about the source.
-            if matches!(news.cell.state, State::Ok { .. } | State::Failed(Failure::Local))
-                && !news.is_patch
-                && present.contains(target as usize)
-            {
-                all += 1;
-                old += u32::from(news.cell.age() > pace.behind_after);
+            let age_counts =
+                matches!(news.cell.state, State::Ok { .. } | State::Failed(Failure::Local));
+            if age_counts && is_regular && !news.is_patch {
+                ages.all += 1;
+                ages.old += u32::from(news.cell.age() > timing.behind_after);
             }
             self.attempted_at = self.attempted_at.max(news.attempted);
             if news.lost != Lost::default() {
-                self.attempts.lost.push_back(LostPackets {
-                    at: framed_at,
-                    target,
-                    lost: news.lost,
-                });
+                let lost = LostPackets { at: self.framed_at, target, lost: news.lost };
+                self.attempts.lost.push_back(lost);
             }
             if let Some(estimate) = &mut estimate {
-                let before = self.failing.binary_search_by_key(&target, |failing| failing.target);
-                let failed_at = before.ok().map(|position| self.failing[position].latest);
-                estimate.add(target, &news, failed_at, present.contains(target as usize));
+                estimate.add(target, &news, self.latest_failure(target), input.regular);
             }
-            let within = if present.contains(target as usize) {
-                pace.valid_for
-            } else {
-                pace.to_old_bot_valid_for
-            };
-            let is_overdue = unmeasured(news.cell.state.into(), news.cell.age(), within, true)
-                == Some(Unmeasured::SourceBusy);
+            let valid_for = if is_regular { timing.valid_for } else { timing.to_old_bot_valid_for };
             if (target as usize) < self.overdue.len() {
-                self.overdue.set(target as usize, is_overdue);
+                self.overdue.set(target as usize, is_overdue(&news, valid_for));
             }
-            self.take(target, news);
+            self.read_state(target, &news);
         }
-        if is_new_frame {
-            let known = &self.known;
-            self.failing.retain(|failing| known.contains(failing.target as usize));
-            self.behind = if all > 1 && old * 2 > all { self.behind.saturating_add(1) } else { 0 };
-        }
-        self.version = row.version();
-        self.unframed.extend(estimate.iter_mut().flat_map(|estimate| estimate.flawed.drain(..)));
-        if !is_new_frame {
+        ages
+    }
+
+    /// The start of the latest attempt of a pair, if the pair fails.
+    fn latest_failure(&self, target: u32) -> Option<Time> {
+        let position = self.failing.binary_search_by_key(&target, |pair| pair.target).ok()?;
+        Some(self.failing[position].latest)
+    }
+
+    /// Updates the lists of failing and recovered pairs from one cell.
+    fn read_state(&mut self, target: u32, news: &CellNews) {
+        let CellNews { cell, note: detail, attempted, .. } = *news;
+        if target as usize >= self.known.len() {
             return;
         }
-        let target = |position: usize| {
-            positions.get(position).copied().filter(|target| *target != UNKNOWN_NODE)
+        let is_known = cell.state != State::Unknown;
+        self.known.set(target as usize, is_known);
+        let failure = match cell.state {
+            State::Failed(kind) => Some(FailingPair {
+                target,
+                kind,
+                detail,
+                first: attempted,
+                published: attempted + cell.age(),
+                latest: attempted,
+            }),
+            State::Unknown | State::Ok { .. } => None,
         };
-        let slower = row.frame().slower().into_iter().flatten();
-        self.delays = slower
-            .filter_map(|pair| {
-                Some(SlowPair { target: target(pair.place as usize)?, delay: pair.delay })
-            })
-            .collect();
-        let same = |FailingPorts { place, lasting, share }| {
-            Some(SamePorts { target: target(place)?, lasting, share })
-        };
-        self.same_ports = row.failing_ports().filter_map(same).collect();
-        let refusal = |dated: DatedTrace| match dated.trace.end {
-            TraceEnd::Rejected(_) => Some((dated.target, true)),
-            TraceEnd::Refused => Some((dated.target, false)),
-            _ => None,
-        };
-        self.refusals = row.routes(now).into_iter().filter_map(refusal).collect();
-        let (span, count, wake_ups) = match (counted, estimate) {
-            (Some(counted), _) => {
-                let flawed = |(position, age, flaw): (u32, Duration, Flaw)| {
-                    Some(FlawedAttempt {
-                        at: framed_at.back(age),
-                        target: target(position as usize)?,
-                        flaw: Some(flaw),
-                    })
-                };
-                self.unframed.extend(counted.flaws.into_iter().filter_map(flawed));
-                (counted.span.min(MODEL.window), f64::from(counted.count), counted.wake_ups)
+        // If small packets arrive, the node is reachable, whatever else is wrong.
+        let large_lost = failure.filter(FailingPair::is_large_lost);
+        let failing = failure.filter(|pair| !pair.is_large_lost());
+        let failing_before = update_failing(&mut self.failing, target, failing);
+        let large_lost_before = update_failing(&mut self.large_lost, target, large_lost);
+        // A failure only hides that large packets are lost, so their loss is not new after it.
+        if large_lost.is_some() && large_lost_before.is_none() && failing_before.is_none() {
+            self.unframed.push(FlawedAttempt { at: attempted, target, flaw: None });
+        }
+        if failing.is_some() {
+            if let Ok(position) = self.position_in_recovered(target) {
+                self.recovered.remove(position);
             }
-            (None, estimate) => {
-                (framed_at.since(from), estimate.map_or(0.0, |estimate| estimate.count), (0, 0))
+        } else if is_known && let Some(before) = failing_before {
+            self.add_recovery(&before, attempted);
+        }
+    }
+
+    /// Records that a pair works again since the attempt that started `at` this time.
+    fn add_recovery(&mut self, failure: &FailingPair, at: Time) {
+        let target = failure.target;
+        if failure.kind.is_refusal() {
+            let time = failure.first..at;
+            self.ended_refusals.push(EndedRefusal { target: target as usize, time });
+        }
+        self.first_recovered = self.first_recovered.min(at);
+        match self.position_in_recovered(target) {
+            Ok(position) => self.recovered[position] = RecoveredPair { target, at },
+            Err(position) => self.recovered.insert(position, RecoveredPair { target, at }),
+        }
+    }
+
+    fn position_in_recovered(&self, target: u32) -> Result<usize, usize> {
+        self.recovered.binary_search_by_key(&target, |recovered| recovered.target)
+    }
+
+    /// Reads the certificates, slow pairs, failing ports and traces of a new frame.
+    fn read_details(&mut self, input: &RowToRead<'_>) {
+        let row = input.row;
+        self.expires = row.frame().secured().map(|secured| secured.expires);
+        self.presented = row.peer_certificates().map(|all| {
+            all.into_iter().map(|(name, expires)| PresentedCertificate { name, expires }).collect()
+        });
+        self.delays = Vec::new();
+        for pair in row.frame().slower().into_iter().flatten() {
+            if let Some(target) = input.target(pair.place as usize) {
+                self.delays.push(SlowPair { target, delay: pair.delay });
             }
-        };
-        // Dead nodes are not among the counted attempts. Old bots are, but less often.
-        let answering = self.known.count_ones(..).saturating_sub(
-            self.failing
-                .iter()
-                .filter(|failing| !present.contains(failing.target as usize))
-                .count(),
-        );
-        let regular = self.known.intersection_count(present).min(answering);
-        let pairs = regular as f64 + (answering - regular) as f64 * pace.old_bot_weight;
-        let span = FrameAttempts {
-            from: framed_at.back(span),
-            to: framed_at,
-            per_pair: (count / pairs.max(pace.old_bot_weight))
-                .min(PACE_MAX * (1.0 + span.div_duration_f64(pace.pair_interval))),
+        }
+        self.same_ports = Vec::new();
+        for FailingPorts { place, lasting, share } in row.failing_ports() {
+            if let Some(target) = input.target(place) {
+                self.same_ports.push(SamePorts { target, lasting, share });
+            }
+        }
+        self.refused_traces = Vec::new();
+        for dated in row.routes(input.now) {
+            let is_by_firewall = match dated.trace.end {
+                TraceEnd::Rejected(_) => true,
+                TraceEnd::Refused => false,
+                _ => continue,
+            };
+            self.refused_traces.push(RefusedTrace { target: dated.target, is_by_firewall });
+        }
+    }
+
+    /// Adds the attempts of a new frame whose source has counted them.
+    fn add_counted_frame(&mut self, counted: Attempts, input: &RowToRead<'_>) {
+        for (position, age, flaw) in counted.flaws {
+            if let Some(target) = input.target(position as usize) {
+                let at = self.framed_at.back(age);
+                self.unframed.push(FlawedAttempt { at, target, flaw: Some(flaw) });
+            }
+        }
+        let (all, late) = counted.wake_ups;
+        let length = counted.span.min(MODEL.window);
+        self.add_frame(length, f64::from(counted.count), WakeUps { all, late }, input);
+    }
+
+    /// Adds the attempts of a new frame, with all flaws since the previous one.
+    fn add_frame(
+        &mut self,
+        length: Duration,
+        attempts: f64,
+        wake_ups: WakeUps,
+        input: &RowToRead<'_>,
+    ) {
+        let timing = &input.timing;
+        let per_pair = attempts / self.measured_pairs(input).max(timing.old_bot_weight);
+        let per_pair_max = PACE_MAX * (1.0 + length.div_duration_f64(timing.pair_interval));
+        let frame = FrameAttempts {
+            from: self.framed_at.back(length),
+            to: self.framed_at,
+            per_pair: per_pair.min(per_pair_max),
             wake_ups,
         };
         self.unframed.sort_by_key(|flawed| flawed.at);
-        self.attempts.add(span, std::mem::take(&mut self.unframed), pace.flaws_max);
-        // Ports that fail every time show what share of the attempts fails, even if no probe has
-        // happened to take them.
-        for SamePorts { target, share: PortShare { tried, failed }, .. } in self.same_ports.clone()
-        {
-            let every = pace.pair_interval * tried.into() / failed.max(1).into();
-            if !self.attempts.has_failed(target, every, framed_at) {
-                self.attempts.flawed.push_back(FlawedAttempt {
-                    at: framed_at,
-                    target,
-                    flaw: Some(Flaw::Failed(Failure::Timeout)),
-                });
+        self.attempts.add(frame, std::mem::take(&mut self.unframed), timing.flaws_max);
+    }
+
+    /// The number of pairs that share the attempts of a frame. Dead nodes are not among the counted
+    /// attempts. Old bots are, but less often.
+    fn measured_pairs(&self, input: &RowToRead<'_>) -> f64 {
+        let dead = self.failing.iter().filter(|pair| !input.regular.contains(pair.target as usize));
+        let answering = self.known.count_ones(..).saturating_sub(dead.count());
+        let regular = self.known.intersection_count(input.regular).min(answering);
+        regular as f64 + (answering - regular) as f64 * input.timing.old_bot_weight
+    }
+
+    /// Adds the failures that are expected from ports that fail every time. These ports show what
+    /// share of the attempts fails, even if no probe has happened to take them.
+    fn add_failures_of_same_ports(&mut self, pair_interval: Duration) {
+        for &SamePorts { target, share, .. } in &self.same_ports {
+            let fails_every = pair_interval * share.tried.into() / share.failed.max(1).into();
+            if !self.attempts.has_failed(target, fails_every, self.framed_at) {
+                let flaw = Some(Flaw::Failed(Failure::Timeout));
+                self.attempts.flawed.push_back(FlawedAttempt { at: self.framed_at, target, flaw });
             }
         }
     }
@@ -330,9 +375,9 @@ impl RowData {
     pub(super) fn has_no_time(&self) -> bool {
         let untried = self.failing.iter().filter(|failing| failing.kind == Failure::Local);
         let since = untried.map(|failing| failing.first.min(self.framed_at)).min();
-        let late =
+        let late_share =
             since.and_then(|at| self.attempts.late_share(&[at.back(MODEL.lasts)..self.framed_at]));
-        self.behind > 1 || late > Some(MODEL.starved)
+        self.old_frames > 1 || late_share.is_some_and(|share| share > MODEL.starved)
     }
 
     /// The nodes that it failed to reach in its latest turns although they answer, with the time.
@@ -349,80 +394,11 @@ impl RowData {
         );
         all.filter(move |flicker| now.since(flicker.at) < interval * MODEL.flicker_turns)
     }
-
-    fn recovered_at(&self, target: u32) -> Result<usize, usize> {
-        self.recovered.binary_search_by_key(&target, |recovered| recovered.target)
-    }
-
-    /// Reads one cell.
-    fn take(&mut self, target: u32, news: CellNews) {
-        let CellNews { cell, note: detail, attempted, .. } = news;
-        let index = target as usize;
-        if index >= self.known.len() {
-            return;
-        }
-        self.known.set(index, cell.state != State::Unknown);
-        let failing = match cell.state {
-            State::Failed(kind) => {
-                let published = attempted + cell.age();
-                Some(FailingPair {
-                    target,
-                    kind,
-                    detail,
-                    first: attempted,
-                    published,
-                    latest: attempted,
-                })
-            }
-            State::Unknown | State::Ok { .. } => None,
-        };
-        // Small packets arrive, so the node is reachable, whatever else is wrong.
-        let is_large =
-            |failing: &FailingPair| failing.detail.is_some_and(FailureDetail::is_large_lost);
-        let large_lost = failing.filter(is_large);
-        let failing = failing.filter(|failing| !is_large(failing));
-        let before = follow(&mut self.failing, target, failing);
-        // A failure only hides that large packets are lost, so that is no news after it.
-        let was_bad = follow(&mut self.large_lost, target, large_lost).or(before).is_some();
-        if large_lost.is_some() && !was_bad {
-            self.unframed.push(FlawedAttempt { at: attempted, target, flaw: None });
-        }
-        if failing.is_some() {
-            if let Ok(position) = self.recovered_at(target) {
-                self.recovered.remove(position);
-            }
-        } else if let Some(before) = before.filter(|_| cell.state != State::Unknown) {
-            if before.kind.is_refusal() {
-                self.ended_refusals.push((index, before.first..attempted));
-            }
-            let recovered = RecoveredPair { target, at: attempted };
-            self.first_recovered = self.first_recovered.min(attempted);
-            match self.recovered_at(target) {
-                Ok(position) => self.recovered[position] = recovered,
-                Err(position) => self.recovered.insert(position, recovered),
-            }
-        }
-    }
 }
 
-/// Updates a list of pairs that fail in some way. Returns the former entry of this pair.
-fn follow(
-    list: &mut Vec<FailingPair>,
-    target: u32,
-    now: Option<FailingPair>,
-) -> Option<FailingPair> {
-    let position = list.binary_search_by_key(&target, |failing| failing.target);
-    let before = position.ok().map(|position| list[position]);
-    match (now, position) {
-        // The pair worked in between, so the failures are not in a row.
-        (Some(now), Ok(position)) if list[position].is_intermittent() => list[position] = now,
-        (Some(now), Ok(position)) => {
-            let FailingPair { first, published, .. } = list[position];
-            list[position] = FailingPair { first, published, ..now };
-        }
-        (Some(now), Err(position)) => list.insert(position, now),
-        (None, Ok(position)) => drop(list.remove(position)),
-        (None, Err(_)) => {}
-    }
-    before
+/// Whether a cell is a success that its source had no time to repeat.
+fn is_overdue(news: &CellNews, valid_for: Duration) -> bool {
+    let target_is_present = true;
+    let reason = unmeasured(news.cell.state.into(), news.cell.age(), valid_for, target_is_present);
+    reason == Some(Unmeasured::SourceBusy)
 }
