@@ -6,14 +6,17 @@
 //! incidents take precedence.
 
 mod breaks;
+mod facts;
 mod findings;
+mod graph;
+mod idle;
 mod lasting;
 mod locate;
 mod sources;
 mod view;
 mod words;
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,8 +24,10 @@ use canary_core::{Snapshot, Time};
 
 use self::breaks::Breaks;
 use self::findings::Explanations;
-use self::lasting::Lasting;
-use self::sources::Sources;
+use self::graph::ConnectionGraph;
+use self::lasting::LastingFault;
+use self::locate::Locator;
+use self::sources::PulseSources;
 pub use self::view::{Break, BreakKind, Fact, FactKind, Location, View};
 pub use self::words::{hindrance_text, idle_text};
 use crate::incident::finding::{Finding, wall};
@@ -34,9 +39,9 @@ const PAUSE_PER_NODE: Duration = Duration::from_millis(10);
 /// The state that one observation of the pulse passes on to the next.
 #[derive(Debug, Default)]
 pub(crate) struct Pulses {
-    sources: Sources,
+    sources: PulseSources,
     breaks: Breaks,
-    lasting: Vec<Lasting>,
+    lasting: Vec<LastingFault>,
     explanations: Explanations,
     /// All earlier times are judged.
     judged: Option<Time>,
@@ -79,39 +84,20 @@ impl Pulses {
         self.explanations.replace(finding)
     }
 
-    fn judge(&mut self, period: std::ops::Range<Time>, snapshot: &Snapshot) {
-        let (now, mesh) = (snapshot.now, self.sources.mesh());
-        let locations = locate::Locations::of(&mesh);
-        let watched = self.breaks.find(&locations, &period, now);
-        self.lasting = lasting::find(&locations, &self.explanations, &self.lasting, snapshot);
+    /// Finds the breaks, faults and facts of a period about which all bots have reported.
+    fn judge(&mut self, period: Range<Time>, snapshot: &Snapshot) {
+        let now = snapshot.now;
+        let graph = ConnectionGraph::new(&self.sources);
+        let locator = Locator::new(&graph);
+        let watched = self.breaks.find(&locator, &period, now);
+        self.lasting = lasting::find(&locator, &self.explanations, &self.lasting, snapshot);
         self.findings =
             findings::of_repeats(self.breaks.recent(), &self.explanations, period.end, snapshot);
-        self.findings.extend(self.lasting.iter().filter_map(|lasting| lasting.finding(snapshot)));
+        self.findings.extend(self.lasting.iter().filter_map(|fault| fault.finding(snapshot)));
 
-        let earlier: BTreeMap<_, _> =
-            self.view.facts.iter().map(|fact| ((fact.kind, &fact.location), fact.since)).collect();
-        let continued = |(kind, location, text)| {
-            let since = earlier.get(&(kind, &location)).copied().unwrap_or(wall(period.start, now));
-            Fact { kind, location, since, until: wall(period.end, now), text }
-        };
-        let node = |index: usize| Location::Node(mesh.nodes[index].record.name.clone());
-        let hidden = (0..mesh.nodes.len()).filter(|index| mesh.nodes[*index].are_counters_hidden);
-        let facts =
-            (watched.into_iter().map(|index| (FactKind::Watched, node(index), String::new())))
-                .chain(hidden.map(|index| (FactKind::CountersHidden, node(index), String::new())))
-                .chain(self.lasting.iter().map(Lasting::fact))
-                .chain(lasting::idle_timeouts(&mesh));
-        let rises = mesh.nodes.iter().enumerate().flat_map(|(index, source)| {
-            source.rises.values().map(move |(rise, since, until)| Fact {
-                kind: FactKind::Counter(rise.counter),
-                location: node(index),
-                since: *since,
-                until: *until,
-                text: format!("{}: {}.", source.record.name, words::rise(rise)),
-            })
-        });
+        let wall_period = wall(period.start, now)..wall(period.end, now);
         self.view = Arc::new(View {
-            facts: facts.map(continued).chain(rises).collect(),
+            facts: facts::list(&graph, &watched, &self.lasting, &self.view.facts, wall_period),
             breaks: self.breaks.recent().cloned().collect(),
             own_breaks: self.breaks.own_counts(&snapshot.me.name),
         });

@@ -8,7 +8,7 @@ use std::time::Duration;
 use canary_core::pulse::Counter;
 use canary_core::{NodeName, Now, Snapshot, Time};
 
-use super::sources::Sources;
+use super::sources::{DatedRise, PulseSources};
 use super::view::{Break, BreakKind, Location};
 use super::words;
 use crate::incident::finding::{Finding, key};
@@ -198,7 +198,7 @@ pub(super) fn add(own: &Finding, all: &mut Vec<Finding>) {
 }
 
 /// Adds the counters that rose on the blamed hosts since the fault began.
-pub(super) fn add_counters(finding: &mut Finding, sources: &Sources, now: Now) {
+pub(super) fn add_counters(finding: &mut Finding, sources: &PulseSources, now: Now) {
     let nodes: Vec<_> = match &finding.culprit {
         _ if finding.pairs.explained == 0 => return,
         Culprit::Node(name) => vec![name],
@@ -212,8 +212,8 @@ pub(super) fn add_counters(finding: &mut Finding, sources: &Sources, now: Now) {
     let sources = || nodes.iter().filter_map(|name| sources.get(name));
     let rises =
         sources().flat_map(|source| source.rises.values().map(|rise| (&source.record.name, rise)));
-    for (name, (rise, begun, _)) in
-        rises.filter(|(_, (.., until))| *until >= since).take(NAMES_LISTED)
+    for (name, DatedRise { rise, since: begun, .. }) in
+        rises.filter(|(_, rise)| rise.until >= since).take(NAMES_LISTED)
     {
         finding.evidence.push(format!("{name}: {}", words::rise(rise)));
         // A counter hardly explains the fault if it rose long before, or counts for any program.

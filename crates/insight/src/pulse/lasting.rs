@@ -1,35 +1,42 @@
-//! Finds faults of held connections that last: lost beats, failing bursts and idle timeouts.
+//! Finds faults of held connections that last: lost beats, and bursts that fail or are slow.
+//!
+//! Each symptom is searched separately. Its results on all direct connections are the trials, and
+//! the locations that explain them are the faults. Results from the time of an incident of the
+//! probes do not count. Each fault is shown as a fact, and some also become findings.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::pulse::{BEAT, Bursts, ZONE};
-use canary_core::{Snapshot, Time};
+use canary_core::{NodeName, Record, Snapshot, Time};
 
 use super::findings::{Explanations, finding};
-use super::locate::{Located, Locations, Trials};
-use super::sources::{Count, Edge, Mesh};
+use super::graph::{ConnectionGraph, Edge};
+use super::locate::{Direction, LocatedCause, Locator, OneWay, RATE_MAX, Trials};
+use super::sources::BeatCount;
 use super::view::{FactKind, Location};
 use super::words;
 use crate::incident::finding::{Finding, wall};
 use crate::incident::{Confidence, Subkind};
 use crate::model::MODEL;
 use crate::search::fit::{Fit, TimedCount};
-use crate::text::{Sentence, count, list};
+use crate::text::{Sentence, count};
 
 /// A lower loss is not reported: it harms few programs, and the window is too short for it.
 const LOSS_MIN: f64 = 0.002;
-/// From this loss on, the probes find the cause, and single packets no longer count as passing.
+/// From this loss on, bursts are not judged: single packets are lost too, and the probes find the
+/// cause.
 const LOSS_OF_PROBES: f64 = 0.02;
-/// A burst is slow if it takes so many times as long as most do, which is at least this time.
-const SLOW: (u32, Duration) = (10, Duration::from_micros(500));
-/// The most causes of each kind.
+/// A burst is slow if it takes so many times as long as usual.
+const SLOW_BURST_FACTOR: u32 = 10;
+/// The usual time of a burst counts as at least this long, so that small delays are never slow.
+const USUAL_BURST_MIN: Duration = Duration::from_micros(500);
+/// The most causes of each symptom.
 const CAUSES_MAX: usize = 4;
 /// The probes say more about a fault that both can see, so they get this time to name it.
 const PROBES_FIRST: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Symptom {
+enum PulseSymptom {
     Loss,
     BurstsFail,
     BurstsSlow,
@@ -37,223 +44,315 @@ enum Symptom {
 
 /// A fault that lasts.
 #[derive(Debug)]
-pub(super) struct Lasting {
-    symptom: Symptom,
-    located: Located,
+pub(super) struct LastingFault {
+    symptom: PulseSymptom,
+    pub(super) location: Location,
+    direction: Direction,
+    /// The share of the beats that are lost, or of the connections whose bursts are bad.
+    share: f64,
+    /// How many of its connections have a result.
+    path_count: usize,
+    /// When it began. Only a loss shows this.
     since: Option<Time>,
+    /// Whether another location explains the results almost as well.
+    has_rival: bool,
     /// Whether it may open an incident now.
     is_due: bool,
 }
 
 /// The faults that no incident of the probes explains. Those found `before` need less evidence.
 pub(super) fn find(
-    locations: &Locations<'_>,
+    locator: &Locator<'_>,
     explanations: &Explanations,
-    before: &[Lasting],
+    before: &[LastingFault],
     snapshot: &Snapshot,
-) -> Vec<Lasting> {
-    let mesh = locations.mesh;
-    let explained: Vec<_> = mesh
-        .direct
-        .iter()
-        .map(|edge| explanations.until(edge.ends.map(|node| mesh.name(node))))
-        .collect();
-    let counts = |edge: usize| {
-        let since = explained[edge];
-        mesh.direct[edge].counts.iter().filter(move |count| count.period.start > since)
-    };
-    let losses = (0..mesh.direct.len()).map(|edge| {
-        let (bad, all) = sum(counts(edge));
-        Trials { bad, all, chance: MODEL.pulse_by_chance_min }
-    });
-    let losses: Vec<_> = losses.collect();
-    let mut times: Vec<_> = mesh.direct.iter().filter_map(burst_time).collect();
-    times.sort_unstable();
-    let slow = times.get(times.len() / 4).map_or(SLOW.1, |usual| SLOW.1.max(*usual)) * SLOW.0;
-    let bursts = |is_bad: &dyn Fn(&Edge<'_>) -> bool| {
-        let trial = |(index, edge): (usize, &Edge<'_>)| {
-            let (lost, beats) = sum(edge.counts.iter().rev().take(Bursts::COUNT));
-            let loss = lost / beats.max(1.0);
-            // Bursts from the time of an incident belong to it.
-            let has_result = mesh.is_open(edge)
-                && loss < LOSS_OF_PROBES
-                && counts(index).count() >= edge.counts.len().min(Bursts::COUNT);
-            let by_loss = (loss * Bursts::PACKETS as f64).powi(Bursts::COUNT as i32);
-            Trials::one(has_result.then(|| is_bad(edge)), by_loss.max(MODEL.pulse_by_chance_min))
-        };
-        mesh.direct.iter().enumerate().map(trial).collect()
-    };
-    let mut found = Vec::new();
-    for (symptom, trials) in [
-        (Symptom::BurstsFail, bursts(&|edge| edge.connection.bursts == Bursts::Fail)),
-        (Symptom::BurstsSlow, bursts(&|edge| burst_time(edge) > Some(slow))),
-        (Symptom::Loss, losses),
-    ] {
-        for mut located in causes(locations, trials) {
-            let is_known = before
-                .iter()
-                .any(|of| (of.symptom, &of.located.location) == (symptom, &located.location));
-            let (mut since, mut is_due) = (None, true);
-            let is_clear = if symptom == Symptom::Loss {
-                let all = located.edges.iter().flat_map(|edge| counts(*edge));
-                let Some((begun, rate)) = present_loss(all.clone()) else { continue };
-                // A healthy network may lose as much on all connections.
-                is_due = located.contrast >= MODEL.opens
-                    && goes_on(all, located.rate_elsewhere, snapshot);
-                (since, located.rate) = (Some(begun), rate);
-                rate >= LOSS_MIN && located.lead >= MODEL.lead_sure
-            } else {
-                located.rate >= 1.0 - MODEL.misfit_max
-            };
-            if is_known || is_clear && located.value >= MODEL.opens {
-                found.push(Lasting { symptom, located, since, is_due });
+) -> Vec<LastingFault> {
+    let results = UnexplainedResults::new(locator.graph, explanations);
+    let mut faults = Vec::new();
+    for symptom in [PulseSymptom::BurstsFail, PulseSymptom::BurstsSlow] {
+        for cause in causes(locator, results.burst_trials(symptom)) {
+            let is_clear = cause.rate >= RATE_MAX && cause.value >= MODEL.opens;
+            if is_clear || is_among(before, symptom, &cause.location) {
+                faults.push(LastingFault::new(symptom, cause));
             }
         }
     }
-    found
+    for cause in causes(locator, results.loss_trials()) {
+        let counts: Vec<_> = cause.edges.iter().flat_map(|edge| results.counts(*edge)).collect();
+        let Some(loss) = present_loss(&counts) else { continue };
+        let is_clear =
+            loss.rate >= LOSS_MIN && cause.lead >= MODEL.lead_sure && cause.value >= MODEL.opens;
+        if is_clear || is_among(before, PulseSymptom::Loss, &cause.location) {
+            // A healthy network may lose as much on all connections.
+            let is_due =
+                cause.contrast >= MODEL.opens && goes_on(&counts, cause.rate_elsewhere, snapshot);
+            faults.push(LastingFault {
+                share: loss.rate,
+                since: Some(loss.since),
+                is_due,
+                ..LastingFault::new(PulseSymptom::Loss, cause)
+            });
+        }
+    }
+    faults
+}
+
+fn is_among(faults: &[LastingFault], symptom: PulseSymptom, location: &Location) -> bool {
+    faults.iter().any(|fault| fault.symptom == symptom && fault.location == *location)
+}
+
+/// The results of the direct connections, without those that an incident of the probes explains.
+struct UnexplainedResults<'a> {
+    graph: &'a ConnectionGraph<'a>,
+    /// For each direct connection, the end of its latest incident.
+    explained_until: Vec<Time>,
+}
+
+impl<'a> UnexplainedResults<'a> {
+    fn new(graph: &'a ConnectionGraph<'a>, explanations: &Explanations) -> Self {
+        let pairs = graph.direct.iter().map(|edge| [graph.name(edge.from), graph.name(edge.to)]);
+        Self { graph, explained_until: pairs.map(|pair| explanations.until(pair)).collect() }
+    }
+
+    fn counts(&self, edge: usize) -> impl Iterator<Item = &'a BeatCount> {
+        let explained_until = self.explained_until[edge];
+        let counts = self.graph.direct[edge].counts.iter();
+        counts.filter(move |count| count.period.start > explained_until)
+    }
+
+    /// Each beat is one trial.
+    fn loss_trials(&self) -> Vec<Trials> {
+        let chance = MODEL.pulse_by_chance_min;
+        let sums = (0..self.graph.direct.len()).map(|edge| BeatSum::new(self.counts(edge)));
+        sums.map(|sum| Trials { bad: sum.lost, all: sum.beats, chance }).collect()
+    }
+
+    /// The latest bursts of a connection together are one trial.
+    fn burst_trials(&self, symptom: PulseSymptom) -> Vec<Trials> {
+        let slow_above = usual_burst_time(self.graph) * SLOW_BURST_FACTOR;
+        let mut trials = vec![Trials::NONE; self.graph.direct.len()];
+        for (index, edge) in self.graph.direct.iter().enumerate() {
+            let Some(chance) = self.burst_chance(index) else { continue };
+            let is_bad = match edge.connection.bursts {
+                Bursts::Fail => symptom == PulseSymptom::BurstsFail,
+                Bursts::Take(time) => symptom == PulseSymptom::BurstsSlow && time > slow_above,
+                _ => false,
+            };
+            trials[index] = if is_bad { Trials::one_bad(chance) } else { Trials::one_good(chance) };
+        }
+        trials
+    }
+
+    /// The probability that the ordinary loss of a connection spoils all its latest bursts. `None`
+    /// if these bursts do not count.
+    fn burst_chance(&self, index: usize) -> Option<f64> {
+        let edge = &self.graph.direct[index];
+        let latest = BeatSum::new(edge.counts.iter().rev().take(Bursts::COUNT));
+        let loss = latest.lost / latest.beats.max(1.0);
+        // Bursts from the time of an incident belong to it.
+        let is_explained = self.counts(index).count() < edge.counts.len().min(Bursts::COUNT);
+        if !self.graph.is_open(edge) || loss >= LOSS_OF_PROBES || is_explained {
+            return None;
+        }
+        let by_loss = (loss * Bursts::PACKETS as f64).powi(Bursts::COUNT as i32);
+        Some(by_loss.max(MODEL.pulse_by_chance_min))
+    }
+}
+
+/// The lower quartile of all connections, which stays low even if most of them are slow.
+fn usual_burst_time(graph: &ConnectionGraph<'_>) -> Duration {
+    let mut times: Vec<_> = graph.direct.iter().filter_map(burst_time).collect();
+    times.sort_unstable();
+    let quartile = times.get(times.len() / 4).copied().unwrap_or_default();
+    quartile.max(USUAL_BURST_MIN)
 }
 
 fn burst_time(edge: &Edge<'_>) -> Option<Duration> {
     if let Bursts::Take(excess) = edge.connection.bursts { Some(excess) } else { None }
 }
 
-/// The lost beats, and all beats.
-fn sum<'a>(counts: impl Iterator<Item = &'a Count>) -> (f64, f64) {
-    counts.fold((0.0, 0.0), |(lost, all), count| (lost + count.lost, all + count.beats))
+/// The beats of several counts together.
+struct BeatSum {
+    lost: f64,
+    beats: f64,
+}
+
+impl BeatSum {
+    fn new<'a>(counts: impl Iterator<Item = &'a BeatCount>) -> Self {
+        let mut sum = Self { lost: 0.0, beats: 0.0 };
+        for count in counts {
+            sum.lost += count.lost;
+            sum.beats += count.beats;
+        }
+        sum
+    }
 }
 
 /// The best causes, each given the earlier ones. A cause that fits only some of its connections,
 /// such as one of several parallel links, ends the list: any node could be blamed for a part of it.
-fn causes(locations: &Locations<'_>, mut trials: Vec<Trials>) -> impl Iterator<Item = Located> {
-    let next = move || {
-        let located = locations.best(&trials, true).filter(|located| located.is_even)?;
+fn causes(locator: &Locator<'_>, mut trials: Vec<Trials>) -> Vec<LocatedCause> {
+    let mut causes = Vec::new();
+    while causes.len() < CAUSES_MAX
+        && let Some(cause) = locator.best(&trials, OneWay::Possible)
+        && cause.is_even
+    {
         // A shared cause is the background of further ones. The connections of any other cause are
         // left out, because they would hide such a background.
-        let is_shared = matches!(located.location, Location::Everywhere | Location::Between(_));
-        let chance = (located.rate * MODEL.unevenness).min(1.0 - MODEL.misfit_max);
-        for edge in &located.edges {
-            trials[*edge] =
-                if is_shared { Trials { chance, ..trials[*edge] } } else { Trials::default() };
+        let is_shared = matches!(cause.location, Location::Everywhere | Location::Between(_));
+        for edge in &cause.edges {
+            if is_shared {
+                trials[*edge].chance = (cause.rate * MODEL.unevenness).min(RATE_MAX);
+            } else {
+                trials[*edge] = Trials::NONE;
+            }
         }
-        Some(located)
-    };
-    std::iter::from_fn(next).take(CAUSES_MAX)
+        causes.push(cause);
+    }
+    causes
 }
 
-/// The begin and the rate of a loss. `None` if it was a single moment, or is over.
-fn present_loss<'a>(counts: impl Iterator<Item = &'a Count> + Clone) -> Option<(Time, f64)> {
-    let lossy = || counts.clone().filter(|count| count.lost > 0.0).map(|count| &count.period);
-    let (first, last) = (lossy().min_by_key(|of| of.end)?, lossy().max_by_key(|of| of.start)?);
-    let (lost, beats) = sum(counts.clone().filter(|count| count.period.end >= first.end));
-    let (_, clean) = sum(counts.clone().filter(|count| count.period.start > last.start));
-    let rate = lost / (beats - clean);
-    let is_over = clean * rate >= MODEL.closes;
-    (last.start >= first.end + MODEL.lasts && !is_over).then_some((first.start, rate))
+struct PresentLoss {
+    since: Time,
+    /// The share of the beats that were lost, from the first lost beat to the last one.
+    rate: f64,
 }
 
-/// Whether the test of the probes finds a loss beyond `chance` that goes on. The beats of one second
-/// count as one attempt, so that the rates are those of probes.
-fn goes_on<'a>(counts: impl Iterator<Item = &'a Count>, chance: f64, snapshot: &Snapshot) -> bool {
-    let beat = BEAT.as_secs_f64();
-    let attempts = counts.map(|count| TimedCount {
+/// The loss in these counts. `None` if it was a single moment, or is over.
+fn present_loss(counts: &[&BeatCount]) -> Option<PresentLoss> {
+    let counts = counts.iter().copied();
+    let lossy = counts.clone().filter(|count| count.lost > 0.0).map(|count| &count.period);
+    let first = lossy.clone().min_by_key(|period| period.end)?;
+    let last = lossy.max_by_key(|period| period.start)?;
+    let since_first = BeatSum::new(counts.clone().filter(|count| count.period.end >= first.end));
+    let after_last = BeatSum::new(counts.filter(|count| count.period.start > last.start));
+    let rate = since_first.lost / (since_first.beats - after_last.beats);
+    let has_lasted = last.start >= first.end + MODEL.lasts;
+    // Each beat that arrives is about `rate` nats of evidence for health.
+    let is_over = after_last.beats * rate >= MODEL.closes;
+    (has_lasted && !is_over).then_some(PresentLoss { since: first.start, rate })
+}
+
+/// Whether the test of the probes finds a loss beyond `usual_loss` that goes on. The beats of one
+/// second count as one attempt, so that the rates are those of probes.
+fn goes_on(counts: &[&BeatCount], usual_loss: f64, snapshot: &Snapshot) -> bool {
+    let beat_seconds = BEAT.as_secs_f64();
+    let attempts = counts.iter().map(|count| TimedCount {
         at: count.period.end,
         bad: count.lost,
-        all: count.beats * beat,
+        all: count.beats * beat_seconds,
     });
-    let chance = MODEL.pulse_by_chance_max.min(chance / beat);
+    let chance = MODEL.pulse_by_chance_max.min(usual_loss / beat_seconds);
     let fit = Fit::from_counts(attempts, chance, snapshot.publish_interval, snapshot.now.time);
     fit.nats >= MODEL.opens && fit.goes_on()
 }
 
-impl Lasting {
-    /// The subject, the verb in the present and in the present perfect, and the advice.
-    fn words(&self) -> (String, [&'static str; 2], &'static str) {
-        let way = words::way(&self.located.location, self.located.direction);
-        match self.symptom {
-            Symptom::Loss => (
-                format!("about {} % of the packets {way}", words::percent(self.located.rate)),
-                ["are lost", "have been lost"],
-                "look at the links and queues there",
-            ),
-            Symptom::BurstsFail => (
-                format!("bursts {way}"),
-                ["lose packets", "have lost packets"],
-                "single packets arrive, but transfers will crawl; look for a shaper, a small queue or wrong offload settings",
-            ),
-            Symptom::BurstsSlow => (
-                format!("bursts {way}"),
-                [
-                    "take over ten times as long as others",
-                    "have taken over ten times as long as others",
-                ],
-                "transfers will be slow; look at the speed of the link, and for a shaper",
-            ),
+impl LastingFault {
+    fn new(symptom: PulseSymptom, cause: LocatedCause) -> Self {
+        Self {
+            symptom,
+            location: cause.location,
+            direction: cause.direction,
+            share: cause.rate,
+            path_count: cause.edges.len(),
+            since: None,
+            has_rival: cause.lead < MODEL.lead_sure,
+            is_due: true,
         }
     }
 
-    pub(super) fn fact(&self) -> (FactKind, Location, String) {
-        let (mut subject, [verb, _], advice) = self.words();
-        subject[..1].make_ascii_uppercase();
-        let kind = if self.symptom == Symptom::Loss { FactKind::Loss } else { FactKind::Bursts };
-        (kind, self.located.location.clone(), format!("{subject} {verb}: {advice}."))
+    pub(super) fn fact_kind(&self) -> FactKind {
+        match self.symptom {
+            PulseSymptom::Loss => FactKind::Loss,
+            PulseSymptom::BurstsFail | PulseSymptom::BurstsSlow => FactKind::Bursts,
+        }
     }
 
-    /// `None` for a little loss and for narrow links between zones, where both are normal.
+    /// `None` for a little loss and for narrow links between zones, where both are normal. Also
+    /// `None` if it names a node that the snapshot does not list.
     pub(super) fn finding(&self, snapshot: &Snapshot) -> Option<Finding> {
-        let Located { location, direction, edges, .. } = &self.located;
-        let records = || snapshot.nodes().map(|member| &member.record).chain([&snapshot.me]);
-        let is_host = matches!(location, Location::Node(name) if {
-            let zone = records().find(|record| record.name == *name)?.labels.value(ZONE);
-            zone.is_none() || records().filter(|record| record.labels.value(ZONE) == zone).count() > 1
-        });
-        let subkind = match self.symptom {
-            Symptom::Loss if is_host => Subkind::BeatsLost,
-            Symptom::BurstsSlow if is_host => Subkind::TransfersSlow,
-            Symptom::BurstsFail => Subkind::TransfersSlow,
-            _ => return None,
+        let is_host = match &self.location {
+            Location::Node(name) => !is_alone_in_zone(name, snapshot)?,
+            _ => false,
         };
-        let (subject, [_, verb], advice) = self.words();
-        let way = words::way(location, *direction);
+        let subkind = match self.symptom {
+            PulseSymptom::Loss if is_host => Subkind::BeatsLost,
+            PulseSymptom::BurstsSlow if is_host => Subkind::TransfersSlow,
+            PulseSymptom::BurstsFail => Subkind::TransfersSlow,
+            PulseSymptom::Loss | PulseSymptom::BurstsSlow => return None,
+        };
         let mut found = Finding {
             since: self.since.map(|since| wall(since, snapshot.now)),
-            evidence: vec![format!(
-                "the pulse measures this on {} {way}",
-                count(edges.len(), "path")
-            )],
+            evidence: vec![evidence_text(self)],
             unchanged_for: PROBES_FIRST,
             is_due: self.is_due,
-            ..finding(
-                subkind,
-                location,
-                Sentence::new(format!("{subject} {verb}"), advice),
-                snapshot,
-            )
+            ..finding(subkind, &self.location, incident_sentence(self), snapshot)
         };
-        if self.located.lead < MODEL.lead_sure {
-            found.doubt(Confidence::Medium, "another cause is possible, but less likely");
+        if self.has_rival {
+            found.doubt(Confidence::Medium, RIVAL_TEXT);
         }
         Some(found)
     }
 }
 
-/// One fact for each timeout, with the zones or nodes between which it was found.
-pub(super) fn idle_timeouts(mesh: &Mesh<'_>) -> Vec<(FactKind, Location, String)> {
-    let mut found: BTreeMap<_, (BTreeSet<_>, BTreeSet<_>)> = BTreeMap::new();
-    for edge in mesh.direct.iter().chain(&mesh.through_service).filter(|edge| mesh.is_open(edge)) {
-        let Some(dropped) = edge.connection.idle.dropped else { continue };
-        let [from, to] = edge.ends.map(|node| &mesh.nodes[node].record);
-        let way = match (from.labels.value(ZONE), to.labels.value(ZONE)) {
-            _ if edge.connection.is_service => "through Services".to_owned(),
-            (Some(from), Some(to)) if from != to => format!("from zone {from} to zone {to}"),
-            _ => format!("from {} to {}", from.name, to.name),
-        };
-        let (ways, nodes) = found.entry((dropped, edge.connection.idle)).or_default();
-        ways.insert(way);
-        nodes.insert(from.name.clone());
+/// Whether a node is the only one of its zone, so that all its connections lead to other zones.
+/// `None` if the snapshot does not list it.
+fn is_alone_in_zone(name: &NodeName, snapshot: &Snapshot) -> Option<bool> {
+    let record = records(snapshot).find(|record| record.name == *name)?;
+    let Some(zone) = record.labels.value(ZONE) else { return Some(false) };
+    let in_zone = records(snapshot).filter(|record| record.labels.value(ZONE) == Some(zone));
+    Some(in_zone.count() == 1)
+}
+
+fn records(snapshot: &Snapshot) -> impl Iterator<Item = &Record> {
+    snapshot.nodes().map(|member| &*member.record).chain([&*snapshot.me])
+}
+
+const RIVAL_TEXT: &str = "another cause is possible, but less likely";
+
+/// The parts of the sentences about a fault.
+struct FaultPhrases {
+    subject: String,
+    verb_present: &'static str,
+    verb_perfect: &'static str,
+    advice: &'static str,
+}
+
+fn phrases(fault: &LastingFault) -> FaultPhrases {
+    let way = words::way(&fault.location, fault.direction);
+    match fault.symptom {
+        PulseSymptom::Loss => FaultPhrases {
+            subject: format!("about {} % of the packets {way}", words::percent(fault.share)),
+            verb_present: "are lost",
+            verb_perfect: "have been lost",
+            advice: "look at the links and queues there",
+        },
+        PulseSymptom::BurstsFail => FaultPhrases {
+            subject: format!("bursts {way}"),
+            verb_present: "lose packets",
+            verb_perfect: "have lost packets",
+            advice: "single packets arrive, but transfers will crawl; look for a shaper, a small queue or wrong offload settings",
+        },
+        PulseSymptom::BurstsSlow => FaultPhrases {
+            subject: format!("bursts {way}"),
+            verb_present: "take over ten times as long as others",
+            verb_perfect: "have taken over ten times as long as others",
+            advice: "transfers will be slow; look at the speed of the link, and for a shaper",
+        },
     }
-    let facts = found.into_iter().map(|((dropped, limit), (ways, nodes))| {
-        let text = words::idle_text(&list(&Vec::from_iter(ways)), limit);
-        (FactKind::IdleTimeout(dropped), Location::Group(None, Vec::from_iter(nodes)), text)
-    });
-    facts.collect()
+}
+
+pub(super) fn fact_text(fault: &LastingFault) -> String {
+    let FaultPhrases { mut subject, verb_present, advice, .. } = phrases(fault);
+    subject[..1].make_ascii_uppercase();
+    format!("{subject} {verb_present}: {advice}.")
+}
+
+fn incident_sentence(fault: &LastingFault) -> Sentence {
+    let FaultPhrases { subject, verb_perfect, advice, .. } = phrases(fault);
+    Sentence::new(format!("{subject} {verb_perfect}"), advice)
+}
+
+fn evidence_text(fault: &LastingFault) -> String {
+    let way = words::way(&fault.location, fault.direction);
+    format!("the pulse measures this on {} {way}", count(fault.path_count, "path"))
 }
