@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use canary_core::{CheckKind, CheckedBy, Failure, NodeName, ServiceCheck, Snapshot, Time};
 
-use self::column::Column;
+use self::column::CheckColumn;
 use self::failing::{Failing, Lacking, Scope, is_mild_loss};
 use self::finding::finding;
 use self::lasting::{Lasting, works};
@@ -34,7 +34,7 @@ type Stated = Vec<(Finding, Vec<ServiceCheck>, usize)>;
 #[derive(Debug, Default)]
 pub(crate) struct Services {
     repairs: Repairs,
-    columns: BTreeMap<ServiceCheck, Column>,
+    columns: BTreeMap<ServiceCheck, CheckColumn>,
     cluster: cluster::Cluster,
     lasting: Lasting,
     /// When all results were read last.

@@ -10,7 +10,7 @@ use canary_core::{
 };
 
 use super::Checks;
-use super::column::Column;
+use super::column::CheckColumn;
 use super::lasting::note;
 use crate::incident::finding::{Finding, wall};
 use crate::incident::summary::by_frequency;
@@ -37,7 +37,7 @@ pub(super) enum Scope {
 #[derive(Debug)]
 pub(super) struct Failing<'a> {
     pub(super) check: &'a ServiceCheck,
-    pub(super) column: &'a Column,
+    pub(super) column: &'a CheckColumn,
     /// The hosts for which it fails, sorted by name.
     pub(super) hosts: Vec<&'a NodeName>,
     /// The latest failure of each.
@@ -59,7 +59,7 @@ impl<'a> Failing<'a> {
     pub(super) fn of(
         check: &'a ServiceCheck,
         by: &'a CheckedBy,
-        column: &'a Column,
+        column: &'a CheckColumn,
         snapshot: &Snapshot,
     ) -> Option<Self> {
         let failed = column.failures(by);
@@ -110,7 +110,7 @@ impl<'a> Failing<'a> {
 
     /// Whether the test has shown this fault, and for which hosts it is.
     pub(super) fn is_shown(&self, now: Time) -> bool {
-        let Column { fit, lead, comes_and_goes, .. } = self.column;
+        let CheckColumn { fit, lead, comes_and_goes, .. } = self.column;
         let is_decided = match self.scope {
             Scope::AtTimes => *comes_and_goes && *lead >= 0.0,
             // Whichever hosts they are, the culprit is the same.
