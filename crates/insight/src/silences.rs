@@ -32,6 +32,7 @@ const KEEPERS: usize = 3;
 /// The first line of the packed form. A bot without silences publishes it, too, which shows that it
 /// honours them.
 const FORMAT: &str = "1";
+const MICROS_PER_MILLI: i128 = 1000;
 
 /// A period in which a part of the mesh causes no alerts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,61 +62,127 @@ impl Silence {
 
     /// Whether its texts are lines within the limit.
     pub fn has_valid_texts(&self) -> bool {
-        let texts = || self.covers.iter().chain([&self.reason, &self.by]);
-        let is_line = |text: &String| !text.contains(is_invisible);
-        let is_short = |by: &String| by.len() <= TEXT_BYTES_MAX && is_line(by);
-        texts().map(|text| text.len() + 1).sum::<usize>() <= TEXT_BYTES_MAX
-            && texts().all(is_line)
-            && self.ended.as_ref().is_none_or(|(_, by)| is_short(by))
+        let texts = self.covers.iter().chain([&self.reason, &self.by]);
+        // Each text is packed with one separator.
+        let bytes: usize = texts.clone().map(|text| text.len() + 1).sum();
+        bytes <= TEXT_BYTES_MAX
+            && texts.map(String::as_str).all(is_line)
+            && self.ended.as_ref().is_none_or(|(_, by)| by.len() <= TEXT_BYTES_MAX && is_line(by))
     }
 
-    /// A line with tabs. Times are milliseconds after `now`.
+    fn state(&self) -> SilenceState {
+        SilenceState { id: self.id, is_ended: self.ended.is_some() }
+    }
+
+    /// A line with tabs between its fields: id, begin, end, when a person ended it, the person,
+    /// reason, and what it covers. The line of an ended silence stops after the person who ended it.
+    /// Times are milliseconds after `now`.
     fn pack(&self, now: Time) -> String {
-        let after = |at: Time| (i128::from(at.micros()) - i128::from(now.micros())) / 1000;
-        let head = format!("{:x}\t{}\t{}", self.id, after(self.from), after(self.until));
+        let from = pack_time(self.from, now);
+        let until = pack_time(self.until, now);
+        let head = format!("{:x}\t{from}\t{until}", self.id);
         match &self.ended {
-            Some((at, by)) => format!("\n{head}\t{}\t{by}", after(*at)),
+            Some((at, by)) => format!("\n{head}\t{}\t{by}", pack_time(*at, now)),
             None => format!("\n{head}\t\t{}\t{}\t{}", self.by, self.reason, self.covers.join("\t")),
         }
     }
 
-    /// Reads a line that was packed `age` before `now`.
+    /// Reads a line that was packed `age` before `now`. `None` if it is invalid or has expired.
     fn unpack(line: &str, age: Duration, now: Time) -> Option<Self> {
-        let at = |text: &str| {
-            let after = i128::from(text.parse::<i64>().ok()?) * 1000;
-            let micros = i128::from(now.micros()) + after - i128::try_from(age.as_micros()).ok()?;
-            Some(Time::from_micros(u64::try_from(micros.max(0)).ok()?))
-        };
         let mut fields = line.split('\t');
         let id = u32::from_str_radix(fields.next()?, 16).ok()?;
-        let (from, until) = (at(fields.next()?)?, at(fields.next()?)?);
-        let (ended, by) = (fields.next()?, fields.next()?.to_owned());
-        let (ended, by) = match ended {
-            "" => (None, by),
-            ended => (Some((at(ended)?, by)), String::new()),
-        };
+        let from = unpack_time(fields.next()?, age, now)?;
+        let until = unpack_time(fields.next()?, age, now)?;
+        let ended_at = fields.next()?;
+        let person = fields.next()?.to_owned();
         let reason = fields.next().unwrap_or_default().to_owned();
         let covers = fields.map(str::to_owned).collect();
-        let silence = Self { id, covers, reason, by, from, until, ended };
-        // The times of a peer differ a little from those that it was given.
+        let mut silence = Self { id, covers, reason, by: String::new(), from, until, ended: None };
+        if ended_at.is_empty() {
+            silence.by = person;
+        } else {
+            silence.ended = Some((unpack_time(ended_at, age, now)?, person));
+        }
+        // The limits are lenient, because the times of a peer differ a little from those that it
+        // was given.
         let is_limited = until.since(from).as_secs() <= LENGTH_MAX.as_secs()
             && from.since(now) <= AHEAD_MAX + LENGTH_MAX;
         (is_limited && now < until && silence.has_valid_texts()).then_some(silence)
     }
 }
 
-fn unpack(packed: &[u8], age: Duration, now: Time) -> impl Iterator<Item = Silence> {
-    let mut lines = std::str::from_utf8(packed).unwrap_or_default().lines();
-    let is_known = lines.next() == Some(FORMAT);
-    let lines = lines.take(if is_known { KEPT_MAX } else { 0 });
-    lines.filter_map(move |line| Silence::unpack(line, age, now))
+fn is_line(text: &str) -> bool {
+    !text.contains(is_invisible)
 }
 
-/// A silence, and whether it was ended.
-type Version = (u32, bool);
+/// The milliseconds after `now`. They are negative for an earlier time.
+fn pack_time(at: Time, now: Time) -> i128 {
+    (i128::from(at.micros()) - i128::from(now.micros())) / MICROS_PER_MILLI
+}
 
-fn version(silence: &Silence) -> Version {
-    (silence.id, silence.ended.is_some())
+/// Reads a time that was packed `age` before `now`. A time before the start of the clock becomes 0.
+fn unpack_time(text: &str, age: Duration, now: Time) -> Option<Time> {
+    let after_micros = i128::from(text.parse::<i64>().ok()?) * MICROS_PER_MILLI;
+    let age_micros = i128::try_from(age.as_micros()).ok()?;
+    let micros = i128::from(now.micros()) + after_micros - age_micros;
+    Some(Time::from_micros(u64::try_from(micros.max(0)).ok()?))
+}
+
+/// The valid silences of an entry that was packed `age` before `now`. An unknown format has none.
+fn unpack(packed: &[u8], age: Duration, now: Time) -> impl Iterator<Item = Silence> {
+    let mut lines = std::str::from_utf8(packed).unwrap_or_default().lines();
+    let lines_max = if lines.next() == Some(FORMAT) { KEPT_MAX } else { 0 };
+    lines.take(lines_max).filter_map(move |line| Silence::unpack(line, age, now))
+}
+
+/// All that can differ between two copies of a silence, apart from the error of their times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct SilenceState {
+    id: u32,
+    is_ended: bool,
+}
+
+/// The entry with silences in the row of another bot.
+struct PeerEntry<'a> {
+    peer: &'a NodeName,
+    packed: &'a [u8],
+    age: Duration,
+}
+
+fn peer_entries(snapshot: &Snapshot) -> Vec<PeerEntry<'_>> {
+    let mut entries = Vec::new();
+    for member in snapshot.present() {
+        if let Some(row) = &member.row
+            && let Some((packed, age)) = row.entry(Topic::Silences, snapshot.now.time)
+        {
+            entries.push(PeerEntry { peer: &member.record.name, packed, age });
+        }
+    }
+    entries
+}
+
+/// The bots that publish all silences: of those that know silences, the ones whose names have the
+/// lowest hashes. So all bots choose the same ones.
+struct Keepers {
+    hashes: Vec<u64>,
+}
+
+impl Keepers {
+    fn choose(entries: &[PeerEntry<'_>], me: &NodeName) -> Self {
+        let names = entries.iter().map(|entry| entry.peer).chain([me]);
+        let mut hashes: Vec<_> = names.map(Self::hash).collect();
+        hashes.sort_unstable();
+        hashes.truncate(KEEPERS);
+        Self { hashes }
+    }
+
+    fn include(&self, name: &NodeName) -> bool {
+        self.hashes.contains(&Self::hash(name))
+    }
+
+    fn hash(name: &NodeName) -> u64 {
+        stable_hash(name.as_str().bytes())
+    }
 }
 
 /// The silences that a bot knows.
@@ -125,7 +192,7 @@ pub struct Silences {
     /// Those that were read from a file. The clock may have been wrong then.
     restored: BTreeSet<u32>,
     /// Those in the row of this bot.
-    published: BTreeSet<Version>,
+    published: BTreeSet<SilenceState>,
 }
 
 impl Silences {
@@ -148,46 +215,50 @@ impl Silences {
     }
 
     /// Reads the rows of the other bots, and forgets silences that have expired. Returns the
-    /// silences that this bot has to publish.
-    pub fn exchange(&mut self, snapshot: &Snapshot) -> BTreeSet<Version> {
+    /// silences that this bot has to publish: the id of each, and whether it was ended.
+    pub fn exchange(&mut self, snapshot: &Snapshot) -> BTreeSet<(u32, bool)> {
         let now = snapshot.now.time;
         self.known.retain(|_, silence| now < silence.until);
-        let entries = snapshot.present().filter_map(|member| {
-            Some((&member.record.name, member.row.as_ref()?.entry(Topic::Silences, now)?))
-        });
-        let entries: Vec<_> = entries.collect();
-        let weight = |name: &NodeName| stable_hash(name.as_str().bytes());
-        let names = entries.iter().map(|(name, _)| *name).chain([&snapshot.me.name]);
-        let mut keepers: Vec<_> = names.map(weight).collect();
-        keepers.sort_unstable();
-        keepers.truncate(KEEPERS);
-        let (mut anywhere, mut kept) = (BTreeSet::new(), BTreeSet::new());
-        for (name, (packed, age)) in entries {
-            for silence in unpack(packed, age, now) {
-                anywhere.insert(version(&silence));
-                kept.extend(keepers.contains(&weight(name)).then(|| version(&silence)));
-                if self.restored.remove(&silence.id)
-                    && let Some(known) = self.known.get_mut(&silence.id)
-                {
-                    (known.from, known.until) = (silence.from, silence.until);
+        let entries = peer_entries(snapshot);
+        let keepers = Keepers::choose(&entries, &snapshot.me.name);
+        let mut at_peers = BTreeSet::new();
+        let mut at_keepers = BTreeSet::new();
+        for entry in entries {
+            for silence in unpack(entry.packed, entry.age, now) {
+                at_peers.insert(silence.state());
+                if keepers.include(entry.peer) {
+                    at_keepers.insert(silence.state());
                 }
-                self.add(silence);
+                self.add_from_peer(silence);
             }
         }
-        let is_keeper = keepers.contains(&weight(&snapshot.me.name));
-        let is_needed = |one: &Version| {
-            is_keeper
-                || !anywhere.contains(one)
-                || self.published.contains(one) && !kept.contains(one)
-        };
-        self.published = self.known.values().map(version).filter(is_needed).collect();
-        self.published.clone()
+        let is_keeper = keepers.include(&snapshot.me.name);
+        let published_before = std::mem::take(&mut self.published);
+        for state in self.known.values().map(Silence::state) {
+            // A bot that has begun to publish a silence goes on until a keeper has it.
+            let awaits_keeper = published_before.contains(&state) && !at_keepers.contains(&state);
+            if is_keeper || !at_peers.contains(&state) || awaits_keeper {
+                self.published.insert(state);
+            }
+        }
+        self.published.iter().map(|state| (state.id, state.is_ended)).collect()
+    }
+
+    /// The times of a peer replace those that were read from a file.
+    fn add_from_peer(&mut self, silence: Silence) {
+        if self.restored.remove(&silence.id)
+            && let Some(known) = self.known.get_mut(&silence.id)
+        {
+            known.from = silence.from;
+            known.until = silence.until;
+        }
+        self.add(silence);
     }
 
     /// The entry for the row of this bot.
     pub fn entry(&self, now: Time) -> Vec<u8> {
         let mut packed = FORMAT.to_owned();
-        for silence in self.all().iter().filter(|one| self.published.contains(&version(one))) {
+        for silence in self.all().iter().filter(|one| self.published.contains(&one.state())) {
             let line = silence.pack(now);
             if packed.len() + line.len() <= ENTRY_BYTES_MAX {
                 packed.push_str(&line);
@@ -204,11 +275,9 @@ impl Silences {
 
     /// Adds the silences of [`Self::stored`].
     pub fn restore(&mut self, text: &str, now: Now) {
-        let Some((Ok(at), packed)) = text.split_once('\n').map(|(at, rest)| (at.parse(), rest))
-        else {
-            return;
-        };
-        let age = Duration::from_millis(now.wall.unix_millis().saturating_sub(at));
+        let Some((first_line, packed)) = text.split_once('\n') else { return };
+        let Ok(stored_at_millis) = first_line.parse() else { return };
+        let age = Duration::from_millis(now.wall.unix_millis().saturating_sub(stored_at_millis));
         for silence in unpack(packed.as_bytes(), age, now.time) {
             self.restored.insert(silence.id);
             self.add(silence);
@@ -227,12 +296,8 @@ pub fn ignored_by(snapshot: &Snapshot) -> impl Iterator<Item = &NodeName> {
 
 /// Whether another bot publishes this silence, or its end. Also true if no other bot could.
 pub fn is_passed_on(silence: &Silence, snapshot: &Snapshot) -> bool {
-    let now = snapshot.now.time;
-    let entries =
-        snapshot.present().filter_map(|member| member.row.as_ref()?.entry(Topic::Silences, now));
-    let mut entries = entries.peekable();
-    entries.peek().is_none()
-        || entries.any(|(packed, age)| {
-            unpack(packed, age, now).any(|one| version(&one) == version(silence))
-        })
+    let entries = peer_entries(snapshot);
+    let mut published =
+        entries.iter().flat_map(|entry| unpack(entry.packed, entry.age, snapshot.now.time));
+    entries.is_empty() || published.any(|other| other.state() == silence.state())
 }

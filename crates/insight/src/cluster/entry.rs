@@ -1,7 +1,8 @@
 //! The data about its Kubernetes cluster that a bot publishes in its row.
 //!
-//! It is text with one fact on each line. Readers skip lines that they do not understand, so that
-//! later releases can add facts.
+//! It is text with one fact on each line: a key, a space and the value. The lines of the census
+//! follow the line `census`. Readers skip lines that they do not understand, so that later releases
+//! can add facts.
 
 use std::net::IpAddr;
 
@@ -108,11 +109,13 @@ const STATES: [State; 7] = {
 
 /// Whether a text is safe in a command that people copy.
 pub(crate) fn is_plain(text: &str) -> bool {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
-    !text.is_empty() && !text.starts_with('-') && text.bytes().all(is_plain)
+    !text.is_empty()
+        && !text.starts_with('-')
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte))
 }
 
-fn word(text: &str) -> &str {
+/// The text itself if it is short and plain, and otherwise an empty one.
+fn plain_or_empty(text: &str) -> &str {
     if is_plain(text) && text.len() <= WORD_BYTES_MAX { text } else { "" }
 }
 
@@ -126,47 +129,77 @@ impl Census {
         });
         self.lacking = self.lacking.saturating_sub(listed - self.missing.len());
     }
+
+    /// Reads one line. `None` if a number is invalid, which makes the whole entry invalid.
+    fn read_line(&mut self, key: &str, value: &str) -> Option<()> {
+        match key {
+            "problem" => self.problem = PROBLEMS.get(value.parse::<usize>().ok()?).copied(),
+            "expected" => self.expected = value.parse().ok()?,
+            "lacking" => self.lacking = value.parse().ok()?,
+            "missing" if self.missing.len() < MISSING_LISTED_MAX => {
+                self.missing.extend(Missing::parse(value));
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn write_lines(&self, lines: &mut Vec<String>) {
+        lines.push(format!("census {}", self.namespace));
+        lines.push(format!("expected {}", self.expected));
+        lines.push(format!("lacking {}", self.lacking));
+        if let Some(problem) = self.problem {
+            lines.push(format!("problem {}", problem as u8));
+        }
+        lines.extend(self.missing.iter().map(Missing::line));
+    }
 }
 
 impl Missing {
     /// Creates one.
     pub fn new(node: NodeName, since: Wall, phase: Phase, (state, reason): (State, &str)) -> Self {
-        Self { node, since, phase, state, reason: word(reason).to_owned() }
+        Self { node, since, phase, state, reason: plain_or_empty(reason).to_owned() }
     }
 
     fn parse(text: &str) -> Option<Self> {
         let mut words = text.split(' ');
         let node = words.next().filter(|name| is_plain(name))?.parse().ok()?;
         let since = Wall::from_unix_millis(words.next()?.parse().ok()?);
-        let mut code = || words.next()?.parse::<usize>().ok();
-        let (phase, state) = (*PHASES.get(code()?)?, STATES.get(code()?));
-        let state = state.copied().unwrap_or(State::Unknown);
-        Some(Self::new(node, since, phase, (state, words.next().unwrap_or_default())))
+        let phase_code: usize = words.next()?.parse().ok()?;
+        let state_code: usize = words.next()?.parse().ok()?;
+        let reason = words.next().unwrap_or_default();
+        let phase = *PHASES.get(phase_code)?;
+        let state = STATES.get(state_code).copied().unwrap_or(State::Unknown);
+        Some(Self::new(node, since, phase, (state, reason)))
+    }
+
+    fn line(&self) -> String {
+        let since_millis = self.since.unix_millis();
+        let phase_code = self.phase as u8;
+        let state_code = self.state as u8;
+        format!("missing {} {since_millis} {phase_code} {state_code} {}", self.node, self.reason)
     }
 }
 
 impl Entry {
     /// The entry in a row, if it has one.
     pub fn of(row: &Row, now: Time) -> Option<Self> {
-        let text = std::str::from_utf8(row.entry(Topic::Cluster, now)?.0).ok()?;
+        let (packed, _age) = row.entry(Topic::Cluster, now)?;
+        let text = std::str::from_utf8(packed).ok()?;
         let mut entry = Self::default();
         for (key, value) in text.lines().filter_map(|line| line.split_once(' ')) {
-            match (key, &mut entry.census) {
-                ("cluster", _) => entry.cluster = u64::from_str_radix(value, 16).ok()?,
-                ("address", _) => entry.address = value.parse().ok(),
-                ("census", census) => {
-                    *census =
-                        Some(Census { namespace: word(value).to_owned(), ..Census::default() });
+            match key {
+                "cluster" => entry.cluster = u64::from_str_radix(value, 16).ok()?,
+                "address" => entry.address = value.parse().ok(),
+                "census" => {
+                    let namespace = plain_or_empty(value).to_owned();
+                    entry.census = Some(Census { namespace, ..Census::default() });
                 }
-                ("problem", Some(census)) => {
-                    census.problem = PROBLEMS.get(value.parse::<usize>().ok()?).copied();
+                _ => {
+                    if let Some(census) = &mut entry.census {
+                        census.read_line(key, value)?;
+                    }
                 }
-                ("expected", Some(census)) => census.expected = value.parse().ok()?,
-                ("lacking", Some(census)) => census.lacking = value.parse().ok()?,
-                ("missing", Some(census)) if census.missing.len() < MISSING_LISTED_MAX => {
-                    census.missing.extend(Missing::parse(value));
-                }
-                _ => {}
             }
         }
         Some(entry)
@@ -175,14 +208,11 @@ impl Entry {
     /// The form for a row.
     pub fn pack(&self) -> Vec<u8> {
         let mut lines = vec![format!("cluster {:x}", self.cluster)];
-        lines.extend(self.address.map(|address| format!("address {address}")));
-        if let Some(Census { namespace, problem, expected, lacking, missing }) = &self.census {
-            lines.push(format!("census {namespace}\nexpected {expected}\nlacking {lacking}"));
-            lines.extend(problem.map(|problem| format!("problem {}", problem as u8)));
-            lines.extend(missing.iter().map(|Missing { node, since, phase, state, reason }| {
-                let (since, phase, state) = (since.unix_millis(), *phase as u8, *state as u8);
-                format!("missing {node} {since} {phase} {state} {reason}")
-            }));
+        if let Some(address) = self.address {
+            lines.push(format!("address {address}"));
+        }
+        if let Some(census) = &self.census {
+            census.write_lines(&mut lines);
         }
         lines.join("\n").into_bytes()
     }
