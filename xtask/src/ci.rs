@@ -47,6 +47,7 @@ pub(crate) fn all(root: &Path) -> bool {
     tests(&steps, root, || {
         clippy.iter().for_each(|(name, command)| steps.run_in_background(name, command));
     });
+    steps.call("the list of the library", || crate::library::check(root));
     install(&steps, root);
     steps.report()
 }
