@@ -75,6 +75,12 @@ const BANS: &[(&str, &str, &str, &str)] = &[
         "transport,/old_bots/",
         "generated types stop at the transport, and at the bridge to old bots",
     ),
+    (
+        "crates/insight/src",
+        ".text.",
+        "/wording,/released,insight/src/alerts.rs",
+        "decisions read the fields of an incident, and not its sentences",
+    ),
     ("crates/api/src", "canary_node::", "", "node and api meet in bot"),
     ("crates", "process::exit", "", "only main ends the process"),
     ("crates", "#[ignore", "", "a test that does not run is no test"),

@@ -1,6 +1,6 @@
 //! Sends alerts about incidents to Alertmanagers, chat tools, pagers and webhooks.
 //!
-//! [`canary_insight::AlertPlanner`] decides which messages this bot has to send. A message that is
+//! [`canary_insight::AlertScheduler`] decides which messages this bot has to send. A message that is
 //! not delivered stays due, so there is no queue here.
 //!
 //! One bot sends a message to all receivers at the same moment. The replicas of an Alertmanager need
@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use canary_core::{SentAlerts, Snapshot, Status};
-use canary_insight::{AlertMessage, Id, Incident, MessageKind, Report};
+use canary_insight::{Assessment, DueAlert, Id, IncidentState, MessageKind};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -111,7 +111,7 @@ struct Sender<'a> {
     /// The labels of each alert when it opened. With other labels, it would be another alert.
     places: BTreeMap<Id, Place>,
     /// Ends to repeat, and when.
-    ends: Vec<(Instant, AlertMessage)>,
+    ends: Vec<(Instant, DueAlert)>,
     /// See [`Reporter::clock_behind_millis`].
     clock_behind_millis: i64,
 }
@@ -137,8 +137,9 @@ impl Sender<'_> {
                 let mut known = report.open.iter().chain(&report.closed);
                 let found = known.find(|known| share.id(known.id) == planned.incident.id);
                 let Some(id) = found.map(|found| found.id) else { continue };
-                let incident = Arc::new(Incident { id, ..Incident::clone(&planned.incident) });
-                let message = AlertMessage { incident, ..planned.clone() };
+                let incident =
+                    Arc::new(IncidentState { id, ..IncidentState::clone(&planned.incident) });
+                let message = DueAlert { incident, ..planned.clone() };
                 let sent = self.send(&message, &snapshot).await;
                 // The time of the report would be old after a slow answer.
                 let now = source.snapshot().now.time;
@@ -176,7 +177,7 @@ impl Sender<'_> {
     }
 
     /// Keeps only what belongs to the present incidents.
-    fn follow(&mut self, report: &Report, snapshot: &Snapshot) {
+    fn follow(&mut self, report: &Assessment, snapshot: &Snapshot) {
         let mut before = std::mem::take(&mut self.places);
         for incident in report.open.iter().chain(&report.closed) {
             // Each bot names its own node in this incident, and all must give it the same labels.
@@ -207,7 +208,7 @@ impl Sender<'_> {
         Some(format!("{scheme}://{target}/"))
     }
 
-    async fn send(&mut self, message: &AlertMessage, snapshot: &Snapshot) -> Sent {
+    async fn send(&mut self, message: &DueAlert, snapshot: &Snapshot) -> Sent {
         if Instant::now() < self.next {
             return Sent::Paused(self.next - Instant::now());
         }

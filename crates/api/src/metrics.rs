@@ -26,7 +26,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use canary_core::{BUCKETS_SECONDS, Histogram, MemberView, NodeName, Pair, Snapshot, Status};
-use canary_insight::Report;
+use canary_insight::Assessment;
 use canary_insight::silences::Silence;
 use canary_net::Guard;
 use canary_rpc::messages::exposition::MetricFamily;
@@ -65,7 +65,7 @@ struct Scrape {
     snapshot: Arc<Snapshot>,
     /// Whether this bot reports each member of `snapshot`. Without this list it reports all.
     reported: Option<Vec<bool>>,
-    report: Arc<Report>,
+    report: Arc<Assessment>,
     transport: Transport,
     requests: Vec<(Key, Histogram)>,
     refused_connections: Vec<(String, u64)>,

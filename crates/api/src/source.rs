@@ -9,7 +9,7 @@ use canary_core::{
     Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, SentAlerts, Snapshot, Wall,
 };
 use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
-use canary_insight::Report;
+use canary_insight::Assessment;
 use canary_insight::silences::Silence;
 
 /// The source of the data that the API serves.
@@ -19,7 +19,7 @@ pub trait Source: Send + Sync + 'static {
     /// Time since the bot last published a snapshot.
     fn snapshot_age(&self) -> Duration;
     /// The current problems of the mesh, as far as this bot can see them.
-    fn report(&self) -> Arc<Report>;
+    fn report(&self) -> Arc<Assessment>;
     /// The counters of the transport.
     fn transport(&self) -> Transport;
     /// Removes a dead node from the mesh on every bot. `by` names who requested it.

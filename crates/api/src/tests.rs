@@ -25,7 +25,7 @@ use canary_core::{
     Labels, LatencyCode, MemberView, MeshName, NodeName, Now, Pair, Record, Refusals, Release,
     Roster, Row, Slower, Snapshot, Standing, State, Status, Target, Time, Timing, Wall,
 };
-use canary_insight::{Insight, Report};
+use canary_insight::{Assessment, Insight, assess};
 use canary_net::{Guard, Live, Token, Tokens};
 use http::{Method, Request, Response, StatusCode, header};
 use serde_json::Value;
@@ -46,7 +46,7 @@ const NAMES: [&str; 4] = ["owl", "duck", "goose", "<img src=x onerror=alert(1)>"
 
 /// A mesh that tests can change.
 struct Mesh {
-    state: Mutex<(Arc<Snapshot>, Arc<Report>, Insight)>,
+    state: Mutex<(Arc<Snapshot>, Arc<Assessment>, Insight)>,
     is_wedged: AtomicBool,
     /// The records of all bots.
     past: Mutex<Vec<canary_history::Record>>,
@@ -79,7 +79,7 @@ impl Source for Mesh {
         }
     }
 
-    fn report(&self) -> Arc<Report> {
+    fn report(&self) -> Arc<Assessment> {
         Arc::clone(&self.state.lock().unwrap().1)
     }
 
@@ -125,7 +125,7 @@ impl Source for Mesh {
 impl Mesh {
     fn new(snapshot: Snapshot) -> Arc<Self> {
         let mut insight = Insight::new();
-        let report = Arc::new(insight.observe(&snapshot));
+        let report = Arc::new(assess(&mut insight, &snapshot));
         let state = Mutex::new((Arc::new(snapshot), report, insight));
         let (past, replaced) = (Mutex::default(), Mutex::default());
         Arc::new(Self { state, is_wedged: AtomicBool::new(false), past, replaced })
@@ -138,7 +138,7 @@ impl Mesh {
 
     fn show(&self, snapshot: Snapshot) {
         let mut held = self.state.lock().unwrap();
-        held.1 = Arc::new(held.2.observe(&snapshot));
+        held.1 = Arc::new(assess(&mut held.2, &snapshot));
         held.0 = Arc::new(snapshot);
     }
 }

@@ -52,7 +52,7 @@ fn the_page_shows_the_verdict_and_the_matrix_soon() {
         let mut lab = Lab::new(hosts, 8);
         lab.ragged = true;
         let snapshot = lab.second();
-        let report = Arc::new(Insight::new().observe(&snapshot));
+        let report = Arc::new(canary_insight::assess(&mut Insight::new(), &snapshot));
         let address = serve(Arc::new(Shown(Mutex::new((Arc::new(snapshot), report)))));
         let output = Command::new("node")
             .arg(SCRIPT)

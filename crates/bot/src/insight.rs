@@ -52,8 +52,9 @@ pub mod recorded {
 /// Planned maintenance: the silences that a bot knows, and how they reach all other bots.
 #[doc(hidden)]
 pub mod silences {
+    pub use canary_insight::released::Planned;
     pub use canary_insight::silences::{
-        AHEAD_MAX, EVERYTHING, LENGTH_MAX, Planned, SILENCES_MAX, Silence, Silences,
-        TEXT_BYTES_MAX, covers_node, ignored_by, is_passed_on,
+        AHEAD_MAX, EVERYTHING, LENGTH_MAX, SILENCES_MAX, Silence, Silences, TEXT_BYTES_MAX,
+        covers_node, ignored_by, is_passed_on,
     };
 }

@@ -1,7 +1,8 @@
 //! Texts and times from a bot, as a terminal shows them.
 
-use canary_api::json::Incident;
+use canary_api::json::{Break, Incident, Verdict};
 use canary_history::when;
+use canary_insight::released::sentences;
 
 /// A text without characters that could disturb a terminal.
 pub(crate) fn printable(text: &str) -> String {
@@ -51,18 +52,60 @@ pub(crate) fn summary(Incident { summary, headline, since, closed_at, .. }: &Inc
 }
 
 /// The sentence of an incident without its silence, or `None` if the verdict already says it.
-pub(crate) fn summary_beside(
-    incident: &Incident,
-    verdict: &canary_api::json::Verdict,
-) -> Option<String> {
-    let summary = summary(incident);
-    let sentence = summary.split(" Planned: ").next().unwrap_or_default();
-    let is_said = |text: &str| !text.is_empty() && verdict.verdict.contains(text);
-    (!is_said(sentence) && !is_said(&incident.headline)).then(|| sentence.to_owned())
+pub(crate) fn summary_beside(incident: &Incident, verdict: &Verdict) -> Option<String> {
+    let own = incident.summary_parts().summary_without_silence;
+    let own = own.as_deref().unwrap_or(&incident.summary);
+    let is_quoted = match &verdict.quoted_incident {
+        Some(id) => *id == incident.id,
+        None => is_released(incident) && sentences::verdict_repeats(&verdict.verdict, own),
+    };
+    if is_quoted || quotes_headline(verdict, incident) {
+        return None;
+    }
+    let has_past_tense = incident.closed_at.is_some() && !incident.headline.is_empty();
+    Some(if has_past_tense { summary(incident) } else { printable(own) })
+}
+
+/// Whether a verdict has the headline of an incident. One of the past has, if the incident is over.
+pub(crate) fn quotes_headline(verdict: &Verdict, incident: &Incident) -> bool {
+    match &verdict.quoted_incident {
+        Some(id) => *id == incident.id && incident.closed_at.is_some(),
+        None => {
+            is_released(incident)
+                && sentences::verdict_repeats(&verdict.verdict, &incident.headline)
+        }
+    }
+}
+
+/// The evidence of an incident, without its silence if the verdict names that.
+pub(crate) fn evidence_beside<'a>(incident: &'a Incident, verdict: &Verdict) -> &'a [String] {
+    let Some(silence) = &incident.planned else { return &incident.evidence };
+    let is_quoted = match &verdict.quoted_silence {
+        Some(quoted) => quoted == silence,
+        None => is_released(incident) && sentences::verdict_repeats(&verdict.verdict, silence),
+    };
+    match &incident.evidence[..] {
+        // The last line is about the silence.
+        [others @ .., _] if is_quoted => others,
+        all => all,
+    }
+}
+
+/// Whether the evidence of an incident describes a break.
+pub(crate) fn has_break(incident: &Incident, found: &Break) -> bool {
+    match &incident.parts {
+        Some(parts) => parts.breaks.contains(&found.at),
+        None => sentences::evidence_has_break(&incident.evidence, &found.summary),
+    }
+}
+
+/// Whether a released bot has written an incident, so that only its sentences have the facts.
+fn is_released(incident: &Incident) -> bool {
+    incident.parts.is_none()
 }
 
 /// The lines about the latest breaks.
-pub(crate) fn break_lines(breaks: &[canary_api::json::Break]) -> Vec<String> {
+pub(crate) fn break_lines(breaks: &[Break]) -> Vec<String> {
     const LISTED_MAX: usize = 10;
     let (earlier, latest) = breaks.split_at(breaks.len().saturating_sub(LISTED_MAX));
     let more = (!earlier.is_empty())

@@ -1,84 +1,78 @@
 //! Nodes that left the mesh. A goodbye is no repair, so it ends no incident about the node.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Status, Time};
 
-use crate::incident::finding::Finding;
-use crate::incident::{Culprit, Id, Incident, Kind, Subkind};
+use crate::facts::Remark;
+use crate::finding::{Finding, Key};
+use crate::incident::{Culprit, Kind, Subkind};
 use crate::limits::GAP;
-use crate::text::list;
+use crate::tracker::Tracker;
 
-/// For this long the green verdict names a node that left.
-const NAMED_FOR: Duration = Duration::from_secs(3600);
-
-/// The latest finding of each open incident about a node, and when it was found.
+/// The latest findings that blame nodes, from before any of these nodes left.
 #[derive(Debug, Default)]
-pub(crate) struct Departures(BTreeMap<String, (Finding, Time)>);
+pub(crate) struct Departures {
+    latest: BTreeMap<Key, LatestFinding>,
+}
+
+#[derive(Debug)]
+struct LatestFinding {
+    finding: Finding,
+    /// When it was found or carried over last.
+    at: Time,
+}
 
 impl Departures {
-    /// Adds the findings of open incidents whose node has left, until it is back or removed.
-    pub(crate) fn hold(
+    /// The findings of open incidents whose node has left, until it is back or removed.
+    pub(crate) fn findings(
         &mut self,
+        present: &[Finding],
+        tracker: &Tracker,
         snapshot: &Snapshot,
-        open: &[Arc<Incident>],
-        findings: &mut Vec<Finding>,
-    ) {
+    ) -> Vec<Finding> {
         let now = snapshot.now.time;
-        self.0.retain(|_, (_, at)| now.since(*at) <= GAP);
-        for (key, (finding, at)) in &mut self.0 {
-            let is_held = open.iter().any(|incident| incident.id == Id::of(key))
-                && findings.iter().all(|found| found.key != *key);
-            let mut nodes = blamed(finding).into_iter().flatten();
-            let Some(node) = nodes.find(|node| is_held && has_said_goodbye(node, snapshot)) else {
+        self.latest.retain(|_, latest| now.since(latest.at) <= GAP);
+        let mut carried_over = Vec::new();
+        for (key, latest) in &mut self.latest {
+            if !tracker.is_open(key) || present.iter().any(|found| found.key == *key) {
                 continue;
-            };
-            let mut held = Finding { cause: None, ..finding.clone() };
-            held.sentence.prepend(&format!("{node} left the mesh before a repair was measured"));
-            held.evidence.push(format!(
-                "this incident ends when {node} is back and works, or by `canary-bot forget`"
-            ));
-            *at = now;
-            findings.push(held);
+            }
+            let Some(node) = departed_node(&latest.finding, snapshot) else { continue };
+            let mut finding = Finding { cause: None, ..latest.finding.clone() };
+            finding.remarks.push(Remark::NodeLeft(node.clone()));
+            carried_over.push(finding);
+            latest.at = now;
         }
-        for finding in findings.iter().filter(|finding| blamed(finding)[0].is_some()) {
-            let mut nodes = blamed(finding).into_iter().flatten();
-            if !nodes.any(|node| has_said_goodbye(node, snapshot)) {
-                self.0.insert(finding.key.clone(), (finding.clone(), now));
+        for finding in present {
+            if !blamed(finding).is_empty() && departed_node(finding, snapshot).is_none() {
+                let latest = LatestFinding { finding: finding.clone(), at: now };
+                self.latest.insert(finding.key.clone(), latest);
             }
         }
+        carried_over
     }
 }
 
 /// The nodes whose network or services a finding blames.
-fn blamed(finding: &Finding) -> [Option<&NodeName>; 2] {
+fn blamed(finding: &Finding) -> Vec<&NodeName> {
     let is_of_network = finding.cause.is_some() && finding.kind != Kind::ObserverUnreliable
         || finding.subkind == Some(Subkind::CheckFailed);
     match &finding.culprit {
-        Culprit::Node(node) if is_of_network => [Some(node), None],
-        Culprit::Path { source, target, .. } if is_of_network => [Some(source), Some(target)],
-        _ => [None, None],
+        Culprit::Node(node) if is_of_network => vec![node],
+        Culprit::Path { source, target, .. } if is_of_network => vec![source, target],
+        _ => Vec::new(),
     }
+}
+
+fn departed_node<'a>(finding: &'a Finding, snapshot: &Snapshot) -> Option<&'a NodeName> {
+    blamed(finding).into_iter().find(|node| has_said_goodbye(node, snapshot))
 }
 
 /// Whether a node has left, and no bot has published that it was removed.
 fn has_said_goodbye(node: &NodeName, snapshot: &Snapshot) -> bool {
-    snapshot.member(node).is_some_and(|member| {
-        let rows = snapshot.nodes().filter_map(|member| member.row.as_ref());
-        let mut ends = rows.chain(&snapshot.own_row).flat_map(|row| row.frame().ends());
-        member.status == Status::Left && !ends.any(|end| end.instance == member.record.instance)
-    })
-}
-
-/// A sentence for the end of the green verdict about the nodes that left lately, if there are any.
-pub(crate) fn text(snapshot: &Snapshot) -> String {
-    let left = snapshot.nodes().filter(|node| {
-        node.status == Status::Left && snapshot.now.time.since(node.since) < NAMED_FOR
-    });
-    match &left.map(|node| &node.record.name).collect::<Vec<_>>()[..] {
-        [] => String::new(),
-        names => format!(" {} left in the last hour.", list(names)),
-    }
+    let Some(member) = snapshot.member(node) else { return false };
+    let rows = snapshot.nodes().filter_map(|member| member.row.as_ref());
+    let mut ends = rows.chain(&snapshot.own_row).flat_map(|row| row.frame().ends());
+    member.status == Status::Left && !ends.any(|end| end.instance == member.record.instance)
 }

@@ -1,29 +1,42 @@
-//! Explains the layers of the matrix one after the other, and tells each what the others found.
+//! The source of faults that the matrix shows.
+//!
+//! It explains the *layers* of the matrix one after the other, the worst first, and tells each what
+//! the others found. Pairs that fail each time, or lose all large packets, are judged here by their
+//! state. Attempts that go wrong now and then are judged by counts, in `intermittent.rs`. For each
+//! layer, `search` finds the causes, and `assess` turns them into findings.
 
-mod counted;
+mod assess;
+mod classify;
+mod ecmp;
 pub(crate) mod ended;
+mod intermittent;
+mod one_way;
+mod quorum;
+mod summary;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::{Snapshot, Time};
 
-use self::counted::Counted;
+use self::assess::Scene;
+use self::assess::failing::Background;
 use self::ended::{CauseWithPairs, EndedCauses};
+use self::intermittent::IntermittentLayers;
 use crate::evidence::Evidence;
 use crate::evidence::block::Block;
-use crate::evidence::matrix::Matrix;
+use crate::evidence::matrix::{Index, Matrix};
 use crate::evidence::outages::{KnownOutages, OpenOutage};
-use crate::incident::assess::Scene;
-use crate::incident::assess::failing::Noise;
-use crate::incident::finding::{Finding, doubt_coincidences};
-use crate::incident::tracker::{Fate, Tracker};
-use crate::incident::{Confidence, Pairs};
+use crate::facts::{Doubt, Hold};
+use crate::finding::{Finding, MatrixCause, apart};
+use crate::incident::{Confidence, Kind};
 use crate::limits::{ATTEMPT, COMPARED_PAIRS_MAX};
 use crate::model::{Layer, MODEL};
 use crate::search::OutageSearch;
 use crate::search::cause::Cause;
 use crate::search::groups::LabelGroups;
+use crate::tracker::{Fate, Tracker};
 
 /// The state that one observation of the matrix passes on to the next.
 #[derive(Debug, Default)]
@@ -31,17 +44,40 @@ pub(crate) struct Diagnosis {
     ended: EndedCauses,
     outages: KnownOutages,
     /// The outages that the latest observation found with high confidence, and that had no incident.
-    unopened: Vec<(Cause, Block, Time)>,
-    counted: Counted,
-    /// For how long this bot has stood still in all, and when it last did so for a whole attempt.
-    stalled: (Duration, Range<Time>),
+    unopened: Vec<FoundOutage>,
+    intermittent: IntermittentLayers,
+    /// For how long this bot has stood still in all.
+    stalled: Duration,
+    /// When it last stood still for a whole attempt.
+    latest_stall: Range<Time>,
 }
 
-/// The findings of one observation.
+/// A cause of pairs that fail each time.
+#[derive(Clone, Debug)]
+struct FoundOutage {
+    cause: Cause,
+    block: Block,
+    since: Time,
+}
+
+impl FoundOutage {
+    fn to_open(&self) -> OpenOutage {
+        OpenOutage { block: self.block.clone(), since: self.since }
+    }
+
+    fn into_cause(self) -> CauseWithPairs {
+        CauseWithPairs { cause: self.cause, block: self.block }
+    }
+}
+
+/// The result of a layer of pairs that fail each time.
 #[derive(Debug, Default)]
-pub(crate) struct Found {
-    pub(crate) failing: Vec<Finding>,
-    pub(crate) others: Vec<Finding>,
+struct LayerResult {
+    /// All causes that the search found.
+    causes: Vec<Cause>,
+    findings: Vec<Finding>,
+    /// One for each finding.
+    outages: Vec<FoundOutage>,
 }
 
 impl Diagnosis {
@@ -49,51 +85,117 @@ impl Diagnosis {
         &self.ended
     }
 
+    /// The findings of all layers, the worst layer first.
     pub(crate) fn findings(
         &mut self,
         matrix: &Matrix,
         tracker: &Tracker,
         snapshot: &Snapshot,
-    ) -> Found {
+    ) -> Vec<Finding> {
         self.ended.forget(&matrix.freed);
-        let (mut found, mut causes) = (Found::default(), Vec::new());
-        let (failing, blocks) = self.hard(Layer::Failing, &mut causes, matrix, tracker, snapshot);
         let open = tracker.incumbents(Layer::Failing);
-        let outages = failing.iter().zip(&blocks).filter(|(finding, (cause, ..))| {
-            open.contains(cause) || tracker.has_claimed(&finding.pairs)
+        let mut failing = self.search(Layer::Failing, &[], matrix, tracker, snapshot);
+        let broken = self.record_outages(&failing, &open, matrix, tracker);
+        let large = self.search(Layer::Large, &failing.causes, matrix, tracker, snapshot);
+
+        self.hold_remainders(&mut failing, matrix);
+        let present = failing.outages.into_iter().map(FoundOutage::into_cause).collect();
+        self.ended.update(matrix, &open, present, snapshot.now.time);
+        self.intermittent.update(&broken, &self.outages, matrix, tracker, snapshot);
+
+        let mut findings = failing.findings;
+        findings.extend(large.findings);
+        findings.extend_from_slice(self.intermittent.findings());
+        doubt_coincidences(&mut findings, matrix.pair_interval().max(MODEL.together));
+        findings
+    }
+
+    /// Explains a layer of pairs that fail each time. The pairs of `worse` causes need no explanation.
+    fn search(
+        &self,
+        layer: Layer,
+        worse: &[Cause],
+        matrix: &Matrix,
+        tracker: &Tracker,
+        snapshot: &Snapshot,
+    ) -> LayerResult {
+        let lossy = self.intermittent.lossy(layer);
+        let evidence = Evidence::from_failures(matrix, layer, |source, failing| {
+            layer == Layer::Failing && self.ended.is_outdated(source, failing)
+                || lossy.iter().any(|lossy| lossy.explains(source, failing, matrix))
         });
-        let outages: Vec<_> = outages
-            .map(|(_, (_, block, since))| OpenOutage { block: block.clone(), since: *since })
-            .collect();
-        self.outages.update(&outages, matrix);
-        let is_unopened = |(cause, ..): &&(Cause, _, _)| !open.contains(cause);
-        let sure = failing.iter().zip(&blocks).filter(|of| of.0.confidence == Confidence::High);
-        self.unopened = sure.map(|(_, found)| found).filter(is_unopened).cloned().collect();
-        // Very many pairs that fail are no sample of a loss, even before their incident opens.
-        let is_huge = |Pairs { explained, contradicting, .. }: &Pairs| {
-            *explained > COMPARED_PAIRS_MAX.max(contradicting * MODEL.nearly)
-        };
-        let huge = failing.iter().zip(&blocks).filter(|(finding, _)| is_huge(&finding.pairs));
-        let huge = huge.map(|(_, (_, block, _))| block);
-        let broken: Vec<_> =
-            outages.iter().map(|outage| &outage.block).chain(huge).cloned().collect();
-        found.failing = failing;
-        found.others = self.hard(Layer::Large, &mut causes, matrix, tracker, snapshot).0;
-        // The remainder of a repaired outage is only known once its pairs are measured again.
-        for ended in self.ended.unconfirmed(matrix) {
-            for (finding, (_, block, _)) in found.failing.iter_mut().zip(&blocks) {
-                finding.is_due &= !block.mostly_overlaps(&ended.block);
+        let Some(evidence) = &evidence else { return LayerResult::default() };
+        let groups = &LabelGroups::from_labels(evidence);
+        let incumbents = &self.incumbents(evidence, tracker);
+        let causes = OutageSearch { evidence, groups, incumbents, worse }.explain();
+
+        let scene = Scene { evidence, groups, snapshot };
+        let background = Background { lossy, found: &causes, outages: &self.outages };
+        let mut result = LayerResult::default();
+        for found in &causes {
+            result.causes.push(found.cause.clone());
+            let Some(finding) = scene.assess_failing(found, background) else { continue };
+            let Some(MatrixCause { cause, .. }) = finding.cause.clone() else { continue };
+            let lasting = finding.since.map(|since| snapshot.now.wall.since(since));
+            let since = snapshot.now.time.back(lasting.unwrap_or_default());
+            result.outages.push(FoundOutage { block: cause.block(evidence), cause, since });
+            result.findings.push(finding);
+        }
+        result
+    }
+
+    /// The causes of open incidents that the search prefers to equally good ones.
+    fn incumbents(&self, evidence: &Evidence<'_>, tracker: &Tracker) -> BTreeSet<Cause> {
+        // If the indexes refer to other nodes now, a group may have grown. So the search begins again.
+        if evidence.matrix.is_renumbered {
+            return BTreeSet::new();
+        }
+        let mut causes = tracker.incumbents(evidence.layer);
+        if evidence.layer == Layer::Failing {
+            causes.retain(|cause| !self.ended.has_ended(cause));
+        }
+        // Traces arrive later than failures, and may show that a node is one of many behind a firewall.
+        causes.retain(|cause| cause.node().is_none_or(|node| !evidence.rejected.contains(node)));
+        causes
+    }
+
+    /// Records the outages that have an incident. Returns the pairs that the counts must leave out.
+    fn record_outages(
+        &mut self,
+        failing: &LayerResult,
+        open: &BTreeSet<Cause>,
+        matrix: &Matrix,
+        tracker: &Tracker,
+    ) -> Vec<Block> {
+        let mut with_incident = Vec::new();
+        let mut huge = Vec::new();
+        self.unopened.clear();
+        for (finding, outage) in failing.findings.iter().zip(&failing.outages) {
+            let is_open = open.contains(&outage.cause);
+            if is_open || tracker.has_claimed(&finding.pairs) {
+                with_incident.push(outage.to_open());
+            }
+            if !is_open && finding.confidence == Confidence::High {
+                self.unopened.push(outage.clone());
+            }
+            // Very many pairs that fail are no sample of a loss, even before their incident opens.
+            let pairs = &finding.pairs;
+            if pairs.explained > COMPARED_PAIRS_MAX.max(pairs.contradicting * MODEL.nearly) {
+                huge.push(outage.block.clone());
             }
         }
-        let blocks =
-            blocks.into_iter().map(|(cause, block, _)| CauseWithPairs { cause, block }).collect();
-        self.ended.update(matrix, &open, blocks, snapshot.now.time);
-        self.counted.update(&broken, &self.outages, matrix, tracker, snapshot);
-        found.others.extend(self.counted.findings.iter().cloned());
-        for findings in [&mut found.failing, &mut found.others] {
-            doubt_coincidences(findings, matrix.pair_interval().max(MODEL.together));
+        self.outages.update(&with_incident, matrix);
+        with_incident.into_iter().map(|outage| outage.block).chain(huge).collect()
+    }
+
+    /// The remainder of a repaired outage is only known once its pairs are measured again.
+    fn hold_remainders(&self, failing: &mut LayerResult, matrix: &Matrix) {
+        let repaired = self.ended.unconfirmed(matrix);
+        for (finding, outage) in failing.findings.iter_mut().zip(&failing.outages) {
+            if repaired.iter().any(|ended| outage.block.mostly_overlaps(&ended.block)) {
+                finding.hold(Hold::MayBeRepaired);
+            }
         }
-        found
     }
 
     /// Records the outages whose incidents have just opened. They may be repaired before the next
@@ -101,103 +203,106 @@ impl Diagnosis {
     /// confidence: on a lossy link, several attempts in a row can fail by chance.
     pub(crate) fn record_opened(&mut self, matrix: &Matrix, tracker: &Tracker) {
         let open = tracker.incumbents(Layer::Failing);
-        let opened = self.unopened.drain(..).filter(|(cause, ..)| open.contains(cause));
-        let (times, causes): (Vec<_>, Vec<_>) = opened
-            .map(|(cause, block, since)| {
-                (OpenOutage { block: block.clone(), since }, CauseWithPairs { cause, block })
-            })
-            .unzip();
-        if !causes.is_empty() {
-            self.outages.update(&times, matrix);
-            self.ended.update(matrix, &open, causes, matrix.now());
+        let mut opened = std::mem::take(&mut self.unopened);
+        opened.retain(|outage| open.contains(&outage.cause));
+        if opened.is_empty() {
+            return;
         }
+        let outages: Vec<_> = opened.iter().map(FoundOutage::to_open).collect();
+        self.outages.update(&outages, matrix);
+        let causes = opened.into_iter().map(FoundOutage::into_cause).collect();
+        self.ended.update(matrix, &open, causes, matrix.now());
     }
 
-    /// The findings of a layer of pairs that fail each time, and their causes with their pairs and
-    /// their beginnings. Pairs of the `worse` causes need no explanation; it adds its own.
-    fn hard(
-        &self,
-        layer: Layer,
-        worse: &mut Vec<Cause>,
-        matrix: &Matrix,
-        tracker: &Tracker,
-        snapshot: &Snapshot,
-    ) -> (Vec<Finding>, Vec<(Cause, Block, Time)>) {
-        let lossy = self.counted.lossy(layer);
-        let says_nothing = |source, failing: &_| {
-            layer == Layer::Failing && self.ended.is_outdated(source, failing)
-                || lossy.iter().any(|lossy| lossy.explains(source, failing, matrix))
-        };
-        let Some(evidence) = &Evidence::from_failures(matrix, layer, says_nothing) else {
-            return Default::default();
-        };
-        let groups = &LabelGroups::from_labels(evidence);
-        let mut incumbents = tracker.incumbents(layer);
-        // If the indexes refer to other nodes now, a group may have grown. So the search begins again.
-        incumbents.retain(|cause| {
-            !matrix.is_renumbered && (layer == Layer::Large || !self.ended.has_ended(cause))
+    /// Why the finding of an open incident is gone.
+    pub(crate) fn fate(&self, gone: &Finding, matrix: &Matrix) -> Fate {
+        let Some(MatrixCause { layer, cause }) = &gone.cause else { return Fate::Over };
+        if self.still_fails(*layer, cause, matrix) {
+            return Fate::Replaced;
+        }
+        let fate = self.intermittent.fate(*layer, cause, matrix);
+        if fate == Fate::Over
+            && *layer == Layer::Failing
+            && self.ended.unconfirmed(matrix).iter().any(|ended| ended.cause == *cause)
+        {
+            return Fate::Unconfirmed;
+        }
+        fate
+    }
+
+    /// Whether most pairs of a cause fail each time now.
+    fn still_fails(&self, layer: Layer, cause: &Cause, matrix: &Matrix) -> bool {
+        let layer = if layer == Layer::Large { Layer::Large } else { Layer::Failing };
+        let evidence = Evidence::from_failures(matrix, layer, |source, failing| {
+            self.ended.is_outdated(source, failing)
         });
-        // Traces arrive later than failures, and may show that a node is one of many behind a firewall.
-        incumbents
-            .retain(|cause| cause.node().is_none_or(|node| !evidence.rejected.contains(node)));
-        let causes = OutageSearch { evidence, groups, incumbents: &incumbents, worse }.explain();
-        let noise = Noise { lossy, found: &causes, outages: &self.outages };
-        let scene = Scene { evidence, groups, snapshot };
-        let findings: Vec<_> =
-            causes.iter().filter_map(|cause| scene.failing(cause, noise)).collect();
-        let with_pairs = |finding: &Finding| {
-            let (_, cause) = finding.cause.as_ref()?;
-            let lasting = finding.since.map(|since| snapshot.now.wall.since(since));
-            let since = snapshot.now.time.back(lasting.unwrap_or_default());
-            Some((cause.clone(), cause.block(evidence), since))
-        };
-        let blocks = findings.iter().filter_map(with_pairs).collect();
-        worse.extend(causes.into_iter().map(|found| found.cause));
-        (findings, blocks)
-    }
-
-    /// Decides what happens to an incident whose finding is gone.
-    pub(crate) fn fate<'a>(&'a self, matrix: &'a Matrix) -> impl Fn(&Finding) -> Fate + 'a {
-        move |finding| {
-            let Some((layer, cause)) = &finding.cause else { return Fate::Over };
-            let hard = if *layer == Layer::Large { Layer::Large } else { Layer::Failing };
-            let is_outdated = |source, failing: &_| self.ended.is_outdated(source, failing);
-            let still_fails =
-                Evidence::from_failures(matrix, hard, is_outdated).is_some_and(|evidence| {
-                    let score = cause.block(&evidence).weigh(&evidence, &[]);
-                    score.bad > score.good
-                });
-            let is_unconfirmed =
-                || self.ended.unconfirmed(matrix).iter().any(|ended| ended.cause == *cause);
-            match self.counted.fate(*layer, cause, matrix) {
-                _ if still_fails => Fate::Replaced,
-                Fate::Over if *layer == Layer::Failing && is_unconfirmed() => Fate::Unconfirmed,
-                fate => fate,
-            }
-        }
+        let Some(evidence) = &evidence else { return false };
+        let score = cause.block(evidence).weigh(evidence, &[]);
+        score.bad > score.good
     }
 
     /// Forgets the attempts that failed in an outage, so that they do not look like a loss of packets
     /// after it. Also forgets those behind a cut: only the last ones arrive, after its repair, and
     /// they do not show what happened there. A time in which this bot stood still is an outage, too.
     pub(crate) fn forget_explained(&mut self, matrix: &mut Matrix, snapshot: &Snapshot) {
-        let before = std::mem::replace(&mut self.stalled.0, snapshot.stalled);
-        let (stall, now) = (snapshot.stalled.saturating_sub(before), snapshot.now.time);
+        let now = snapshot.now.time;
+        let stall = snapshot.stalled.saturating_sub(self.stalled);
+        self.stalled = snapshot.stalled;
         if stall >= ATTEMPT {
-            self.stalled.1 = now.back(stall + ATTEMPT)..now + ATTEMPT;
+            self.latest_stall = now.back(stall + ATTEMPT)..now + ATTEMPT;
         }
-        let silence = |index| Some(matrix.node(index)?.silence.clone());
-        let nodes = if self.outages.is_empty() { 0 } else { matrix.len() };
-        let (me, silences): (_, Vec<_>) = (matrix.me, (0..nodes).map(silence).collect());
+        let cuts = CutsFromHere::new(matrix, &self.outages);
         matrix.forget_flaws(|source, flawed| {
-            let (target, at) = (flawed.target as usize, flawed.at);
-            let was_behind_cut = |node: usize| {
-                matches!(silences.get(node), Some(Some(silence)) if silence.contains(&at))
-                    && self.outages.explain(me, node, at)
-            };
+            let target = flawed.target as usize;
+            let at = flawed.at;
             flawed.layer() != Layer::Slow && self.outages.explain(source, target, at)
-                || target == me && flawed.failure().is_some() && self.stalled.1.contains(&at)
-                || was_behind_cut(source) && was_behind_cut(target)
+                || target == cuts.me
+                    && flawed.failure().is_some()
+                    && self.latest_stall.contains(&at)
+                || cuts.hid(source, at) && cuts.hid(target, at)
         });
     }
+}
+
+/// When nodes were behind a cut, seen from this bot.
+struct CutsFromHere<'a> {
+    me: Index,
+    outages: &'a KnownOutages,
+    /// For each node, the latest time in which its rows did not arrive.
+    silences: Vec<Range<Time>>,
+}
+
+impl<'a> CutsFromHere<'a> {
+    fn new(matrix: &Matrix, outages: &'a KnownOutages) -> Self {
+        let nodes = if outages.is_empty() { 0 } else { matrix.len() };
+        let silences = (0..nodes).map(|index| matrix.node(index).map(|node| node.silence.clone()));
+        Self { me: matrix.me, outages, silences: silences.map(Option::unwrap_or_default).collect() }
+    }
+
+    fn hid(&self, node: Index, at: Time) -> bool {
+        self.silences.get(node).is_some_and(|silence| silence.contains(&at))
+            && self.outages.explain(self.me, node, at)
+    }
+}
+
+/// Lowers the confidence of findings that began `within` this time of another one of their layer,
+/// unless that one is far smaller. Two faults rarely do, while the parts of one always do.
+fn doubt_coincidences(findings: &mut [Finding], within: Duration) {
+    for position in 0..findings.len() {
+        let finding = &findings[position];
+        // It coincides with itself, too.
+        if findings.iter().filter(|other| coincides(finding, other, within)).count() > 1 {
+            findings[position].doubt(Doubt::SimultaneousFault);
+        }
+    }
+}
+
+fn coincides(finding: &Finding, other: &Finding, within: Duration) -> bool {
+    let (Some(since), Some(other_since)) = (finding.since, other.since) else { return false };
+    // A starved host is its own witness.
+    finding.kind != Kind::ObserverUnreliable
+        && other.kind != Kind::ObserverUnreliable
+        && finding.layer() == other.layer()
+        && apart(since, other_since) <= within
+        && 2 * other.pairs.explained >= finding.pairs.explained
 }

@@ -23,7 +23,7 @@ use canary_core::{Failure, FailureDetail, Time};
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::matrix::{Index, Matrix, NodeState};
-use crate::limits::{ALIVE_AFTER, ATTEMPT, HOLD, PROPAGATION};
+use crate::limits::{ALIVE_AFTER, ATTEMPT, LASTS_MIN, PROPAGATION};
 use crate::model::{Layer, MODEL};
 
 /// The weight of a working pair against a cause, in nats.
@@ -222,7 +222,7 @@ impl<'a> Evidence<'a> {
         let Some(node) = self.matrix.node(index) else { return false };
         let Some(began) = began else { return node.is_heard };
         let has_later_evidence = node.evidence_at > began + ALIVE_AFTER;
-        let has_just_begun = self.matrix.now() < began + HOLD;
+        let has_just_begun = self.matrix.now() < began + LASTS_MIN;
         node.is_heard && (has_later_evidence || has_just_begun)
     }
 

@@ -24,7 +24,7 @@ pub const QUALITY_PAIRS_MAX: usize = 1_200 * 1_200;
 /// The most causes that one observation finds.
 pub(crate) const CAUSES_MAX: usize = 48;
 /// The same for loss, and for slowness. Each takes another search. As many may have ended.
-pub(crate) const RATED_CAUSES_MAX: usize = 6;
+pub(crate) const FITTED_CAUSES_MAX: usize = 6;
 /// In a mesh with more nodes, groups without a label are searched from one start only. Each start
 /// takes time for every pair.
 pub(crate) const REGROUPED_MAX: usize = 256;
@@ -65,13 +65,13 @@ pub(crate) const REPEATED_WITHIN: Duration = Duration::from_millis(2500);
 
 /// A cause is stated once it has explained the matrix for this long: by then all rows that the
 /// fault changes have arrived.
-pub(crate) const HOLD: Duration = Duration::from_secs(4);
+pub(crate) const LASTS_MIN: Duration = Duration::from_secs(4);
 /// A cause that blames other nodes from second to second must last this many times as long.
 pub(crate) const UNSETTLED_FACTOR: u32 = 3;
 /// Without evidence for this long, an unstated finding is dropped and an incident seems over.
 pub(crate) const GAP: Duration = Duration::from_secs(3);
-/// Like [`HOLD`], for what nodes report about themselves with their next frame.
-pub(crate) const HOLD_REPORTED: Duration = Duration::from_secs(8);
+/// Like [`LASTS_MIN`], for what nodes report about themselves with their next frame.
+pub(crate) const REPORTED_LASTS_MIN: Duration = Duration::from_secs(8);
 /// An incident is closed after this time without evidence.
 pub(crate) const CLOSE_AFTER: Duration = Duration::from_secs(10);
 /// An incident that comes back within this time after it was closed is the same one.
@@ -89,10 +89,10 @@ pub(crate) const ALERT_TURN: Duration = Duration::from_secs(15);
 pub(crate) const ALERT_TURNS_MAX: usize = 8;
 /// How long a bot waits before it repeats a message that the receiver did not get.
 pub(crate) const ALERT_RETRIED: Duration = Duration::from_secs(5);
-/// The same for a message that the receiver refused. The pause doubles each time up to the second
-/// value, because the settings are probably wrong.
-pub(crate) const ALERT_REFUSED: (Duration, Duration) =
-    (Duration::from_secs(10), Duration::from_secs(600));
+/// The same for a message that the receiver refused. The pause doubles each time, because the
+/// settings are probably wrong.
+pub(crate) const ALERT_REFUSED_MIN: Duration = Duration::from_secs(10);
+pub(crate) const ALERT_REFUSED_MAX: Duration = Duration::from_secs(600);
 /// A bot that has just started first learns which alerts were sent.
 pub(crate) const ALERT_START: Duration = Duration::from_secs(10);
 /// How often an open alert is repeated at a receiver that forgets alerts.
@@ -129,17 +129,17 @@ pub(crate) const EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
 pub(crate) const EXPIRY_CRITICAL: Duration = Duration::from_secs(24 * 3600);
 /// How long an old bot must seem stuck before it is an incident. A bot that
 /// was only slow has admitted another bot by then.
-pub(crate) const STUCK_HOLD: Duration = Duration::from_secs(10);
+pub(crate) const STUCK_LASTS_MIN: Duration = Duration::from_secs(10);
 /// How long a bot that knows no other node may wait for its targets. Bots that start together, or
 /// one after the other, are up by then.
-pub(crate) const ALONE_HOLD: Duration = Duration::from_secs(30);
+pub(crate) const ALONE_LASTS_MIN: Duration = Duration::from_secs(30);
 /// A clock is wrong if it differs by more than this from the clock that most nodes agree on. A
 /// larger difference misleads a person who compares two logs.
 pub(crate) const CLOCK_WRONG: Duration = Duration::from_secs(5);
 /// The fewest clocks among which a wrong one can be found.
 pub(crate) const CLOCKS_MIN: usize = 3;
 /// How long a target may not answer, or two nodes may have one name, before it is an incident.
-pub(crate) const SOON_HOLD: Duration = Duration::from_secs(60);
+pub(crate) const SETUP_LASTS_MIN: Duration = Duration::from_secs(60);
 
 /// A service outside the mesh that fails is stated after this time even if some hosts have not measured
 /// it since. By then each host has measured it twice, and has published that.
@@ -153,11 +153,11 @@ pub(crate) const CHECKS_READ: Duration = Duration::from_secs(10);
 pub(crate) const CHECK_ATTEMPT: Duration = Duration::from_secs(6);
 
 /// How long a DNS name may still list a node that left before it is an incident.
-pub(crate) const LEFT_LISTED_HOLD: Duration = Duration::from_secs(600);
+pub(crate) const LEFT_LISTED_LASTS_MIN: Duration = Duration::from_secs(600);
 
 /// How long a mesh may run several releases without any node changing its own before it is an
 /// incident. A rolling upgrade that continues is no incident.
-pub(crate) const SKEW_HOLD: Duration = Duration::from_secs(3600);
+pub(crate) const SKEW_LASTS_MIN: Duration = Duration::from_secs(3600);
 
 /// Quorums whose majority a sentence names. Each takes ten words, and hosts choose their labels.
 pub(crate) const QUORUMS_LISTED: usize = 4;

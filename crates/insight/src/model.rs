@@ -173,6 +173,6 @@ pub(crate) const MODEL: Model = Model {
 pub(crate) const STEPS: usize = (MODEL.window.as_secs() / MODEL.step.as_secs()) as usize;
 
 /// The evidence of `bad` among `all` attempts for the rate `with` against the rate `without`.
-pub(crate) fn evidence(bad: f64, all: f64, with: f64, without: f64) -> f64 {
+pub(crate) fn nats(bad: f64, all: f64, with: f64, without: f64) -> f64 {
     bad * (with / without).ln() + (all - bad).max(0.0) * ((1.0 - with) / (1.0 - without)).ln()
 }

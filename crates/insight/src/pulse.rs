@@ -1,4 +1,4 @@
-//! The evidence of the pulse: short breaks, cut connections, low loss and failing bursts.
+//! The source of faults that the pulse shows: short breaks, cut connections, low loss and failing bursts.
 //!
 //! Each held connection is a sample of the paths. Whatever goes wrong, [`locate`] asks the question
 //! of the whole diagnosis: which cause has the most evidence beyond its price? A time is judged
@@ -6,6 +6,8 @@
 //! incidents take precedence.
 
 mod breaks;
+mod counters;
+mod explanations;
 mod facts;
 mod findings;
 mod graph;
@@ -13,25 +15,23 @@ mod idle;
 mod lasting;
 mod locate;
 mod sources;
-mod view;
-mod words;
 
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Snapshot, Time};
+use canary_core::{Now, Snapshot, Time};
 
 use self::breaks::Breaks;
-use self::findings::Explanations;
+use self::explanations::Explanations;
 use self::graph::ConnectionGraph;
-use self::lasting::LastingFault;
 use self::locate::Locator;
 use self::sources::PulseSources;
-pub use self::view::{Break, BreakKind, Fact, FactKind, Location, View};
-pub use self::words::{hindrance_text, idle_text};
-use crate::incident::finding::{Finding, wall};
-use crate::incident::{Id, Incident};
+use crate::facts::pulse::LastingFault;
+pub use crate::facts::pulse::{Break, BreakKind, Fact, FactKind, Location, View};
+use crate::finding::{Finding, wall};
+use crate::tracker::Tracker;
+pub use crate::wording::pulse::{break_without_count, hindrance_text, idle_text};
 
 /// The pause between two judgements grows with the mesh, so that their cost does not.
 const PAUSE_PER_NODE: Duration = Duration::from_millis(10);
@@ -55,16 +55,11 @@ impl Pulses {
         Arc::clone(&self.view)
     }
 
-    /// Adds the findings of the pulse, and the counters of hosts to all findings.
-    pub(crate) fn explain(
-        &mut self,
-        snapshot: &Snapshot,
-        open: &[Arc<Incident>],
-        all: &mut Vec<Finding>,
-    ) {
+    /// The findings of the pulse.
+    pub(crate) fn findings(&mut self, tracker: &Tracker, snapshot: &Snapshot) -> Vec<Finding> {
         let now = snapshot.now;
         self.sources.read(snapshot);
-        self.explanations.update(open, now);
+        self.explanations.update(tracker.open(), now);
         let until = self.sources.reported_until(snapshot).back(breaks::AT_ONCE);
         let since = *self.judged.get_or_insert(until);
         if until > since && now.time >= self.due {
@@ -73,10 +68,22 @@ impl Pulses {
             self.judge(since..until, snapshot);
         }
         for own in &mut self.findings {
-            own.is_due |= open.iter().any(|incident| incident.id == Id::of(&own.key));
-            findings::add(own, all);
+            // It then keeps the incident, even if the probes have a finding with the same key.
+            if tracker.is_open(&own.key) {
+                own.holds.clear();
+            }
         }
-        all.iter_mut().for_each(|finding| findings::add_counters(finding, &self.sources, now));
+        self.findings.clone()
+    }
+
+    /// Adds the breaks and the counters of the blamed hosts to the findings of all sources.
+    pub(crate) fn refine(&self, findings: &mut [Finding], now: Now) {
+        for own in &self.findings {
+            findings::share_breaks(own, findings);
+        }
+        for finding in findings {
+            finding.remarks.extend(counters::remarks(finding, &self.sources, now));
+        }
     }
 
     /// Whether an incident of the probes has taken over from this finding of the pulse.
@@ -91,8 +98,12 @@ impl Pulses {
         let locator = Locator::new(&graph);
         let watched = self.breaks.find(&locator, &period, now);
         self.lasting = lasting::find(&locator, &self.explanations, &self.lasting, snapshot);
-        self.findings =
-            findings::of_repeats(self.breaks.recent(), &self.explanations, period.end, snapshot);
+        self.findings = findings::repeated_breaks(
+            self.breaks.recent(),
+            &self.explanations,
+            period.end,
+            snapshot,
+        );
         self.findings.extend(self.lasting.iter().filter_map(|fault| fault.finding(snapshot)));
 
         let wall_period = wall(period.start, now)..wall(period.end, now);

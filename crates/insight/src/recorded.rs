@@ -1,7 +1,7 @@
 //! The test of the diagnosis, for counts of attempts that were recorded earlier. It compares the
 //! observed share of bad attempts with the share that chance explains.
 
-use crate::model::{MODEL, evidence};
+use crate::model::{MODEL, nats};
 
 /// The largest share that is tested. The evidence is not defined for a share of 1.
 const SHARE_MAX: f64 = 0.99;
@@ -20,7 +20,7 @@ pub enum Weight {
 /// The evidence that more than the share `chance` of all attempts go wrong.
 fn excess(bad: f64, all: f64, chance: f64) -> f64 {
     let share = (bad / all.max(1.0)).min(SHARE_MAX);
-    if share > chance { evidence(bad.min(all), all, share, chance) } else { 0.0 }
+    if share > chance { nats(bad.min(all), all, share, chance) } else { 0.0 }
 }
 
 /// Tests `bad` attempts among `all`. `usual` is the share that goes wrong at other times, and

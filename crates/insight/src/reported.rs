@@ -1,208 +1,181 @@
-//! Problems that nodes report, and that no pair shows: names, targets, releases.
+//! The source of problems that nodes report, and that no pair shows: clocks, certificates, names,
+//! join targets and releases.
 
-pub(crate) mod alone;
-pub(crate) mod certificates;
+mod alone;
+mod certificates;
 pub(crate) mod clocks;
-pub(crate) mod dns_listings;
-pub(crate) mod refused_hosts;
+mod dns_listings;
+mod refused_hosts;
 pub(crate) mod unheard;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use canary_core::{NodeName, Release, Row, Snapshot, Target};
+use canary_core::{NodeName, Release, Row, Snapshot, Target, Wall};
 
-use crate::incident::finding::Finding;
-use crate::incident::{Culprit, Group, Kind, Subkind};
-use crate::limits::{HOLD_REPORTED, SKEW_HOLD, SOON_HOLD, STUCK_HOLD};
-use crate::text::{Sentence, count, list};
+use self::clocks::Clocks;
+use crate::evidence::matrix::Matrix;
+use crate::facts::reported::{JoinProblem, Reported, UnansweredJoins};
+use crate::finding::{Finding, Key};
+use crate::incident::{Culprit, Kind, Subkind};
+use crate::limits::{REPORTED_LASTS_MIN, SETUP_LASTS_MIN, SKEW_LASTS_MIN, STUCK_LASTS_MIN};
 
-/// All findings of this module. If this bot reaches no other node (`is_cut_off`), that is one
-/// incident, and not one for each target.
-pub(crate) fn findings(snapshot: &Snapshot, is_cut_off: bool) -> Vec<Finding> {
-    let mut findings: Vec<_> = name_conflict(snapshot).into_iter().collect();
+/// All findings of this source, apart from the [`known_reasons`].
+pub(crate) fn findings(matrix: &Matrix, clocks: &Clocks, snapshot: &Snapshot) -> Vec<Finding> {
     let stuck = snapshot.stuck();
-    findings.extend(stuck_old_bots(snapshot, &stuck));
-    if !is_cut_off {
-        findings.extend(targets(snapshot, &stuck));
-    }
+    let mut findings = late_results(matrix);
+    findings.extend(clocks.findings());
+    findings.extend(certificates::expiring(matrix, snapshot));
+    findings.extend(name_conflict(snapshot));
+    findings.extend(stuck.iter().map(|target| stuck_old_bot(target, snapshot)));
+    findings.extend(join_targets(&stuck, snapshot));
     findings.extend(version_skew(snapshot));
-    findings.extend(names(snapshot));
+    findings.extend(unresolved_names(snapshot));
+    findings.extend(dns_listings::findings(snapshot));
+    findings.extend(alone::finding(snapshot));
+    findings
+}
+
+/// Nodes that cannot connect because of their own certificate or settings.
+pub(crate) fn known_reasons(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
+    let mut findings = certificates::refused(matrix, snapshot);
+    findings.extend(refused_hosts::findings(snapshot));
+    findings
+}
+
+/// The row of a node.
+struct NamedRow<'a> {
+    name: &'a NodeName,
+    row: &'a Row,
+}
+
+/// The rows of the present nodes, and that of this bot.
+fn rows(snapshot: &Snapshot) -> Vec<NamedRow<'_>> {
+    let mut rows = Vec::new();
+    for member in snapshot.present() {
+        rows.extend(member.row.as_ref().map(|row| NamedRow { name: &member.record.name, row }));
+    }
+    rows.extend(snapshot.own_row.as_ref().map(|row| NamedRow { name: &snapshot.me.name, row }));
+    rows
+}
+
+/// Nodes that have no time to measure. The shape of the matrix does not show this.
+fn late_results(matrix: &Matrix) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (_, node) in matrix.nodes().filter(|(_, node)| node.is_behind && node.expected) {
+        let culprit = Culprit::Node(node.name().clone());
+        findings.push(Finding {
+            key: Key::busy_host(node.name()),
+            lasts_min: REPORTED_LASTS_MIN,
+            ..Finding::reported(Kind::ObserverUnreliable, culprit, Reported::LateResults)
+        });
+    }
     findings
 }
 
 /// Another living node has this bot's name.
 fn name_conflict(snapshot: &Snapshot) -> Option<Finding> {
-    let holder = snapshot.name_conflict()?;
-    let name = &snapshot.me.name;
-    let evidence = vec![format!("the other one is at {holder}")];
-    let sentence = Sentence::new(
-        format!("two living nodes have been called {name}"),
-        "give one of them another name by --name",
-    );
-    Some(Finding::reported(
-        Kind::NameConflict,
-        Culprit::Node(name.clone()),
-        None,
-        sentence,
-        evidence,
-        SOON_HOLD,
-    ))
-}
-
-/// Old bots whose loops are stuck. Other old bots still list and measure them, so nothing else
-/// reports the problem.
-fn stuck_old_bots<'a>(
-    snapshot: &'a Snapshot,
-    stuck: &'a BTreeSet<&Target>,
-) -> impl Iterator<Item = Finding> + use<'a> {
-    stuck.iter().map(|target| {
-        let name = snapshot
-            .membership()
-            .find(|member| member.record.target == **target)
-            .map(|member| member.record.name.clone());
-        let culprit = name.map_or_else(|| Culprit::Target(target.to_string()), Culprit::Node);
-        let sentence = Sentence::new(
-            format!("{culprit} answers, but its own loops have been stuck"),
-            "it measures nothing and admits no node; restart it",
-        );
-        let reports = snapshot
-            .pending()
-            .filter(|(_, pending)| pending.target == **target && pending.is_stuck());
-        let evidence = reports.map(|(bot, pending)| {
-            let calls = count(pending.unanswered as usize, "call");
-            format!(
-                "it answers Ping and Rtt to {bot}, and left {calls} of JoinMesh without an answer"
-            )
-        });
-        Finding::reported(
-            Kind::OriginalStuck,
-            culprit,
-            None,
-            sentence,
-            evidence.collect(),
-            STUCK_HOLD,
-        )
+    let problem = Reported::NameConflict { other: snapshot.name_conflict()?.clone() };
+    let culprit = Culprit::Node(snapshot.me.name.clone());
+    Some(Finding {
+        lasts_min: SETUP_LASTS_MIN,
+        ..Finding::reported(Kind::NameConflict, culprit, problem)
     })
 }
 
-/// Targets that did not admit this bot at the latest attempt.
-fn targets(snapshot: &Snapshot, stuck: &BTreeSet<&Target>) -> Vec<Finding> {
-    let silent = snapshot.targets.iter().filter(|(_, is_in)| !is_in);
-    let finding = |(target, _): &(Target, bool)| {
-        let why =
-            snapshot.join_problems.iter().find(|(of, _)| of == target).map(|(_, why)| why.clone());
-        let is_member = snapshot.members.iter().any(|view| view.record.target == *target);
-        let is_listed = snapshot.silent_addresses.iter().any(|silent| silent.address == *target);
-        // A member at that address is measured, so its failures are in the matrix.
-        (!is_member && !is_listed && !stuck.contains(target)).then(|| {
-            let sentence = Sentence::new(
-                format!("the target {target} has not admitted this bot"),
-                why.unwrap_or_else(|| "it has not answered yet".to_owned()),
-            );
-            let culprit = Culprit::Target(target.to_string());
-            Finding::reported(
-                Kind::TargetUnanswered,
-                culprit,
-                None,
-                sentence,
-                Vec::new(),
-                SOON_HOLD,
-            )
-        })
+/// An old bot whose loops are stuck. Other old bots still list and measure it, so nothing else
+/// reports the problem.
+fn stuck_old_bot(target: &Target, snapshot: &Snapshot) -> Finding {
+    let culprit = match snapshot.membership().find(|member| member.record.target == *target) {
+        Some(member) => Culprit::Node(member.record.name.clone()),
+        None => Culprit::Target(target.to_string()),
     };
-    silent.filter_map(finding).collect()
+    let mut reports = Vec::new();
+    for (caller, join) in snapshot.pending() {
+        if join.target == *target && join.is_stuck() {
+            reports
+                .push(UnansweredJoins { caller: caller.clone(), calls: join.unanswered as usize });
+        }
+    }
+    let problem = Reported::StuckOldBot(reports);
+    Finding {
+        lasts_min: STUCK_LASTS_MIN,
+        ..Finding::reported(Kind::OriginalStuck, culprit, problem)
+    }
+}
+
+/// Targets that did not admit this bot at the latest attempt.
+fn join_targets(stuck: &BTreeSet<&Target>, snapshot: &Snapshot) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (target, _) in snapshot.targets.iter().filter(|(_, has_admitted)| !has_admitted) {
+        // A member at that address is measured, so its failures are in the matrix.
+        let is_member = snapshot.members.iter().any(|member| member.record.target == *target);
+        let is_listed = snapshot.silent_addresses.iter().any(|silent| silent.address == *target);
+        if is_member || is_listed || stuck.contains(target) {
+            continue;
+        }
+        let known = JoinProblem::all(snapshot).find(|problem| problem.target == *target);
+        let problem = Reported::JoinTarget { why: known.map(|problem| problem.why) };
+        let culprit = Culprit::Target(target.to_string());
+        let finding = Finding::reported(Kind::TargetUnanswered, culprit, problem);
+        findings.push(Finding { lasts_min: SETUP_LASTS_MIN, ..finding });
+    }
+    findings
 }
 
 /// Hosts that cannot resolve names. Their bots continue with the last known addresses, so no pair
 /// fails.
-fn names(snapshot: &Snapshot) -> Option<Finding> {
+fn unresolved_names(snapshot: &Snapshot) -> Option<Finding> {
     let now = snapshot.now;
-    let own = snapshot.own_row.as_ref().map(|row| (&snapshot.me.name, row));
-    let others = snapshot.present().filter(|member| member.takes_part);
-    let others = others.filter_map(|member| Some((&member.record.name, member.row.as_ref()?)));
-    let rows: Vec<_> = own.into_iter().chain(others).collect();
-    let lasting = |(name, row): &(&NodeName, &Arc<Row>)| {
-        let lasting = row.frame().unresolved()?.saturating_add(row.frame_age(now.time));
-        Some(((*name).clone(), now.wall.back(lasting)))
-    };
-    let mut unresolved: Vec<_> = rows.iter().filter_map(lasting).collect();
-    unresolved.sort_unstable();
-    let since = unresolved.iter().map(|(_, since)| *since).min()?;
-    let nodes: Vec<_> = unresolved.into_iter().map(|(name, _)| name).collect();
-    let (location, advice) = match nodes.len() {
-        1 => (nodes[0].to_string(), "look at its resolver"),
-        all if all == rows.len() => (format!("any of the {all} nodes"), "look at the name server"),
-        some => (
-            format!("{some} of {} nodes ({})", rows.len(), list(&nodes)),
-            "look at their name server and the way to it",
-        ),
-    };
-    let sentence = Sentence::new(
-        format!("host names have not been resolved on {location}"),
-        format!("{advice}; the bots use the addresses that they resolved last"),
-    );
-    let culprit = match &nodes[..] {
-        [name] => Culprit::Node(name.clone()),
-        _ => Culprit::Nodes(Group { label: None, is_rest: false, nodes }),
-    };
-    let kind = Kind::ObserverUnreliable;
-    let mut found =
-        Finding::reported(kind, culprit, Some(since), sentence, Vec::new(), HOLD_REPORTED);
-    // The affected nodes become known one after the other, so the key does not contain them.
-    found.key = "names".to_owned();
-    found.subkind = Some(Subkind::NamesNotResolved);
-    Some(found)
-}
-
-/// Nodes that run another release than most. When any node changes its release, this becomes
-/// another finding, and its time starts again.
-fn version_skew(snapshot: &Snapshot) -> Option<Finding> {
-    let others =
-        snapshot.present().filter_map(|member| Some((&member.record.name, member.row.as_ref()?)));
-    let own = snapshot.own_row.as_ref().map(|row| (&snapshot.me.name, row));
-    let mut of: BTreeMap<&Release, Vec<&NodeName>> = BTreeMap::new();
-    for (name, row) in others.chain(own) {
-        if let Some(release) = row.frame().release() {
-            of.entry(release).or_default().push(name);
+    let mut rows = rows(snapshot);
+    rows.retain(|one| {
+        *one.name == snapshot.me.name
+            || snapshot.member(one.name).is_some_and(|member| member.takes_part)
+    });
+    let mut began: BTreeMap<NodeName, Wall> = BTreeMap::new();
+    for NamedRow { name, row } in &rows {
+        if let Some(lasting) = row.frame().unresolved() {
+            let lasting = lasting.saturating_add(row.frame_age(now.time));
+            began.insert((*name).clone(), now.wall.back(lasting));
         }
     }
-    let (most, majority) = of.iter().max_by_key(|(_, nodes)| nodes.len())?;
-    let all: usize = of.values().map(Vec::len).sum();
-    let mut nodes: Vec<NodeName> = of
-        .iter()
-        .filter(|(release, _)| *release != most)
-        .flat_map(|(_, nodes)| nodes)
-        .map(|name| (*name).clone())
-        .collect();
-    nodes.sort_unstable();
-    let run = if nodes.len() == 1 { "runs" } else { "run" };
-    let evidence: Vec<_> = of
-        .iter()
-        .map(|(release, nodes)| format!("{} of release {release}", count(nodes.len(), "node")))
-        .collect();
-    let head = format!("the mesh has been of {} releases", of.len());
-    let tail = format!(
-        "{} of {all} are of {most}, and {} {run} another; finish the upgrade, or take it back",
-        majority.len(),
-        list(&nodes)
-    );
-    let culprit = match &nodes[..] {
-        [] => return None,
-        [name] => Culprit::Node(name.clone()),
-        _ => Culprit::Nodes(Group { label: None, is_rest: false, nodes }),
-    };
-    let mut found = Finding::reported(
-        Kind::VersionSkew,
-        culprit,
-        None,
-        Sentence::new(head, tail),
-        evidence,
-        SKEW_HOLD,
-    );
-    found.key.push_str(&format!(
-        " {}",
-        of.keys().map(|release| release.as_str()).collect::<Vec<_>>().join(" ")
-    ));
-    Some(found)
+    let since = *began.values().min()?;
+    let culprit = Culprit::from_nodes(began.into_keys().collect());
+    let problem = Reported::UnresolvedNames { reporting: rows.len() };
+    Some(Finding {
+        key: Key::unresolved_names(),
+        subkind: Some(Subkind::NamesNotResolved),
+        since: Some(since),
+        lasts_min: REPORTED_LASTS_MIN,
+        ..Finding::reported(Kind::ObserverUnreliable, culprit, problem)
+    })
+}
+
+/// Nodes that run another release than most.
+fn version_skew(snapshot: &Snapshot) -> Option<Finding> {
+    let mut by_release: BTreeMap<&Release, Vec<&NodeName>> = BTreeMap::new();
+    for NamedRow { name, row } in rows(snapshot) {
+        if let Some(release) = row.frame().release() {
+            by_release.entry(release).or_default().push(name);
+        }
+    }
+    if by_release.len() < 2 {
+        return None;
+    }
+    let (&usual, _) = by_release.iter().max_by_key(|(_, nodes)| nodes.len())?;
+    let mut others = Vec::new();
+    let mut nodes_by_release = BTreeMap::new();
+    for (&release, nodes) in &by_release {
+        nodes_by_release.insert(release.clone(), nodes.len());
+        if release != usual {
+            others.extend(nodes.iter().copied().cloned());
+        }
+    }
+    others.sort_unstable();
+    let culprit = Culprit::from_nodes(others);
+    let problem = Reported::VersionSkew { usual: usual.clone(), nodes_by_release };
+    Some(Finding {
+        key: Key::version_skew(&culprit, by_release.into_keys()),
+        lasts_min: SKEW_LASTS_MIN,
+        ..Finding::reported(Kind::VersionSkew, culprit, problem)
+    })
 }

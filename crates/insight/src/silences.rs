@@ -5,7 +5,7 @@
 //! Any other bot publishes only those that would otherwise be lost. Rows have times relative to
 //! their publication, so wrong clocks do not matter.
 
-mod planned;
+mod marker;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use std::time::Duration;
 use canary_core::limits::ENTRY_BYTES_MAX;
 use canary_core::{NodeName, Now, Snapshot, Time, Topic, is_invisible, stable_hash};
 
-pub use planned::{EVERYTHING, Planned, covers_node};
+pub use self::marker::{EVERYTHING, SilenceMarker, covers_node};
 
 /// The longest silence. One that is forgotten must not hide faults for long.
 pub const LENGTH_MAX: Duration = Duration::from_secs(7 * 24 * 3600);

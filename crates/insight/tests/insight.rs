@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod assessment;
 mod cluster;
 mod culprits;
 mod external;

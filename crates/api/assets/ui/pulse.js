@@ -5,7 +5,8 @@ import { eventsOf } from "./timeline.js";
 import { date } from "./words.js";
 
 /**
- * @typedef {{ kind: string, location: object, at: string, summary: string }} Break
+ * @typedef {{ summary: string, summary_without_count?: string }} BreakText
+ * @typedef {{ kind: string, location: object, at: string } & BreakText} Break
  * @typedef {{ kind: string, summary: string }} Fact
  * @typedef {{ is_beating: boolean, summary: string, facts: Fact[] }} Pulse
  * @typedef {{ events: object[], history?: ?object, pulse: ?Pulse }} Known
@@ -48,7 +49,7 @@ export function folded(breaks) {
   for (const found of latest.values()) {
     if (!found.earlier) continue;
     // The bot counts from midnight. A second count, of another period, would look like a mistake.
-    const summary = found.summary.replace(/ This is the \d+\w\w time today[^.]*\./, "");
+    const summary = found.summary_without_count ?? found.summary;
     const what = isMinor(found) ? "pauses of bots" : "such breaks";
     found.summary = `${summary} The latest of ${found.earlier + 1} ${what}.`;
   }

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use canary_core::rounded_time;
-use canary_insight::{AlertMessage, MessageKind, Severity};
+use canary_insight::{DueAlert, MessageKind, Severity};
 use serde_json::{Value, json};
 
 use super::message::{RUNBOOK, Reporter, TEST, cut};
@@ -18,7 +18,7 @@ const SUPPRESS_EMBEDS: u32 = 4;
 
 /// A message for people: state and subject, then the whole sentence, then links.
 pub(super) struct Notice<'a> {
-    message: &'a AlertMessage,
+    message: &'a DueAlert,
     from: &'a Reporter<'a>,
     title: String,
     summary: String,
@@ -27,7 +27,7 @@ pub(super) struct Notice<'a> {
 }
 
 impl<'a> Notice<'a> {
-    pub(super) fn of(message: &'a AlertMessage, from: &'a Reporter<'a>) -> Self {
+    pub(super) fn of(message: &'a DueAlert, from: &'a Reporter<'a>) -> Self {
         let incident = &message.incident;
         let state = match (message.kind, message.severity) {
             (MessageKind::Ended, _) => "Resolved",
@@ -41,9 +41,9 @@ impl<'a> Notice<'a> {
         let summary = match incident.closed.filter(|closed| *closed > incident.since) {
             Some(closed) => {
                 let lasted = rounded_time(closed.since(incident.since));
-                format!("It lasted {lasted}. It was: {}", incident.summary)
+                format!("It lasted {lasted}. It was: {}", incident.text.summary)
             }
-            None => incident.summary.clone(),
+            None => incident.text.summary.clone(),
         };
         let page = from.link(incident).map(|link| ("Open the page", link));
         Self {
@@ -129,7 +129,7 @@ impl<'a> Notice<'a> {
                 "source": cut(from.plain(&incident.culprit.to_string()), TITLE_BYTES_MAX),
                 "severity": message.severity.as_str(),
                 "class": incident.kind_name(),
-                "custom_details": { "evidence": from.plain(&incident.evidence.join("; ")) },
+                "custom_details": { "evidence": from.plain(&incident.text.evidence.join("; ")) },
             },
             "links": links.iter().map(link).collect::<Vec<_>>(),
         })

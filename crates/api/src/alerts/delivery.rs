@@ -4,13 +4,13 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use canary_core::{MeshName, NodeName};
-use canary_insight::{AlertMessage, MessageKind};
+use canary_insight::{DueAlert, MessageKind};
 use http::{HeaderMap, HeaderValue, StatusCode};
 
 use super::chat::Notice;
 use super::message::{self, Reporter};
 use super::receiver::{AlertProtocol, AlertReceiver};
-use crate::outbound::{Delivered, Link, Post, PostError as Problem};
+use crate::outbound::{Delivered, Link, Post, PostError};
 
 /// The timeout of one message. It is shorter than the turn of the next bot, which would otherwise
 /// send the same message.
@@ -22,11 +22,11 @@ const CLOCK_ERROR_MILLIS: u64 = 5000;
 impl AlertReceiver {
     pub(super) async fn send(
         &self,
-        message: &AlertMessage,
+        message: &DueAlert,
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,
-    ) -> Result<Delivered, Problem> {
+    ) -> Result<Delivered, PostError> {
         let assumed = clock_ahead_millis(link, from);
         let sent = self.post(message, from, version, link).await;
         // Alertmanager judges the times of an alert by its own clock, which its answer has shown.
@@ -39,12 +39,12 @@ impl AlertReceiver {
 
     async fn post(
         &self,
-        message: &AlertMessage,
+        message: &DueAlert,
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,
-    ) -> Result<Delivered, Problem> {
-        let mut tokens = self.tokens().map_err(|why| Problem::later("token", why))?;
+    ) -> Result<Delivered, PostError> {
+        let mut tokens = self.tokens().map_err(|why| PostError::later("token", why))?;
         let notice = Notice::of(message, from);
         let json = |body: serde_json::Value| {
             (vec![("content-type", "application/json".to_owned())], body.to_string())

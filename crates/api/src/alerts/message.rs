@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use canary_core::{MeshName, NodeName, Now, ServiceCheck, Snapshot, Wall};
 use canary_insight::{
-    AlertMessage, Confidence, Culprit, Group, Id, Incident, Kind, MessageKind, Pairs, Severity,
+    Confidence, Culprit, DueAlert, Group, Id, IncidentState, IncidentText, Kind, MessageKind,
+    Pairs, Severity,
 };
 use serde_json::{Value, json};
 
@@ -49,7 +50,7 @@ impl<'a> Reporter<'a> {
     }
 
     /// The link to an incident on the page.
-    pub(super) fn link(&self, incident: &Incident) -> Option<String> {
+    pub(super) fn link(&self, incident: &IncidentState) -> Option<String> {
         let page = self.page.as_ref()?;
         Some(if incident.id == TEST {
             page.clone()
@@ -127,7 +128,7 @@ pub(super) fn place(culprit: &Culprit, snapshot: &Snapshot) -> Place {
 /// The alert for the API v2 of Alertmanager, whose clock is `ahead_millis` ahead of `now`.
 /// Alertmanager merges alerts with the same labels, so each bot has to give the same ones.
 pub(super) fn for_alertmanager(
-    message: &AlertMessage,
+    message: &DueAlert,
     from: &Reporter<'_>,
     now: Wall,
     ahead_millis: i64,
@@ -149,7 +150,7 @@ pub(super) fn for_alertmanager(
             },
             "annotations": {
                 "summary": from.plain(summary),
-                "description": from.plain(&incident.evidence.join("; ")),
+                "description": from.plain(&incident.text.evidence.join("; ")),
                 "kind": incident.kind_name(),
                 "culprit": from.plain(&incident.culprit.to_string()),
                 "runbook_url": RUNBOOK,
@@ -170,24 +171,24 @@ pub(super) fn for_alertmanager(
         }
         alert
     };
-    let mut alerts = vec![alert(message.severity, &incident.summary, ends)];
+    let mut alerts = vec![alert(message.severity, &incident.text.summary, ends)];
     // Another severity makes another alert, so that the routes for this severity apply. The former
     // alert would expire, as if the incident were over.
     if let Some(before) = message.severity_before {
         let severity = message.severity.as_str();
-        let summary = format!("Not over, but {severity} now: {}", incident.summary);
+        let summary = format!("Not over, but {severity} now: {}", incident.text.summary);
         alerts.push(alert(before, &summary, Some(now)));
     }
     json!(alerts)
 }
 
 /// A message about an incident that does not exist.
-pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> AlertMessage {
+pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> DueAlert {
     let summary = match kind {
         MessageKind::Ended => format!("The test alert of canary-bot on {node} has ended."),
         _ => format!("This is a test alert of canary-bot on {node}. Nothing is wrong."),
     };
-    let incident = Incident {
+    let incident = IncidentState {
         id: TEST,
         kind: Kind::TargetUnanswered,
         subkind: None,
@@ -198,12 +199,17 @@ pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> AlertMessag
         severity: Severity::Warning,
         confidence: Confidence::High,
         pairs: Pairs::default(),
-        evidence: vec!["canary-bot alert test was run".to_owned()],
-        summary,
-        advice: String::new(),
+        checks: Vec::new(),
+        silence: None,
+        text: IncidentText {
+            summary,
+            evidence: vec!["canary-bot alert test was run".to_owned()],
+            ..IncidentText::default()
+        },
+        seems_over: false,
         reopened: 0,
         is_replaced: false,
     };
     let severity = incident.severity;
-    AlertMessage { incident: Arc::new(incident), kind, severity, severity_before: None }
+    DueAlert { incident: Arc::new(incident), kind, severity, severity_before: None }
 }

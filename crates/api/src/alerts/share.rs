@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use canary_core::limits::SENT_ALERTS_MAX;
 use canary_core::{SentAlerts, stable_hash};
-use canary_insight::{AlertPlanner, Id, Incident, Report};
+use canary_insight::{AlertScheduler, Assessment, Id, IncidentState};
 
 use super::receiver::{AlertReceiver, RECEIVERS_MAX};
 
@@ -37,8 +37,8 @@ impl Share {
     }
 
     /// The planner of this receiver.
-    pub(super) fn planner(self, forgets: bool) -> AlertPlanner {
-        AlertPlanner::new(self.group, forgets).with_receiver_bits(self.number.map_or(0, |_| BITS))
+    pub(super) fn planner(self, forgets: bool) -> AlertScheduler {
+        AlertScheduler::new(self.group, forgets).with_receiver_bits(self.number.map_or(0, |_| BITS))
     }
 
     /// The id that an incident has in the list.
@@ -47,14 +47,16 @@ impl Share {
     }
 
     /// The report for the planner of this receiver.
-    pub(super) fn report(self, report: &Arc<Report>) -> Arc<Report> {
+    pub(super) fn report(self, report: &Arc<Assessment>) -> Arc<Assessment> {
         if self.number.is_none() {
             return Arc::clone(report);
         }
-        let mut report = Report::clone(report);
+        let mut report = Assessment::clone(report);
         for incident in report.open.iter_mut().chain(&mut report.closed) {
-            *incident =
-                Arc::new(Incident { id: self.id(incident.id), ..Incident::clone(incident) });
+            *incident = Arc::new(IncidentState {
+                id: self.id(incident.id),
+                ..IncidentState::clone(incident)
+            });
         }
         Arc::new(report)
     }

@@ -54,7 +54,7 @@ fn an_alert_that_becomes_critical_replaces_the_warning() {
     let now = Wall::from_unix_millis(1_700_000_000_000);
     let owl = "owl".parse().unwrap();
     let test = message::test(MessageKind::Opened, &owl, now.back(Duration::from_secs(60)));
-    let message = AlertMessage {
+    let message = DueAlert {
         severity: canary_insight::Severity::Critical,
         severity_before: Some(canary_insight::Severity::Warning),
         ..test
@@ -261,7 +261,7 @@ async fn each_tool_gets_its_format_with_the_state_first_and_without_the_markup_o
             with_token(&format!("http://{address}/x#format={format}&page=https://canary.example"));
         receiver.test(&mesh, &node, "1").await.unwrap();
         let mut long = message::test(MessageKind::Opened, &node, Wall::default());
-        Arc::make_mut(&mut long.incident).summary = "ü@".repeat(9000);
+        Arc::make_mut(&mut long.incident).text.summary = "ü@".repeat(9000);
         let from = Reporter::new(&mesh, &node, receiver.page());
         receiver.send(&long, &from, "1", &mut Link::default()).await.unwrap();
         let got = got.lock().unwrap();

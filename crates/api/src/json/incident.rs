@@ -14,6 +14,29 @@ pub struct Incidents {
     /// time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gaps: Option<Vec<Gap>>,
+    /// Possible problems that are no incidents yet, the oldest first. Absent if there are none, with
+    /// a time, and with `state=closed`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<WaitingFinding>,
+}
+
+/// A possible problem that is no incident yet. It may disappear without becoming one.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct WaitingFinding {
+    /// The id that its incident would have.
+    pub id: String,
+    /// The kind that its incident would have.
+    pub kind: String,
+    /// The cause that it would blame.
+    #[cfg_attr(test, schema(value_type = Culprit))]
+    pub culprit: OrNewer<Culprit>,
+    /// When the answering bot found it.
+    pub found_at: String,
+    /// Why it waits, such as `too_new` or `results_missing`. Later releases add reasons.
+    pub reasons: Vec<String>,
+    /// The kind, the culprit and the reasons in one sentence.
+    pub summary: String,
 }
 
 /// A problem in the mesh, which is open or closed.
@@ -65,6 +88,36 @@ pub struct Incident {
     /// not planned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planned: Option<String>,
+    /// Parts of the texts, for programs that write their own. Absent if an earlier release has
+    /// recorded the incident.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parts: Option<IncidentParts>,
+}
+
+/// Parts of the texts of an incident. Each is absent if the incident has none.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(default)]
+pub struct IncidentParts {
+    /// The lost packets, such as `5 % of the packets from zone a to zone b`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub loss: Option<String>,
+    /// The latency, such as `about 80 ms instead of 1.5 ms`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub latency: Option<String>,
+    /// Whether the nodes on one side of a cut may be down instead.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub side_may_be_down: bool,
+    /// The part of `advice` that stays true after the repair: the router or gateway at which packets
+    /// ended, or the reason for a refusal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub found: Option<String>,
+    /// The `summary` of a planned incident without the words about its silence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary_without_silence: Option<String>,
+    /// When the breaks of the pulse began that `evidence` describes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub breaks: Vec<String>,
 }
 
 /// The cause of the problem: nodes, paths or a join target.

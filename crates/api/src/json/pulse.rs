@@ -35,6 +35,9 @@ pub struct Break {
     pub length_seconds: f64,
     /// The break in words.
     pub summary: String,
+    /// The same without how often it has happened today. Absent if `summary` does not say that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary_without_count: Option<String>,
 }
 
 /// Something that held for a time. It causes no alert.

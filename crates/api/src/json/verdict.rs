@@ -41,6 +41,12 @@ pub struct Verdict {
     /// Counts of the checks of services outside the mesh. Absent if no node has any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub checks: Option<CheckCounts>,
+    /// The id of the incident that the sentence `verdict` describes. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quoted_incident: Option<String>,
+    /// The silence that this sentence names, as in `planned` of an incident. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quoted_silence: Option<String>,
 }
 
 /// Services outside the mesh, by state.

@@ -2,7 +2,7 @@
 
 use canary_core::{BUCKETS_SECONDS, Record, Snapshot, Status, Unmeasured};
 use canary_insight::silences::covers_node;
-use canary_insight::{Coverage, Incident, Kind, Report, Severity, Subkind};
+use canary_insight::{Assessment, Coverage, IncidentState, Kind, Severity, Subkind};
 
 use super::{Nodes, Scrape, counters, gauges, histograms};
 use crate::Messages;
@@ -80,7 +80,7 @@ pub(super) fn coverage(coverage: &Coverage, out: &mut Exposition) {
 
 /// The open incidents: one series for every kind, so that alerts also have a history of zeros, and
 /// one series for every open incident.
-pub(super) fn incidents(report: &Report, out: &mut Exposition) {
+pub(super) fn incidents(report: &Assessment, out: &mut Exposition) {
     let kinds = Kind::all().map(|kind| (kind.as_str(), kind.severity()));
     let subkinds = Subkind::KINDS.iter().map(|kind| (kind.as_str(), Severity::Warning));
     let mut counts: Vec<(&str, Severity, f64)> =
@@ -134,7 +134,7 @@ pub(super) fn planned(scrape: &Scrape, out: &mut Exposition) {
     let active = || silences.iter().filter(|silence| silence.is_active(snapshot.now.time));
     let count = [(vec![], active().count() as f64)];
     gauges(out, "canary_silences", "Silences that are active.", None, count);
-    let planned = report.open.iter().filter(|incident| incident.planned().is_some());
+    let planned = report.open.iter().filter(|incident| incident.silence.is_some());
     let ids: Vec<_> = planned.map(|incident| incident.id.to_string()).collect();
     let ids = ids.iter().map(|id| (vec![("id", id.as_str())], 1.0));
     gauges(out, "canary_incident_planned", "Every open incident that a silence covers.", None, ids);
@@ -148,7 +148,7 @@ pub(super) fn planned(scrape: &Scrape, out: &mut Exposition) {
 
 /// The culprit as a label value. It is cut, because a group without a name can have a thousand
 /// members.
-fn culprit(incident: &Incident) -> String {
+fn culprit(incident: &IncidentState) -> String {
     const BYTES_MAX: usize = 256;
     let text = incident.culprit.to_string();
     if text.len() <= BYTES_MAX {

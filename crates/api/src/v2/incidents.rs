@@ -15,7 +15,7 @@ use super::Problem;
 use super::history::episodes::Episode;
 use super::history::past::{Past, incidents_at, incidents_of, period_of, time_of};
 use super::response::answer;
-use crate::json::{Gap, Incident, Incidents, Verdict, with_sorted_keys};
+use crate::json::{Gap, Incident, Incidents, Verdict, WaitingFinding, with_sorted_keys};
 use crate::state::Api;
 
 /// Which incidents.
@@ -101,7 +101,8 @@ pub(super) async fn verdict(
 /// Open incidents come first, the most severe one at the top. Closed incidents follow, newest
 /// first. The bot keeps at most 64 open and 128 closed incidents. With `at`, `from` or `to`, the
 /// incidents come from its history, and `state` is their latest one. With `at`, each is as it
-/// was at that time, and otherwise at its worst.
+/// was at that time, and otherwise at its worst. Without a time, `waiting` says why possible
+/// problems are no incidents yet.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents",
@@ -138,7 +139,9 @@ pub(super) async fn incidents(
         Wanted::All => (report.open.as_slice(), report.closed.as_slice()),
     };
     let incidents = open.iter().chain(closed).map(|incident| Incident::of(incident)).collect();
-    Ok(answer(&headers, &Incidents { incidents, gaps: None }))
+    let waiting = if state == Wanted::Closed { &[][..] } else { &report.waiting };
+    let waiting = waiting.iter().map(WaitingFinding::new).collect();
+    Ok(answer(&headers, &Incidents { incidents, gaps: None, waiting }))
 }
 
 /// Every release sends recorded incidents with sorted keys.

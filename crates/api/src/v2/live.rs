@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use canary_core::{Events, RowState, Snapshot, Version, Wall};
 use canary_history::{StoredEvent, when};
-use canary_insight::Report;
+use canary_insight::Assessment;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, broadcast};
 
@@ -183,7 +183,12 @@ impl Live {
     }
 
     /// Reads new events and changes, and sends them to the watchers.
-    pub(crate) fn update(&self, snapshot: &Arc<Snapshot>, report: &Report, history: HistoryState) {
+    pub(crate) fn update(
+        &self,
+        snapshot: &Arc<Snapshot>,
+        report: &Assessment,
+        history: HistoryState,
+    ) {
         canary_net::lock(&self.lost).observe(snapshot);
         let mut journal = self.journal();
         let watched = self.messages.receiver_count() > 0;
@@ -271,7 +276,7 @@ impl Journal {
     fn update(
         &mut self,
         snapshot: &Arc<Snapshot>,
-        report: &Report,
+        report: &Assessment,
         history: HistoryState,
         watched: bool,
     ) -> Vec<Message> {

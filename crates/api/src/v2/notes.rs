@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time, Wall};
 use canary_history::{Record, StoredEvent};
-use canary_insight::{Id, Incident as Open, Report};
+use canary_insight::{Assessment, Id, IncidentState as Open};
 
 use super::history::episodes::{Episode, Note, events};
 use super::history::past::node;
@@ -75,7 +75,7 @@ impl Notes {
         &mut self,
         source: &Arc<dyn Source>,
         snapshot: &Snapshot,
-        report: &Report,
+        report: &Assessment,
     ) {
         let now = snapshot.now.time;
         self.0.retain(|id, _| report.open.iter().any(|open| open.id == *id));
@@ -115,7 +115,7 @@ fn differ(before: &Open, now: &Open) -> bool {
     few.abs_diff(many) > few.max(many) / CHANGE_SHARE
         || (&before.pairs.sources, &before.pairs.targets)
             != (&now.pairs.sources, &now.pairs.targets)
-        || before.planned() != now.planned()
+        || before.silence != now.silence
         || (before.confidence, before.subkind, &before.culprit)
             != (now.confidence, now.subkind, &now.culprit)
 }

@@ -110,8 +110,13 @@ fn every_endpoint_is_in_the_document() {
 fn every_shape_has_a_name_of_its_own() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/json");
     let mut names = std::collections::BTreeSet::new();
-    for file in std::fs::read_dir(folder).unwrap() {
-        let text = std::fs::read_to_string(file.unwrap().path()).unwrap();
+    let mut paths = vec![folder];
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(std::fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+            continue;
+        }
+        let text = std::fs::read_to_string(path).unwrap();
         for line in text.lines() {
             if let ["pub", "struct" | "enum", name, ..] = line.split(' ').collect::<Vec<_>>()[..] {
                 assert!(names.insert(name.to_owned()), "two shapes are called {name}");

@@ -7,7 +7,9 @@ use canary_core::{
     EventKind, Failure, FailureDetail, MemberView, NodeName, Outcome, Snapshot, Status, Unmeasured,
     Wall,
 };
-use canary_insight::{Change, Culprit as Blamed, Group as Nodes, Kind, Report, Severity, Subkind};
+use canary_insight::{
+    Assessment, Change, Culprit as Blamed, Group as Nodes, Kind, Severity, Subkind, SummaryParts,
+};
 #[cfg(test)]
 use utoipa::IntoResponses;
 
@@ -16,7 +18,8 @@ use super::Problem;
 use crate::HistoryState;
 use crate::json::{
     CheckCounts, Coverage, Culprit, Event, ExplainedPairs, Gap, Gone, Group, Incident,
-    IncidentCounts, Measured, NodeCounts, OrNewer, PairCounts, Verdict,
+    IncidentCounts, IncidentParts, Measured, NodeCounts, OrNewer, PairCounts, Verdict,
+    WaitingFinding,
 };
 use crate::pair_matrix::{Cell, MeasuredTime};
 
@@ -73,7 +76,7 @@ impl Coverage {
 }
 
 impl Verdict {
-    pub(crate) fn of(report: &Report, snapshot: &Snapshot) -> Self {
+    pub(crate) fn of(report: &Assessment, snapshot: &Snapshot) -> Self {
         let count = |severity: Severity| {
             report.open.iter().filter(|incident| incident.severity == severity).count()
         };
@@ -102,6 +105,8 @@ impl Verdict {
             left: Some(Gone::all(snapshot)),
             history_problem: None,
             checks: CheckCounts::of(snapshot),
+            quoted_incident: report.quoted.map(|id| id.to_string()),
+            quoted_silence: report.silence.clone(),
         }
     }
 
@@ -185,7 +190,7 @@ impl Event {
     }
 
     /// Converts a change of an incident.
-    pub(crate) fn of_incident(sequence: u64, event: &canary_insight::Event) -> Self {
+    pub(crate) fn of_incident(sequence: u64, event: &canary_insight::IncidentEvent) -> Self {
         let kind = match event.change {
             Change::Opened => "incident_opened",
             Change::Changed => "incident_changed",
@@ -210,7 +215,7 @@ impl Event {
 }
 
 impl Incident {
-    pub(crate) fn of(incident: &canary_insight::Incident) -> Self {
+    pub(crate) fn of(incident: &canary_insight::IncidentState) -> Self {
         let pairs = &incident.pairs;
         let mut shape = Self {
             id: incident.id.to_string(),
@@ -233,12 +238,13 @@ impl Incident {
                 explained: pairs.explained,
                 contradicting: pairs.contradicting,
             },
-            evidence: incident.evidence.clone(),
+            evidence: incident.text.evidence.clone(),
             headline: String::new(),
-            summary: incident.summary.clone(),
-            advice: incident.advice.clone(),
+            summary: incident.text.summary.clone(),
+            advice: incident.text.advice.clone(),
             reopened: incident.reopened,
-            planned: incident.planned().map(str::to_owned),
+            planned: incident.silence.clone(),
+            parts: Some(IncidentParts::new(&incident.text.parts)),
         };
         shape.write_headline(false);
         shape
@@ -251,6 +257,32 @@ impl Incident {
 
     pub(super) fn is_critical(&self) -> bool {
         self.severity == Severity::Critical.as_str()
+    }
+}
+
+impl IncidentParts {
+    fn new(parts: &SummaryParts) -> Self {
+        Self {
+            loss: parts.loss.clone(),
+            latency: parts.latency.clone(),
+            side_may_be_down: parts.side_may_be_down,
+            found: parts.found.clone(),
+            summary_without_silence: parts.summary_without_silence.clone(),
+            breaks: parts.breaks.iter().copied().map(time).collect(),
+        }
+    }
+}
+
+impl WaitingFinding {
+    pub(super) fn new(finding: &canary_insight::WaitingFinding) -> Self {
+        Self {
+            id: finding.id.to_string(),
+            kind: finding.kind_name().to_owned(),
+            culprit: OrNewer::Known(Culprit::of(&finding.culprit)),
+            found_at: time(finding.found_at),
+            reasons: finding.holds.iter().map(|hold| hold.as_str().to_owned()).collect(),
+            summary: finding.summary(),
+        }
     }
 }
 

@@ -19,14 +19,14 @@ use std::time::Duration;
 
 use canary_api::{Config, Content, DetailFuture, Removing, Source, Transport};
 use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
-use canary_insight::Report;
+use canary_insight::Assessment;
 use canary_net::{Guard, Live, Token, Tokens};
 use tokio_util::sync::CancellationToken;
 
 pub const TOKEN: &str = "a-token-for-looking";
 
 /// A mesh whose state the test changes.
-pub struct Shown(pub Mutex<(Arc<Snapshot>, Arc<Report>)>);
+pub struct Shown(pub Mutex<(Arc<Snapshot>, Arc<Assessment>)>);
 
 impl Source for Shown {
     fn snapshot(&self) -> Arc<Snapshot> {
@@ -37,7 +37,7 @@ impl Source for Shown {
         Duration::ZERO
     }
 
-    fn report(&self) -> Arc<Report> {
+    fn report(&self) -> Arc<Assessment> {
         Arc::clone(&self.0.lock().unwrap().1)
     }
 

@@ -14,7 +14,9 @@ use crate::client::older::Older;
 use crate::client::{AskError, Reply, Server};
 use crate::daemon::log;
 use crate::render::short_names::folded;
-use crate::text::{escaped, printable, summary_beside, time};
+use crate::text::{
+    escaped, evidence_beside, has_break, printable, quotes_headline, summary_beside, time,
+};
 use crate::url::query;
 
 /// The most nodes in the state `left` that are listed.
@@ -27,6 +29,8 @@ const CLOCKS_APART: Duration = Duration::from_secs(60);
 const BREAK_AGE_MAX: Duration = Duration::from_secs(1800);
 /// More breaks would push the incidents off the screen.
 const BREAKS_MAX: usize = 2;
+/// The most findings that are listed while they are no incidents yet.
+const WAITING_MAX: usize = 3;
 
 /// The state of the mesh, as a bot reports it.
 #[derive(Debug)]
@@ -71,6 +75,9 @@ impl Status {
     /// A JSON object with the verdict and the open incidents.
     pub(crate) fn into_json(mut self) -> Value {
         self.verdict.json["open_incidents"] = self.incidents.json["incidents"].take();
+        if !self.incidents.shape.waiting.is_empty() {
+            self.verdict.json["waiting"] = self.incidents.json["waiting"].take();
+        }
         self.verdict.json
     }
 
@@ -102,7 +109,7 @@ impl Status {
     fn write_breaks(&self, out: &mut impl Write) -> io::Result<()> {
         let parse = |time: &str| humantime::parse_rfc3339_weak(time).ok();
         let now = parse(&self.verdict.shape.as_of);
-        let evidence = || self.incidents.shape.incidents.iter().flat_map(|of| &of.evidence);
+        let incidents = &self.incidents.shape.incidents;
         let mut places = BTreeSet::new();
         let mut breaks = self
             .breaks
@@ -111,7 +118,7 @@ impl Status {
             .filter(|of| of.kind != "process_paused")
             .filter(|of| parse(&of.at).map(|at| at + BREAK_AGE_MAX) >= now)
             .filter(|of| places.insert((&of.kind, &of.location)))
-            .filter(|of| !evidence().any(|line| line == of.summary.trim_end_matches('.')));
+            .filter(|of| !incidents.iter().any(|incident| has_break(incident, of)));
         for found in breaks.by_ref().take(BREAKS_MAX) {
             writeln!(out, "break      {}", printable(&found.summary))?;
         }
@@ -121,8 +128,24 @@ impl Status {
         }
     }
 
+    /// Says why there is no incident yet, if the verdict is not green without one.
+    fn write_waiting(&self, out: &mut impl Write) -> io::Result<()> {
+        let Incidents { incidents, waiting, .. } = &self.incidents.shape;
+        if self.verdict.shape.green == Some(true) || !incidents.is_empty() {
+            return Ok(());
+        }
+        for finding in waiting.iter().take(WAITING_MAX) {
+            writeln!(out, "waiting    {}", printable(&finding.summary))?;
+        }
+        match waiting.len().saturating_sub(WAITING_MAX) {
+            0 => Ok(()),
+            more => writeln!(out, "waiting    {more} more; --json has all"),
+        }
+    }
+
     fn write_lines(&self, out: &mut impl Write) -> io::Result<()> {
-        let (verdict, Incidents { incidents, gaps }) = (&self.verdict.shape, &self.incidents.shape);
+        let (verdict, Incidents { incidents, gaps, .. }) =
+            (&self.verdict.shape, &self.incidents.shape);
         writeln!(out, "{}\n", printable(&verdict.verdict))?;
         let (NodeCounts { known, visible }, node) = (&verdict.nodes, printable(&verdict.node));
         writeln!(out, "nodes      {known} known, {visible} visible from {node}")?;
@@ -162,6 +185,7 @@ impl Status {
             writeln!(out, "history    not stored on disk: {}", printable(problem))?;
         }
         self.write_breaks(out)?;
+        self.write_waiting(out)?;
         if incidents.is_empty() {
             let has_gap = gaps.as_ref().is_some_and(|gaps| !gaps.is_empty());
             return writeln!(out, "incidents  {}", if has_gap { "no record" } else { "none" });
@@ -170,7 +194,7 @@ impl Status {
         for incident @ Incident { severity, headline, confidence, id, .. } in incidents {
             let kind = incident.subkind.as_ref().unwrap_or(&incident.kind);
             // An older bot has an empty headline, and a verdict of the past may quote it.
-            let title = match verdict.verdict.contains(headline) {
+            let title = match headline.is_empty() || quotes_headline(verdict, incident) {
                 true => format!("{severity}: {kind} ({confidence} confidence, {id})"),
                 false => format!("{severity}: {headline} ({kind}, {confidence} confidence, {id})"),
             };
@@ -178,13 +202,7 @@ impl Status {
             if let Some(sentence) = summary_beside(incident, verdict) {
                 writeln!(out, "  {sentence}")?;
             }
-            let is_new = |line: &&String| {
-                !incident
-                    .planned
-                    .as_ref()
-                    .is_some_and(|of| line.ends_with(of) && verdict.verdict.contains(of))
-            };
-            for evidence in incident.evidence.iter().filter(is_new) {
+            for evidence in evidence_beside(incident, verdict) {
                 writeln!(out, "  - {}", printable(evidence))?;
             }
         }

@@ -10,7 +10,7 @@ use canary_api::{
 };
 use canary_core::{MemberView, NodeName, SentAlerts, Snapshot};
 use canary_history::{Minute, StoredEvent, Summary, Wanted};
-use canary_insight::Report;
+use canary_insight::Assessment;
 use canary_insight::silences::Silence;
 use canary_net::Guard;
 use canary_node::{Direction, Kind, Reader};
@@ -107,7 +107,7 @@ impl Source for ReaderSource {
         self.reader.snapshot()
     }
 
-    fn report(&self) -> Arc<Report> {
+    fn report(&self) -> Arc<Assessment> {
         self.explained.report()
     }
 

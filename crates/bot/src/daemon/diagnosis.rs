@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use canary_core::{Time, Wall};
-use canary_insight::{Change, Event, Id, Insight, Report, limits, pulse};
+use canary_insight::{Assessment, Change, Id, IncidentEvent, Insight, assess, limits, pulse};
 use canary_net::Alarm;
 use canary_net::clock::{self, cpu_time};
 use canary_node::Reader;
@@ -30,14 +30,14 @@ pub(crate) struct Explained {
 /// A report, and the planned pause until the next one.
 #[derive(Debug)]
 struct Latest {
-    report: Arc<Report>,
+    report: Arc<Assessment>,
     pulse: Arc<pulse::View>,
     pause: Duration,
 }
 
 impl Latest {
     /// The report as it holds at a later time.
-    fn at(&self, now: Time) -> Arc<Report> {
+    fn at(&self, now: Time) -> Arc<Assessment> {
         let age = now.since(self.report.now.time);
         if self.report.is_green && age > self.pause.max(limits::OBSERVE_INTERVAL) + LATE_MAX {
             return Arc::new(self.report.outdated(age));
@@ -51,7 +51,7 @@ type Former = BTreeMap<Id, Wall>;
 
 impl Explained {
     /// The latest report. It is not green if the bot has stood still since.
-    pub(crate) fn report(&self) -> Arc<Report> {
+    pub(crate) fn report(&self) -> Arc<Assessment> {
         self.reports.borrow().at(clock::now().time)
     }
 
@@ -70,7 +70,7 @@ impl Explained {
 /// ends earlier, it has failed, and its latest report is outdated.
 pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, JoinHandle<()>) {
     let mut insight = Insight::new();
-    let first = insight.observe(&reader.snapshot());
+    let first = assess(&mut insight, &reader.snapshot());
     let (reports, latest) = watch::channel(Latest {
         report: Arc::new(first),
         pulse: insight.pulse(),
@@ -99,7 +99,7 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
             if let Some(former) = canary_net::lock(&former).take() {
                 insight.resume(former, snapshot.now);
             }
-            let mut report = insight.observe(&snapshot);
+            let mut report = assess(&mut insight, &snapshot);
             canary_net::lock(&maintenance).follow(&reader, &snapshot, &mut report);
             for event in report.events.iter().filter(|event| event.sequence > said) {
                 say(event);
@@ -123,21 +123,21 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
 }
 
 /// Logs one line for each change of an incident, no matter how many pairs are affected.
-fn say(event: &Event) {
+fn say(event: &IncidentEvent) {
     let incident = &event.incident;
     let (id, kind, culprit, severity) =
         (incident.id, incident.kind_name(), &incident.culprit, incident.severity.as_str());
     let (confidence, pairs) = (incident.confidence.as_str(), incident.pairs.explained);
     match event.change {
         Change::Opened | Change::Changed => {
-            let evidence = incident.evidence.join("; ");
-            warn!(%id, kind, %culprit, severity, confidence, pairs, evidence, "incident: {}", incident.summary);
+            let evidence = incident.text.evidence.join("; ");
+            warn!(%id, kind, %culprit, severity, confidence, pairs, evidence, "incident: {}", incident.text.summary);
         }
         Change::Closed => {
             let ended = incident.closed.unwrap_or(event.at).unix_millis();
             let lasted = ended.saturating_sub(incident.since.unix_millis()) / 1000;
             let lasted = humantime::format_duration(Duration::from_secs(lasted));
-            info!(%id, kind, %culprit, %lasted, "incident over: {}", incident.summary);
+            info!(%id, kind, %culprit, %lasted, "incident over: {}", incident.text.summary);
         }
     }
 }
@@ -152,10 +152,13 @@ mod tests {
         for (pause, age, is_green) in
             [(0, 5, true), (0, 20, false), (30, 34, true), (30, 36, false)]
         {
-            let report = Report {
+            let report = Assessment {
                 now,
                 verdict: "All 2 nodes reach each other.".to_owned(),
                 is_green: true,
+                quoted: None,
+                silence: None,
+                waiting: Vec::new(),
                 open: Vec::new(),
                 closed: Vec::new(),
                 events: Vec::new(),

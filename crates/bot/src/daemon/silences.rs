@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use canary_core::{RowEntry, Snapshot, Topic};
-use canary_insight::Report;
-use canary_insight::silences::{Planned, Silence, Silences};
+use canary_insight::Assessment;
+use canary_insight::silences::{Silence, SilenceMarker, Silences};
 use canary_net::clock;
 use canary_node::Reader;
 
@@ -17,7 +17,7 @@ const FILE: &str = "silences";
 #[derive(Debug, Default)]
 pub(crate) struct Maintenance {
     pub(crate) silences: Silences,
-    planned: Planned,
+    marker: SilenceMarker,
     published: Option<BTreeSet<(u32, bool)>>,
     /// The file, and the silences that it has.
     stored: Option<(PathBuf, Vec<Silence>)>,
@@ -32,7 +32,7 @@ impl Maintenance {
     }
 
     /// Exchanges silences with the other bots, and marks the incidents that they cover.
-    pub(crate) fn follow(&mut self, reader: &Reader, snapshot: &Snapshot, report: &mut Report) {
+    pub(crate) fn follow(&mut self, reader: &Reader, snapshot: &Snapshot, report: &mut Assessment) {
         let (wanted, now) = (Some(self.silences.exchange(snapshot)), clock::now());
         // The first entry only says that this bot knows silences.
         let is_urgent = self.published.is_some();
@@ -43,7 +43,7 @@ impl Maintenance {
             self.published = wanted;
         }
         let all = self.silences.all();
-        self.planned.mark(report, &all, snapshot);
+        self.marker.mark(report, &all, snapshot);
         if let Some((path, stored)) = self.stored.as_mut().filter(|(_, stored)| *stored != all) {
             *stored = all;
             replace(path, &self.silences.stored(now));

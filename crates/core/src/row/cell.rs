@@ -7,7 +7,7 @@ use crate::row::latency_code::{JitterCode, LatencyCode};
 /// Why a probe failed.
 ///
 /// This enum gets no new variants, because programs that embed the bot match it exhaustively. For a
-/// new kind of failure, use the closest variant and add a [`FailureDetail`](crate::Note).
+/// new kind of failure, use the closest variant and add a [`FailureDetail`](crate::FailureDetail).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Failure {
     /// The name could not be resolved.
@@ -66,7 +66,7 @@ impl Failure {
         matches!(self, Self::Refused | Self::Unreachable | Self::Timeout | Self::Reset)
     }
 
-    /// The code on the wire. This enum gets no new variants: add a [`FailureDetail`](crate::Note),
+    /// The code on the wire. This enum gets no new variants: add a [`FailureDetail`](crate::FailureDetail),
     /// as CONTRIBUTING.md describes.
     pub const fn code(self) -> u8 {
         match self {

@@ -4,13 +4,14 @@
 use std::time::Duration;
 
 use canary_core::{
-    Events, Frame, Histogram, Incarnation, Instance, Labels, MemberView, MeshName, Now, Pair,
-    Record, Refusals, Roster, Row, RowEntry, Standing, Status, Target, Topic, Wall,
+    Events, Frame, Histogram, Incarnation, Instance, Labels, MemberView, MeshName, NodeName, Now,
+    Pair, Record, Refusals, Roster, Row, RowEntry, Standing, Status, Target, Topic, Wall,
 };
 
 use super::*;
-use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity};
-use crate::silences::{Planned, Silences};
+use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
+use crate::released::{AlertMessage, AlertPlanner, Incident, Planned, Report};
+use crate::silences::Silences;
 use crate::{Coverage, Sight};
 
 mod silences;
@@ -217,7 +218,7 @@ impl Play {
     /// The bots in the order in which they send the alert.
     fn order(&self) -> Vec<usize> {
         let mut order: Vec<_> = (0..self.bots.len()).collect();
-        order.sort_by_key(|bot| Group::of(&self.snapshot(*bot), 1).rank(FAULT));
+        order.sort_by_key(|bot| Senders::read(&self.snapshot(*bot), 1).rank(FAULT));
         order
     }
 

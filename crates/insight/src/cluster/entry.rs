@@ -8,8 +8,8 @@ use std::net::IpAddr;
 
 use canary_core::{MemberView, NodeName, Row, Snapshot, Time, Topic, Wall};
 
-/// The most nodes without a bot that are listed. The others are only counted.
-pub const MISSING_LISTED_MAX: usize = 32;
+use crate::facts::cluster::{Census, MISSING_LISTED_MAX, Missing, Phase, Problem, State};
+
 /// The longest name of a namespace, and the longest reason that is shown.
 const WORD_BYTES_MAX: usize = 63;
 
@@ -25,81 +25,6 @@ pub struct Entry {
     pub census: Option<Census>,
 }
 
-/// Which nodes should have a bot, and which have none.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Census {
-    /// The namespace of the bots.
-    pub namespace: String,
-    /// Why the latest request failed. The rest is then from the latest one that worked.
-    pub problem: Option<Problem>,
-    /// The number of nodes on which the DaemonSet should run.
-    pub expected: usize,
-    /// How many of them have no bot.
-    pub lacking: usize,
-    /// Some of those, the overdue ones first.
-    pub missing: Vec<Missing>,
-}
-
-/// Why the API server did not list the nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Problem {
-    /// It does not answer, or answers with an error.
-    Unavailable,
-    /// The service account lacks the permission.
-    Forbidden,
-}
-
-/// A node without a bot.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Missing {
-    /// Its name.
-    pub node: NodeName,
-    /// Since when it has had no bot.
-    pub since: Wall,
-    /// Whether that is a fault.
-    pub phase: Phase,
-    /// Its state in Kubernetes.
-    pub state: State,
-    /// The reason that Kubernetes gives, such as `ImagePullBackOff`. It may be empty.
-    pub reason: String,
-}
-
-/// Whether it is a fault that a node has no bot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Phase {
-    /// It has had no bot for too long.
-    Overdue,
-    /// Its bot may be starting.
-    Waiting,
-    /// The node is being added, drained or deleted, so it may be down.
-    Excused,
-}
-
-/// The state of a node without a bot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum State {
-    /// Its pods could not be listed.
-    Unknown,
-    /// Kubernetes reports that the node is not ready.
-    NotReady,
-    /// It has no pod of the DaemonSet.
-    NoPod,
-    /// Its pod has not started.
-    Pending,
-    /// The container has ended.
-    Stopped,
-    /// Its pod was deleted, and does not go away.
-    Terminating,
-    /// Its pod runs.
-    Running,
-}
-
-/// The codes in entries are the positions in these lists.
 const PROBLEMS: [Problem; 2] = [Problem::Unavailable, Problem::Forbidden];
 const PHASES: [Phase; 3] = [Phase::Overdue, Phase::Waiting, Phase::Excused];
 const STATES: [State; 7] = {

@@ -12,7 +12,7 @@ use canary_core::Time;
 
 use crate::evidence::block::{Block, Direction};
 use crate::evidence::matrix::{FailingPair, Index, Matrix};
-use crate::limits::{ALERT_REPLACED, ENDED_KEPT, ENDED_MAX, HOLD};
+use crate::limits::{ALERT_REPLACED, ENDED_KEPT, ENDED_MAX, LASTS_MIN};
 use crate::search::cause::Cause;
 
 /// Stated causes, and causes that have ended.
@@ -118,7 +118,7 @@ impl EndedCauses {
         self.stated.retain(|known| stated.contains(&known.cause));
         for CauseWithPairs { cause, block } in found {
             if stated.contains(&cause) && !self.stated.iter().any(|known| known.cause == cause) {
-                let since = now.back(HOLD * 2);
+                let since = now.back(LASTS_MIN * 2);
                 self.stated.push(StatedCause { cause, block, since, failing_max: [0; 2] });
             }
         }

@@ -14,7 +14,7 @@ use crate::evidence::block::Block;
 use crate::evidence::matrix::Index;
 use crate::evidence::outages::{IgnoredTime, KnownOutages};
 use crate::evidence::{Evidence, empty};
-use crate::limits::RATED_CAUSES_MAX;
+use crate::limits::FITTED_CAUSES_MAX;
 use crate::model::{Layer, MODEL, STEPS};
 
 /// A frame counts as at least this long, so that a rate of attempts is always finite.
@@ -262,7 +262,7 @@ fn window_start(now: Time) -> Time {
 /// Adds a gap, and splits the gaps that share targets with it. Each gap slows down every search, so
 /// their number is limited.
 fn add_gap(gaps: &mut Vec<Gap>, mut new: Gap) {
-    if gaps.len() >= RATED_CAUSES_MAX {
+    if gaps.len() >= FITTED_CAUSES_MAX {
         return;
     }
     for mut known in std::mem::take(gaps) {

@@ -21,7 +21,7 @@ mod row_data;
 
 use estimate::SourceTiming;
 use pairs::EndedRefusal;
-pub(crate) use pairs::{FailingPair, PresentedCertificate, SamePorts, SlowPair};
+pub(crate) use pairs::{FailingPair, SamePorts};
 pub(crate) use row_data::RowData;
 use row_data::RowToRead;
 

@@ -1,225 +1,276 @@
-//! Finds the kind of problem, and the culprit, from the shape of a cause and from the rows of the
-//! nodes concerned.
+//! The kinds of incidents, their severity and their confidence.
 
-use canary_core::{Failure, FailureDetail, Snapshot};
-use fixedbitset::FixedBitSet;
+/// The kind of problem.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Kind {
+    /// The host answers that nothing listens at the bot's port.
+    BotDown,
+    /// No other node reaches the node, and it sends no heartbeats.
+    NodeUnreachable,
+    /// This host reaches no other node.
+    HostCutOff,
+    /// No other node reaches the node, but it is alive and reaches others.
+    InboundBroken,
+    /// The node reaches no other node, but others reach it.
+    OutboundBroken,
+    /// Two groups of nodes do not reach each other.
+    Partition,
+    /// One group of nodes does not reach another, but the other direction works.
+    OneWay,
+    /// One node does not reach one other node.
+    PathFailing,
+    /// Packets to and from a node are lost.
+    NodeLossy,
+    /// Packets between two groups of nodes are lost.
+    GroupLossy,
+    /// Packets between two nodes are lost.
+    PathLossy,
+    /// A node is slower than usual for all others.
+    NodeSlow,
+    /// Two groups of nodes are slower to each other than usual.
+    GroupSlow,
+    /// Two nodes are slower to each other than usual.
+    PathSlow,
+    /// The host has no time to measure, so its results are old.
+    ObserverUnreliable,
+    /// A certificate expires soon.
+    CertificateExpiring,
+    /// Another living node has this bot's name.
+    NameConflict,
+    /// A target does not admit this bot.
+    TargetUnanswered,
+    /// Some nodes run another release than most, and the upgrade does not continue.
+    VersionSkew,
+    /// An old bot answers, but its own loops are stuck.
+    OriginalStuck,
+}
 
-use crate::evidence::block::Block;
-use crate::evidence::matrix::Index;
-use crate::evidence::{BadPair, Evidence};
-use crate::incident::summary::FailureSummary;
-use crate::incident::{Culprit, Group, Kind, Subkind};
-use crate::model::Layer;
-use crate::search::cause::Cause;
-use crate::search::groups::{LabelGroups, SideName};
+const KINDS: [Kind; 20] = [
+    Kind::BotDown,
+    Kind::NodeUnreachable,
+    Kind::HostCutOff,
+    Kind::InboundBroken,
+    Kind::OutboundBroken,
+    Kind::Partition,
+    Kind::OneWay,
+    Kind::PathFailing,
+    Kind::NodeLossy,
+    Kind::GroupLossy,
+    Kind::PathLossy,
+    Kind::NodeSlow,
+    Kind::GroupSlow,
+    Kind::PathSlow,
+    Kind::ObserverUnreliable,
+    Kind::CertificateExpiring,
+    Kind::NameConflict,
+    Kind::TargetUnanswered,
+    Kind::VersionSkew,
+    Kind::OriginalStuck,
+];
 
-/// Finds the kind of problem from the shape of the cause and from the rows of the nodes concerned.
-pub(crate) fn classify(
-    cause: &Cause,
-    block: &mut Block,
-    summary: &FailureSummary,
-    evidence: &Evidence<'_>,
-    groups: &LabelGroups,
-    snapshot: &Snapshot,
-) -> Option<(Kind, Culprit)> {
-    let matrix = evidence.matrix;
-    let name = |index: Index| matrix.node(index).map(|node| node.name().clone());
-    let main = summary.main();
-    let by_layer = |lossy: Kind, slow: Kind, failing: Kind| match evidence.layer {
-        Layer::Failing | Layer::Large => failing,
-        Layer::Lossy => lossy,
-        Layer::Slow => slow,
-    };
-    let node_kind = |failing: Kind| by_layer(Kind::NodeLossy, Kind::NodeSlow, failing);
-    match cause {
-        Cause::To(index) => {
-            let is_alive =
-                evidence.layer == Layer::Large || evidence.is_alive_since(*index, summary.since);
-            let failing = unreachable(main, summary.failure_detail, is_alive);
-            Some((node_kind(failing), Culprit::Node(name(*index)?)))
+impl Kind {
+    /// All kinds.
+    pub fn all() -> impl Iterator<Item = Self> {
+        KINDS.into_iter()
+    }
+
+    /// The lower-case name, as in metrics and APIs.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::BotDown => "bot_down",
+            Self::NodeUnreachable => "node_unreachable",
+            Self::HostCutOff => "host_cut_off",
+            Self::InboundBroken => "inbound_broken",
+            Self::OutboundBroken => "outbound_broken",
+            Self::Partition => "partition",
+            Self::OneWay => "one_way",
+            Self::PathFailing => "path_failing",
+            Self::NodeLossy => "node_lossy",
+            Self::GroupLossy => "group_lossy",
+            Self::PathLossy => "path_lossy",
+            Self::NodeSlow => "node_slow",
+            Self::GroupSlow => "group_slow",
+            Self::PathSlow => "path_slow",
+            Self::ObserverUnreliable => "observer_unreliable",
+            Self::CertificateExpiring => "certificate_expiring",
+            Self::NameConflict => "name_conflict",
+            Self::TargetUnanswered => "target_unanswered",
+            Self::VersionSkew => "version_skew",
+            Self::OriginalStuck => "original_stuck",
         }
-        Cause::From(index) => {
-            let is_alone = snapshot.isolated
-                || !matrix
-                    .nodes()
-                    .any(|(other, node)| other != matrix.me && node.status.is_present());
-            let is_cut_off = *index == matrix.me
-                && is_alone
-                && main.is_some_and(|main| is_silence(main) || main == Failure::Refused);
-            let failing = if is_cut_off { Kind::HostCutOff } else { Kind::OutboundBroken };
-            Some((node_kind(failing), Culprit::Node(name(*index)?)))
+    }
+
+    /// The usual severity. A certificate that expires within a day is more severe than this.
+    pub fn severity(self) -> Severity {
+        match self {
+            Self::BotDown
+            | Self::NodeUnreachable
+            | Self::HostCutOff
+            | Self::InboundBroken
+            | Self::OutboundBroken
+            | Self::Partition
+            | Self::OneWay => Severity::Critical,
+            Self::PathFailing
+            | Self::NodeLossy
+            | Self::GroupLossy
+            | Self::PathLossy
+            | Self::NodeSlow
+            | Self::GroupSlow
+            | Self::PathSlow
+            | Self::ObserverUnreliable
+            | Self::CertificateExpiring
+            | Self::NameConflict
+            | Self::TargetUnanswered
+            | Self::VersionSkew
+            | Self::OriginalStuck => Severity::Warning,
         }
-        Cause::Node(index) => {
-            let is_alive = evidence.layer == Layer::Large || is_alive(*index, summary, evidence);
-            let failing = match unreachable(main, summary.failure_detail, is_alive) {
-                _ if *index == matrix.me && !is_alive => Kind::HostCutOff,
-                // Its own connections fail too, so more than its bot is down.
-                Kind::BotDown => Kind::NodeUnreachable,
-                kind => kind,
-            };
-            Some((node_kind(failing), Culprit::Node(name(*index)?)))
+    }
+
+    /// The name of this kind with a subkind, as in metrics and APIs.
+    pub(crate) fn name_with(self, subkind: Option<Subkind>) -> &'static str {
+        match subkind {
+            Some(subkind) if Subkind::KINDS.contains(&subkind) => subkind.as_str(),
+            _ => self.as_str(),
         }
-        // With one witness left, a broken path looks like a broken node. Blame the node, because it
-        // is dead.
-        Cause::Path { to, .. } if is_last_witness_of(*to, evidence) => {
-            Some((unreachable(main, summary.failure_detail, false), Culprit::Node(name(*to)?)))
-        }
-        Cause::Path { from, to, both } => {
-            let kind = by_layer(Kind::PathLossy, Kind::PathSlow, Kind::PathFailing);
-            let (source, target) = (name(*from)?, name(*to)?);
-            let (source, target) =
-                if *both && target < source { (target, source) } else { (source, target) };
-            Some((kind, Culprit::Path { source, target, both_ways: *both }))
-        }
-        Cause::Shared { label, parts } => {
-            let mut nodes: Vec<_> = evidence.all.ones().filter_map(name).collect();
-            nodes.sort_unstable();
-            let label =
-                (!parts.is_empty()).then(|| format!("{}=*", label.as_deref().unwrap_or("group")));
-            let all = Group { is_rest: label.is_none(), label, nodes };
-            let kind = by_layer(Kind::GroupLossy, Kind::GroupSlow, Kind::Partition);
-            Some((kind, Culprit::Groups { from: all.clone(), to: all, both_ways: true }))
-        }
-        Cause::Block(given) => {
-            let cut = cut(given, evidence);
-            let is_cut = cut.is_some();
-            *block = cut.unwrap_or_else(|| given.clone());
-            let group = |side: &FixedBitSet, named: SideName| {
-                let mut nodes: Vec<_> = side.ones().filter_map(name).collect();
-                nodes.sort_unstable();
-                let (label, is_rest) = match named {
-                    SideName::Label(label) | SideName::LabelBut(label, _) => (Some(label), false),
-                    SideName::Rest => (None, true),
-                    SideName::Nodes => (None, false),
-                };
-                Group { label, is_rest, nodes }
-            };
-            let sides = with_ended_bots(block, evidence);
-            let described = groups.describe(&sides, evidence.name_price());
-            let (mut from, mut to) =
-                (group(&sides.from, described.from), group(&sides.to, described.to));
-            if is_cut {
-                (from, to) = in_order(from, to);
-            }
-            let failing = if is_cut { Kind::Partition } else { Kind::OneWay };
-            let kind = by_layer(Kind::GroupLossy, Kind::GroupSlow, failing);
-            Some((kind, Culprit::Groups { from, to, both_ways: is_cut }))
+    }
+
+    /// Whether a node or its bot does not answer at all.
+    pub(crate) fn is_down(self) -> bool {
+        matches!(self, Self::BotDown | Self::NodeUnreachable)
+    }
+}
+
+/// The exact problem, if [`Kind`] is not specific enough. Programs match `Kind` exhaustively, so
+/// new problems are added here and not there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Subkind {
+    /// A host asks to join and is refused: it has a wrong mesh token, or its certificate is not
+    /// accepted.
+    NodeRefused,
+    /// Small packets arrive, large ones do not.
+    LargePacketsLost,
+    /// The clock of the host is wrong.
+    ClockWrong,
+    /// Host names are not resolved. The bots use the addresses that they resolved last, or
+    /// fail to connect if the name server denies that the names exist.
+    NamesNotResolved,
+    /// The node is alive, but no new connection to or from it works.
+    NoNewConnections,
+    /// Some connections fail while others work.
+    SomeConnectionsFail,
+    /// Two machines answer at the address of the node.
+    AddressConflict,
+    /// The certificate of the node has expired, so no new connection to it works.
+    CertificateExpired,
+    /// A service outside the mesh does not work for some or all hosts.
+    CheckFailed,
+    /// The host lacks descriptors, ports, memory or CPU time, so its connections fail.
+    HostExhausted,
+    /// Held connections stand still for a moment, again and again.
+    ShortBreaks,
+    /// Open connections are cut again and again, while new ones work.
+    ConnectionsCut,
+    /// The whole machine is paused again and again.
+    MachinePaused,
+    /// Held connections lose packets. The loss may be too low for probes.
+    BeatsLost,
+    /// Bursts of packets fail or are slow, while single packets pass.
+    TransfersSlow,
+}
+
+/// All subkinds.
+pub const SUBKINDS: &[Subkind] = &[
+    Subkind::NodeRefused,
+    Subkind::LargePacketsLost,
+    Subkind::ClockWrong,
+    Subkind::NamesNotResolved,
+    Subkind::NoNewConnections,
+    Subkind::SomeConnectionsFail,
+    Subkind::AddressConflict,
+    Subkind::CertificateExpired,
+    Subkind::CheckFailed,
+    Subkind::HostExhausted,
+    Subkind::ShortBreaks,
+    Subkind::ConnectionsCut,
+    Subkind::MachinePaused,
+    Subkind::BeatsLost,
+    Subkind::TransfersSlow,
+];
+
+impl Subkind {
+    /// Subkinds that people, alerts and APIs see as a kind of their own. The others only add detail
+    /// to an incident of a known kind.
+    pub const KINDS: &[Self] = &[
+        Self::NodeRefused,
+        Self::LargePacketsLost,
+        Self::ClockWrong,
+        Self::NamesNotResolved,
+        Self::CheckFailed,
+    ];
+
+    /// The lower-case name, as in metrics and APIs.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::NodeRefused => "node_refused",
+            Self::LargePacketsLost => "large_packets_lost",
+            Self::ClockWrong => "clock_wrong",
+            Self::NamesNotResolved => "names_not_resolved",
+            Self::NoNewConnections => "no_new_connections",
+            Self::SomeConnectionsFail => "some_connections_fail",
+            Self::AddressConflict => "address_conflict",
+            Self::CertificateExpired => "certificate_expired",
+            Self::CheckFailed => "check_failed",
+            Self::HostExhausted => "host_exhausted",
+            Self::ShortBreaks => "short_breaks",
+            Self::ConnectionsCut => "connections_cut",
+            Self::MachinePaused => "machine_paused",
+            Self::BeatsLost => "beats_lost",
+            Self::TransfersSlow => "transfers_slow",
         }
     }
 }
 
-/// Whether there is evidence of a node since its connections failed, through connections that were
-/// opened before. This bot itself has such connections if it has evidence of any other node.
-fn is_alive(index: Index, summary: &FailureSummary, evidence: &Evidence<'_>) -> bool {
-    let is_alive = |index| evidence.is_alive_since(index, summary.since);
-    if index == evidence.matrix.me {
-        evidence.all.ones().any(|other| other != index && is_alive(other))
-    } else {
-        is_alive(index)
-    }
+/// The severity of an incident.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Severity {
+    /// Look soon.
+    Warning,
+    /// Act now.
+    Critical,
 }
 
-/// The exact problem, if the kind is not specific enough.
-pub(crate) fn subkind_of(
-    cause: &Cause,
-    kind: Kind,
-    summary: &FailureSummary,
-    evidence: &Evidence<'_>,
-) -> Option<Subkind> {
-    let fails = summary.rates.fails_often || summary.rates.same_ports.is_some();
-    match (evidence.layer, cause) {
-        (Layer::Failing, Cause::Node(_)) if kind == Kind::InboundBroken => {
-            Some(Subkind::NoNewConnections)
+impl Severity {
+    /// All severities.
+    pub const ALL: [Self; 2] = [Self::Warning, Self::Critical];
+
+    /// The lower-case name, as in metrics and APIs.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Warning => "warning",
+            Self::Critical => "critical",
         }
-        (Layer::Failing, Cause::Block(_) | Cause::Shared { .. })
-            if summary.main() == Some(Failure::Dns) =>
-        {
-            Some(Subkind::NamesNotResolved)
+    }
+}
+
+/// How sure the model is: how much better the cause explains the matrix than the next best cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Confidence {
+    /// Another cause explains the matrix about as well.
+    Low,
+    /// The cause explains the matrix better than any other.
+    Medium,
+    /// No other cause explains the matrix nearly as well.
+    High,
+}
+
+impl Confidence {
+    /// The lower-case name, as in APIs.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Low => "low",
+            Self::Medium => "medium",
+            Self::High => "high",
         }
-        // A host that refuses has no such bot, but the same process answers again later. So another
-        // host at the same address refuses.
-        (Layer::Lossy, Cause::Node(_))
-            if fails && summary.main().is_some_and(Failure::is_refusal) =>
-        {
-            Some(Subkind::AddressConflict)
-        }
-        (Layer::Large, _) => Some(Subkind::LargePacketsLost),
-        (Layer::Lossy, _) if fails => Some(Subkind::SomeConnectionsFail),
-        _ => None,
     }
-}
-
-/// Turns a block into a cut in both directions; `None` if only one direction is broken. The other
-/// direction works only if at least half of its sources are known to reach a node on the other
-/// side. If only a few do, they are bridges.
-fn cut(given: &Block, evidence: &Evidence<'_>) -> Option<Block> {
-    if given.both || !evidence.layer.is_hard() {
-        return given.both.then(|| given.clone());
-    }
-    let began = given.began(evidence);
-    let reaches = |source: &Index| {
-        evidence.works(*source, began).is_some_and(|works| !works.is_disjoint(&given.from))
-    };
-    let mut bridges = FixedBitSet::with_capacity(evidence.len());
-    bridges.extend(given.to.intersection(&evidence.witnesses).filter(reaches));
-    let is_one_way =
-        bridges.count_ones(..) * 2 >= given.to.count_ones(..) || !given.from.is_disjoint(&given.to);
-    (!is_one_way).then(|| Block::between(given.from.clone(), &given.to ^ &bridges))
-}
-
-/// Adds the nodes whose bots ended during a complete cut to the side that their hosts still answer.
-/// The other side lost them with the cut, and both sides must compute the same id.
-fn with_ended_bots(block: &Block, evidence: &Evidence<'_>) -> Block {
-    let mut sides = block.clone();
-    let is_cut = block.both && evidence.layer == Layer::Failing;
-    let silent = block.silent_side(evidence).filter(|_| is_cut);
-    let (Some(silent), Some(began)) = (silent, block.began(evidence)) else { return sides };
-    let visible = if *silent == block.from { &mut sides.to } else { &mut sides.from };
-    let pairs = visible.ones().flat_map(|source| &evidence.bad[source]);
-    let has_ended = |bad: &&BadPair| {
-        bad.kind == Some(Failure::Refused) && bad.first >= began && !silent.contains(bad.target)
-    };
-    let ended: Vec<_> = pairs.filter(has_ended).map(|bad| bad.target).collect();
-    visible.extend(ended);
-    sides
-}
-
-/// The kind of problem of a node that no other node reaches. It depends on the failure, and on
-/// whether the rows of the node arrive.
-fn unreachable(main: Option<Failure>, detail: Option<FailureDetail>, is_heard: bool) -> Kind {
-    match main {
-        _ if is_heard => Kind::InboundBroken,
-        _ if detail == Some(FailureDetail::Gateway) => Kind::BotDown,
-        Some(Failure::Refused | Failure::Identity) => Kind::BotDown,
-        // Something answers there, but the TLS handshake, the admission or the protocol fails.
-        Some(Failure::Auth | Failure::Tls | Failure::Protocol) => Kind::InboundBroken,
-        _ => Kind::NodeUnreachable,
-    }
-}
-
-/// Whether there was no response at all, although the host was able to try.
-fn is_silence(kind: Failure) -> bool {
-    matches!(kind, Failure::Timeout | Failure::Unreachable)
-}
-
-/// Sorts the two sides of a cut, because bots on both sides must compute the same id. A side with a
-/// label comes first, then the smaller side.
-fn in_order(one: Group, other: Group) -> (Group, Group) {
-    let rank =
-        |group: &Group| (group.label.is_none(), group.nodes.len(), group.nodes.first().cloned());
-    let (mut first, mut second) =
-        if rank(&one) <= rank(&other) { (one, other) } else { (other, one) };
-    // If no side has a label, the smaller one is named by its nodes, and the other one is the rest.
-    // This is the same on every bot.
-    if first.label.is_none() && (first.is_rest || second.is_rest) {
-        (first.is_rest, second.is_rest) = (false, true);
-    }
-    (first, second)
-}
-
-/// Whether a node is dead and only one witness is left.
-pub(crate) fn is_last_witness_of(index: Index, evidence: &Evidence<'_>) -> bool {
-    let is_dead =
-        evidence.matrix.node(index).is_some_and(|node| !node.is_heard && !node.status.is_present());
-    evidence.layer == Layer::Failing && is_dead && evidence.witnesses.count_ones(..) == 1
 }

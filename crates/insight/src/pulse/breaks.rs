@@ -22,14 +22,15 @@ use self::stalls::StallSearch;
 use super::graph::ConnectionGraph;
 use super::locate::Locator;
 use super::sources::WINDOW;
-use super::view::{Break, BreakKind, Location};
-use super::words;
-use crate::incident::finding::wall;
+use crate::facts::pulse::{Break, BreakKind, Location, Repetition};
+use crate::finding::wall;
+use crate::wording::pulse as wording;
 
 /// Pauses of processes are no faults of the network, and must not crowd those out.
 const PROCESS_PAUSES: Rate = Rate { per_second: 1.0 / 60.0, burst: 60.0 };
 /// The most breaks that are kept in memory, and the most locations whose breaks are counted.
 const KEPT_MAX: usize = 512;
+const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 /// A break remembers so many of its pairs.
 const PAIRS_MAX: usize = 16;
 /// How long a break explains stalls. With a long publish interval, stalls outlast the window.
@@ -54,19 +55,6 @@ struct DailyCounts {
     /// Midnight, unless the bot started later or the table was full.
     since: Wall,
     counts: BTreeMap<(BreakKind, Location), u32>,
-}
-
-/// All that the text of a break says.
-struct BreakFacts<'a> {
-    kind: BreakKind,
-    location: &'a Location,
-    at: Wall,
-    length: Duration,
-    /// Whether the location is one node, and its bot ran all the time.
-    has_bot_run: bool,
-    /// How often it has happened since `counted_since`, including this time.
-    count: u32,
-    counted_since: Wall,
 }
 
 impl Breaks {
@@ -122,37 +110,33 @@ impl Breaks {
 
     fn add(&mut self, detected: DetectedBreak, graph: &ConnectionGraph<'_>, now: Now) {
         let at = wall(detected.at, now);
-        let count = self.today.add(detected.kind, &detected.location, at);
-        let text = break_text(&BreakFacts {
-            kind: detected.kind,
-            location: &detected.location,
-            at,
-            length: detected.length,
-            has_bot_run: has_bot_run(&detected, graph),
-            count,
-            counted_since: self.today.since,
-        });
+        let repetition = self.today.add(detected.kind, &detected.location, at);
+        let has_bot_run = has_bot_run(&detected, graph);
         let step = detected.pairs.len().div_ceil(PAIRS_MAX).max(1);
         let sample = detected.pairs.iter().step_by(step);
         let pairs = sample.map(|ends| ends.map(|node| graph.name(node).clone())).collect();
-        self.recent.push_back(Arc::new(Break {
+        let mut new = Break {
             number: self.latest_number() + 1,
             kind: detected.kind,
             location: detected.location,
             at,
             length: detected.length,
-            text,
+            text: String::new(),
+            has_bot_run,
+            repetition,
             time: detected.at,
             pairs,
-        }));
+        };
+        new.text = wording::break_text(&new);
+        self.recent.push_back(Arc::new(new));
         self.recent.drain(..self.recent.len().saturating_sub(KEPT_MAX));
     }
 }
 
 impl DailyCounts {
     /// Counts a break, and returns how often it has happened.
-    fn add(&mut self, kind: BreakKind, location: &Location, at: Wall) -> u32 {
-        let midnight = words::midnight(at);
+    fn add(&mut self, kind: BreakKind, location: &Location, at: Wall) -> Repetition {
+        let midnight = Wall::from_unix_millis(at.unix_millis() / DAY_MILLIS * DAY_MILLIS);
         if self.counts.len() >= KEPT_MAX {
             *self = Self { since: at, counts: BTreeMap::new() };
         } else if midnight > self.since {
@@ -160,7 +144,8 @@ impl DailyCounts {
         }
         let count = self.counts.entry((kind, location.clone())).or_default();
         *count += 1;
-        *count
+        let is_midnight = self.since.unix_millis().is_multiple_of(DAY_MILLIS);
+        Repetition { count: *count, since: (!is_midnight).then_some(self.since) }
     }
 }
 
@@ -174,9 +159,4 @@ fn has_bot_run(detected: &DetectedBreak, graph: &ConnectionGraph<'_>) -> bool {
     let was_paused =
         source.pauses.iter().any(|pause| pause.at < end && detected.at < pause.at + pause.length);
     source.complete.contains(&detected.at) && !was_paused
-}
-
-fn break_text(facts: &BreakFacts<'_>) -> String {
-    words::of_break(facts.kind, facts.location, facts.at, facts.length, facts.has_bot_run)
-        + &words::repeat(facts.count, facts.counted_since)
 }

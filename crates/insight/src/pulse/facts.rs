@@ -5,13 +5,12 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use canary_core::pulse::Rise;
-use canary_core::{NodeName, Wall};
+use canary_core::Wall;
 
 use super::graph::ConnectionGraph;
-use super::lasting::{self, LastingFault};
-use super::view::{Fact, FactKind, Location};
-use super::{idle, words};
+use super::idle;
+use crate::facts::pulse::{Fact, FactKind, LastingFault, Location};
+use crate::wording::pulse as wording;
 
 /// The facts of a period. `watched` are the nodes whose breaks would have been found.
 pub(super) fn list(
@@ -30,10 +29,10 @@ pub(super) fn list(
         list.add(FactKind::CountersHidden, location, String::new());
     }
     for fault in faults {
-        list.add(fault.fact_kind(), fault.location.clone(), lasting::fact_text(fault));
+        list.add(fault.fact_kind(), fault.location.clone(), wording::lasting_fact(fault));
     }
     for timeout in idle::timeouts(graph) {
-        let text = idle::timeout_text(&timeout);
+        let text = wording::idle_timeout(&timeout.routes, timeout.limit);
         let location = Location::Group(None, Vec::from_iter(timeout.nodes));
         list.add(FactKind::IdleTimeout(timeout.dropped_after), location, text);
     }
@@ -46,7 +45,7 @@ pub(super) fn list(
                 location: Location::Node(source.record.name.clone()),
                 since: dated.since,
                 until: dated.until,
-                text: rise_text(&source.record.name, &dated.rise),
+                text: wording::counter_fact(&source.record.name, &dated.rise),
             });
         }
     }
@@ -70,8 +69,4 @@ impl<'a> FactList<'a> {
         let since = self.earlier.get(&(kind, &location)).copied().unwrap_or(self.period.start);
         self.facts.push(Fact { kind, location, since, until: self.period.end, text });
     }
-}
-
-fn rise_text(node: &NodeName, rise: &Rise) -> String {
-    format!("{node}: {}.", words::rise(rise))
 }

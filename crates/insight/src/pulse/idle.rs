@@ -9,24 +9,16 @@ use canary_core::NodeName;
 use canary_core::pulse::{IdleLimit, ZONE};
 
 use super::graph::{ConnectionGraph, Edge};
-use super::words;
-use crate::text::list;
+use crate::facts::pulse::IdleRoute;
 
 /// One timeout, and where it was found.
 pub(super) struct IdleTimeout<'a> {
     /// Connections are dropped after at most this silence.
     pub(super) dropped_after: Duration,
-    limit: IdleLimit,
+    pub(super) limit: IdleLimit,
     /// The bots that found it.
     pub(super) nodes: BTreeSet<NodeName>,
-    routes: BTreeSet<IdleRoute<'a>>,
-}
-
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum IdleRoute<'a> {
-    ThroughService,
-    Zones { from: &'a str, to: &'a str },
-    Nodes { from: &'a NodeName, to: &'a NodeName },
+    pub(super) routes: BTreeSet<IdleRoute<'a>>,
 }
 
 /// The timeouts of the open connections, the shortest first.
@@ -58,19 +50,5 @@ fn route<'a>(graph: &ConnectionGraph<'a>, edge: &Edge<'_>) -> IdleRoute<'a> {
         IdleRoute::Zones { from, to }
     } else {
         IdleRoute::Nodes { from: graph.name(edge.from), to: graph.name(edge.to) }
-    }
-}
-
-/// Lists the routes in alphabetical order.
-pub(super) fn timeout_text(timeout: &IdleTimeout<'_>) -> String {
-    let routes: BTreeSet<_> = timeout.routes.iter().map(route_text).collect();
-    words::idle_text(&list(&Vec::from_iter(routes)), timeout.limit)
-}
-
-fn route_text(route: &IdleRoute<'_>) -> String {
-    match route {
-        IdleRoute::ThroughService => "through Services".to_owned(),
-        IdleRoute::Zones { from, to } => format!("from zone {from} to zone {to}"),
-        IdleRoute::Nodes { from, to } => format!("from {from} to {to}"),
     }
 }

@@ -9,17 +9,17 @@ use std::time::Duration;
 use canary_core::pulse::{BEAT, Bursts, ZONE};
 use canary_core::{NodeName, Record, Snapshot, Time};
 
-use super::findings::{Explanations, finding};
+use super::explanations::Explanations;
+use super::findings::finding;
 use super::graph::{ConnectionGraph, Edge};
-use super::locate::{Direction, LocatedCause, Locator, OneWay, RATE_MAX, Trials};
+use super::locate::{LocatedCause, Locator, OneWay, RATE_MAX, Trials};
 use super::sources::BeatCount;
-use super::view::{FactKind, Location};
-use super::words;
-use crate::incident::finding::{Finding, wall};
-use crate::incident::{Confidence, Subkind};
+use crate::facts::pulse::{FactKind, LastingFault, Location, PulseSymptom};
+use crate::facts::{Doubt, Hold, Statement};
+use crate::finding::{Finding, wall};
+use crate::incident::Subkind;
 use crate::model::MODEL;
 use crate::search::fit::{Fit, TimedCount};
-use crate::text::{Sentence, count};
 
 /// A lower loss is not reported: it harms few programs, and the window is too short for it.
 const LOSS_MIN: f64 = 0.002;
@@ -34,31 +34,6 @@ const USUAL_BURST_MIN: Duration = Duration::from_micros(500);
 const CAUSES_MAX: usize = 4;
 /// The probes say more about a fault that both can see, so they get this time to name it.
 const PROBES_FIRST: Duration = Duration::from_secs(20);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PulseSymptom {
-    Loss,
-    BurstsFail,
-    BurstsSlow,
-}
-
-/// A fault that lasts.
-#[derive(Debug)]
-pub(super) struct LastingFault {
-    symptom: PulseSymptom,
-    pub(super) location: Location,
-    direction: Direction,
-    /// The share of the beats that are lost, or of the connections whose bursts are bad.
-    share: f64,
-    /// How many of its connections have a result.
-    path_count: usize,
-    /// When it began. Only a loss shows this.
-    since: Option<Time>,
-    /// Whether another location explains the results almost as well.
-    has_rival: bool,
-    /// Whether it may open an incident now.
-    is_due: bool,
-}
 
 /// The faults that no incident of the probes explains. Those found `before` need less evidence.
 pub(super) fn find(
@@ -83,18 +58,26 @@ pub(super) fn find(
         let is_clear =
             loss.rate >= LOSS_MIN && cause.lead >= MODEL.lead_sure && cause.value >= MODEL.opens;
         if is_clear || is_among(before, PulseSymptom::Loss, &cause.location) {
-            // A healthy network may lose as much on all connections.
-            let is_due =
-                cause.contrast >= MODEL.opens && goes_on(&counts, cause.rate_elsewhere, snapshot);
             faults.push(LastingFault {
                 share: loss.rate,
                 since: Some(loss.since),
-                is_due,
+                hold: loss_hold(&cause, &counts, snapshot),
                 ..LastingFault::new(PulseSymptom::Loss, cause)
             });
         }
     }
     faults
+}
+
+fn loss_hold(cause: &LocatedCause, counts: &[&BeatCount], snapshot: &Snapshot) -> Option<Hold> {
+    // A healthy network may lose as much on all connections.
+    if cause.contrast < MODEL.opens {
+        Some(Hold::TooMild)
+    } else if !goes_on(counts, cause.rate_elsewhere, snapshot) {
+        Some(Hold::MayBeChance)
+    } else {
+        None
+    }
 }
 
 fn is_among(faults: &[LastingFault], symptom: PulseSymptom, location: &Location) -> bool {
@@ -256,7 +239,7 @@ impl LastingFault {
             path_count: cause.edges.len(),
             since: None,
             has_rival: cause.lead < MODEL.lead_sure,
-            is_due: true,
+            hold: None,
         }
     }
 
@@ -282,13 +265,12 @@ impl LastingFault {
         };
         let mut found = Finding {
             since: self.since.map(|since| wall(since, snapshot.now)),
-            evidence: vec![evidence_text(self)],
-            unchanged_for: PROBES_FIRST,
-            is_due: self.is_due,
-            ..finding(subkind, &self.location, incident_sentence(self), snapshot)
+            lasts_min: PROBES_FIRST,
+            holds: Vec::from_iter(self.hold),
+            ..finding(subkind, &self.location, Statement::LastingPulse(self.clone()), snapshot)
         };
         if self.has_rival {
-            found.doubt(Confidence::Medium, RIVAL_TEXT);
+            found.doubt(Doubt::PossibleCause);
         }
         Some(found)
     }
@@ -305,54 +287,4 @@ fn is_alone_in_zone(name: &NodeName, snapshot: &Snapshot) -> Option<bool> {
 
 fn records(snapshot: &Snapshot) -> impl Iterator<Item = &Record> {
     snapshot.nodes().map(|member| &*member.record).chain([&*snapshot.me])
-}
-
-const RIVAL_TEXT: &str = "another cause is possible, but less likely";
-
-/// The parts of the sentences about a fault.
-struct FaultPhrases {
-    subject: String,
-    verb_present: &'static str,
-    verb_perfect: &'static str,
-    advice: &'static str,
-}
-
-fn phrases(fault: &LastingFault) -> FaultPhrases {
-    let way = words::way(&fault.location, fault.direction);
-    match fault.symptom {
-        PulseSymptom::Loss => FaultPhrases {
-            subject: format!("about {} % of the packets {way}", words::percent(fault.share)),
-            verb_present: "are lost",
-            verb_perfect: "have been lost",
-            advice: "look at the links and queues there",
-        },
-        PulseSymptom::BurstsFail => FaultPhrases {
-            subject: format!("bursts {way}"),
-            verb_present: "lose packets",
-            verb_perfect: "have lost packets",
-            advice: "single packets arrive, but transfers will crawl; look for a shaper, a small queue or wrong offload settings",
-        },
-        PulseSymptom::BurstsSlow => FaultPhrases {
-            subject: format!("bursts {way}"),
-            verb_present: "take over ten times as long as others",
-            verb_perfect: "have taken over ten times as long as others",
-            advice: "transfers will be slow; look at the speed of the link, and for a shaper",
-        },
-    }
-}
-
-pub(super) fn fact_text(fault: &LastingFault) -> String {
-    let FaultPhrases { mut subject, verb_present, advice, .. } = phrases(fault);
-    subject[..1].make_ascii_uppercase();
-    format!("{subject} {verb_present}: {advice}.")
-}
-
-fn incident_sentence(fault: &LastingFault) -> Sentence {
-    let FaultPhrases { subject, verb_perfect, advice, .. } = phrases(fault);
-    Sentence::new(format!("{subject} {verb_perfect}"), advice)
-}
-
-fn evidence_text(fault: &LastingFault) -> String {
-    let way = words::way(&fault.location, fault.direction);
-    format!("the pulse measures this on {} {way}", count(fault.path_count, "path"))
 }

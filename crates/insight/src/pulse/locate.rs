@@ -10,11 +10,11 @@ mod trials;
 use std::cell::OnceCell;
 
 use self::candidates::CandidateLocation;
-pub(super) use self::candidates::{Direction, node_price};
+pub(super) use self::candidates::node_price;
 use self::trials::TrialSum;
 pub(super) use self::trials::{RATE_MAX, Trials};
 use super::graph::ConnectionGraph;
-use super::view::Location;
+use crate::facts::pulse::{Direction, Location};
 use crate::model::MODEL;
 
 /// A single bad result is always left to chance.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use canary_core::pulse::{Connection, Counter, Entry, Pause, Rise, Stall};
 use canary_core::{NodeName, Now, Record, Row, Snapshot, Status, Time, Topic, Version, Wall};
 
-use crate::incident::finding::wall;
+use crate::finding::wall;
 
 /// How far back beats and stalls count. At a loss of 0.5 %, a host loses 18 beats in it.
 pub(super) const WINDOW: Duration = Duration::from_secs(120);

@@ -3,35 +3,49 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{NodeName, Now, Row, Snapshot, Version, Wall, rounded_time};
+use canary_core::{NodeName, Now, Row, Snapshot, Version, Wall};
 
-use crate::incident::finding::Finding;
+use crate::facts::reported::Reported;
+use crate::finding::{Finding, Key};
 use crate::incident::{Culprit, Kind, Subkind};
-use crate::limits::{CLOCK_WRONG, CLOCKS_MIN, HOLD_REPORTED};
-use crate::text::Sentence;
+use crate::limits::{CLOCK_WRONG, CLOCKS_MIN, REPORTED_LASTS_MIN};
 
 /// A correction changes only if the measured offset differs from it by more than this. Rows have
 /// timestamps in eighths of a second, and they take time to arrive.
 const SAME_MILLIS: u64 = 1000;
-/// A frame that was long under way makes its clock seem behind, by at most so many milliseconds.
-/// So this many frames in a row must show that a right clock has fallen behind by less.
-const DELAYED: (i64, u8) = (30_000, 6);
+/// A frame that was long under way makes its clock seem behind, by at most this much.
+const DELAY_MILLIS_MAX: i64 = 30_000;
+/// So many frames in a row must show that a right clock has fallen behind by less than that.
+const LATE_FRAMES_MIN: u8 = 6;
 
 /// The offsets of all clocks.
 #[derive(Debug, Default)]
 pub(crate) struct Clocks {
-    /// Milliseconds by which most clocks are ahead of this host's; 0 while they agree.
-    behind: i64,
-    /// Nodes with a wrong clock, and by how many milliseconds each clock is ahead of most others.
-    wrong: Vec<(NodeName, i64)>,
+    /// How far most clocks are ahead of this host's; 0 while they agree.
+    correction_millis: i64,
+    /// The wrong clocks, compared with most others.
+    wrong: Vec<ClockOffset>,
     /// Whether too few clocks agree to tell which are wrong.
     is_undecided: bool,
-    /// For each clock that was not behind: its latest frame, and in how many it has been since.
-    late_frames: BTreeMap<NodeName, (Version, u8)>,
+    /// An entry for each clock that was once right.
+    late_frames: BTreeMap<NodeName, LateFrames>,
 }
 
-fn is_wrong(ahead: i64) -> bool {
-    Duration::from_millis(ahead.unsigned_abs()) > CLOCK_WRONG
+#[derive(Debug)]
+struct ClockOffset {
+    node: NodeName,
+    ahead_millis: i64,
+}
+
+/// How many frames in a row have shown a wrong time.
+#[derive(Debug)]
+struct LateFrames {
+    latest: Version,
+    count: u8,
+}
+
+fn is_wrong(ahead_millis: i64) -> bool {
+    Duration::from_millis(ahead_millis.unsigned_abs()) > CLOCK_WRONG
 }
 
 impl Clocks {
@@ -40,72 +54,67 @@ impl Clocks {
         if self.late_frames.len() > snapshot.members.len() {
             self.late_frames.retain(|name, _| snapshot.member(name).is_some());
         }
-        let others = snapshot.present().filter(|member| member.takes_part).filter_map(|member| {
-            let name = &member.record.name;
-            Some((name, self.offset(name, member.row.as_ref()?, snapshot.now)))
-        });
-        let mut clocks: Vec<_> = std::iter::once((&snapshot.me.name, 0)).chain(others).collect();
-        clocks.sort_unstable_by_key(|(_, ahead)| *ahead);
-        let median = clocks[clocks.len() / 2].1;
+        let mut clocks = vec![ClockOffset { node: snapshot.me.name.clone(), ahead_millis: 0 }];
+        for member in snapshot.present().filter(|member| member.takes_part) {
+            let Some(row) = &member.row else { continue };
+            let node = member.record.name.clone();
+            let ahead_millis = self.ahead_millis(&node, row, snapshot.now);
+            clocks.push(ClockOffset { node, ahead_millis });
+        }
+        clocks.sort_unstable_by_key(|clock| clock.ahead_millis);
+        let all = clocks.len();
+        let median = clocks[all / 2].ahead_millis;
+        for clock in &mut clocks {
+            clock.ahead_millis -= median;
+        }
+        clocks.retain(|clock| is_wrong(clock.ahead_millis));
         // If only two clocks differ, nothing shows which of them is wrong.
-        let agree = clocks.iter().filter(|(_, ahead)| !is_wrong(ahead - median)).count();
-        self.is_undecided = clocks.len() < CLOCKS_MIN || agree * 2 <= clocks.len();
-        if self.is_undecided {
-            (self.behind, self.wrong) = (0, Vec::new());
-            return;
+        self.is_undecided = all < CLOCKS_MIN || clocks.len() * 2 >= all;
+        if self.is_undecided || !is_wrong(median) {
+            self.correction_millis = 0;
+        } else if self.correction_millis.abs_diff(median) > SAME_MILLIS {
+            self.correction_millis = median;
         }
-        if !is_wrong(median) {
-            self.behind = 0;
-        } else if self.behind.abs_diff(median) > SAME_MILLIS {
-            self.behind = median;
-        }
-        let wrong = clocks.iter().map(|(name, ahead)| ((*name).clone(), ahead - median));
-        self.wrong = wrong.filter(|(_, ahead)| is_wrong(*ahead)).collect();
+        self.wrong = if self.is_undecided { Vec::new() } else { clocks };
     }
 
-    /// Milliseconds by which the clock of a node is ahead of this host's.
-    fn offset(&mut self, name: &NodeName, row: &Row, now: Now) -> i64 {
-        let (ahead, frame) = (row.clock_offset_millis(now), row.frame().version());
+    /// How far the clock of a node is ahead of this host's.
+    fn ahead_millis(&mut self, node: &NodeName, row: &Row, now: Now) -> i64 {
+        let ahead = row.clock_offset_millis(now);
+        let frame = row.frame().version();
         if !is_wrong(ahead) {
-            self.late_frames.insert(name.clone(), (frame, 0));
-        } else if let Some((latest, count)) = self.late_frames.get_mut(name) {
-            *count = count.saturating_add(u8::from(std::mem::replace(latest, frame) != frame));
-            if (-DELAYED.0..0).contains(&ahead) && *count < DELAYED.1 {
+            self.late_frames.insert(node.clone(), LateFrames { latest: frame, count: 0 });
+        } else if let Some(late) = self.late_frames.get_mut(node) {
+            if late.latest != frame {
+                *late = LateFrames { latest: frame, count: late.count.saturating_add(1) };
+            }
+            if (-DELAY_MILLIS_MAX..0).contains(&ahead) && late.count < LATE_FRAMES_MIN {
                 return 0;
             }
         }
         ahead
     }
 
-    pub(crate) fn is_undecided(&self) -> bool {
+    pub(super) fn is_undecided(&self) -> bool {
         self.is_undecided
     }
 
     /// The time by the clock that most nodes agree on.
     pub(crate) fn corrected(&self, now: Now) -> Now {
-        let millis = now.wall.unix_millis().saturating_add_signed(self.behind);
+        let millis = now.wall.unix_millis().saturating_add_signed(self.correction_millis);
         Now { wall: Wall::from_unix_millis(millis), ..now }
     }
 
     /// Hosts whose clock is wrong.
-    pub(crate) fn findings(&self) -> impl Iterator<Item = Finding> {
-        self.wrong.iter().map(|(name, ahead)| {
-            let by = rounded_time(Duration::from_millis(ahead.unsigned_abs()));
-            let way = if *ahead > 0 { "ahead" } else { "behind" };
-            let mut finding = Finding::reported(
-                Kind::ObserverUnreliable,
-                Culprit::Node(name.clone()),
-                None,
-                Sentence::new(
-                    format!("the clock of {name} has been {by} {way}"),
-                    "set it by NTP; times in its log and its samples are wrong",
-                ),
-                vec![format!("it is {by} {way} of the clock that most nodes agree on")],
-                HOLD_REPORTED,
-            );
-            finding.key = format!("clock {name}");
-            finding.subkind = Some(Subkind::ClockWrong);
-            finding
+    pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
+        self.wrong.iter().map(|ClockOffset { node, ahead_millis }| {
+            let problem = Reported::WrongClock { ahead_millis: *ahead_millis };
+            Finding {
+                key: Key::wrong_clock(node),
+                subkind: Some(Subkind::ClockWrong),
+                lasts_min: REPORTED_LASTS_MIN,
+                ..Finding::reported(Kind::ObserverUnreliable, Culprit::Node(node.clone()), problem)
+            }
         })
     }
 }

@@ -4,35 +4,30 @@ use std::time::Duration;
 
 use canary_core::{SilentAddress, Snapshot};
 
-use crate::incident::finding::{Finding, wall};
+use crate::facts::reported::Reported;
+use crate::finding::{Finding, wall};
 use crate::incident::{Culprit, Kind};
-use crate::limits::{LEFT_LISTED_HOLD, SOON_HOLD};
-use crate::text::Sentence;
+use crate::limits::{LEFT_LISTED_LASTS_MIN, SETUP_LASTS_MIN};
 
 /// One finding for each address.
-pub(crate) fn findings(snapshot: &Snapshot) -> Vec<Finding> {
-    snapshot.silent_addresses.iter().filter_map(|silent| of_address(silent, snapshot)).collect()
+pub(super) fn findings(snapshot: &Snapshot) -> impl Iterator<Item = Finding> {
+    snapshot.silent_addresses.iter().filter_map(|silent| finding(silent, snapshot))
 }
 
-fn of_address(silent: &SilentAddress, snapshot: &Snapshot) -> Option<Finding> {
-    let SilentAddress { address, source, since, left } = silent;
-    let name = source.host();
-    let (since, sentence) = match left.as_ref().and_then(|left| snapshot.member(left)) {
-        // It takes some time until a list of addresses is updated.
-        Some(node) if snapshot.now.time.since(node.since) < LEFT_LISTED_HOLD => return None,
-        Some(node) => {
-            let left = &node.record.name;
-            let head =
-                format!("{left} left, and {name} still lists {address}: no bot has answered there");
-            (node.since, Sentence::new(head, "take the address out, or start the bot"))
-        }
-        None => {
-            let head = format!("{address} is listed by {name}, and no bot has answered there");
-            (*since, Sentence::new(head, "start a bot there, or take the address out"))
-        }
+fn finding(silent: &SilentAddress, snapshot: &Snapshot) -> Option<Finding> {
+    let left = silent.left.as_ref().and_then(|name| snapshot.member(name));
+    // It takes some time until a list of addresses is updated.
+    if left.is_some_and(|node| snapshot.now.time.since(node.since) < LEFT_LISTED_LASTS_MIN) {
+        return None;
+    }
+    let problem = Reported::DnsListing {
+        dns_name: silent.source.host().to_owned(),
+        left: left.map(|node| node.record.name.clone()),
     };
-    let hold = if left.is_some() { Duration::ZERO } else { SOON_HOLD };
-    let culprit = Culprit::Target(address.to_string());
-    let since = Some(wall(since, snapshot.now));
-    Some(Finding::reported(Kind::TargetUnanswered, culprit, since, sentence, Vec::new(), hold))
+    let culprit = Culprit::Target(silent.address.to_string());
+    Some(Finding {
+        since: Some(wall(left.map_or(silent.since, |node| node.since), snapshot.now)),
+        lasts_min: if silent.left.is_some() { Duration::ZERO } else { SETUP_LASTS_MIN },
+        ..Finding::reported(Kind::TargetUnanswered, culprit, problem)
+    })
 }

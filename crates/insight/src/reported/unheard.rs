@@ -1,46 +1,55 @@
 //! Keeps the incidents about the clock and the certificate of a node open while its rows do not
 //! arrive. A missing row is no repair.
 
-use std::sync::Arc;
-
 use canary_core::{Snapshot, Status};
 
 use super::clocks::Clocks;
-use crate::incident::finding::Finding;
-use crate::incident::{Culprit, Id, Incident, Kind, Subkind};
+use crate::finding::Finding;
+use crate::incident::{Culprit, Kind, Subkind};
+use crate::tracker::Tracker;
 
 /// The latest findings of such incidents.
 #[derive(Debug, Default)]
-pub(crate) struct Unheard(Vec<Finding>);
+pub(crate) struct Unheard {
+    latest: Vec<Finding>,
+}
 
 impl Unheard {
-    /// Adds the findings that are gone only because rows are missing.
-    pub(crate) fn hold(
+    /// The findings that are not `present` only because rows are missing.
+    pub(crate) fn findings(
         &mut self,
-        snapshot: &Snapshot,
+        present: &[Finding],
+        tracker: &Tracker,
         clocks: &Clocks,
-        open: &[Arc<Incident>],
-        findings: &mut Vec<Finding>,
-    ) {
-        let is_of_clock = |finding: &Finding| finding.subkind == Some(Subkind::ClockWrong);
-        self.0.retain(|held| {
-            let is_newer = |found: &Finding| {
-                found.key == held.key
-                    || found.culprit == held.culprit
-                        && found.subkind == Some(Subkind::CertificateExpired)
-            };
-            open.iter().any(|incident| incident.id == Id::of(&held.key))
-                && !findings.iter().any(is_newer)
+        snapshot: &Snapshot,
+    ) -> Vec<Finding> {
+        self.latest.retain(|old| {
+            tracker.is_open(&old.key) && !present.iter().any(|new| supersedes(new, old))
         });
-        let is_unknown = |held: &&Finding| {
-            let needs_all = is_of_clock(held) && clocks.is_undecided();
-            let mut dead = snapshot.nodes().filter(|node| node.status == Status::Dead);
-            matches!(&held.culprit, Culprit::Node(name) if dead.any(|node| needs_all || node.record.name == *name))
-        };
-        let unknown: Vec<_> = self.0.iter().filter(is_unknown).cloned().collect();
-        let is_kept =
-            |found: &&Finding| is_of_clock(found) || found.kind == Kind::CertificateExpiring;
-        self.0.extend(findings.iter().filter(is_kept).cloned());
-        findings.extend(unknown);
+        let unknown = self.latest.iter().filter(|old| is_unknown(old, clocks, snapshot));
+        let unknown = unknown.cloned().collect();
+        for finding in present {
+            if is_of_clock(finding) || finding.kind == Kind::CertificateExpiring {
+                self.latest.push(finding.clone());
+            }
+        }
+        unknown
     }
+}
+
+fn is_of_clock(finding: &Finding) -> bool {
+    finding.subkind == Some(Subkind::ClockWrong)
+}
+
+fn supersedes(new: &Finding, old: &Finding) -> bool {
+    new.key == old.key
+        || new.culprit == old.culprit && new.subkind == Some(Subkind::CertificateExpired)
+}
+
+/// Whether the node of a finding is dead, or so many others are that no clock can be checked.
+fn is_unknown(finding: &Finding, clocks: &Clocks, snapshot: &Snapshot) -> bool {
+    let Culprit::Node(name) = &finding.culprit else { return false };
+    let needs_all = is_of_clock(finding) && clocks.is_undecided();
+    let mut dead = snapshot.nodes().filter(|node| node.status == Status::Dead);
+    dead.any(|node| needs_all || node.record.name == *name)
 }

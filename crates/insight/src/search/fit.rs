@@ -14,7 +14,7 @@ use canary_core::Time;
 
 use crate::evidence::block::Block;
 use crate::evidence::counts::Steps;
-use crate::model::{MODEL, STEPS, evidence};
+use crate::model::{MODEL, STEPS, nats};
 
 /// Chance and other causes explain at most this share of the attempts, so that the evidence of a
 /// good attempt stays finite.
@@ -40,17 +40,17 @@ pub(super) struct AttemptWeights {
 
 impl Expected {
     /// The evidence of `bad` among `all` attempts for a further cause with this rate.
-    fn evidence(self, bad: f64, all: f64, rate: f64) -> f64 {
+    fn nats(self, bad: f64, all: f64, rate: f64) -> f64 {
         let without = (self.by_chance + self.by_others).min(EXPECTED_MAX);
         let with = without + rate * (1.0 - without);
         // The other causes may affect these pairs more than their average pair.
         let uneven = self.by_chance + (without - self.by_chance) * MODEL.unevenness;
-        evidence(bad, all, with, uneven.min(with))
+        nats(bad, all, with, uneven.min(with))
     }
 
     /// The same for a single attempt.
     pub(super) fn weights(self, rate: f64) -> AttemptWeights {
-        AttemptWeights { bad: self.evidence(1.0, 1.0, rate), good: self.evidence(0.0, 1.0, rate) }
+        AttemptWeights { bad: self.nats(1.0, 1.0, rate), good: self.nats(0.0, 1.0, rate) }
     }
 }
 
@@ -171,7 +171,7 @@ impl Fit {
 
     /// Whether so many attempts went wrong that a cause with this rate cannot be the only one.
     pub(crate) fn exceeds(&self, rate: f64) -> bool {
-        self.rate > rate && evidence(self.bad, self.all, self.rate, rate) >= MODEL.opens
+        self.rate > rate && nats(self.bad, self.all, self.rate, rate) >= MODEL.opens
     }
 
     /// Whether it had more than one episode.
@@ -292,8 +292,7 @@ impl BlockCounts {
                 of_free + bad * weights.bad + (all - bad).max(0.0) * weights.good
             } else {
                 let by_others = f64::from(self.by_others[step]) / all;
-                of_free
-                    + Expected { by_chance: chance, by_others }.evidence(bad.min(all), all, rate)
+                of_free + Expected { by_chance: chance, by_others }.nats(bad.min(all), all, rate)
             });
         }
         let Episodes { nats, active } = Episodes::best(&nats_by_step);

@@ -52,7 +52,7 @@ impl Lateness {
 /// How often the hosts on one side of a block wake up late.
 struct SideLateness {
     size: usize,
-    /// The median share of late wake-ups, in a sample of the hosts.
+    /// The median share of wake-ups that were late, in a sample of the hosts.
     late_share: f64,
     first_host: Option<Index>,
 }

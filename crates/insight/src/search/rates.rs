@@ -14,16 +14,16 @@ use fixedbitset::FixedBitSet;
 use self::round::Round;
 use crate::evidence::block::Block;
 use crate::evidence::counts::AttemptCounts;
-use crate::limits::RATED_CAUSES_MAX;
+use crate::limits::FITTED_CAUSES_MAX;
 use crate::model::{Layer, MODEL};
 use crate::search::background::{Background, GivenCause};
 use crate::search::cause::Cause;
 use crate::search::fit::{Fit, FittedBlock};
 use crate::search::groups::LabelGroups;
 
-/// A cause with its test.
+/// A cause of attempts that go wrong now and then, with the rate and the times that fit it best.
 #[derive(Clone, Debug)]
-pub(crate) struct RatedCause {
+pub(crate) struct FittedCause {
     pub(crate) cause: Cause,
     pub(crate) block: Block,
     pub(crate) fit: Fit,
@@ -37,13 +37,13 @@ pub(crate) struct RatedCause {
     pub(crate) is_within_another: bool,
 }
 
-impl RatedCause {
+impl FittedCause {
     fn as_given(&self) -> GivenCause<'_> {
         GivenCause { block: &self.block, fit: &self.fit }
     }
 
     /// Whether it shares most pairs with another cause, and lasted until that one began.
-    fn contains(&self, other: &Self) -> bool {
+    fn overlaps(&self, other: &Self) -> bool {
         self.fit.steps().end > other.fit.steps().start && self.block.mostly_overlaps(&other.block)
     }
 }
@@ -68,10 +68,10 @@ pub(crate) struct RateSearch<'a> {
 impl RateSearch<'_> {
     /// The causes, the best first. `chance` is the share of attempts that go wrong without a cause.
     /// It is estimated again.
-    pub(crate) fn explain(&self, chance: &mut f64) -> Vec<RatedCause> {
+    pub(crate) fn explain(&self, chance: &mut f64) -> Vec<FittedCause> {
         let found = self.search(*chance, &[]);
         let mut found = self.split_shared(found, *chance);
-        let causes = found.iter().map(RatedCause::as_given);
+        let causes = found.iter().map(FittedCause::as_given);
         *chance = Background::new(self.counts, *chance, causes).observed_chance(self.counts);
         found.sort_by(|a, b| b.value.total_cmp(&a.value));
         for position in 1..found.len() {
@@ -83,11 +83,12 @@ impl RateSearch<'_> {
 
     /// A cause between several groups without a label also fits the sum of a few causes, each of one
     /// group. Returns the better of the two explanations.
-    fn split_shared(&self, found: Vec<RatedCause>, chance: f64) -> Vec<RatedCause> {
+    fn split_shared(&self, found: Vec<FittedCause>, chance: f64) -> Vec<FittedCause> {
         let shared = found.iter().find(|found| found.cause.is_between_unnamed_groups());
-        let Some(RatedCause { cause: Cause::Shared { parts, .. }, .. }) = shared else {
+        let Some(FittedCause { cause: Cause::Shared { parts, .. }, .. }) = shared else {
             return found;
         };
+        // The paths of the last group all lead to one of the others, so it needs no cause.
         let apart = self.search(chance, &parts[..parts.len() - 1]);
         // Within the error of the model, such groups win only in a mesh without labels.
         let misfit = if self.groups.is_empty() { -MODEL.misfit_max } else { MODEL.misfit_max };
@@ -96,8 +97,8 @@ impl RateSearch<'_> {
     }
 
     /// Finds out whether a cause lies within one of the `better` ones.
-    fn compare_with_better(&self, found: &mut RatedCause, better: &[RatedCause], chance: f64) {
-        found.is_within_another = better.iter().any(|wider| wider.contains(found));
+    fn compare_with_better(&self, found: &mut FittedCause, better: &[FittedCause], chance: f64) {
+        found.is_within_another = better.iter().any(|wider| wider.overlaps(found));
         // One source probes in batches, so all its probes may meet the same spikes of a wider fault.
         // A slow node is slow for the other sources, too. Their attempts are half of its evidence.
         if found.is_within_another
@@ -111,14 +112,14 @@ impl RateSearch<'_> {
     }
 
     /// The background of these causes and of those of a worse layer.
-    fn background(&self, found: &[RatedCause], chance: f64) -> Background {
+    fn background(&self, found: &[FittedCause], chance: f64) -> Background {
         let worse = self.worse.iter().map(|FittedBlock { block, fit }| GivenCause { block, fit });
-        Background::new(self.counts, chance, found.iter().map(RatedCause::as_given).chain(worse))
+        Background::new(self.counts, chance, found.iter().map(FittedCause::as_given).chain(worse))
     }
 
     /// Takes one cause after the other. If there are groups to keep `apart`, it begins with a cause
     /// for each, and takes none between several groups without a label.
-    fn search(&self, chance: f64, apart: &[FixedBitSet]) -> Vec<RatedCause> {
+    fn search(&self, chance: f64, apart: &[FixedBitSet]) -> Vec<FittedCause> {
         let evidence = self.counts.evidence;
         let unnamed =
             if apart.is_empty() { UnnamedGroups::Allowed } else { UnnamedGroups::Excluded };
@@ -126,7 +127,7 @@ impl RateSearch<'_> {
         for group in apart {
             let rest = evidence.all.difference(group).collect();
             if let Some(cause) = Cause::between(group, &rest, evidence) {
-                found.push(self.rate(cause, &self.background(&found, chance)));
+                found.push(self.test(cause, &self.background(&found, chance)));
             }
         }
         while self.may_find_more(&found) {
@@ -145,37 +146,37 @@ impl RateSearch<'_> {
     }
 
     /// Whether there is room for another cause, and it could become an incident.
-    fn may_find_more(&self, found: &[RatedCause]) -> bool {
+    fn may_find_more(&self, found: &[FittedCause]) -> bool {
         let going_on = found.iter().filter(|found| !found.fit.is_over()).count();
-        let has_room = going_on < RATED_CAUSES_MAX && found.len() < 2 * RATED_CAUSES_MAX;
+        let has_room = going_on < FITTED_CAUSES_MAX && found.len() < 2 * FITTED_CAUSES_MAX;
         // The next cause would be weaker than the last one.
         has_room
             && found.last().is_none_or(|last| last.value >= MODEL.opens || self.bonus(last) > 0.0)
     }
 
     /// Tests one cause, without its rivals.
-    fn rate(&self, cause: Cause, background: &Background) -> RatedCause {
+    fn test(&self, cause: Cause, background: &Background) -> FittedCause {
         let block = cause.block(self.counts.evidence);
         let fit = background.fit(self.counts, &block);
         let value = fit.nats - cause.price(self.counts.evidence, self.groups);
-        RatedCause { cause, block, fit, value, lead: value, rival: None, is_within_another: false }
+        FittedCause { cause, block, fit, value, lead: value, rival: None, is_within_another: false }
     }
 
     /// The value of these causes together, each given the earlier ones.
-    fn value(&self, found: &[RatedCause], chance: f64) -> f64 {
+    fn value(&self, found: &[FittedCause], chance: f64) -> f64 {
         let mut value = 0.0;
         for (position, one) in found.iter().enumerate() {
             let background = self.background(&found[..position], chance);
-            value += self.rate(one.cause.clone(), &background).value + self.bonus(one);
+            value += self.test(one.cause.clone(), &background).value + self.bonus(one);
         }
         value
     }
 
     /// The nats by which another cause must lead to replace this one. Only the cause of an open
     /// incident has any.
-    fn bonus(&self, rated: &RatedCause) -> f64 {
-        if self.incumbents.contains(&rated.cause) {
-            MODEL.lead + MODEL.misfit_usual * rated.fit.nats
+    fn bonus(&self, tested: &FittedCause) -> f64 {
+        if self.incumbents.contains(&tested.cause) {
+            MODEL.lead + MODEL.misfit_usual * tested.fit.nats
         } else {
             0.0
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::Wall;
 use canary_history::{Minute, Record, Seconds, StoredEvent, when};
-use canary_insight::{Report, Subkind};
+use canary_insight::Assessment;
 use serde::{Deserialize, Serialize};
 
 use crate::json::{Event, Incident, NodeRoute};
@@ -78,15 +78,15 @@ impl Episode {
         let Some(until) = *until else { return incident.summary.clone() };
         let is_same_day = when::date(until) == when::date(*since);
         let end = if is_same_day { when::clock(until, true) } else { when::date_time(until) };
-        let has_address = |part: &&str| {
-            part.split([' ', ',']).any(|word| word.parse::<std::net::IpAddr>().is_ok())
-        };
-        let mut advice = incident.advice.split("; ");
-        let is_refused = incident.known_subkind() == Some(Subkind::NodeRefused);
-        let found = if is_refused { advice.next() } else { advice.find(has_address) };
+        let found = incident.summary_parts().found;
         let found = found.map(|found| format!(" (found then: {found})")).unwrap_or_default();
         let (what, since) = (incident.headline.trim_end_matches('.'), when::date_time(*since));
         format!("{what} from {since} to {end} UTC{found}.")
+    }
+
+    /// The silence that its sentence names.
+    pub(super) fn quoted_silence(&self) -> Option<String> {
+        if self.until.is_some() { None } else { self.incident.planned.clone() }
     }
 
     /// Whether it was open at a time.
@@ -112,7 +112,7 @@ impl Episode {
 /// first.
 pub(crate) fn episodes(
     records: &[Record],
-    report: &Report,
+    report: &Assessment,
     now: Wall,
     view: View<'_>,
 ) -> Vec<Episode> {

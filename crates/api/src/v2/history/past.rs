@@ -103,7 +103,7 @@ pub(crate) fn away<'a>(
     let away: Vec<_> = away.map(NodeName::to_string).collect();
     let [verb, whose] = if away.len() == 1 { ["does", "its"] } else { ["do", "their"] };
     (!away.is_empty()).then(|| {
-        let names = crate::v2::headline::list(&away);
+        let names = list(&away);
         format!(
             "{names} {verb} not answer now; {whose} figures are from copies, which may have gaps"
         )
@@ -338,8 +338,7 @@ impl Past {
     pub(crate) fn verdict(&self, snapshot: &Snapshot) -> Verdict {
         let rows = self.nodes.iter().zip(&self.rows).filter(|(_, row)| row.is_none());
         let unrecorded: Vec<_> = rows.map(|((name, _), _)| name.to_string()).collect();
-        let unrecorded =
-            Some(crate::v2::headline::list(&unrecorded)).filter(|names| !names.is_empty());
+        let unrecorded = Some(list(&unrecorded)).filter(|names| !names.is_empty());
         let notes = unrecorded.map(|names| format!("none of {names}")).into_iter();
         let notes: String = notes.chain(self.away(snapshot)).map(|of| format!("; {of}")).collect();
         let (ok, failed, unknown) = self.counts();
@@ -367,6 +366,8 @@ impl Past {
             left: Some(Vec::new()),
             history_problem: None,
             checks: None,
+            quoted_incident: self.open.first().map(|first| first.incident.id.clone()),
+            quoted_silence: self.open.first().and_then(Episode::quoted_silence),
         }
     }
 
@@ -400,6 +401,15 @@ impl Past {
                 format!("{failed} of {pairs} pairs failed; no incident is recorded here.")
             }
         }
+    }
+}
+
+/// A few names, and how many more there are.
+fn list(names: &[String]) -> String {
+    const NAMES_MAX: usize = 3;
+    match names.split_at_checked(NAMES_MAX) {
+        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => names.join(", "),
     }
 }
 

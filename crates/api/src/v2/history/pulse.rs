@@ -8,6 +8,7 @@ use std::time::Duration;
 use canary_core::{NodeName, Snapshot, Wall};
 use canary_history::{Incident, IncidentKind, Record, StoredEvent, when};
 use canary_insight::pulse::{self, BreakKind, Fact, FactKind, Location, View};
+use canary_insight::released::sentences;
 use serde::{Deserialize, Serialize};
 
 use super::episodes::events;
@@ -57,6 +58,14 @@ impl PulseLocation {
 }
 
 impl Break {
+    /// Adds the field that released bots do not store.
+    pub(super) fn completed(mut self) -> Self {
+        if self.summary_without_count.is_none() {
+            self.summary_without_count = sentences::break_without_count(&self.summary);
+        }
+        self
+    }
+
     pub(crate) fn of(found: &pulse::Break) -> Self {
         Self {
             kind: found.kind.as_str().to_owned(),
@@ -64,6 +73,7 @@ impl Break {
             at: time(found.at),
             length_seconds: (found.length.as_secs_f64() * 10.0).round() / 10.0,
             summary: found.text.clone(),
+            summary_without_count: pulse::break_without_count(found),
         }
     }
 
@@ -175,6 +185,7 @@ impl PastPulse {
 
         let stored =
             with("\"break\":").filter_map(|text| serde_json::from_str::<Event>(text).ok()?.r#break);
+        let stored = stored.map(Break::completed);
         let breaks =
             view.breaks.iter().map(|found| Break::of(found)).chain(stored).filter_map(|found| {
                 let at = parse(&found.at)?;
@@ -246,12 +257,17 @@ impl PastPulse {
     /// The facts for people, each in its latest state.
     pub(crate) fn facts(&self) -> Vec<PulseFact> {
         let told = self.facts.iter().map(|(_, fact)| fact).filter(|fact| !fact.summary.is_empty());
-        // The states of one fact differ in their numbers, and in the plural.
-        let subject =
-            |fact: &PulseFact| fact.summary.replace(|c: char| !c.is_alphabetic() || c == 's', "");
         let is_of_node = |fact: &PulseFact| fact.location.scope == "node";
         let latest: BTreeMap<_, _> = told
-            .map(|fact| ((is_of_node(fact).then_some(&fact.location), subject(fact)), fact))
+            .map(|fact| {
+                (
+                    (
+                        is_of_node(fact).then_some(&fact.location),
+                        sentences::fact_subject(&fact.summary),
+                    ),
+                    fact,
+                )
+            })
             .collect();
         latest.into_values().cloned().collect()
     }
@@ -264,9 +280,7 @@ impl PastPulse {
         let facts = self.facts().into_iter().take(REMARKS_MAX).map(|fact| fact.summary);
         let mut remarks: Vec<_> =
             pause.map(|(_, found)| found.summary.clone()).into_iter().chain(facts).collect();
-        // An incident about the same fault ends with the same words.
-        remarks
-            .retain(|remark| remark.rsplit(": ").next().is_some_and(|end| !answer.contains(end)));
+        remarks.retain(|remark| !sentences::answer_repeats(answer, remark));
         if !remarks.is_empty() {
             *answer += &format!(" Also seen at that time: {}", remarks.join(" "));
         }

@@ -9,7 +9,7 @@ use canary_insight::Id;
 
 use super::episodes::{Episode, state_of};
 use crate::PeerMark;
-use crate::json::Event;
+use crate::json::{Break, Event};
 
 /// The sequence numbers of two runs differ by more than this. They begin with the time of the start
 /// in microseconds.
@@ -37,6 +37,7 @@ pub(crate) fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Event)> 
         let mut event: Event = serde_json::from_str(&stored.text).ok()?;
         // Older releases store no headline.
         event.incident.iter_mut().for_each(|incident| incident.write_headline(false));
+        event.r#break = event.r#break.map(Break::completed);
         Some((stored.at, event))
     })
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::Time;
 
-use crate::pulse::view::{BreakKind, Location};
+use crate::facts::pulse::{BreakKind, Location};
 
 /// The stalls of one break begin within this time: a beat, and the error of the clocks.
 pub(in crate::pulse) const AT_ONCE: Duration = Duration::from_millis(350);

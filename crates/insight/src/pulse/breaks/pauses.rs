@@ -10,8 +10,8 @@ use canary_core::Time;
 use canary_core::pulse::{BEAT, Pause, Stall, StallKind};
 
 use super::detected::{AT_ONCE, DetectedBreak};
+use crate::facts::pulse::{BreakKind, Location};
 use crate::pulse::graph::{ConnectionGraph, Edge};
-use crate::pulse::view::{BreakKind, Location};
 
 /// TCP's back-off makes a stall up to so many times as long as its cause.
 const BACK_OFF_FACTOR: u32 = 3;

@@ -9,8 +9,8 @@ use canary_core::Time;
 use canary_core::pulse::StallKind;
 
 use super::detected::{DetectedBreak, around};
+use crate::facts::pulse::{BreakKind, Location};
 use crate::pulse::graph::ConnectionGraph;
-use crate::pulse::view::{BreakKind, Location};
 
 /// One break for all cuts of a period. It has the time and the length of the first one.
 pub(super) fn find(graph: &ConnectionGraph<'_>, period: &Range<Time>) -> Option<DetectedBreak> {

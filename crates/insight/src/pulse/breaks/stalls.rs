@@ -12,11 +12,11 @@ use canary_core::pulse::{BEAT, Stall, StallKind};
 
 use super::detected::{AT_ONCE, DetectedBreak, around};
 use super::pauses;
+use crate::facts::pulse::BreakKind;
 use crate::model::MODEL;
 use crate::pulse::graph::{ConnectionGraph, Edge};
 use crate::pulse::locate::{LocatedCause, Locator, OneWay, Trials, node_price};
 use crate::pulse::sources::WINDOW;
-use crate::pulse::view::BreakKind;
 
 /// A stall needs two lost packets of either direction, at one of a few beats. So its probability is
 /// at most this factor times the square of the loss.

@@ -7,19 +7,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::trials::Trials;
+use crate::facts::pulse::{Direction, Location};
 use crate::pulse::graph::ConnectionGraph;
-use crate::pulse::view::Location;
 
 /// The price in nats of each further detail: the key of a label, or a direction.
 const DETAIL_PRICE: f64 = 1.0;
-
-/// Which connections of a location are affected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::pulse) enum Direction {
-    Both,
-    From,
-    To,
-}
 
 /// A [`Location`] with the indexes of its nodes. Of two that explain the results equally well, the
 /// earlier one in this order is named.

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::candidates::candidates;
-use super::{RateSearch, RatedCause, UnnamedGroups};
+use super::{FittedCause, RateSearch, UnnamedGroups};
 use crate::evidence::counts::TargetAndStep;
 use crate::evidence::matrix::Index;
 use crate::limits::REGROUPED_MAX;
@@ -45,26 +45,26 @@ impl Start {
 
 pub(super) struct Round<'a> {
     search: &'a RateSearch<'a>,
-    taken: &'a [RatedCause],
+    taken: &'a [FittedCause],
     background: Background,
     unnamed: UnnamedGroups,
     /// The causes that this round has tested.
-    rated: BTreeMap<Cause, RatedCause>,
+    tested: BTreeMap<Cause, FittedCause>,
 }
 
 impl<'a> Round<'a> {
     pub(super) fn new(
         search: &'a RateSearch<'a>,
-        taken: &'a [RatedCause],
+        taken: &'a [FittedCause],
         chance: f64,
         unnamed: UnnamedGroups,
     ) -> Self {
         let background = search.background(taken, chance);
-        Self { search, taken, background, unnamed, rated: BTreeMap::new() }
+        Self { search, taken, background, unnamed, tested: BTreeMap::new() }
     }
 
     /// The cause that explains best what the background does not, if it is better than chance.
-    pub(super) fn best(mut self) -> Option<RatedCause> {
+    pub(super) fn best(mut self) -> Option<FittedCause> {
         let RateSearch { counts, groups, incumbents, .. } = *self.search;
         for cause in candidates(counts, groups, &self.background) {
             self.test(cause);
@@ -79,11 +79,11 @@ impl<'a> Round<'a> {
     /// Tests a cause, unless it is known or excluded.
     fn test(&mut self, cause: Cause) {
         let is_known =
-            self.rated.contains_key(&cause) || self.taken.iter().any(|taken| taken.cause == cause);
+            self.tested.contains_key(&cause) || self.taken.iter().any(|taken| taken.cause == cause);
         let is_excluded =
             self.unnamed == UnnamedGroups::Excluded && cause.is_between_unnamed_groups();
         if !is_known && !is_excluded {
-            self.rated.insert(cause.clone(), self.search.rate(cause, &self.background));
+            self.tested.insert(cause.clone(), self.search.test(cause, &self.background));
         }
     }
 
@@ -96,9 +96,9 @@ impl<'a> Round<'a> {
         let starts = if is_large { &Start::ALL[..1] } else { &Start::ALL[..] };
         let mut tried = BTreeSet::new();
         for start in starts {
-            let allowed = self.rated.values().filter(|rated| start.allows(&rated.cause));
+            let allowed = self.tested.values().filter(|tested| start.allows(&tested.cause));
             let best = allowed.max_by(|a, b| a.value.total_cmp(&b.value));
-            let Some(RatedCause { cause, block, fit, .. }) = best.filter(|best| best.value > 0.0)
+            let Some(FittedCause { cause, block, fit, .. }) = best.filter(|best| best.value > 0.0)
             else {
                 continue;
             };
@@ -118,39 +118,39 @@ impl<'a> Round<'a> {
     }
 
     /// The tested cause with the highest rank, if it is better than chance.
-    fn winner(&self) -> Option<&RatedCause> {
+    fn winner(&self) -> Option<&FittedCause> {
         // A starved host is a cause of its own, so it is no part of a group.
-        let best = match self.rated.values().find(|rated| self.is_starved_host(rated)) {
+        let best = match self.tested.values().find(|tested| self.is_starved_host(tested)) {
             Some(starved) => starved,
-            None => self.rated.values().max_by(|a, b| self.rank(a).total_cmp(&self.rank(b)))?,
+            None => self.tested.values().max_by(|a, b| self.rank(a).total_cmp(&self.rank(b)))?,
         };
         (self.rank(best) >= MODEL.explains).then_some(best)
     }
 
-    fn rank(&self, rated: &RatedCause) -> f64 {
-        rated.value + self.search.bonus(rated)
+    fn rank(&self, tested: &FittedCause) -> f64 {
+        tested.value + self.search.bonus(tested)
     }
 
-    fn is_starved_host(&self, rated: &RatedCause) -> bool {
-        let Some(node) = rated.cause.node() else { return false };
-        rated.value >= MODEL.opens
-            && Lateness::classify(&rated.block, &rated.fit, self.search.counts)
+    fn is_starved_host(&self, tested: &FittedCause) -> bool {
+        let Some(node) = tested.cause.node() else { return false };
+        tested.value >= MODEL.opens
+            && Lateness::classify(&tested.block, &tested.fit, self.search.counts)
                 == Lateness::OneHost(node)
     }
 
     /// The winner with its lead and its best rival.
-    fn with_lead(&self, best: &RatedCause) -> RatedCause {
+    fn with_lead(&self, best: &FittedCause) -> FittedCause {
         let rivals: Vec<_> =
-            self.rated.values().filter(|other| self.is_rival(best, other)).collect();
+            self.tested.values().filter(|other| self.is_rival(best, other)).collect();
         let odds_of_rivals: f64 = rivals.iter().map(|rival| (rival.value - best.value).exp()).sum();
         let odds_of_chance = (-best.value).exp();
         let lead = -(odds_of_rivals + odds_of_chance).ln();
         let rival = rivals.into_iter().max_by(|a, b| a.value.total_cmp(&b.value));
-        RatedCause { lead, rival: rival.map(|rival| rival.cause.clone()), ..best.clone() }
+        FittedCause { lead, rival: rival.map(|rival| rival.cause.clone()), ..best.clone() }
     }
 
     /// Whether another cause is a different explanation of mostly the same attempts.
-    fn is_rival(&self, best: &RatedCause, other: &RatedCause) -> bool {
+    fn is_rival(&self, best: &FittedCause, other: &FittedCause) -> bool {
         // A cause of exactly the same attempts is another name for it.
         let is_same = other.fit.bad == best.fit.bad
             && (other.fit.all * ATTEMPT_RESOLUTION).round()
@@ -165,7 +165,7 @@ impl<'a> Round<'a> {
     }
 
     /// How many attempts that went wrong two causes have in common.
-    fn explained_by_both(&self, one: &RatedCause, other: &RatedCause) -> usize {
+    fn explained_by_both(&self, one: &FittedCause, other: &FittedCause) -> usize {
         let mut common = 0;
         for (source, attempts) in self.search.counts.bad.iter().enumerate() {
             for &attempt in attempts {
@@ -179,6 +179,6 @@ impl<'a> Round<'a> {
 }
 
 /// Whether an attempt is in the pairs and in the time of a cause.
-fn explains(rated: &RatedCause, source: Index, attempt: TargetAndStep) -> bool {
-    rated.fit.has(attempt.step) && rated.block.covers(source, attempt.target as usize)
+fn explains(tested: &FittedCause, source: Index, attempt: TargetAndStep) -> bool {
+    tested.fit.has(attempt.step) && tested.block.covers(source, attempt.target as usize)
 }

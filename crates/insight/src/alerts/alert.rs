@@ -1,0 +1,182 @@
+//! The state of the alert about one incident at one receiver.
+
+use std::time::Duration;
+
+use canary_core::{SentAlert, Time};
+
+use crate::incident::Severity;
+use crate::limits::{
+    ALERT_DISAGREED, ALERT_OPEN_MIN, ALERT_REFUSED_MAX, ALERT_REFUSED_MIN, ALERT_REMEMBERED,
+    ALERT_REPEATED, ALERT_REPEATED_BY_OTHERS, ALERT_RETRIED, ALERT_TURN, ALERT_TURNS_MAX,
+};
+
+/// So many bots repeat an open alert often, so that it does not end while a dead one is replaced.
+const REPEATERS: usize = 2;
+
+/// What a message says about an incident.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageKind {
+    /// The incident was opened.
+    Opened,
+    /// The incident is still open. Only for receivers that forget alerts.
+    Repeated,
+    /// The incident is over.
+    Ended,
+}
+
+/// The latest message that the receiver got, apart from repetitions.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LatestMessage {
+    pub(super) at: Time,
+    /// Whether it opened the alert. Otherwise it ended it.
+    pub(super) is_open: bool,
+    /// Whether this bot sent it.
+    pub(super) is_mine: bool,
+}
+
+/// The state of the alert about one incident.
+#[derive(Debug, Default)]
+pub(super) struct AlertState {
+    pub(super) latest: Option<LatestMessage>,
+    /// When this bot repeated that message, or learned of it.
+    repeated_at: Time,
+    /// Since when this bot has seen the incident. `None` if it does not see it now.
+    pub(super) seen_since: Option<Time>,
+    /// When any bot knew the incident last.
+    pub(super) known_at: Time,
+    /// Since when a message has been missing at the receiver.
+    pub(super) missing_since: Option<Time>,
+    /// Until when this bot does not send that message again, because the receiver did not accept it.
+    pub(super) paused_until: Option<Time>,
+    /// How often in a row the receiver refused it.
+    refusals: u32,
+    /// The highest severity that this bot saw since the alert was opened.
+    pub(super) severity: Option<Severity>,
+    /// The severity of the latest message of this bot.
+    pub(super) severity_sent: Option<Severity>,
+    /// This bot wanted to open the alert, and no bot has done so. If the incident is over, it sends
+    /// only the end: otherwise no person would learn of an incident that cut off the receiver.
+    pub(super) is_owed: bool,
+}
+
+/// The position of this bot among those that could send a message about one incident.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SenderRole {
+    /// How many bots come before it.
+    pub(super) rank: usize,
+    /// Whether the receiver ends alerts that are not repeated.
+    pub(super) receiver_forgets: bool,
+    /// Whether another bot still sees the incident.
+    pub(super) is_seen_by_others: bool,
+}
+
+impl AlertState {
+    /// Whether the receiver shows the alert, as far as this bot knows.
+    pub(super) fn is_open(&self) -> bool {
+        self.latest.is_some_and(|latest| latest.is_open)
+    }
+
+    /// Whether this bot sent the latest message.
+    pub(super) fn is_mine(&self) -> bool {
+        self.latest.is_some_and(|latest| latest.is_mine)
+    }
+
+    /// The message that the receiver lacks.
+    pub(super) fn missing(&self, role: SenderRole, now: Time) -> Option<MessageKind> {
+        let is_missing = match (self.seen_since, self.latest) {
+            (Some(_), None) => true,
+            (Some(seen), Some(LatestMessage { at, is_open: false, .. })) => {
+                seen > at || now.since(at) >= ALERT_DISAGREED
+            }
+            (Some(_), Some(LatestMessage { is_open: true, .. })) => {
+                return self.needs_repeat(role, now).then_some(MessageKind::Repeated);
+            }
+            (None, Some(LatestMessage { at, is_open: true, .. })) => {
+                let was_shown = !role.receiver_forgets || now.since(at) >= ALERT_OPEN_MIN;
+                was_shown && !role.is_seen_by_others
+            }
+            (None, _) => self.is_owed,
+        };
+        let kind = if self.seen_since.is_some() { MessageKind::Opened } else { MessageKind::Ended };
+        is_missing.then_some(kind)
+    }
+
+    fn needs_repeat(&self, role: SenderRole, now: Time) -> bool {
+        // Some further bots repeat it less often, because the first ones may not reach the receiver.
+        let is_repeater = role.rank < REPEATERS || self.is_mine();
+        let interval = if is_repeater { ALERT_REPEATED } else { ALERT_REPEATED_BY_OTHERS };
+        role.receiver_forgets
+            && role.rank < ALERT_TURNS_MAX
+            && now.since(self.repeated_at) >= interval
+    }
+
+    /// Notes that the receiver accepted a message of this bot.
+    pub(super) fn record_sent(&mut self, kind: MessageKind, severity: Severity, now: Time) {
+        if kind == MessageKind::Repeated {
+            self.repeated_at = now;
+            self.paused_until = None;
+        } else {
+            let is_open = kind == MessageKind::Opened;
+            self.restart(LatestMessage { at: now, is_open, is_mine: true }, now);
+        }
+        self.severity_sent = Some(severity);
+    }
+
+    /// Notes that the receiver did not get a message.
+    pub(super) fn record_failure(&mut self, now: Time) {
+        self.missing_since = Some(now);
+        self.paused_until = Some(now + ALERT_RETRIED);
+    }
+
+    /// Notes that the receiver refused a message.
+    pub(super) fn record_refusal(&mut self, now: Time) {
+        let pause = ALERT_REFUSED_MIN * 2_u32.saturating_pow(self.refusals.min(16));
+        self.refusals = self.refusals.saturating_add(1);
+        self.missing_since = Some(now);
+        self.paused_until = Some(now + pause.min(ALERT_REFUSED_MAX));
+    }
+
+    /// Takes over a message that another bot knows of, if it is newer.
+    pub(super) fn learn(&mut self, sent: &SentAlert, now: Time) {
+        let is_news = match self.latest {
+            None => true,
+            Some(latest) if latest.is_open && sent.is_open => false,
+            // The times of one message differ a little, because each bot estimates them.
+            Some(latest) if !latest.is_open && !sent.is_open => sent.at > latest.at + ALERT_TURN,
+            Some(latest) => sent.at > latest.at,
+        };
+        if is_news {
+            self.restart(LatestMessage { at: sent.at, is_open: sent.is_open, is_mine: false }, now);
+        }
+    }
+
+    /// Whether it is kept although this bot does not see its incident.
+    pub(super) fn is_remembered(&self, now: Time) -> bool {
+        let Some(latest) = self.latest else { return false };
+        if latest.is_open {
+            // If no bot knows the incident any more, no bot can end its alert. If it comes back
+            // later, it is reported again. The only bot that sees it may have restarted.
+            now.since(latest.at.max(self.known_at)) < ALERT_DISAGREED
+        } else {
+            now.since(latest.at) < ALERT_REMEMBERED
+        }
+    }
+
+    /// For how long this bot has seen the incident.
+    pub(super) fn seen_for(&self, now: Time) -> Option<Duration> {
+        self.seen_since.map(|since| now.since(since))
+    }
+
+    /// Begins again after a message that opened or ended the alert.
+    fn restart(&mut self, latest: LatestMessage, now: Time) {
+        *self = Self {
+            latest: Some(latest),
+            repeated_at: now,
+            seen_since: self.seen_since,
+            known_at: self.known_at,
+            severity: if latest.is_open { self.severity } else { None },
+            severity_sent: self.severity_sent,
+            ..Self::default()
+        };
+    }
+}

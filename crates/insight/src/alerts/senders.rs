@@ -1,0 +1,53 @@
+//! The bots that send alerts to the same receiver, and their order for each incident.
+
+use std::collections::BTreeSet;
+
+use canary_core::{NodeName, SentAlert, SentAlerts, Snapshot, stable_hash};
+
+use crate::incident::Id;
+
+/// This bot, and the others that have the same receiver.
+pub(super) struct Senders<'a> {
+    me: &'a NodeName,
+    others: Vec<OtherSender<'a>>,
+}
+
+struct OtherSender<'a> {
+    name: &'a NodeName,
+    published: SentAlerts,
+}
+
+impl<'a> Senders<'a> {
+    pub(super) fn read(snapshot: &'a Snapshot, receiver: u64) -> Self {
+        let mut others = Vec::new();
+        for member in snapshot.present() {
+            if let Some(published) = member.row.as_ref().and_then(|row| row.sent_alerts())
+                && published.receiver == receiver
+            {
+                others.push(OtherSender { name: &member.record.name, published });
+            }
+        }
+        Self { me: &snapshot.me.name, others }
+    }
+
+    /// The alerts that the other bots publish.
+    pub(super) fn sent(&self) -> impl Iterator<Item = &SentAlert> {
+        self.others.iter().flat_map(|other| &other.published.alerts)
+    }
+
+    /// The incidents that other bots still see.
+    pub(super) fn seen(&self) -> BTreeSet<Id> {
+        self.sent().filter(|alert| alert.is_seen).map(|alert| Id(alert.incident)).collect()
+    }
+
+    /// How many of the others come before this bot for one incident (rendezvous hashing).
+    pub(super) fn rank(&self, incident: Id) -> usize {
+        let own = priority(self.me, incident);
+        self.others.iter().filter(|other| priority(other.name, incident) > own).count()
+    }
+}
+
+/// The name decides between equal hashes.
+fn priority(name: &NodeName, incident: Id) -> impl Ord {
+    (stable_hash(name.as_str().bytes().chain([0xff]).chain(incident.0.to_le_bytes())), name)
+}

@@ -1,0 +1,63 @@
+//! Nodes of a cluster that have been without a bot for too long.
+
+use canary_core::NodeName;
+
+use crate::facts::Statement;
+use crate::facts::cluster::{Census, Missing, MissingBots, Phase};
+use crate::finding::{Finding, Key};
+use crate::incident::{Culprit, Kind, Subkind};
+use crate::limits::LASTS_MIN;
+use crate::model::Layer;
+
+/// If more nodes lack a bot, they are one incident.
+const APART_MAX: usize = 2;
+
+/// The findings about overdue nodes that no `earlier` finding explains.
+pub(super) fn findings<'a>(
+    censuses: impl Iterator<Item = &'a Census>,
+    earlier: &[Finding],
+) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = Vec::new();
+    // A bot that is cut off knows nothing about the others.
+    if earlier.iter().any(|finding| finding.kind == Kind::HostCutOff) {
+        return findings;
+    }
+    for census in censuses {
+        let mut overdue = census.missing.clone();
+        overdue.retain(|missing| missing.phase == Phase::Overdue);
+        overdue.retain(|missing| !earlier.iter().any(|fault| explains(fault, &missing.node)));
+        let together = if overdue.len() > APART_MAX { overdue.len() } else { 1 };
+        for nodes in overdue.chunks(together) {
+            let finding = finding(census, nodes);
+            findings.retain(|other| other.key != finding.key);
+            findings.push(finding);
+        }
+    }
+    findings
+}
+
+/// Whether a fault of the mesh is the reason why the bot of a node is missing.
+fn explains(fault: &Finding, node: &NodeName) -> bool {
+    match &fault.culprit {
+        Culprit::Node(name) => {
+            name == node && (fault.is_outage() || fault.subkind == Some(Subkind::NodeRefused))
+        }
+        _ => fault.is_outage() && fault.pairs.have_node(node),
+    }
+}
+
+fn finding(census: &Census, nodes: &[Missing]) -> Finding {
+    let culprit = Culprit::from_nodes(nodes.iter().map(|missing| missing.node.clone()).collect());
+    let key = match nodes {
+        // It continues the incident in which the node was unreachable.
+        [_] => Key::pairs(Layer::Failing, &culprit),
+        _ => Key::nodes_without_bot(),
+    };
+    let facts = MissingBots { census: census.clone(), nodes: nodes.to_vec() };
+    Finding {
+        key,
+        since: nodes.iter().map(|missing| missing.since).min(),
+        lasts_min: LASTS_MIN,
+        ..Finding::new(Kind::BotDown, culprit, Statement::MissingBots(facts))
+    }
+}

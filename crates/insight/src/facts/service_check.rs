@@ -1,0 +1,101 @@
+//! Facts about services outside the mesh.
+
+use canary_core::{Failure, NodeName, ServiceCheck, Wall};
+
+/// A problem of services outside the mesh.
+#[derive(Clone, Debug)]
+pub(crate) enum CheckProblem {
+    /// Checks fail for one cause.
+    Failing(FailingChecks),
+    /// No host has a result of this check. One of them may know why.
+    Unmeasured { check: ServiceCheck, reason: Option<String> },
+    /// The certificate of the service expires soon.
+    CertificateExpires(Wall),
+}
+
+impl CheckProblem {
+    /// The checks that do not work.
+    pub(crate) fn checks(&self) -> Vec<ServiceCheck> {
+        match self {
+            Self::Failing(failing) => failing.all.iter().map(|one| one.check.clone()).collect(),
+            Self::Unmeasured { check, .. } => vec![check.clone()],
+            Self::CertificateExpires(_) => Vec::new(),
+        }
+    }
+}
+
+/// Checks that fail for one cause.
+#[derive(Clone, Debug)]
+pub(crate) struct FailingChecks {
+    /// At least one. The first one stands for all.
+    pub(crate) all: Vec<CheckFailure>,
+    /// The hosts for which any of them fails, sorted by name.
+    pub(crate) hosts: Vec<NodeName>,
+    pub(crate) scope: Scope,
+    /// The recent results of the first one, if it fails only at times.
+    pub(crate) at_times: Option<RecentResults>,
+}
+
+/// How one check fails.
+#[derive(Clone, Debug)]
+pub(crate) struct CheckFailure {
+    pub(crate) check: ServiceCheck,
+    /// For how many hosts it fails.
+    pub(crate) failing: usize,
+    /// How many hosts have measured it since it began to fail.
+    pub(crate) measured: usize,
+    /// The most frequent failure.
+    pub(crate) failure: Failure,
+    /// The HTTP status.
+    pub(crate) status: Option<u16>,
+    /// Why its TLS handshake fails.
+    pub(crate) reason: Option<String>,
+}
+
+/// How many of all recent results are failures.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RecentResults {
+    pub(crate) failed: f64,
+    pub(crate) all: f64,
+}
+
+/// Where the fault of a check is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// At the service: it works for no host.
+    Service,
+    /// On one host.
+    Host,
+    /// On the way from all hosts with this label.
+    Label(String),
+    /// On the way from some hosts that have no label in common.
+    Way,
+    /// At the service: it fails for one host after the other, and works in between.
+    AtTimes,
+}
+
+/// A fact about checks that is added to a finding.
+#[derive(Clone, Debug)]
+pub(crate) enum CheckRemark {
+    /// The fault makes this check fail, for so many hosts if that is counted.
+    AlsoFails { check: ServiceCheck, hosts: Option<usize> },
+    /// The fault makes look-ups of host names fail.
+    LookUpsFail,
+    /// The gateway of so many hosts on one side of a cut does not answer.
+    GatewaySilent { gateway: ServiceCheck, hosts: usize },
+    /// The failing checks point to this part of a Kubernetes cluster.
+    Suspect(ClusterPart),
+}
+
+/// A part of a Kubernetes cluster that makes checks fail.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ClusterPart {
+    KubeProxy,
+    DnsPod,
+    Services,
+    NodePorts,
+    ApiServer,
+    Dns,
+    /// The way from some nodes to cluster DNS or the API server.
+    WayToServices,
+}

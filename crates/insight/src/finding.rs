@@ -1,0 +1,136 @@
+//! A problem at one moment. It becomes an incident once it has lasted, and nothing holds it.
+
+mod absorb;
+mod key;
+
+use std::time::Duration;
+
+use canary_core::{Failure, Now, ServiceCheck, Time, Wall};
+
+pub(crate) use self::absorb::{Findings, Knowledge, SourceOutput};
+pub(crate) use self::key::Key;
+use crate::facts::reported::Reported;
+use crate::facts::{Doubt, Hold, Remark, Statement};
+use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
+use crate::model::Layer;
+use crate::search::cause::Cause;
+
+/// A problem that one observation found.
+#[derive(Clone, Debug)]
+pub(crate) struct Finding {
+    pub(crate) key: Key,
+    /// `None` if the present matrix does not show it.
+    pub(crate) cause: Option<MatrixCause>,
+    pub(crate) kind: Kind,
+    /// A more exact kind, if `kind` is only the closest one.
+    pub(crate) subkind: Option<Subkind>,
+    pub(crate) severity: Severity,
+    pub(crate) confidence: Confidence,
+    /// Why the confidence is not higher.
+    pub(crate) doubts: Vec<Doubt>,
+    pub(crate) culprit: Culprit,
+    /// When it began; `None` if that is unknown.
+    pub(crate) since: Option<Wall>,
+    pub(crate) pairs: Pairs,
+    pub(crate) statement: Statement,
+    /// Further facts, in the order in which they were added.
+    pub(crate) remarks: Vec<Remark>,
+    /// How long it must blame the same culprit before it becomes an incident.
+    pub(crate) lasts_min: Duration,
+    /// Other reasons why it must not become an incident yet.
+    pub(crate) holds: Vec<Hold>,
+}
+
+/// A cause, and the layer of the matrix in which the search found it.
+#[derive(Clone, Debug)]
+pub(crate) struct MatrixCause {
+    pub(crate) layer: Layer,
+    pub(crate) cause: Cause,
+}
+
+impl Finding {
+    /// A finding with the usual severity of its kind and high confidence. It opens at once.
+    pub(crate) fn new(kind: Kind, culprit: Culprit, statement: Statement) -> Self {
+        Self {
+            key: Key::kind(kind, &culprit),
+            cause: None,
+            kind,
+            subkind: None,
+            severity: kind.severity(),
+            confidence: Confidence::High,
+            doubts: Vec::new(),
+            culprit,
+            since: None,
+            pairs: Pairs::default(),
+            statement,
+            remarks: Vec::new(),
+            lasts_min: Duration::ZERO,
+            holds: Vec::new(),
+        }
+    }
+
+    /// The same for a problem that a node reports.
+    pub(crate) fn reported(kind: Kind, culprit: Culprit, problem: Reported) -> Self {
+        Self::new(kind, culprit, Statement::Reported(problem))
+    }
+
+    /// Keeps the finding from becoming an incident in this observation.
+    pub(crate) fn hold(&mut self, reason: Hold) {
+        if !self.holds.contains(&reason) {
+            self.holds.push(reason);
+        }
+    }
+
+    /// It still has to last for `lasts_min`, which the tracker checks.
+    pub(crate) fn has_no_hold(&self) -> bool {
+        self.holds.is_empty()
+    }
+
+    /// Lowers the confidence. Only the reasons for the lowest level are kept.
+    pub(crate) fn doubt(&mut self, reason: Doubt) {
+        let confidence_max = reason.confidence_max();
+        if confidence_max < self.confidence {
+            self.confidence = confidence_max;
+            self.doubts.clear();
+        }
+        if confidence_max == self.confidence {
+            self.doubts.push(reason);
+        }
+    }
+
+    /// The layer of the matrix that shows it.
+    pub(crate) fn layer(&self) -> Option<Layer> {
+        self.cause.as_ref().map(|found| found.layer)
+    }
+
+    /// Whether the matrix shows that its pairs fail each time.
+    pub(crate) fn is_outage(&self) -> bool {
+        self.layer() == Some(Layer::Failing)
+    }
+
+    /// How most of its pairs fail.
+    pub(crate) fn failure(&self) -> Option<Failure> {
+        match &self.statement {
+            Statement::Pairs(pairs) => pairs.summary.main_failure(),
+            _ => None,
+        }
+    }
+
+    /// The failing checks that it is about.
+    pub(crate) fn checks(&self) -> Vec<ServiceCheck> {
+        match &self.statement {
+            Statement::Check(problem) => problem.checks(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// The wall-clock time of a point in time.
+pub(crate) fn wall(at: Time, now: Now) -> Wall {
+    now.wall.back(now.time.since(at))
+}
+
+/// The time between two times, in either order.
+pub(crate) fn apart(one: Wall, other: Wall) -> Duration {
+    one.since(other).max(other.since(one))
+}

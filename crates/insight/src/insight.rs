@@ -1,0 +1,157 @@
+//! The steps of one observation.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use canary_core::{Now, Snapshot, Wall};
+
+use crate::assessment::Assessment;
+use crate::cluster::Clusters;
+use crate::departures::Departures;
+use crate::diagnosis::Diagnosis;
+use crate::evidence::matrix::Matrix;
+use crate::facts::pulse::View;
+use crate::facts::verdict::{OpenIncidents, Verdict, Worst};
+use crate::finding::Findings;
+use crate::incident::Id;
+use crate::limits::ATTEMPT;
+use crate::pulse::Pulses;
+use crate::released::Report;
+use crate::reported::clocks::Clocks;
+use crate::reported::unheard::Unheard;
+use crate::service_check::ServiceFaults;
+use crate::tracker::{Fate, Tracker};
+use crate::verdict::PairTally;
+use crate::{reported, verdict, wording};
+
+/// Explains the snapshots of one bot. It stores which pairs lost packets, and which incidents are
+/// open.
+#[derive(Debug, Default)]
+pub struct Insight {
+    matrix: Matrix,
+    clocks: Clocks,
+    diagnosis: Diagnosis,
+    unheard: Unheard,
+    services: ServiceFaults,
+    clusters: Clusters,
+    pulses: Pulses,
+    departures: Departures,
+    tracker: Tracker,
+}
+
+/// Reads the new data of a snapshot, and finds the problems. It is no method, because the library
+/// exports all methods of [`Insight`].
+pub fn assess(insight: &mut Insight, snapshot: &Snapshot) -> Assessment {
+    insight.clocks.read(snapshot);
+    let now = insight.clocks.corrected(snapshot.now);
+    if now.wall == snapshot.now.wall {
+        insight.explain(snapshot)
+    } else {
+        insight.explain(&Snapshot { now, ..snapshot.clone() })
+    }
+}
+
+impl Insight {
+    /// Creates an instance that has seen no snapshot.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Continues with the incidents that were open when this bot stopped, each with the time at which
+    /// it began. Call it soon after the start of the bot.
+    pub fn resume(&mut self, open: BTreeMap<Id, Wall>, now: Now) {
+        self.tracker.resume(open, now.time);
+    }
+
+    /// Reads the new data of a snapshot, and reports what is wrong.
+    pub fn observe(&mut self, snapshot: &Snapshot) -> Report {
+        Report::from_assessment(&assess(self, snapshot))
+    }
+
+    /// The breaks and facts that the pulse has shown up to the latest observation.
+    #[doc(hidden)]
+    pub fn pulse(&self) -> Arc<View> {
+        self.pulses.view()
+    }
+
+    fn explain(&mut self, snapshot: &Snapshot) -> Assessment {
+        self.read(snapshot);
+        let mut findings = self.find(snapshot);
+        self.refine(snapshot, &mut findings);
+        self.track(snapshot, findings);
+        self.conclude(snapshot)
+    }
+
+    /// Step 1: brings the evidence up to date.
+    fn read(&mut self, snapshot: &Snapshot) {
+        self.matrix.read(snapshot);
+        self.diagnosis.forget_explained(&mut self.matrix, snapshot);
+        self.clusters.read(snapshot);
+    }
+
+    /// Step 2: each source returns its findings, and `add` removes those that others absorb.
+    ///
+    /// A source may read the findings of earlier sources, but cannot change them. So the network
+    /// comes first: its faults make checks fail, and keep the bots of a cluster from joining.
+    fn find(&mut self, snapshot: &Snapshot) -> Findings {
+        let mut findings = Findings::default();
+        findings.add(reported::findings(&self.matrix, &self.clocks, snapshot));
+        // Together, so that a known reason takes over the pairs of every cause that it explains.
+        let mut of_pairs = self.diagnosis.findings(&self.matrix, &self.tracker, snapshot);
+        of_pairs.extend(reported::known_reasons(&self.matrix, snapshot));
+        findings.add(of_pairs);
+        findings.add(self.unheard.findings(findings.all(), &self.tracker, &self.clocks, snapshot));
+        findings.add(self.services.findings(findings.all(), snapshot));
+        findings.add(self.clusters.findings(findings.all(), snapshot));
+        findings.add(self.pulses.findings(&self.tracker, snapshot));
+        findings
+    }
+
+    /// Step 3: adds holds and remarks that concern the findings of all sources.
+    fn refine(&mut self, snapshot: &Snapshot, findings: &mut Findings) {
+        self.clusters.refine(findings.all_mut(), snapshot);
+        self.pulses.refine(findings.all_mut(), snapshot.now);
+        // Last, because it remembers the findings as they are in the end.
+        findings.carry_over(self.departures.findings(findings.all(), &self.tracker, snapshot));
+    }
+
+    /// Step 4: opens, changes and closes incidents. Their sentences are made now.
+    fn track(&mut self, snapshot: &Snapshot, findings: Findings) {
+        let turn = snapshot.pair_interval + ATTEMPT;
+        self.tracker.update(findings.into_vec(), snapshot.now, turn, |gone, incident| {
+            if self.pulses.is_replaced(gone) || self.services.is_replaced(incident) {
+                return Fate::Replaced;
+            }
+            self.diagnosis.fate(gone, &self.matrix)
+        });
+        self.diagnosis.record_opened(&self.matrix, &self.tracker);
+    }
+
+    /// Step 5: gives the verdict.
+    fn conclude(&self, snapshot: &Snapshot) -> Assessment {
+        let open = self.tracker.open();
+        let tally = PairTally::count(&self.matrix, self.diagnosis.ended(), &open);
+        let verdict = verdict::decide(&open, &tally, &self.clusters, snapshot);
+        let quoted = match &verdict {
+            Verdict::Incidents(OpenIncidents { worst: Worst::One(first), .. }) => Some(first.id),
+            _ => None,
+        };
+        Assessment {
+            now: snapshot.now,
+            verdict: wording::verdict::describe(
+                &verdict,
+                self.clusters.problem(),
+                snapshot.now.wall,
+            ),
+            quoted,
+            silence: None,
+            is_green: matches!(verdict, Verdict::Green { .. }),
+            open,
+            closed: self.tracker.closed(),
+            waiting: self.tracker.waiting(snapshot.now),
+            events: self.tracker.events(),
+            sight: tally.sight,
+            coverage: tally.coverage,
+        }
+    }
+}

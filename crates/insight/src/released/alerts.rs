@@ -1,0 +1,90 @@
+//! The released form of [`AlertScheduler`].
+
+use std::sync::Arc;
+
+use canary_core::{SentAlerts, Snapshot, Time};
+
+use super::{Incident, Report};
+use crate::alerts::{AlertScheduler, DueAlert, MessageKind};
+use crate::incident::Severity;
+
+/// A message that a receiver needs.
+#[derive(Clone, Debug)]
+pub struct AlertMessage {
+    /// The incident that the message is about.
+    pub incident: Arc<Incident>,
+    /// What the message says about it.
+    pub kind: MessageKind,
+    /// The severity of the alert: the highest one that the incident had since the alert was opened.
+    pub severity: Severity,
+    /// The severity that the alert has at the receiver, if it was lower.
+    pub severity_before: Option<Severity>,
+}
+
+impl AlertMessage {
+    fn from_inner(alert: &DueAlert) -> Self {
+        let DueAlert { kind, severity, severity_before, .. } = *alert;
+        Self { incident: Incident::from_state(&alert.incident), kind, severity, severity_before }
+    }
+
+    fn to_inner(&self) -> DueAlert {
+        let Self { kind, severity, severity_before, .. } = *self;
+        DueAlert { incident: self.incident.to_state(), kind, severity, severity_before }
+    }
+}
+
+/// Decides which messages this bot sends to one receiver.
+#[derive(Debug)]
+pub struct AlertPlanner(AlertScheduler);
+
+impl AlertPlanner {
+    /// Creates a sender that knows of no alert. `receiver` identifies the receiver. If it `forgets`
+    /// alerts, open ones are repeated.
+    pub fn new(receiver: u64, forgets: bool) -> Self {
+        Self(AlertScheduler::new(receiver, forgets))
+    }
+
+    /// Declares that these bits of each id name one of several receivers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_receiver_bits(self, receiver_bits: u64) -> Self {
+        Self(self.0.with_receiver_bits(receiver_bits))
+    }
+
+    /// The messages that this bot has to send now, the most severe incidents first.
+    pub fn due(&mut self, snapshot: &Snapshot, report: &Report) -> Vec<AlertMessage> {
+        let due = self.0.due(snapshot, &report.to_assessment());
+        due.iter().map(AlertMessage::from_inner).collect()
+    }
+
+    /// Notes that the receiver accepted a message of [`Self::due`].
+    pub fn sent(&mut self, message: &AlertMessage, now: Time) {
+        self.0.sent(&message.to_inner(), now);
+    }
+
+    /// Notes that the receiver did not get a message of [`Self::due`].
+    pub fn failed(&mut self, message: &AlertMessage, now: Time) {
+        self.0.failed(&message.to_inner(), now);
+    }
+
+    /// Notes that the receiver works, and refused a message of [`Self::due`].
+    pub fn refused(&mut self, message: &AlertMessage, now: Time) {
+        self.0.refused(&message.to_inner(), now);
+    }
+
+    /// What this bot publishes about the alerts that the receiver has.
+    pub fn published(&self, snapshot: &Snapshot) -> SentAlerts {
+        self.0.published(snapshot)
+    }
+
+    /// How many messages the receiver has not accepted yet, although this bot sent them.
+    pub fn waiting(&self) -> usize {
+        self.0.waiting()
+    }
+
+    /// How many incidents were never reported, because the receiver did not accept a message for as
+    /// long as they were known.
+    pub fn dropped(&self) -> u64 {
+        self.0.dropped()
+    }
+}

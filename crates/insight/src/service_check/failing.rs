@@ -1,0 +1,182 @@
+//! A check that fails: for which hosts, since when, and how.
+
+use canary_core::{
+    CheckKind, CheckResult, CheckState, CheckedBy, Failure, Labels, NodeName, Record, ServiceCheck,
+    Snapshot, Time,
+};
+
+use super::column::CheckColumn;
+use super::lasting::{note, works};
+use crate::facts::pairs::FailureCount;
+use crate::facts::service_check::Scope;
+use crate::limits::TIME_ERROR;
+use crate::model::MODEL;
+
+/// A check that fails for some hosts.
+#[derive(Debug)]
+pub(super) struct FailingCheck<'a> {
+    pub(super) check: &'a ServiceCheck,
+    pub(super) column: &'a CheckColumn,
+    /// The hosts for which it fails, sorted by name. There is at least one.
+    pub(super) hosts: Vec<FailingHost<'a>>,
+    /// How many hosts have measured it since it began to fail.
+    pub(super) measured: usize,
+    /// How many have not.
+    pub(super) missing: usize,
+    pub(super) scope: Scope,
+    pub(super) since: Time,
+    /// The most frequent failure.
+    pub(super) failure: Failure,
+    /// The HTTP status.
+    pub(super) status: Option<u16>,
+    /// Why its TLS handshake fails.
+    pub(super) reason: Option<String>,
+}
+
+/// A host for which a check fails.
+#[derive(Debug)]
+pub(super) struct FailingHost<'a> {
+    pub(super) record: &'a Record,
+    /// Its latest failure.
+    pub(super) result: &'a CheckResult,
+}
+
+impl<'a> FailingCheck<'a> {
+    /// `None` if it does not fail now.
+    pub(super) fn new(
+        check: &'a ServiceCheck,
+        by: &'a CheckedBy,
+        column: &'a CheckColumn,
+        snapshot: &Snapshot,
+    ) -> Option<Self> {
+        let failures = column.failures(by).into_iter();
+        let hosts: Vec<_> =
+            failures.map(|(record, result)| FailingHost { record, result }).collect();
+        let since = column.since(hosts.iter().map(|host| host.result.since).min()?);
+        let kinds = hosts.iter().filter_map(|host| match host.result.state {
+            CheckState::Failed(failure) => Some(failure),
+            _ => None,
+        });
+        let failure = FailureCount::by_frequency(kinds).first()?.failure;
+        let mut reason = None;
+        if check.kind() == CheckKind::Http && matches!(failure, Failure::Tls | Failure::Protocol) {
+            reason = hosts.iter().find_map(|host| note(host.record, check, snapshot)?.reason);
+        }
+        let spared = spared(by, &hosts, since);
+        let measured = hosts.len() + spared.len();
+        Some(Self {
+            check,
+            column,
+            measured,
+            missing: (by.results.len() + by.others.len()).saturating_sub(measured),
+            scope: scope(by, column, &hosts, &spared),
+            since,
+            failure,
+            status: hosts.iter().find_map(|host| host.result.status),
+            reason,
+            hosts,
+        })
+    }
+
+    pub(super) fn kind(&self) -> CheckKind {
+        self.check.kind()
+    }
+
+    /// The names of the hosts for which it fails, sorted.
+    pub(super) fn names(&self) -> impl Iterator<Item = &'a NodeName> {
+        self.hosts.iter().map(|host| &host.record.name)
+    }
+
+    pub(super) fn fails_for(&self, name: &NodeName) -> bool {
+        has_host(&self.hosts, name)
+    }
+
+    /// Whether it fails only for hosts of a sorted list.
+    pub(super) fn is_within(&self, nodes: &[NodeName]) -> bool {
+        self.names().all(|host| nodes.binary_search(host).is_ok())
+    }
+
+    /// Whether it has failed often enough, and still does.
+    pub(super) fn is_beyond_chance(&self) -> bool {
+        self.column.fit.nats >= MODEL.opens_failing && self.column.fit.goes_on()
+    }
+
+    /// Whether it is clear for which hosts it fails, or it has lasted too long to wait for that.
+    pub(super) fn is_decided(&self, now: Time) -> bool {
+        let column = self.column;
+        let is_clear = match self.scope {
+            Scope::AtTimes => column.comes_and_goes && column.lead >= 0.0,
+            // Whichever hosts they are, the culprit is the same.
+            Scope::Way => true,
+            _ => self.hosts.len() == self.measured || !column.blames_service(),
+        };
+        is_clear || !column.comes_and_goes && now.since(self.since) >= MODEL.undecided_max
+    }
+
+    /// Whether the server itself has answered. One host that differs does not change this.
+    pub(super) fn is_answered(&self) -> bool {
+        self.status.is_some() || matches!(self.failure, Failure::Tls | Failure::Protocol)
+    }
+
+    /// Whether nothing has answered, neither the server nor its host.
+    pub(super) fn is_silent(&self) -> bool {
+        matches!(self.failure, Failure::Timeout | Failure::Unreachable | Failure::Dns)
+    }
+
+    /// Whether it fails because a name is not resolved.
+    pub(super) fn lacks_name(&self) -> bool {
+        match self.kind() {
+            CheckKind::Gateway | CheckKind::NameServer => false,
+            CheckKind::Dns => true,
+            _ => self.failure == Failure::Dns,
+        }
+    }
+}
+
+fn has_host(hosts: &[FailingHost<'_>], name: &NodeName) -> bool {
+    hosts.binary_search_by(|host| host.record.name.cmp(name)).is_ok()
+}
+
+/// The labels of each other host for which a check has worked `since` it began to fail.
+fn spared<'a>(by: &'a CheckedBy, failing: &[FailingHost<'_>], since: Time) -> Vec<&'a Labels> {
+    let mut spared = Vec::new();
+    for (host, result) in &by.results {
+        let has_worked = !result.state.is_failed() && result.at > since + TIME_ERROR;
+        if has_worked && !has_host(failing, &host.name) {
+            spared.push(&host.labels);
+        }
+    }
+    spared
+}
+
+fn scope(
+    by: &CheckedBy,
+    column: &CheckColumn,
+    failing: &[FailingHost<'_>],
+    spared: &[&Labels],
+) -> Scope {
+    if failing.len() == 1 {
+        return Scope::Host;
+    }
+    if column.is_flaky() && works(by) {
+        return Scope::AtTimes;
+    }
+    if spared.is_empty() {
+        return Scope::Service;
+    }
+    let spares_many = spared.len() * MODEL.nearly > failing.len();
+    if column.blames_service() && column.is_answered() && spares_many {
+        return Scope::AtTimes;
+    }
+    common_label(failing, spared).map_or(Scope::Way, Scope::Label)
+}
+
+/// The label that all failing hosts have, and no spared one. The zone goes first.
+fn common_label(failing: &[FailingHost<'_>], spared: &[&Labels]) -> Option<String> {
+    let common = failing.first()?.record.labels.iter().filter(|&(key, value)| {
+        failing.iter().all(|host| host.record.labels.value(key) == Some(value))
+            && spared.iter().all(|labels| labels.value(key) != Some(value))
+    });
+    let (key, value) = common.min_by_key(|(key, _)| (*key != "zone", *key))?;
+    Some(format!("{key}={value}"))
+}

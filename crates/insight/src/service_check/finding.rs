@@ -1,0 +1,147 @@
+//! Joins failing checks by their cause, and makes one finding of them.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use canary_core::{CheckKind, NodeName, Now, ServiceCheck, Snapshot};
+
+use super::CheckResults;
+use super::failing::FailingCheck;
+use super::lasting::note;
+use crate::facts::service_check::{
+    CheckFailure, CheckProblem, FailingChecks, RecentResults, Scope,
+};
+use crate::facts::{Doubt, Hold, Statement};
+use crate::finding::{Finding, Key, wall};
+use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
+use crate::limits::{CHECKS_MISSING_MAX, LASTS_MIN};
+use crate::model::MODEL;
+
+/// The addresses of a service are read from so many hosts. That is enough for names whose addresses
+/// change in turn, and cheap in a large mesh.
+const RESOLVING_HOSTS_MAX: usize = 8;
+
+/// Checks with the same key have one cause.
+pub(super) fn key(failing: &FailingCheck<'_>, checks: &CheckResults, snapshot: &Snapshot) -> Key {
+    match (&failing.scope, failing.kind()) {
+        (Scope::Host, _) => Key::checks(&failing.hosts[0].record.name),
+        (Scope::Label(label), _) => Key::checks(label),
+        (Scope::Service | Scope::AtTimes, CheckKind::NameServer) => Key::name_servers(),
+        (Scope::Way, CheckKind::NameServer) => Key::way_to_name_servers(),
+        _ => Key::checks(first_of_server(failing, checks, snapshot)),
+    }
+}
+
+/// The first of all checks that connect to the same server.
+fn first_of_server<'a>(
+    failing: &FailingCheck<'a>,
+    checks: &'a CheckResults,
+    snapshot: &Snapshot,
+) -> &'a ServiceCheck {
+    let own = failing.check;
+    if !is_connection(own) {
+        return own;
+    }
+    // A server that answers may fail for each of its names for another reason.
+    let is_dead = !failing.is_answered() && !failing.lacks_name();
+    let own_addresses = addresses(own, checks, snapshot);
+    let first = checks.keys().filter(|other| is_connection(other)).find(|other| {
+        other.host() == own.host()
+            || is_dead && !own_addresses.is_disjoint(&addresses(other, checks, snapshot))
+    });
+    first.unwrap_or(own)
+}
+
+/// Whether a check connects to its host, so that it fails if that host is down.
+fn is_connection(check: &ServiceCheck) -> bool {
+    use CheckKind::{Closed, Dns, Gateway, NameServer};
+    !matches!(check.kind(), Dns | Closed | Gateway | NameServer)
+}
+
+/// The addresses of a service, as some hosts have resolved them.
+fn addresses(check: &ServiceCheck, checks: &CheckResults, snapshot: &Snapshot) -> BTreeSet<IpAddr> {
+    let results = checks[check].results.iter().take(RESOLVING_HOSTS_MAX);
+    results.filter_map(|(host, _)| note(host, check, snapshot)?.address).collect()
+}
+
+/// The finding about checks that fail `together`. There is at least one.
+pub(super) fn from_checks(
+    key: Key,
+    together: &[&FailingCheck<'_>],
+    checks: &CheckResults,
+    now: Now,
+) -> Finding {
+    let facts = facts(together);
+    let since = together.iter().map(|one| one.since).min().unwrap_or(now.time);
+    let culprit = culprit(together, &facts.hosts);
+    let mut finding = Finding {
+        key,
+        subkind: Some(Subkind::CheckFailed),
+        severity: if facts.hosts.len() > 1 { Severity::Critical } else { Severity::Warning },
+        since: Some(wall(since, now)),
+        lasts_min: LASTS_MIN,
+        // The closest kind that programs know.
+        ..Finding::new(
+            Kind::TargetUnanswered,
+            culprit,
+            Statement::Check(CheckProblem::Failing(facts)),
+        )
+    };
+    // Without these results, a fault of the service looks like one of the first hosts that measured
+    // it, or the cause was not measured yet.
+    let lacks_results =
+        together.iter().any(|one| one.missing > 0 || one.may_follow_from_other(checks));
+    if lacks_results && now.time.since(since) < CHECKS_MISSING_MAX {
+        finding.hold(Hold::ResultsMissing);
+    }
+    let beyond_chance: Vec<_> = together.iter().filter(|one| one.is_beyond_chance()).collect();
+    if beyond_chance.is_empty() {
+        finding.hold(Hold::MayBeChance);
+    } else if !beyond_chance.iter().any(|one| one.is_decided(now.time)) {
+        finding.hold(Hold::CulpritUnclear);
+    }
+    // Checks that fail together are no independent evidence.
+    if together.iter().all(|one| one.column.fit.nats < MODEL.opens + MODEL.lead_sure) {
+        finding.doubt(Doubt::FewMeasurements);
+    }
+    if together.iter().all(|one| one.hosts.len() < one.measured && one.column.lead < MODEL.lead) {
+        finding.doubt(Doubt::HostsUnclear);
+    }
+    finding
+}
+
+fn culprit(together: &[&FailingCheck<'_>], hosts: &[NodeName]) -> Culprit {
+    let first = together[0];
+    match &first.scope {
+        Scope::Host if first.measured > 1 => Culprit::Node(hosts[0].clone()),
+        Scope::Label(label) => Culprit::Nodes(Group {
+            label: Some(label.clone()),
+            is_rest: false,
+            nodes: hosts.to_vec(),
+        }),
+        _ => {
+            let checks: Vec<_> = together.iter().map(|one| one.check.as_str()).collect();
+            Culprit::Target(checks.join(", "))
+        }
+    }
+}
+
+fn facts(together: &[&FailingCheck<'_>]) -> FailingChecks {
+    let first = together[0];
+    let hosts: BTreeSet<_> = together.iter().flat_map(|one| one.names()).cloned().collect();
+    let all = together.iter().map(|one| CheckFailure {
+        check: one.check.clone(),
+        failing: one.hosts.len(),
+        measured: one.measured,
+        failure: one.failure,
+        status: one.status,
+        reason: one.reason.clone(),
+    });
+    let recent = RecentResults { failed: first.column.fit.bad, all: first.column.fit.all };
+    FailingChecks {
+        all: all.collect(),
+        hosts: hosts.into_iter().collect(),
+        scope: first.scope.clone(),
+        at_times: first.column.comes_and_goes.then_some(recent),
+    }
+}

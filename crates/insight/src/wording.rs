@@ -1,0 +1,83 @@
+//! All sentences about incidents and verdicts. They are made last, from the types in `facts`.
+//!
+//! No decision depends on this folder, so any sentence can be reworded. [`describe`] is the start:
+//! the statement of a finding gives its sentence, and each remark adds to it.
+
+mod cluster;
+mod doubt;
+mod headline;
+mod hold;
+mod node;
+mod pairs;
+mod phrase;
+pub(crate) mod pulse;
+mod quorum;
+mod rates;
+mod reported;
+mod route;
+mod sentence;
+mod service_check;
+pub(crate) mod silences;
+mod trace;
+pub(crate) mod verdict;
+
+use canary_core::Wall;
+
+pub use self::headline::{Headline, Tense};
+pub(crate) use self::hold::describe_waiting;
+use self::phrase::count;
+use self::sentence::Draft;
+pub use self::trace::route_text;
+use crate::facts::{Remark, Statement};
+use crate::finding::Finding;
+use crate::incident::IncidentText;
+
+/// Begins the advice of an incident that seems to be over.
+pub(crate) const ADVICE_SEEMS_OVER: &str = "it seems to be over; ";
+
+/// The text of an incident that began at `since`, and came back `reopened` times.
+pub(crate) fn describe(finding: &Finding, since: Wall, reopened: u32, now: Wall) -> IncidentText {
+    let mut draft = match &finding.statement {
+        Statement::Pairs(facts) => pairs::describe(facts, finding),
+        Statement::Reported(problem) => reported::describe(problem, &finding.culprit, now),
+        Statement::Check(problem) => service_check::describe(problem, &finding.culprit),
+        Statement::MissingBots(missing) => cluster::describe(missing),
+        Statement::RepeatedBreaks(latest) => pulse::describe_repeats(latest),
+        Statement::LastingPulse(fault) => pulse::describe_lasting(fault),
+    };
+    for remark in &finding.remarks {
+        add_remark(remark, &mut draft);
+    }
+    draft.evidence.extend(finding.doubts.iter().map(doubt::evidence));
+    if reopened > 0 {
+        let times = count(reopened as usize, "time");
+        draft.evidence.push(format!("this incident was over and came back, {times}"));
+    }
+    draft.finish(since, now)
+}
+
+fn add_remark(remark: &Remark, draft: &mut Draft) {
+    match remark {
+        Remark::Pairs(remark) => pairs::add_remark(remark, draft),
+        Remark::Check(remark) => service_check::add_remark(remark, draft),
+        Remark::Cluster(remark) => cluster::add_remark(remark, draft),
+        Remark::Pulse(remark) => pulse::add_remark(remark, draft),
+        Remark::NodeLeft(node) => {
+            draft.prepend(format!("{node} left the mesh before a repair was measured"));
+            draft.evidence.push(format!(
+                "this incident ends when {node} is back and works, or by `canary-bot forget`"
+            ));
+        }
+    }
+}
+
+/// Says that an open incident has no new evidence, so that people do not take it for the present.
+pub(crate) fn add_seems_over(text: &mut IncidentText) {
+    text.summary.push_str(" It seems to be over.");
+    text.advice.insert_str(0, ADVICE_SEEMS_OVER);
+}
+
+/// Says that an incident is closed although its pairs still fail.
+pub(crate) fn add_replaced(text: &mut IncidentText) {
+    text.summary.push_str(" Another incident explains it now.");
+}

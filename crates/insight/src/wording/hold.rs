@@ -1,0 +1,32 @@
+//! Why a finding is no incident yet.
+
+use crate::facts::Hold;
+use crate::incident::Culprit;
+
+/// Says why a finding of this kind and culprit is no incident yet.
+pub(crate) fn describe_waiting(kind_name: &str, culprit: &Culprit, holds: &[Hold]) -> String {
+    let reasons: Vec<_> = holds.iter().map(|hold| hold.explanation()).collect();
+    format!("A possible {kind_name} ({culprit}) is no incident yet: {}.", reasons.join("; "))
+}
+
+impl Hold {
+    /// The reason as a part of a sentence.
+    fn explanation(self) -> &'static str {
+        match self {
+            Self::TooNew => "it has not lasted long enough",
+            Self::MayBeChance => "too few measurements show it",
+            Self::ResultsMissing => "results that could contradict it have not arrived",
+            Self::CulpritUnclear => "another culprit explains it almost as well",
+            Self::MayBeLoss => "its failures may be a part of a wider loss of packets",
+            Self::MayBeOutage => "its pairs have not worked since, so it may be an outage",
+            Self::TooMild => "a healthy network may lose or delay as much",
+            Self::MayBeOver => "the latest measurements do not show it",
+            Self::MayBeRepaired => "it may be left over from a fault that was repaired",
+            Self::HostsBusy => "several hosts lack CPU time, so the network may not be the cause",
+            Self::ServiceMayBeNew => "cluster DNS may not know the new Service yet",
+            Self::NodeNotChecked => "it is not known yet whether the node itself answers",
+            Self::NodeMayBeRemoved => "Kubernetes may be adding, draining or deleting the node",
+            Self::PodMayBeReplaced => "Kubernetes may be replacing a pod of DNS or kube-proxy",
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! At which router the failing paths of an incident end.
+
+use super::phrase::{inflect, list};
+use super::sentence::{Clause, Draft};
+use crate::facts::route::{Agreement, FaultyRoute, Onward, RouteEnd};
+
+pub(super) fn add(route: &FaultyRoute, draft: &mut Draft) {
+    match route {
+        FaultyRoute::From { label, sources, end, traces, is_culprit } => {
+            let sources = label.clone().unwrap_or_else(|| list(sources));
+            draft.evidence.push(format!("from {sources}, {}", evidence(end, *traces)));
+            if *is_culprit {
+                draft.prepend(Clause::Found(format!("packets from {sources} {}", fate(end))));
+            }
+        }
+        FaultyRoute::Avoided { routers, traces, working } => {
+            let routers = list(routers);
+            draft.prepend(Clause::Found(format!("the paths that work all avoid {routers}")));
+            draft.evidence.push(format!(
+                "{} went on to {routers} before; the {working} that work do not",
+                paths(*traces)
+            ));
+        }
+    }
+}
+
+/// What happens to the packets, such as `end after 10.4.0.1`.
+fn fate(end: &RouteEnd) -> String {
+    match end {
+        RouteEnd::Rejected(routers) => format!("are rejected by {}", list(routers)),
+        RouteEnd::Silent { router, is_next_silent: false, .. } => format!("end after {router}"),
+        RouteEnd::Silent { router, is_next_silent: true, .. } => {
+            format!("end after {router} or after the next router, which does not answer")
+        }
+    }
+}
+
+fn evidence(end: &RouteEnd, traces: Agreement) -> String {
+    let paths = paths(traces);
+    match end {
+        RouteEnd::Rejected(routers) => {
+            format!("{} {} {paths}", list(routers), inflect(routers.len(), "rejects", "reject"))
+        }
+        RouteEnd::Silent { onward, .. } => format!("{paths} {}{}", fate(end), onward_text(onward)),
+    }
+}
+
+fn onward_text(onward: &Onward) -> String {
+    match onward {
+        Onward::Unknown => String::new(),
+        Onward::Working(routers) => format!("; paths that work go on to {}", list(routers)),
+        Onward::Avoided { routers, working: 0 | 1 } => {
+            format!(", and went on to {} before", list(routers))
+        }
+        Onward::Avoided { routers, working } => {
+            format!("; the {working} that work avoid {}, which came next before", list(routers))
+        }
+    }
+}
+
+/// Such as `the 14 failing paths that were traced`.
+fn paths(Agreement { agreeing, failing }: Agreement) -> String {
+    if agreeing == failing {
+        format!("the {failing} failing paths that were traced")
+    } else {
+        format!("{agreeing} of {failing} failing paths that were traced")
+    }
+}

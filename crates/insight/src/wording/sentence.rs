@@ -1,0 +1,120 @@
+//! The form of a summary: `HEAD since TIME (DETAIL): ADVICE; ADVICE.`
+
+use canary_core::Wall;
+
+use super::phrase::clock;
+use crate::incident::{IncidentText, SummaryParts};
+
+/// The text of an incident while remarks are added to it.
+#[derive(Debug)]
+pub(super) struct Draft {
+    head: String,
+    /// Whether the time at which the problem began follows the head.
+    pub(super) has_since: bool,
+    /// Stands in brackets, unless it is empty.
+    pub(super) detail: String,
+    /// The separator before the advice.
+    pub(super) separator: char,
+    advice: Vec<Clause>,
+    /// The position in the advice of clauses that are inserted.
+    insert_at: usize,
+    pub(super) evidence: Vec<String>,
+    /// See [`SummaryParts`].
+    pub(super) loss: Option<String>,
+    pub(super) latency: Option<String>,
+    pub(super) breaks: Vec<Wall>,
+}
+
+/// One part of the advice.
+#[derive(Debug)]
+pub(super) enum Clause {
+    Plain(String),
+    /// It stays true after the repair, such as the router at which packets ended.
+    Found(String),
+    /// It says that one side of a cut may be down instead.
+    SideMayBeDown(String),
+}
+
+impl Clause {
+    fn text(&self) -> &str {
+        let (Self::Plain(text) | Self::Found(text) | Self::SideMayBeDown(text)) = self;
+        text
+    }
+}
+
+impl<T: Into<String>> From<T> for Clause {
+    fn from(text: T) -> Self {
+        Self::Plain(text.into())
+    }
+}
+
+impl Draft {
+    pub(super) fn new(head: String, advice: impl Into<Clause>) -> Self {
+        Self {
+            head,
+            has_since: true,
+            detail: String::new(),
+            separator: ':',
+            advice: vec![advice.into()],
+            insert_at: 1,
+            evidence: Vec::new(),
+            loss: None,
+            latency: None,
+            breaks: Vec::new(),
+        }
+    }
+
+    /// The same draft with one more line of evidence.
+    pub(super) fn with_evidence(mut self, line: String) -> Self {
+        self.evidence.push(line);
+        self
+    }
+
+    /// Puts a clause at the beginning of the advice.
+    pub(super) fn prepend(&mut self, clause: impl Into<Clause>) {
+        self.advice.insert(0, clause.into());
+        self.insert_at += 1;
+    }
+
+    /// Puts a clause directly after the first advice, before those that were added earlier.
+    pub(super) fn insert(&mut self, clause: impl Into<Clause>) {
+        self.advice.insert(self.insert_at, clause.into());
+    }
+
+    /// Puts a clause at the end of the advice, such as a command to copy.
+    pub(super) fn append(&mut self, clause: impl Into<Clause>) {
+        self.advice.push(clause.into());
+    }
+
+    /// Replaces the whole advice.
+    pub(super) fn advise(&mut self, clause: impl Into<Clause>) {
+        self.advice = vec![clause.into()];
+        self.insert_at = 1;
+    }
+
+    pub(super) fn finish(self, since: Wall, now: Wall) -> IncidentText {
+        let advice = self.advice.iter().map(Clause::text).collect::<Vec<_>>().join("; ");
+        let mut summary = self.head;
+        if self.has_since {
+            summary += &format!(" since {}", clock(since, now));
+        }
+        if !self.detail.is_empty() {
+            summary += &format!(" ({})", self.detail);
+        }
+        summary += &format!("{} {advice}.", self.separator);
+        let mut parts = SummaryParts {
+            loss: self.loss,
+            latency: self.latency,
+            breaks: self.breaks,
+            ..SummaryParts::default()
+        };
+        for clause in self.advice {
+            match clause {
+                Clause::Found(text) if parts.found.is_none() => parts.found = Some(text),
+                Clause::SideMayBeDown(_) => parts.side_may_be_down = true,
+                Clause::Found(_) | Clause::Plain(_) => {}
+            }
+        }
+        IncidentText { summary, advice, evidence: self.evidence, parts }
+    }
+}

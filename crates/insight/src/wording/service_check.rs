@@ -1,0 +1,193 @@
+//! The sentences about services outside the mesh.
+
+use canary_core::{CheckKind, Failure, ServiceCheck};
+
+use super::phrase::{count, inflect, list};
+use super::reported::certificate_expires;
+use super::sentence::{Clause, Draft};
+use crate::facts::service_check::{
+    CheckFailure, CheckProblem, CheckRemark, ClusterPart, FailingChecks, RecentResults, Scope,
+};
+use crate::incident::Culprit;
+
+pub(super) fn describe(problem: &CheckProblem, culprit: &Culprit) -> Draft {
+    match problem {
+        CheckProblem::Failing(checks) => failing(checks),
+        CheckProblem::Unmeasured { check, reason } => {
+            let mut draft = Draft::new(
+                format!("no host has been able to measure {check}"),
+                "it is not known whether it works; look at the check",
+            );
+            draft.detail = reason.clone().unwrap_or_default();
+            draft.with_evidence(format!("{check} has no result on any host"))
+        }
+        CheckProblem::CertificateExpires(at) => certificate_expires(culprit, *at),
+    }
+}
+
+pub(super) fn add_remark(remark: &CheckRemark, draft: &mut Draft) {
+    match remark {
+        CheckRemark::AlsoFails { check, hosts: Some(hosts) } => {
+            draft.evidence.push(format!("{check} fails for {}, too", count(*hosts, "host")));
+        }
+        CheckRemark::AlsoFails { check, hosts: None } => {
+            draft.evidence.push(format!("{check} fails, too"));
+        }
+        CheckRemark::LookUpsFail => {
+            draft.evidence.push("look-ups of host names fail, too".to_owned());
+        }
+        CheckRemark::GatewaySilent { gateway, hosts } => {
+            let hosts = count(*hosts, "host");
+            let text = format!("the gateway {} of {hosts} does not answer", gateway.host());
+            draft.insert(Clause::Found(text));
+        }
+        CheckRemark::Suspect(part) => draft.advise(cluster_advice(*part)),
+    }
+}
+
+fn failing(checks: &FailingChecks) -> Draft {
+    let first = &checks.all[0];
+    let have = inflect(checks.all.len(), "has", "have");
+    let is_open = checks.all.len() == 1 && first.check.kind() == CheckKind::Closed;
+    let happened = if is_open { "been open" } else { "failed" };
+    let at_times = match checks.scope {
+        Scope::Host | Scope::Label(_) | Scope::Way if checks.at_times.is_some() => " at times",
+        _ => "",
+    };
+    let head =
+        format!("{} {have} {happened}{at_times} for {}", subject(&checks.all), hosts(checks));
+    let mut draft = Draft::new(head, advice(checks));
+    draft.detail = detail(first);
+    for one in &checks.all {
+        let CheckFailure { check, failing, measured, .. } = one;
+        draft
+            .evidence
+            .push(format!("{check} fails for {failing} of {measured} hosts: {}", detail(one)));
+    }
+    if let Some(RecentResults { failed, all }) = checks.at_times {
+        let check = &first.check;
+        draft.evidence.push(format!("{failed} of {all:.0} recent results of {check} are failures"));
+    }
+    draft
+}
+
+/// The services that fail.
+fn subject(all: &[CheckFailure]) -> String {
+    let first = &all[0].check;
+    if all.len() == 1 {
+        service(first)
+    } else if all.iter().all(|one| one.check.kind() == CheckKind::NameServer) {
+        let names: Vec<_> = all.iter().map(|one| one.check.service()).collect();
+        format!("the name servers {}", names.join(", "))
+    } else if all.iter().all(|one| one.check.host() == first.host()) {
+        format!("{} of {}", count(all.len(), "check"), first.host())
+    } else {
+        count(all.len(), "check")
+    }
+}
+
+fn service(check: &ServiceCheck) -> String {
+    let service = check.service();
+    match (check.kind(), check.node()) {
+        (CheckKind::Gateway, _) => format!("the gateway {service}"),
+        (CheckKind::NameServer, _) => format!("the name server {service}"),
+        (CheckKind::ApiServer, _) => format!("the API server {service}"),
+        (CheckKind::Dns, _) => format!("the look-up of {service}"),
+        (CheckKind::Service, _) => format!("the Service {service}"),
+        (CheckKind::NodePort, _) => format!("the NodePort {service}"),
+        (CheckKind::KubeProxy, _) => "kube-proxy".to_owned(),
+        (CheckKind::DnsPod, Some(node)) => format!("the DNS pod {} on {node}", check.host()),
+        _ => service.to_owned(),
+    }
+}
+
+/// The hosts for which they fail.
+fn hosts(checks: &FailingChecks) -> String {
+    let hosts = &checks.hosts;
+    let number = count(hosts.len(), "host");
+    let measured = checks.all[0].measured;
+    match &checks.scope {
+        Scope::Service => format!("all {number}"),
+        Scope::AtTimes => "one host after the other".to_owned(),
+        Scope::Host if measured == 1 => format!("{}, the only host that measures it,", hosts[0]),
+        Scope::Host => format!("{} only", hosts[0]),
+        Scope::Label(label) => format!("{number} of {label} only"),
+        Scope::Way if checks.all.len() == 1 => {
+            format!("{} of {measured} hosts ({})", hosts.len(), list(hosts))
+        }
+        Scope::Way => format!("{number} ({})", list(hosts)),
+    }
+}
+
+/// How a check fails.
+fn detail(one: &CheckFailure) -> String {
+    if let Some(status) = one.status {
+        return format!("status {status}");
+    }
+    if let Some(reason) = &one.reason {
+        return reason.clone();
+    }
+    let detail = match (one.check.kind(), one.failure) {
+        (CheckKind::Closed, Failure::Other) => "it is open, and should be closed",
+        (CheckKind::NameServer, Failure::Dns) => "it answers that it failed",
+        (_, Failure::Dns) => "name not resolved",
+        (_, Failure::Refused) => "connection refused",
+        (_, Failure::Tls) => "TLS handshake failed",
+        (_, failure) => failure.as_str(),
+    };
+    detail.to_owned()
+}
+
+fn advice(checks: &FailingChecks) -> String {
+    let first = &checks.all[0];
+    let advice = match checks.scope {
+        Scope::Host if first.measured != 1 => return format!("look at {}", checks.hosts[0]),
+        Scope::Host | Scope::Service => service_advice(first),
+        Scope::AtTimes => {
+            "it works in between; look at the service, and at a load balancer in front of it"
+        }
+        Scope::Label(_) | Scope::Way => "look at the way from there",
+    };
+    advice.to_owned()
+}
+
+/// The advice if the service itself is the cause.
+fn service_advice(one: &CheckFailure) -> &'static str {
+    match (one.check.kind(), one.failure) {
+        (CheckKind::Closed, _) => "look at the firewall in front of it",
+        (CheckKind::NameServer, Failure::Dns) => "look at the servers that it asks",
+        _ if one.check.is_of_one_host() => {
+            "each host has its own; look at what they have in common"
+        }
+        (CheckKind::Dns, Failure::Dns) => "the name servers work and do not know the name",
+        (_, Failure::Dns) => "look at its name",
+        (_, Failure::Tls) => "look at its certificate",
+        _ if one.reason.is_some() => "look at its settings for TLS",
+        (_, Failure::Protocol) => "it answers with an error",
+        _ if one.measured == 1 => "it is down, or the network of this host is",
+        _ => "it is down",
+    }
+}
+
+fn cluster_advice(part: ClusterPart) -> String {
+    const PODS: &str = "`kubectl -n kube-system get pods -o wide`";
+    match part {
+        ClusterPart::KubeProxy => {
+            format!("kube-proxy does not work, so Services lead to old pods or to none; {PODS}")
+        }
+        ClusterPart::DnsPod => format!("look at this pod of CoreDNS, and at its node; {PODS}"),
+        ClusterPart::Services => {
+            format!("pods reach each other, but not through a Service: look at kube-proxy; {PODS}")
+        }
+        ClusterPart::NodePorts => "other nodes do not reach this port there: look at the \
+                                   firewalls of the nodes, and at kube-proxy"
+            .to_owned(),
+        ClusterPart::ApiServer => {
+            "it is down, or has lost etcd; `kubectl get --raw '/readyz?verbose'`".to_owned()
+        }
+        ClusterPart::Dns => format!("look at CoreDNS and its configuration; {PODS}"),
+        ClusterPart::WayToServices => format!(
+            "look at kube-proxy and masquerading there, at the conntrack table and at the MTU; {PODS}"
+        ),
+    }
+}

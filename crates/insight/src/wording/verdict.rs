@@ -1,0 +1,157 @@
+//! The state of the mesh in one sentence.
+
+use std::time::Duration;
+
+use canary_core::{NodeName, Unmeasured, Wall, rounded_time};
+
+use super::cluster::{census_problem, nodes_without_bot};
+use super::phrase::{clock, count, inflect, list};
+use super::reported::join_problem;
+use crate::facts::cluster::Problem;
+use crate::facts::coverage::{Coverage, Sight};
+use crate::facts::verdict::{OpenIncidents, Verdict, WhyNoPeer, Worst};
+
+/// The verdict, and why the nodes of a cluster are not known for sure.
+pub(crate) fn describe(verdict: &Verdict, census: Option<Problem>, now: Wall) -> String {
+    let sentence = sentence(verdict, now);
+    match census {
+        Some(problem) => format!("{sentence} {}", census_problem(problem)),
+        None => sentence,
+    }
+}
+
+/// The verdict of a bot that has not read new results for this long.
+pub(crate) fn outdated(age: Duration) -> String {
+    format!(
+        "No fault is known, but the results are {} old: this bot was paused or had no CPU time.",
+        rounded_time(age)
+    )
+}
+
+fn sentence(verdict: &Verdict, now: Wall) -> String {
+    match verdict {
+        Verdict::Green { nodes, left } if left.is_empty() => {
+            format!("All {nodes} nodes reach each other.")
+        }
+        Verdict::Green { nodes, left } => {
+            format!("All {nodes} nodes reach each other. {} left in the last hour.", list(left))
+        }
+        Verdict::Incidents(open) => incidents(open, now),
+        Verdict::NoPeer { me, why } => format!("{me} waits for the first peer: {}.", no_peer(why)),
+        Verdict::Unexplained { failing, pairs } => format!(
+            "{failing} of {} {} now; the cause is not known yet.",
+            count(*pairs, "pair"),
+            inflect(*failing, "fails", "fail")
+        ),
+        Verdict::Dead(nodes) => format!(
+            "{} {} dead; the cause is not known yet.",
+            list(nodes),
+            inflect(nodes.len(), "is", "are")
+        ),
+        Verdict::NotMeasured { missing, pairs, why, sources } => format!(
+            "No fault is known, but {missing} of {} {} not measured{}.",
+            count(*pairs, "pair"),
+            inflect(*missing, "is", "are"),
+            why_not_measured(*why, sources)
+        ),
+        Verdict::NotMeasuredSinceFault { failed, pairs } => format!(
+            "No fault is known now, but {failed} of {} {} not been measured since the latest one.",
+            count(*pairs, "pair"),
+            inflect(*failed, "has", "have")
+        ),
+        Verdict::JustStarted { nodes, me } => format!(
+            "No fault is known among {nodes} nodes; {me} has just started and asks the others \
+             which nodes are missing."
+        ),
+        Verdict::UnknownNodes { nodes, unknown } => format!(
+            "No fault is known among {nodes} nodes; {} that others name {} not known here yet.",
+            count(*unknown, "node"),
+            inflect(*unknown, "is", "are")
+        ),
+        Verdict::NotAdmitted { nodes, target } => format!(
+            "The {nodes} known nodes reach each other, but the target {target} has not admitted \
+             this bot yet."
+        ),
+        Verdict::NodesWithoutBot(census) => nodes_without_bot(census),
+        Verdict::NoCensus => "No fault is known, but the bots have not compared themselves with \
+                              the nodes of the cluster yet."
+            .to_owned(),
+    }
+}
+
+fn incidents(open: &OpenIncidents, now: Wall) -> String {
+    let mut text = match &open.worst {
+        Worst::One(incident) => incident.text.summary.clone(),
+        Worst::NodesDown { incidents, nodes, since, may_be_cut_off } => {
+            let state = if *may_be_cut_off { "down or cut off" } else { "down" };
+            let since = clock(*since, now);
+            format!("{incidents} nodes are {state}: {}, the first since {since}.", list(nodes))
+        }
+    };
+    if open.more > 0 {
+        let are = inflect(open.more, "is", "are");
+        text += &format!(" There {are} {}.", count(open.more, "more incident"));
+    }
+    if open.unexplained > 0 {
+        let pairs = count(open.unexplained, "other pair");
+        let fail = inflect(open.unexplained, "fails", "fail");
+        text += &format!(" {pairs} {fail}; the cause is not known yet.");
+    } else if open.not_measured > 0 {
+        let are = inflect(open.not_measured, "is", "are");
+        text += &format!(" {} {are} not measured.", count(open.not_measured, "other pair"));
+    }
+    if let Some(Sight { visible, nodes, .. }) = open.partial_sight {
+        text += &format!(" From here {visible} of {nodes} nodes are visible.");
+    }
+    text
+}
+
+fn no_peer(why: &WhyNoPeer) -> String {
+    match why {
+        WhyNoPeer::NoTargets => "it has no join target, or is still looking them up".to_owned(),
+        WhyNoPeer::Problem(problem) => join_problem(problem),
+        WhyNoPeer::OnlyItself => "its targets lead to itself".to_owned(),
+        WhyNoPeer::NoAnswerYet => "its targets have not answered yet".to_owned(),
+    }
+}
+
+/// The words after `… are not measured`.
+fn why_not_measured(why: Unmeasured, sources: &[NodeName]) -> String {
+    let names = list(sources);
+    match why {
+        Unmeasured::Never => " yet".to_owned(),
+        Unmeasured::SourceBusy => format!(" in time by {names}"),
+        Unmeasured::Old => format!(": new results of {names} are missing"),
+        Unmeasured::SourceSilent | Unmeasured::SourceDead => {
+            format!(": nothing arrives from {names}")
+        }
+    }
+}
+
+impl Coverage {
+    /// A summary in plain words, such as `18 of 20 pairs are measured; the others: 2 not yet`.
+    pub fn summary(&self) -> String {
+        let pairs = self.pairs();
+        if pairs == 0 {
+            return "no other node is known".to_owned();
+        }
+        if self.not_measured() == 0 {
+            return format!("all {} are measured", count(pairs, "pair"));
+        }
+        let mut reasons = Vec::new();
+        for why in Unmeasured::ALL {
+            let words = match why {
+                Unmeasured::SourceDead => "from unreachable nodes",
+                Unmeasured::SourceSilent => "from nodes whose results do not arrive",
+                Unmeasured::SourceBusy => "not measured again in time",
+                Unmeasured::Never => "not yet",
+                Unmeasured::Old => "with outdated results",
+            };
+            if self.unmeasured(why) > 0 {
+                reasons.push(format!("{} {words}", self.unmeasured(why)));
+            }
+        }
+        let measured = pairs - self.not_measured();
+        format!("{measured} of {pairs} pairs are measured; the others: {}", reasons.join(", "))
+    }
+}

@@ -1,0 +1,93 @@
+//! Tests the typed result of an observation: why findings wait, and that no sentence decides.
+
+use std::sync::Arc;
+
+use canary_core::Failure;
+use canary_insight::{
+    AlertScheduler, Assessment, Culprit, Hold, IncidentText, Insight, Kind, MessageKind, assess,
+};
+
+use crate::support::{Lab, name, watch};
+
+/// All assessments from a fault to its first incident.
+fn until_incident(mut lab: Lab, fault: impl Fn(&mut Lab)) -> Vec<Assessment> {
+    let mut insight = Insight::new();
+    watch(&mut lab, &mut insight, 20);
+    assert_eq!(assess(&mut insight, &lab.second()).waiting, []);
+    fault(&mut lab);
+    let mut assessments: Vec<Assessment> = Vec::new();
+    while assessments.last().is_none_or(|latest| latest.open.is_empty()) {
+        assert!(assessments.len() < 300, "no incident opens");
+        assessments.push(assess(&mut insight, &lab.second()));
+    }
+    assessments
+}
+
+fn cut_zones(lab: &mut Lab) {
+    for one in 0..4 {
+        for other in 4..12 {
+            lab.failing.extend([(one, other, Failure::Timeout), (other, one, Failure::Timeout)]);
+        }
+    }
+}
+
+#[test]
+fn a_finding_waits_with_the_id_of_its_later_incident() {
+    let assessments = until_incident(Lab::new(6, 2), |lab| lab.lose(3, Failure::Refused));
+    let [.., before, opened] = &assessments[..] else { panic!("it opened at once") };
+    let [waiting] = &before.waiting[..] else { panic!("{:?}", before.waiting) };
+    assert_eq!((waiting.kind, &waiting.culprit), (Kind::BotDown, &Culprit::Node(name(3))));
+    assert_eq!(waiting.holds, [Hold::TooNew]);
+    assert_eq!(opened.open[0].id, waiting.id);
+    assert_eq!(opened.waiting, []);
+}
+
+#[test]
+fn each_finding_that_waits_has_a_reason() {
+    let lose_packets = |lab: &mut Lab| lab.lossy.extend((0..11).flat_map(|n| [(n, 11), (11, n)]));
+    for (assessments, reason) in [
+        (until_incident(Lab::new(12, 3), cut_zones), Hold::ResultsMissing),
+        (until_incident(Lab::new(12, 3), lose_packets), Hold::MayBeChance),
+    ] {
+        let waiting: Vec<_> = assessments.iter().flat_map(|one| &one.waiting).collect();
+        assert!(waiting.iter().all(|finding| !finding.holds.is_empty()), "{waiting:?}");
+        assert!(waiting.iter().any(|finding| finding.holds.contains(&reason)), "{waiting:?}");
+    }
+}
+
+/// The messages about an outage, if the receiver is only added in this second.
+fn messages_without_sentences(receiver_from: u64) -> Vec<MessageKind> {
+    const REPAIRED: u64 = 40;
+    let mut lab = Lab::new(12, 3);
+    let mut insight = Insight::new();
+    let mut scheduler = AlertScheduler::new(1, false);
+    watch(&mut lab, &mut insight, 20);
+    cut_zones(&mut lab);
+    let mut sent = Vec::new();
+    for second in 0..120 {
+        if second == REPAIRED {
+            lab.failing.clear();
+        }
+        let snapshot = lab.second();
+        let mut assessment = assess(&mut insight, &snapshot);
+        assessment.verdict.clear();
+        for incident in assessment.open.iter_mut().chain(&mut assessment.closed) {
+            Arc::make_mut(incident).text = IncidentText::default();
+        }
+        if second < receiver_from {
+            assessment.open.clear();
+        }
+        for message in scheduler.due(&snapshot, &assessment) {
+            scheduler.sent(&message, snapshot.now.time);
+            sent.push(message.kind);
+        }
+    }
+    sent
+}
+
+#[test]
+fn alerts_do_not_depend_on_sentences() {
+    assert_eq!(messages_without_sentences(0), [MessageKind::Opened, MessageKind::Ended]);
+    // The incident is still open then, but seems to be over.
+    assert_eq!(messages_without_sentences(46), []);
+}
