@@ -9,9 +9,10 @@ use canary_core::{Failure, Now, ServiceCheck, Time, Wall};
 
 pub(crate) use self::absorb::{Findings, Knowledge, SourceOutput};
 pub(crate) use self::key::Key;
+use crate::facts::pulse::Direction;
 use crate::facts::reported::Reported;
 use crate::facts::{Doubt, Hold, Remark, Statement};
-use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
+use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind, Way};
 use crate::model::Layer;
 use crate::search::cause::Cause;
 
@@ -112,6 +113,22 @@ impl Finding {
     pub(crate) fn failure(&self) -> Option<Failure> {
         match &self.statement {
             Statement::Pairs(pairs) => pairs.summary.main_failure(),
+            _ => None,
+        }
+    }
+
+    /// The one direction in which packets are lost or late, if that is known.
+    pub(crate) fn way(&self) -> Option<Way> {
+        match &self.statement {
+            // Connections fail whichever direction loses their packets.
+            Statement::Pairs(_) if self.subkind.is_some() => None,
+            Statement::Pairs(_) if self.kind == Kind::ObserverUnreliable => None,
+            Statement::Pairs(pairs) => pairs.lost.or(pairs.delay.map(|delay| delay.way)),
+            Statement::LastingPulse(fault) => match fault.direction {
+                Direction::From => Some(Way::From),
+                Direction::To => Some(Way::To),
+                Direction::Both => None,
+            },
             _ => None,
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use canary_core::{ServiceCheck, Wall};
 
-pub use self::culprit::{Culprit, Group, Pairs};
+pub use self::culprit::{Culprit, Group, Pairs, Way};
 pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
 
 /// An incident at one time. Code reads its fields, and only people read its `text`.
@@ -40,6 +40,8 @@ pub struct IncidentState {
     pub confidence: Confidence,
     /// Which pairs it explains.
     pub pairs: Pairs,
+    /// The one direction in which packets are lost or late, if that is known.
+    pub way: Option<Way>,
     /// The failing checks that it is about.
     pub checks: Vec<ServiceCheck>,
     /// How often it came back.

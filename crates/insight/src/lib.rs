@@ -76,7 +76,7 @@ pub use facts::Hold;
 pub use facts::coverage::{Coverage, Sight};
 pub use incident::{
     Change, Confidence, Culprit, Group, Id, IncidentEvent, IncidentState, IncidentText, Kind,
-    Pairs, SUBKINDS, Severity, Subkind, SummaryParts,
+    Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way,
 };
 pub use insight::{Insight, assess};
 pub use pace::pause_after;

@@ -165,6 +165,8 @@ impl Incident {
             severity: self.severity,
             confidence: self.confidence,
             pairs: self.pairs.clone(),
+            // No released method needs the direction.
+            way: None,
             checks: sentences::checks(self.subkind, &self.evidence),
             reopened: self.reopened,
             silence: self.planned().map(str::to_owned),

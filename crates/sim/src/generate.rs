@@ -3,22 +3,26 @@
 
 pub mod brief;
 mod case;
+mod lines;
+pub mod messages;
+mod parallel;
 mod past;
 mod play;
+mod script;
 mod transcript;
 mod truth;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::fmt;
 use std::io::{self, Write};
-use std::sync::{Mutex, mpsc};
 use std::time::Duration;
-use std::{fmt, thread};
 
 use canary_history::Answer;
 use canary_insight::{Confidence, Incident};
 
 pub use self::case::Case;
 use self::case::Pattern;
+use self::parallel::for_each_played;
 use self::past::Past;
 pub use self::play::Detail;
 use self::play::{Life, Observer};
@@ -118,20 +122,21 @@ impl Scores {
             missed.extend(is_miss.then_some(what));
             usize::from(is_miss)
         };
-        let subject = |life: &Life| truth.subject_of(last(life));
+        let subject = |life: &Life| truth.subject_of(last(life).into());
         for life in lives {
             let sure =
                 || life.states.iter().filter(|(_, state)| state.confidence == Confidence::High);
             if sure().next().is_some() {
-                let is_wrong = sure().any(|(_, state)| truth.named_by(state).is_empty());
+                let is_wrong =
+                    sure().any(|(_, state)| truth.named_by((&**state).into()).is_empty());
                 self.misleading.add(count(is_wrong, "wrong with high confidence") > 0);
             }
-            if !truth.named_by(last(life)).is_empty() {
+            if !truth.named_by(last(life).into()).is_empty() {
                 self.sure.add(sure().next().is_some());
             }
             self.replaced.add(is_replaced(life));
             self.reopened.add(last(life).reopened > 0);
-            let repaired = truth.repaired(last(life)).map(|at| at + AFTER_REPAIR);
+            let repaired = truth.repaired(last(life).into()).map(|at| at + AFTER_REPAIR);
             self.after_repair +=
                 count(repaired.is_some_and(|at| life.opened > at), "opened after the repair");
             self.left_open += count(life.closed.is_none(), "left open");
@@ -145,7 +150,7 @@ impl Scores {
             if truth.expected[number] != Expected::Named {
                 continue;
             }
-            let names = |incident: &Incident| truth.named_by(incident).contains(&number);
+            let names = |incident: &Incident| truth.named_by(incident.into()).contains(&number);
             let is_right = |life: &&Life| names(last(life));
             let right = lives.iter().find(is_right);
             self.right.add(count(right.is_none(), "culprit not named") == 0);
@@ -211,7 +216,7 @@ fn is_replaced(life: &Life) -> bool {
 /// One line for each state of an incident.
 fn script(life: &Life, truth: &Truth<'_>) -> Vec<String> {
     let line = |(at, state): &(Duration, std::sync::Arc<Incident>)| {
-        let is = if truth.named_by(state).is_empty() { "WRONG" } else { "right" };
+        let is = if truth.named_by((&**state).into()).is_empty() { "WRONG" } else { "right" };
         let (kind, confidence) = (state.kind_name(), state.confidence.as_str());
         format!(
             "{:4} s {is} {confidence} {kind} {}: {}",
@@ -272,29 +277,16 @@ pub fn run(
     detail: Detail,
     out: &mut impl Write,
 ) -> io::Result<Scores> {
-    let (cases, mut scores) = (Mutex::new(cases.enumerate()), Scores::default());
-    let next = || cases.lock().ok()?.next();
-    thread::scope(|scope| {
-        let (sender, results) = mpsc::channel();
-        for sender in vec![sender; thread::available_parallelism().map_or(1, usize::from)] {
-            scope.spawn(move || {
-                std::iter::from_fn(next).all(|(number, case)| {
-                    sender.send((number, Played::play(&case, detail), case)).is_ok()
-                })
-            });
-        }
-        let (mut texts, mut printed) = (BTreeMap::new(), 0);
-        for (number, played, case) in results {
-            let (missed, lines) = scores.add_played(&case, played);
+    let mut scores = Scores::default();
+    for_each_played(
+        cases,
+        |case| Played::play(case, detail),
+        |case, played| {
+            let (missed, lines) = scores.add_played(case, played);
             let script = (detail != Detail::Misses).then_some(lines);
-            texts.insert(number, describe(&case, missed, script));
-            while let Some(text) = texts.remove(&printed) {
-                out.write_all(text.as_bytes())?;
-                printed += 1;
-            }
-        }
-        io::Result::Ok(())
-    })?;
+            out.write_all(describe(case, missed, script).as_bytes())
+        },
+    )?;
     write!(out, "{scores}")?;
     Ok(scores)
 }

@@ -26,6 +26,6 @@ pub mod stage;
 pub mod table;
 
 pub use world::{
-    Clock, Effect, HostId, Impairment, Link, OldBot, OneWay, PARALLEL_LINKS, REORDERED_BY, Release,
-    Router, Routers, SPIKES_SHARE, Starvation, Wire, World, target_of,
+    Clock, Effect, HostId, Impairment, Line, Link, OldBot, OneWay, PARALLEL_LINKS, REORDERED_BY,
+    Release, Router, Routers, SPIKES_SHARE, Starvation, Wire, World, target_of,
 };

@@ -64,6 +64,10 @@ struct Args {
     /// With --generate: leaves out the faults
     #[arg(long, requires = "generate")]
     healthy: bool,
+    /// With --generate: puts the hosts behind lines like real ones, and scores the messages that
+    /// would be sent
+    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "script"])]
+    messages: bool,
     /// With --generate: prints every change of every report and alert, to compare two builds
     #[arg(long, requires = "generate", conflicts_with = "brief")]
     transcript: bool,
@@ -126,6 +130,9 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
             return Ok(generate::brief::run(cases.map(sized), args.length, &mut out)?);
         }
         let cases = cases.map(|case| if args.healthy { case.healthy() } else { case });
+        if args.messages {
+            return Ok(generate::messages::run(cases.map(Case::realistic), &mut out)?.are_good());
+        }
         let detail = match args {
             Args { transcript: true, .. } => Detail::Transcript,
             Args { script: true, .. } => Detail::Script,

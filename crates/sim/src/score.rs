@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::{Config, Labels, NodeName};
-use canary_insight::{Change, Confidence, Culprit, Incident, Insight, Report};
+use canary_insight::{Change, Confidence, Culprit, Incident, Insight, Sight};
 use fastrand::Rng;
 
 use self::wording::Wording;
@@ -38,9 +38,9 @@ const OBSERVERS_MAX: usize = 12;
 /// The CPU time of an observation, for each pair and for each failing one.
 const COST: (Duration, Duration) = (Duration::from_nanos(10), Duration::from_nanos(550));
 
-/// How long a real bot waits after the observation that gave this report.
-pub(crate) fn pause_after(report: &Report) -> Duration {
-    let cost = COST.0 * report.sight.nodes.pow(2) as u32 + COST.1 * report.sight.failed as u32;
+/// How long a real bot waits after an observation of so many nodes and failing pairs.
+pub(crate) fn pause_after(sight: Sight) -> Duration {
+    let cost = COST.0 * sight.nodes.pow(2) as u32 + COST.1 * sight.failed as u32;
     canary_insight::pause_after(cost, cost)
 }
 
@@ -204,7 +204,7 @@ impl Mesh {
                 continue;
             };
             let report = insight.observe(&snapshot);
-            *due = at + pause_after(&report);
+            *due = at + pause_after(report.sight);
             report.open.iter().for_each(|incident| self.wording.add(*id, incident));
             for event in report.events.iter().filter(|event| event.sequence > *read) {
                 self.claims.push(Claim {

@@ -13,6 +13,7 @@ mod pulse;
 mod release;
 mod route;
 mod service_check;
+mod uplink;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
@@ -35,6 +36,7 @@ use input::Input;
 pub use old_bots::OldBot;
 pub use release::Release;
 pub use route::{PARALLEL_LINKS, Router, Routers, Wire};
+pub use uplink::Line;
 
 /// The world begins this long after the origin of its clock. This is longer than any retention.
 const EPOCH: Duration = Duration::from_secs(400 * 24 * 3600);
@@ -115,6 +117,7 @@ pub struct World {
     /// The largest packets that arrive from the first host at the second one.
     limits: BTreeMap<(HostId, HostId), u16>,
     impairments: Vec<Impairment>,
+    uplinks: uplink::Uplinks,
     /// `None` if the hosts are connected directly, and trace no routes.
     routers: Option<Routers>,
     /// Faults of one direction, and the clocks with which bots find it.
@@ -151,6 +154,7 @@ impl World {
             ways: BTreeMap::new(),
             limits: BTreeMap::new(),
             impairments: Vec::new(),
+            uplinks: uplink::Uplinks::default(),
             routers: None,
             directions: direction::Directions::default(),
             hosts_old_bots: false,

@@ -199,6 +199,7 @@ pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> DueAlert {
         severity: Severity::Warning,
         confidence: Confidence::High,
         pairs: Pairs::default(),
+        way: None,
         checks: Vec::new(),
         silence: None,
         text: IncidentText {

@@ -6,7 +6,7 @@ use canary_core::{Failure, FailureDetail, NodeName, PortShare, Status, Time};
 
 use super::quorum::Quorum;
 use super::route::FaultyRoute;
-use crate::incident::Culprit;
+use crate::incident::{Culprit, Way};
 use crate::model::Layer;
 
 /// All that the sentence about a cause in the matrix needs.
@@ -88,13 +88,6 @@ pub(crate) struct FlawRates {
     pub(crate) usual: Duration,
     /// How many connections fail, if they are always the same ones.
     pub(crate) same_ports: Option<PortShare>,
-}
-
-/// A direction, seen from the first node or group that the culprit names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Way {
-    From,
-    To,
 }
 
 /// A delay in only one direction.

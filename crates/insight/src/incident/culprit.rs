@@ -72,6 +72,15 @@ impl Culprit {
     }
 }
 
+/// A direction, seen from the first node or group that a culprit names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Way {
+    /// The packets that it sends.
+    From,
+    /// The packets that it receives.
+    To,
+}
+
 /// A set of nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Group {

@@ -154,6 +154,7 @@ impl TrackedFinding {
             severity: finding.severity,
             confidence: finding.confidence,
             pairs: finding.pairs.clone(),
+            way: finding.way(),
             checks: finding.checks(),
             reopened: self.returns.reopened,
             silence: None,

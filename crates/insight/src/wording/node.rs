@@ -5,9 +5,9 @@ use canary_core::{Failure, FailureDetail};
 use super::phrase::{count, rounded_latency};
 use super::rates::{packets_lost, slow, some_connections};
 use super::sentence::Draft;
-use crate::facts::pairs::{BadPairs, FailureSummary, NodeFacts, Reach, Shortage, Way};
+use crate::facts::pairs::{BadPairs, FailureSummary, NodeFacts, Reach, Shortage};
 use crate::finding::Finding;
-use crate::incident::{Kind, Subkind};
+use crate::incident::{Kind, Subkind, Way};
 
 const LOOK_FOR_REFUSER: &str =
     "look at the firewall in front of it, and for another machine with the same address";

@@ -8,10 +8,10 @@ use super::rates::{packets_lost, slow, some_connections};
 use super::sentence::{Clause, Draft};
 use super::{node, quorum, route};
 use crate::facts::pairs::{
-    BadPairs, CulpritFacts, GroupsFacts, NamedSide, PairsRemark, PathFacts, SharedFacts, Way,
+    BadPairs, CulpritFacts, GroupsFacts, NamedSide, PairsRemark, PathFacts, SharedFacts,
 };
 use crate::finding::Finding;
-use crate::incident::{Kind, Pairs, Subkind};
+use crate::incident::{Kind, Pairs, Subkind, Way};
 use crate::model::Layer;
 
 const LOOK_AT_LINK: &str = "look at the link between them";

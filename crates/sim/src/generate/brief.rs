@@ -9,7 +9,7 @@ use canary_insight::pulse::{Break, BreakKind};
 use fastrand::Rng;
 
 use super::case::{Case, Location};
-use super::play::world;
+use super::script::world;
 use super::truth::name;
 use crate::world::{Effect, HostId, Impairment, World};
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use canary_core::Failure;
 use fastrand::Rng;
 
+use super::lines::{Lines, Restart};
 use crate::world::{Effect, Link, PARALLEL_LINKS};
 
 /// How long a fault lasts, unless it happens once.
@@ -22,6 +23,9 @@ pub struct Case {
     pub(super) cores: Option<u8>,
     /// The link between all hosts.
     pub(super) link: Link,
+    /// They add to this link.
+    pub(super) lines: Lines,
+    pub(super) restart: Option<Restart>,
     pub(super) probe_interval: Duration,
     pub(super) has_checks: bool,
     /// Without any, hosts restart, join and leave.
@@ -107,6 +111,8 @@ impl Case {
             labelled: [Labelled::Nothing, Labelled::Zones, Labelled::ZonesAndRacks][rng.usize(..3)],
             cores: (rng.u8(..4) > 0).then(|| rng.u8(2..=4)),
             link: if is_wan { wan(rng) } else { Link::default() },
+            lines: Lines::default(),
+            restart: None,
             probe_interval: Duration::from_secs(spread(rng, 3.0, 21.0) as u64),
             has_checks: rng.u8(..3) == 0,
             faults: Vec::new(),
@@ -117,10 +123,26 @@ impl Case {
         case
     }
 
+    /// The same hosts and faults behind uplinks like real ones. In three of ten cases with a fault, a
+    /// bot restarts during it.
+    #[must_use]
+    pub fn realistic(self) -> Self {
+        let rng = &mut Rng::with_seed(self.seed ^ 0x7265_616c);
+        let lines = Lines::draw(self.sites.iter().map(|(zone, _)| *zone).collect(), rng);
+        let mut restart = None;
+        if let Some(fault) = self.faults.first()
+            && rng.u8(..10) < 3
+        {
+            let at = Duration::from_secs(rng.u64(fault.begins.as_secs()..fault.ends.as_secs()));
+            restart = Some(Restart { at, is_orderly: rng.bool() });
+        }
+        Self { link: Link::default(), lines, restart, ..self }
+    }
+
     /// The same mesh without its faults.
     #[must_use]
     pub fn healthy(self) -> Self {
-        Self { faults: Vec::new(), ..self }
+        Self { faults: Vec::new(), restart: None, ..self }
     }
 
     /// A healthy mesh of this size on a LAN, with the same zones and racks.
@@ -128,7 +150,7 @@ impl Case {
     pub fn resized(self, hosts: usize) -> Self {
         let sites =
             (0..hosts).chain([0]).map(|host| self.sites[host * self.hosts() / hosts]).collect();
-        Self { sites, link: Link::default(), ..self.healthy() }
+        Self { sites, link: Link::default(), lines: Lines::default(), ..self.healthy() }
     }
 
     /// The number of hosts at the start.
@@ -255,6 +277,10 @@ impl fmt::Display for Case {
             link.jitter,
             link.loss * 100.0
         )?;
+        write!(f, "{}", self.lines)?;
+        if let Some(restart) = self.restart {
+            write!(f, "; a restart at {:?}", restart.at)?;
+        }
         self.faults.iter().try_for_each(|fault| write!(f, "; {fault}"))
     }
 }

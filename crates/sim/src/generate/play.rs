@@ -3,27 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Config, Labels};
 use canary_insight::{Change, Incident, Insight, Report};
 use fastrand::Rng;
 
-use super::case::{Case, Labelled, Location, Planted};
+use super::case::Case;
 use super::past::Past;
+use super::script::{Script, choose_observers};
 use super::transcript::Transcript;
-use super::truth::name;
 use crate::score::pause_after;
-use crate::world::{Clock, Effect, HostId, Impairment, Router, Starvation, Wire, World};
-
-/// How long bots get to learn the usual latencies: this time, and so many probe intervals.
-const WARM_UP: (Duration, u32) = (Duration::from_secs(30), 20);
-/// How long the observers go on after the last repair: at least, and while an incident is open.
-const COOL_DOWN: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(600));
-/// How long a case without a fault lasts, and how often a host restarts, joins or leaves in it.
-const HEALTHY: (Duration, u64) = (Duration::from_secs(1800), 90);
-/// A host that gets a twentieth of the CPU time.
-const STARVED: Starvation =
-    Starvation { run: Duration::from_millis(20), every: Duration::from_millis(400) };
-const CHECKS: [&str; 2] = ["tcp:10.0.0.9:5432", "http://10.0.0.9/health"];
+use crate::world::{HostId, World};
 
 /// How much is printed about each case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,7 +52,7 @@ impl Observer {
             return;
         };
         let report = self.insight.observe(&snapshot);
-        self.due = world.elapsed() + pause_after(&report);
+        self.due = world.elapsed() + pause_after(report.sight);
         self.record(&report, at);
         if let Some(transcript) = &mut self.transcript {
             transcript.add(&snapshot, &report, &self.insight.pulse(), at);
@@ -106,13 +94,8 @@ pub(super) fn play(
     detail: Detail,
 ) -> (Vec<Observer>, Duration) {
     let mut rng = Rng::with_seed(case.seed);
-    let mut world = world(case, &mut rng);
-    let mut hosts = among.to_vec();
-    rng.shuffle(&mut hosts);
-    hosts.sort_by_key(|host| {
-        case.faults.iter().any(|fault| fault.location == Location::Host(*host))
-    });
-    hosts.truncate(2);
+    let mut script = Script::new(case, &mut rng);
+    let hosts = choose_observers(case, among, &mut rng);
     let observer = |host: &usize| Observer {
         host: HostId(*host),
         insight: Insight::new(),
@@ -122,104 +105,12 @@ pub(super) fn play(
         transcript: (detail == Detail::Transcript).then(Transcript::new),
     };
     let mut observers: Vec<_> = hosts.iter().map(observer).collect();
-    let warm_up = WARM_UP.0 + case.probe_interval * WARM_UP.1;
-    let repaired = case.faults.iter().map(|fault| fault.ends).max().unwrap_or(HEALTHY.0);
-    let impairments: Vec<_> = case.faults.iter().map(|fault| impairment(case, fault)).collect();
     loop {
-        let at = world.elapsed().saturating_sub(warm_up);
-        observers.iter_mut().for_each(|observer| observer.observe(&world, at));
-        past.observe(&world, at);
-        let is_open = observers[0].lives.iter().any(|life| life.closed.is_none());
-        if at >= repaired + if is_open { COOL_DOWN.1 } else { COOL_DOWN.0 } {
-            return (observers, world.elapsed());
+        observers.iter_mut().for_each(|observer| observer.observe(&script.world, script.at()));
+        past.observe(&script.world, script.at());
+        if script.is_over(observers[0].lives.iter().any(|life| life.closed.is_none())) {
+            return (observers, script.world.elapsed());
         }
-        if world.elapsed() >= warm_up {
-            apply(case, &impairments, at, &mut world);
-            if case.faults.is_empty() && at < repaired && at.as_secs().is_multiple_of(HEALTHY.1) {
-                change_members(case, &hosts, &mut world, &mut rng);
-            }
-        }
-        world.run(Duration::from_secs(1));
-    }
-}
-
-pub(super) fn world(case: &Case, rng: &mut Rng) -> World {
-    let config = Config { probe_interval: case.probe_interval, ..Config::default() };
-    let mut world = World::new(case.seed, config, case.link);
-    world.start_pulses(case.seed);
-    if let Some(cores) = case.cores {
-        let zones: Vec<_> = case.sites[..case.hosts()].iter().map(|(zone, _)| *zone).collect();
-        world.add_routers(&zones, case.seed);
-        world.routers().cores = cores;
-        world.routers().reports_refusals = case.seed.is_multiple_of(2);
-    }
-    (0..case.hosts()).for_each(|host| add(case, host, &mut world, rng));
-    world
-}
-
-/// Adds a host at the site of this one.
-fn add(case: &Case, site: usize, world: &mut World, rng: &mut Rng) {
-    let (zone, rack) = case.sites[site];
-    let labels = [(Labelled::Zones, "zone", zone), (Labelled::ZonesAndRacks, "rack", rack)];
-    let labels = labels.into_iter().filter(|(from, ..)| case.labelled >= *from);
-    let labels = Labels::new(labels.map(|(_, key, value)| (key.to_owned(), value.to_string())));
-    let seeds = world.seeds_of(HostId(world.len()));
-    let id = world.add_labelled(&name(world.len()), labels.expect("the labels are valid"), &seeds);
-    world.set_clock(id, Clock { ahead_micros: rng.u32(..), drift_ppm: rng.i32(-100..=100) });
-    if case.has_checks {
-        world.set_checks(
-            id,
-            CHECKS.map(|check| check.parse().expect("the checks are valid")).into(),
-        );
-    }
-}
-
-/// `None` if the fault is no impairment: a dead router or link, or a host without CPU time.
-fn impairment(case: &Case, fault: &Planted) -> Option<Impairment> {
-    let (effect, share) = (fault.effect?, case.share(fault.location));
-    let sites = 0..case.sites.len();
-    let row = |from| sites.clone().map(|to| case.covers(fault.location, from, to)).collect();
-    let is_dead = share < 1.0 && matches!(effect, Effect::Drop(1.0));
-    (!is_dead).then(|| Impairment { packets: sites.clone().map(row).collect(), effect, share })
-}
-
-/// Makes exactly the faults of this time active.
-fn apply(case: &Case, impairments: &[Option<Impairment>], at: Duration, world: &mut World) {
-    let all = || case.faults.iter().zip(impairments);
-    let active = all().filter(|(fault, _)| fault.is_active(at));
-    world.impair(active.filter_map(|(_, impairment)| impairment.clone()).collect());
-    for (fault, _) in all().filter(|(_, impairment)| impairment.is_none()) {
-        let is_same = |(other, impairment): (&Planted, &Option<_>)| {
-            other.location == fault.location && impairment.is_none() && other.is_active(at)
-        };
-        let is_active = all().any(is_same);
-        match fault.location {
-            Location::Host(host) => world.starve(HostId(host), is_active.then_some(STARVED)),
-            Location::ParallelLink(zone) => {
-                let wires = [true, false].map(|is_outbound| Wire { zone, link: 0, is_outbound });
-                world.routers().broken.retain(|wire| wire.zone != zone);
-                world.routers().broken.extend(wires.into_iter().filter(|_| is_active));
-            }
-            _ => world.routers().dead = is_active.then_some(Router::Core(0)).into_iter().collect(),
-        }
-    }
-}
-
-/// Restarts a host, adds one, or lets one leave. The observers and the join targets stay.
-fn change_members(case: &Case, observers: &[usize], world: &mut World, rng: &mut Rng) {
-    let chosen =
-        rng.choice(world.running().filter(|id| !observers.contains(&id.0)).collect::<Vec<_>>());
-    match (rng.u8(..4), chosen) {
-        (0, Some(id)) if id.0 >= 3 => world.leave(id),
-        (0 | 1, _) | (_, None) => add(case, case.hosts() - 1, world, rng),
-        (how, Some(id)) => {
-            if how == 2 {
-                world.leave(id);
-            } else {
-                world.crash(id);
-            }
-            world.run(Duration::from_secs(if how == 2 { 5 } else { 2 }));
-            world.start(id, &world.seeds_of(id));
-        }
+        script.advance(&hosts, &mut rng);
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use canary_core::NodeName;
 use canary_core::limits::LARGE_EVERY;
-use canary_insight::{Culprit, Incident, Kind, Subkind};
+use canary_insight::{Culprit, Incident, IncidentState, Kind, Subkind};
 
 use super::case::{Case, Location, Pattern, Planted};
 use crate::world::{Effect, SPIKES_SHARE};
@@ -48,11 +48,31 @@ pub(super) struct Truth<'a> {
     pub(super) expected: Vec<Expected>,
 }
 
+/// The parts of an incident that say which fault it is about.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Blame<'a> {
+    kind: Kind,
+    subkind: Option<Subkind>,
+    culprit: &'a Culprit,
+}
+
+impl<'a> From<&'a Incident> for Blame<'a> {
+    fn from(incident: &'a Incident) -> Self {
+        Self { kind: incident.kind, subkind: incident.subkind, culprit: &incident.culprit }
+    }
+}
+
+impl<'a> From<&'a IncidentState> for Blame<'a> {
+    fn from(incident: &'a IncidentState) -> Self {
+        Self { kind: incident.kind, subkind: incident.subkind, culprit: &incident.culprit }
+    }
+}
+
 pub(super) fn name(host: usize) -> String {
     format!("bot-{host:03}")
 }
 
-fn host(name: &NodeName) -> Option<usize> {
+pub(super) fn host(name: &NodeName) -> Option<usize> {
     name.as_str().strip_prefix("bot-")?.parse().ok()
 }
 
@@ -134,8 +154,8 @@ impl Case {
         probes * divergence(shown * self.share(fault.location) * fault.duty(), by_chance)
     }
 
-    /// The largest set of hosts that can exchange results while all faults are active.
-    fn largest_side(&self) -> Vec<usize> {
+    /// The sets of hosts that can exchange results while all faults are active, the largest first.
+    pub(super) fn sides(&self) -> Vec<Vec<usize>> {
         let is_cut = |a: usize, b: usize| {
             let total = || self.faults.iter().filter(|fault| self.is_total(fault));
             let fails = |from, to| {
@@ -148,22 +168,28 @@ impl Case {
             fails(a, b) && fails(b, a)
         };
         let mut left: Vec<_> = (0..self.hosts()).collect();
-        let mut largest = Vec::new();
+        let mut sides = Vec::new();
         while let Some(first) = left.pop() {
             let mut side = vec![first];
             for at in 0.. {
                 let Some(&reached) = side.get(at) else { break };
                 side.extend(left.extract_if(.., |other| !is_cut(reached, *other)));
             }
-            largest = std::cmp::max_by_key(side, largest, Vec::len);
+            sides.push(side);
         }
-        largest
+        sides.sort_by_key(|side| std::cmp::Reverse(side.len()));
+        sides
     }
 }
 
 impl<'a> Truth<'a> {
+    /// For an observer on the largest side.
     pub(super) fn of(case: &'a Case) -> Self {
-        let heard = case.largest_side();
+        Self::seen_by(case, case.sides().swap_remove(0))
+    }
+
+    /// For an observer that gets the results of these hosts.
+    pub(super) fn seen_by(case: &'a Case, heard: Vec<usize>) -> Self {
         let service = case.hosts();
         let of = |fault: &Planted| case.pairs(|a, b| case.covers(fault.location, a, b));
         let (mut pairs, mut expected) = (Vec::new(), Vec::new());
@@ -201,7 +227,7 @@ impl<'a> Truth<'a> {
     }
 
     /// The pairs for which the culprit of an incident stands.
-    fn blamed(&self, incident: &Incident) -> Pairs {
+    fn blamed(&self, incident: Blame<'_>) -> Pairs {
         let hosts = |names: &[NodeName]| names.iter().filter_map(host).collect::<Vec<_>>();
         let one = |name: &NodeName| hosts(std::slice::from_ref(name));
         let (all, service) = ((0..self.case.hosts()).collect::<Vec<_>>(), self.case.hosts());
@@ -210,7 +236,7 @@ impl<'a> Truth<'a> {
         } else {
             all.clone()
         };
-        let (from, to) = match &incident.culprit {
+        let (from, to) = match incident.culprit {
             Culprit::Node(node) => (one(node), others),
             Culprit::Nodes(group) => (hosts(&group.nodes), others),
             Culprit::Path { source, target, .. } => (one(source), one(target)),
@@ -220,7 +246,7 @@ impl<'a> Truth<'a> {
         // Both sides of a shared cause are all nodes. It spares the pairs within each group.
         let is_inside = |a: usize, b: usize| {
             let [(zone, rack), (other_zone, other_rack)] = [a, b].map(|site| self.case.sites[site]);
-            match &incident.culprit {
+            match incident.culprit {
                 Culprit::Groups { from, to, .. } if from == to => match from.label.as_deref() {
                     None => false,
                     Some("rack=*") => rack == other_rack,
@@ -233,7 +259,7 @@ impl<'a> Truth<'a> {
     }
 
     /// The faults whose culprit an incident names.
-    pub(super) fn named_by(&self, incident: &Incident) -> Vec<usize> {
+    pub(super) fn named_by(&self, incident: Blame<'_>) -> Vec<usize> {
         let blamed = self.blamed(incident);
         let is_named = |(number, (own, ignored)): &(usize, &(Pairs, Pairs))| {
             // A host without CPU time is no fault of the network, and the reverse.
@@ -244,16 +270,22 @@ impl<'a> Truth<'a> {
         self.pairs.iter().enumerate().filter(is_named).map(|(number, _)| number).collect()
     }
 
+    /// Whether an incident blames any pair of a fault.
+    pub(super) fn is_about(&self, incident: Blame<'_>, fault: usize) -> bool {
+        let (own, _) = &self.pairs[fault];
+        !self.blamed(incident).is_disjoint(own)
+    }
+
     /// When the last fault ended that breaks any of the pairs that an incident blames. If none
     /// does, when the last of all faults ended.
-    pub(super) fn repaired(&self, incident: &Incident) -> Option<Duration> {
+    pub(super) fn repaired(&self, incident: Blame<'_>) -> Option<Duration> {
         let blamed = self.blamed(incident);
         let all = self.case.faults.iter().zip(&self.pairs);
         all.map(|(fault, (own, _))| (!blamed.is_disjoint(own), fault.ends)).max().map(|(_, at)| at)
     }
 
     /// The fault that an incident is about, whether or not it names the right culprit.
-    pub(super) fn subject_of(&self, incident: &Incident) -> Option<usize> {
+    pub(super) fn subject_of(&self, incident: Blame<'_>) -> Option<usize> {
         let (blamed, named) = (self.blamed(incident), self.named_by(incident));
         let is_slow = matches!(incident.kind, Kind::NodeSlow | Kind::GroupSlow | Kind::PathSlow);
         let is_large = incident.subkind == Some(Subkind::LargePacketsLost);

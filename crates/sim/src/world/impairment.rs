@@ -60,7 +60,8 @@ impl World {
 
     /// The share of the packets that a held connection loses. It always takes the same way.
     pub(super) fn loss_of(&self, from: HostId, to: HostId, port: u16) -> f64 {
-        self.effects_on(from, to, port.into()).fold(self.link.loss, |loss, effect| match effect {
+        let link = self.uplinks.apply(self.link, from, to, self.now);
+        self.effects_on(from, to, port.into()).fold(link.loss, |loss, effect| match effect {
             Effect::Drop(more) => 1.0 - (1.0 - loss) * (1.0 - more),
             _ => loss,
         })

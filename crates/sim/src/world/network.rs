@@ -62,7 +62,8 @@ impl World {
     pub(super) fn way(&self, a: HostId, b: HostId) -> Link {
         let of_pair = || self.ways.get(&(a.min(b), a.max(b))).copied();
         let link = self.hosts[a.0].way.or(self.hosts[b.0].way).or_else(of_pair);
-        self.impaired(self.directions.apply(link.unwrap_or(self.link), a, b), a, b)
+        let link = self.uplinks.apply(link.unwrap_or(self.link), a, b, self.now);
+        self.impaired(self.directions.apply(link, a, b), a, b)
     }
 
     /// How long a message takes from one host to another.

@@ -1,6 +1,6 @@
 //! The pulses of all bots, over a small model of TCP that advances once in each beat.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use canary_core::pulse::{
@@ -41,9 +41,25 @@ struct Socket {
     is_forgotten: bool,
     state: SocketState,
     answered_at: Time,
+    /// When the answers arrive that wait in a queue, the earliest first.
+    queued: VecDeque<Time>,
     /// Beats in a row without an answer, and whether one of them did not arrive.
     unanswered: (u32, bool),
     retry_at: Time,
+}
+
+impl Socket {
+    /// Lets the answer to a beat wait so long in a queue. It does not overtake earlier ones.
+    fn answer(&mut self, queueing: Duration, now: Time) {
+        let previous = self.queued.back().copied().unwrap_or(now).max(now);
+        let at = now + queueing;
+        // A sudden delay looks like a loss to the kernel, which then sends the beat again.
+        if at.since(previous) >= RETRY {
+            self.state.retransmitted += 1;
+            self.state.duplicates += 1;
+        }
+        self.queued.push_back(at.max(previous));
+    }
 }
 
 impl World {
@@ -127,6 +143,10 @@ impl World {
     }
 
     fn send_beat(&self, from: HostId, socket: &mut Socket, rng: &mut Rng) -> Reading {
+        while let Some(&at) = socket.queued.front().filter(|at| **at <= self.now) {
+            socket.answered_at = at;
+            socket.queued.pop_front();
+        }
         let before =
             SocketState { answered_ago: self.now.since(socket.answered_at), ..socket.state };
         if self.now < socket.retry_at {
@@ -141,7 +161,8 @@ impl World {
             socket.unanswered = (count + 1, has_lost || !has_arrived);
             socket.retry_at = self.now + RETRY * (1 << count.min(10) >> 2);
         } else if self.run_of(socket.to) == socket.run && self.hosts[socket.to.0].runs() {
-            (socket.unanswered, socket.answered_at) = ((0, false), self.now);
+            socket.unanswered = (0, false);
+            socket.answer(self.queueing(from, socket.to), self.now);
         } else {
             return Reading::Reset;
         }
@@ -164,6 +185,7 @@ impl World {
             is_forgotten: false,
             state: SocketState::default(),
             answered_at: self.now,
+            queued: VecDeque::new(),
             unanswered: (0, false),
             retry_at: self.now,
         };

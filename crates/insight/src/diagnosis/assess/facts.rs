@@ -13,9 +13,9 @@ use crate::evidence::block::Block;
 use crate::evidence::matrix::{Index, NodeState};
 use crate::facts::pairs::{
     BadPairs, CulpritFacts, FailureSummary, GroupsFacts, NamedSide, NodeFacts, OneWayDelay,
-    PairsRemark, PathFacts, Reach, SharedFacts, Shortage, Way,
+    PairsRemark, PathFacts, Reach, SharedFacts, Shortage,
 };
-use crate::incident::{Culprit, Group, Kind};
+use crate::incident::{Culprit, Group, Kind, Way};
 use crate::limits::{ALIVE_AFTER, NAMES_LISTED};
 use crate::model::Layer;
 

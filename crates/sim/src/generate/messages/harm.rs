@@ -1,0 +1,116 @@
+//! How much a planted fault hurts applications, and so which message it deserves. This follows from
+//! the fault and the network alone, and not from anything that a bot measures.
+
+use std::time::Duration;
+
+use canary_insight::Severity;
+
+use crate::generate::case::{Case, Location, Pattern, Planted};
+use crate::world::Effect;
+
+/// From this share of failing connections, a fault must wake somebody.
+const FAILING_CRITICAL: f64 = 0.5;
+/// Below this share, it must not.
+const FAILING_WARNING: f64 = 0.05;
+/// From this loss of packets, a fault needs a message.
+const LOSS_HARMFUL: f64 = 0.02;
+/// Up to this loss, it must have none.
+const LOSS_HARMLESS: f64 = 0.01;
+/// A delay hurts if it doubles the round trip. From this round trip on, it must also add
+/// [`DELAY_HARMFUL`].
+const WAN_ROUND_TRIP_MIN: Duration = Duration::from_millis(5);
+const DELAY_HARMFUL: Duration = Duration::from_millis(30);
+/// How often a connection sends its first packet before the application gives up.
+const CONNECT_TRIES: i32 = 3;
+
+/// Whether people need a message about a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Need {
+    /// No application feels it.
+    Nothing,
+    /// Good engineers would disagree.
+    Optional,
+    Message,
+}
+
+/// The right reaction to a fault.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Harm {
+    pub(super) need: Need,
+    /// The severity that a message must have. `None` if both are right.
+    pub(super) severity: Option<Severity>,
+}
+
+impl Harm {
+    pub(super) fn new(case: &Case, fault: &Planted) -> Self {
+        let active = case.share(fault.location) * fault.duty();
+        let mut harm = match fault.effect {
+            Some(Effect::Drop(loss)) => {
+                let lost = 1.0 - (1.0 - loss).powi(directions(fault));
+                Self::of_loss(loss * active, lost.powi(CONNECT_TRIES) * active)
+            }
+            Some(Effect::Block(_)) => Self::of_loss(active, active),
+            Some(Effect::Delay(delay)) => Self::warning(delay_need(case, fault, delay, active)),
+            // Spikes leave the median as it is.
+            Some(Effect::Spikes(delay)) => Self::warning(delay_need(case, fault, delay, 0.0)),
+            Some(Effect::SizeLimit(_)) => Self { need: Need::Message, severity: None },
+            None => Self::warning(Need::Message),
+        };
+        // One path has few connections, however many of them fail.
+        if matches!(fault.location, Location::Path(..)) && harm.severity == Some(Severity::Critical)
+        {
+            harm.severity = None;
+        }
+        // Unless all connections fail, a minute or two is not yet lasting harm.
+        if fault.pattern == Pattern::Once && !case.is_total(fault) && harm.need == Need::Message {
+            harm.need = Need::Optional;
+        }
+        harm
+    }
+
+    fn warning(need: Need) -> Self {
+        Self { need, severity: Some(Severity::Warning) }
+    }
+
+    /// From the shares of the packets that are lost, and of the connections that fail.
+    fn of_loss(lost: f64, failing: f64) -> Self {
+        let need = match lost {
+            LOSS_HARMFUL.. => Need::Message,
+            ..=LOSS_HARMLESS => Need::Nothing,
+            _ => Need::Optional,
+        };
+        let severity = match failing {
+            FAILING_CRITICAL.. => Some(Severity::Critical),
+            ..FAILING_WARNING => Some(Severity::Warning),
+            _ => None,
+        };
+        Self { need, severity }
+    }
+}
+
+/// How many directions of a round trip a fault affects.
+fn directions(fault: &Planted) -> i32 {
+    if matches!(fault.location, Location::FromHost(_) | Location::ToHost(_)) { 1 } else { 2 }
+}
+
+/// A delay needs a message if it hurts most requests of most of its pairs. It affects the share
+/// `active` of the requests.
+fn delay_need(case: &Case, fault: &Planted, delay: Duration, active: f64) -> Need {
+    let added = delay * directions(fault).unsigned_abs();
+    let mut pairs = 0;
+    let mut hurt = 0;
+    for from in 0..case.hosts() {
+        for to in (0..case.hosts()).filter(|to| case.covers(fault.location, from, *to)) {
+            let usual = case.link.delay * 2 + case.lines.usual_round_trip(from, to);
+            pairs += 1;
+            if added >= usual && (usual < WAN_ROUND_TRIP_MIN || added >= DELAY_HARMFUL) {
+                hurt += 1;
+            }
+        }
+    }
+    match hurt {
+        0 => Need::Nothing,
+        _ if hurt * 2 > pairs && active > 0.5 => Need::Message,
+        _ => Need::Optional,
+    }
+}
