@@ -120,7 +120,9 @@ impl Sender<'_> {
     async fn run(mut self, share: Share, lists: &Lists) {
         let (source, counts) = (&self.api.source, self.counts);
         let forgets = self.receiver.protocol == AlertProtocol::Alertmanager;
-        let mut planner = share.planner(forgets);
+        // A program that embeds the bot may not have reviewed the options. Then it gets all alerts.
+        let filter = self.receiver.filter().unwrap_or_default();
+        let mut planner = share.planner(forgets).with_filter(filter);
         let (mut waiting, mut dropped) = (0, 0);
         let mut look_up = Instant::now();
         let mut alarm = canary_net::Alarm::default();

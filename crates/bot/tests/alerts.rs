@@ -172,6 +172,29 @@ fn alertmanager_shows_one_alert_for_a_fault_also_if_its_sender_dies_and_reports_
 }
 
 #[test]
+fn each_receiver_gets_only_the_incidents_that_it_wants() {
+    let _turn = beside_others();
+    let [all, critical, patient] = [(); 3].map(|()| Webhook::start());
+    let urls = format!(
+        "--alert-url=http://{}/hook http://{}/hook#severity=critical http://{}/hook#wait=1h",
+        all.address, critical.address, patient.address
+    );
+    let mut bots = mesh_of(&plans_with(3, &[&urls]));
+    let mut dead = bots.pop().unwrap();
+    dead.kill();
+    let has =
+        |receiver: &Webhook, start| receiver.texts().iter().any(|text| text.starts_with(start));
+    eventually!(patience(MINUTE), || has(&all, "Critical") && has(&critical, "Critical"));
+    // A check that fails for only one host is a warning.
+    dead.plan.add(&[&format!("--check=tcp:{}", free_port_at(own_address()))]);
+    let _back = dead.plan.start();
+    let warned = || has(&all, "Warning: A check fails") && has(&critical, "Resolved");
+    eventually!(patience(MINUTE * 2), warned, "{:?}", all.texts());
+    assert!(!has(&critical, "Warning"), "{:?}", critical.texts());
+    assert_eq!(patient.texts(), [""; 0]);
+}
+
+#[test]
 fn a_webhook_gets_one_message_when_an_incident_opens_and_one_when_it_ends() {
     let _turn = beside_others();
     let webhook = Webhook::start();

@@ -17,9 +17,10 @@ mod tests;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::limits::SENT_ALERTS_MAX;
-use canary_core::{Attempt, Failure, SentAlert, SentAlerts, Snapshot, Time};
+use canary_core::{Attempt, Failure, SentAlert, SentAlerts, Snapshot, Time, Wall};
 
 pub use self::alert::MessageKind;
 use self::alert::{AlertState, SenderRole};
@@ -46,6 +47,27 @@ pub struct DueAlert {
     pub severity_before: Option<Severity>,
 }
 
+/// The incidents that one receiver wants. By default it wants all of them at once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AlertFilter {
+    /// Less severe incidents get no alert, until they become so severe.
+    pub severity_min: Severity,
+    /// An incident gets an alert only if it still lasts so long after it began.
+    pub wait: Duration,
+}
+
+impl Default for AlertFilter {
+    fn default() -> Self {
+        Self { severity_min: Severity::Warning, wait: Duration::ZERO }
+    }
+}
+
+impl AlertFilter {
+    fn wants(&self, incident: &IncidentState, now: Wall) -> bool {
+        incident.severity >= self.severity_min && now.since(incident.since) >= self.wait
+    }
+}
+
 /// Decides which messages this bot sends to one receiver.
 #[derive(Debug)]
 pub struct AlertScheduler {
@@ -54,6 +76,7 @@ pub struct AlertScheduler {
     forgets: bool,
     /// The bits of an id that do not change the order of the bots.
     receiver_bits: u64,
+    filter: AlertFilter,
     started: Option<Time>,
     alerts: BTreeMap<Id, AlertState>,
     dropped: u64,
@@ -73,8 +96,15 @@ impl AlertScheduler {
     /// Creates a sender that knows of no alert. `receiver` identifies the receiver. If it `forgets`
     /// alerts, open ones are repeated.
     pub fn new(receiver: u64, forgets: bool) -> Self {
-        let alerts = BTreeMap::new();
-        Self { receiver, forgets, receiver_bits: 0, started: None, alerts, dropped: 0 }
+        Self {
+            receiver,
+            forgets,
+            receiver_bits: 0,
+            filter: AlertFilter::default(),
+            started: None,
+            alerts: BTreeMap::new(),
+            dropped: 0,
+        }
     }
 
     /// Declares that these bits of each id name one of several receivers. They do not change the
@@ -82,6 +112,12 @@ impl AlertScheduler {
     #[must_use]
     pub fn with_receiver_bits(self, receiver_bits: u64) -> Self {
         Self { receiver_bits, ..self }
+    }
+
+    /// Opens alerts only for the incidents that the receiver wants.
+    #[must_use]
+    pub fn with_filter(self, filter: AlertFilter) -> Self {
+        Self { filter, ..self }
     }
 
     /// The messages that this bot has to send now, the most severe incidents first.
@@ -169,7 +205,8 @@ impl AlertScheduler {
     fn may_open(&self, incident: &IncidentState, alert: &AlertState, round: &Round<'_>) -> bool {
         let snapshot = round.snapshot;
         let seen_for = alert.seen_for(round.assessment.now.time).unwrap_or_default();
-        if incident.silence.is_some() || incident.seems_over {
+        let is_wanted = self.filter.wants(incident, round.assessment.now.wall);
+        if !is_wanted || incident.silence.is_some() || incident.seems_over {
             return false;
         }
         // Bots that refuse this one are alive and report it, but cannot tell it so. The wait has a

@@ -1,10 +1,12 @@
 //! Tests the typed result of an observation: why findings wait, and that no sentence decides.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::Failure;
 use canary_insight::{
-    AlertScheduler, Assessment, Culprit, Hold, IncidentText, Insight, Kind, MessageKind, assess,
+    AlertFilter, AlertScheduler, Assessment, Culprit, Hold, IncidentText, Insight, Kind,
+    MessageKind, assess,
 };
 
 use crate::support::{Lab, name, watch};
@@ -90,4 +92,50 @@ fn alerts_do_not_depend_on_sentences() {
     assert_eq!(messages_without_sentences(0), [MessageKind::Opened, MessageKind::Ended]);
     // The incident is still open then, but seems to be over.
     assert_eq!(messages_without_sentences(46), []);
+}
+
+/// A message, and the second after the beginning of the fault in which it is sent.
+type Sent = (u64, MessageKind);
+
+/// The messages to a receiver with this filter, if `is_cut` says in which seconds the zones are cut.
+fn filtered(filter: AlertFilter, is_cut: impl Fn(u64) -> bool) -> Vec<Sent> {
+    let mut lab = Lab::new(12, 3);
+    let mut insight = Insight::new();
+    let mut scheduler = AlertScheduler::new(1, false).with_filter(filter);
+    watch(&mut lab, &mut insight, 20);
+    let mut sent = Vec::new();
+    for second in 0..400 {
+        lab.failing.clear();
+        if is_cut(second) {
+            cut_zones(&mut lab);
+        }
+        let snapshot = lab.second();
+        for message in scheduler.due(&snapshot, &assess(&mut insight, &snapshot)) {
+            scheduler.sent(&message, snapshot.now.time);
+            sent.push((second, message.kind));
+        }
+    }
+    sent
+}
+
+#[test]
+fn a_receiver_that_waits_gets_nothing_about_an_outage_that_is_over() {
+    let waits = AlertFilter { wait: Duration::from_secs(30), ..AlertFilter::default() };
+    assert_eq!(filtered(AlertFilter::default(), |second| second < 20).len(), 2);
+    assert_eq!(filtered(waits, |second| second < 20), []);
+    let lasting = filtered(waits, |second| second < 60);
+    assert!(
+        matches!(lasting[..], [(29..=31, MessageKind::Opened), (_, MessageKind::Ended)]),
+        "{lasting:?}"
+    );
+}
+
+#[test]
+fn a_receiver_that_waits_gets_one_alert_about_short_outages_that_repeat() {
+    let waits = AlertFilter { wait: Duration::from_secs(30), ..AlertFilter::default() };
+    let sent = filtered(waits, |second| second < 240 && second % 40 < 20);
+    assert!(
+        matches!(sent[..], [(_, MessageKind::Opened), (220.., MessageKind::Ended)]),
+        "{sent:?}"
+    );
 }

@@ -1,6 +1,9 @@
 //! The settings of the receivers of alerts.
 
+use std::time::Duration;
+
 use canary_core::stable_hash;
+use canary_insight::{AlertFilter, Severity};
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
 use canary_net::{Live, Tokens, outbound};
@@ -9,6 +12,10 @@ use canary_net::{Live, Tokens, outbound};
 const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
 /// Most receivers of one bot. They share the entries of its row.
 pub(super) const RECEIVERS_MAX: usize = 16;
+/// The names of the options in the URL of a receiver.
+const OPTIONS: &[&str] = &["format", "page", "severity", "token-file", "wait"];
+/// A longer wait is probably a mistake, such as `30h` for `30s`, and would hide all incidents.
+const WAIT_MAX: Duration = Duration::from_secs(3600);
 
 /// The kind of a receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,7 +172,7 @@ impl AlertReceiver {
         let mut warnings = Vec::new();
         for (index, receiver) in self.all().enumerate() {
             let url = &receiver.url;
-            warnings.extend(outbound::warnings(url, &["format", "page", "token-file"]));
+            warnings.extend(outbound::warnings(url, OPTIONS));
             if url.option("format").is_some_and(|name| AlertProtocol::named(name).is_none()) {
                 let names = FORMATS.map(|(name, _)| name).join(", ");
                 return Err(format!("{url}: there is no such format; choose one of {names}"));
@@ -173,6 +180,7 @@ impl AlertReceiver {
             if url.option("page").is_some() && receiver.page().is_none() {
                 return Err(format!("{url}: page is no URL; write page=https://HOST/"));
             }
+            receiver.filter()?;
             let has_token = outbound::token(url)?.is_some() || has_credentials && index == 0;
             if receiver.protocol == AlertProtocol::PagerDuty && !has_token {
                 return Err(format!(
@@ -186,6 +194,27 @@ impl AlertReceiver {
     /// The address of the page that the option `page` gives.
     pub(super) fn page(&self) -> Option<String> {
         Some(self.url.option("page")?.parse::<Origin>().ok()?.to_string())
+    }
+
+    /// The incidents that it wants, by the options `severity` and `wait`.
+    pub(super) fn filter(&self) -> Result<AlertFilter, String> {
+        let url = &self.url;
+        let mut filter = AlertFilter::default();
+        if let Some(name) = url.option("severity") {
+            let named =
+                Severity::ALL.into_iter().find(|one| one.as_str().eq_ignore_ascii_case(name));
+            let Some(severity) = named else {
+                return Err(format!("{url}: there is no such severity; write warning or critical"));
+            };
+            filter.severity_min = severity;
+        }
+        if let Some(text) = url.option("wait") {
+            filter.wait = match humantime::parse_duration(text) {
+                Ok(wait) if wait <= WAIT_MAX => wait,
+                _ => return Err(format!("{url}: wait is no time of up to 1h; write wait=30s")),
+            };
+        }
+        Ok(filter)
     }
 
     /// The credentials as they are now.

@@ -123,10 +123,16 @@ fn options_that_cannot_work_are_refused_and_unknown_ones_are_warned_of() {
         ("https://a/secret#page=canary", "write page=https://HOST/"),
         ("https://a/secret#token-file=/no/secret", "cannot use the file of token-file"),
         ("https://a/secret#token-file=/dev/zero", "no regular file"),
+        ("https://a/secret#severity=high", "write warning or critical"),
+        ("https://a/secret#wait=30", "write wait=30s"),
+        ("https://a/secret#wait=30h", "up to 1h"),
         ("https://a/secret#format=pagerduty", "needs the integration key"),
     ] {
         let error = review(url).unwrap_err();
         assert!(error.contains(why) && !error.contains("secret"), "{url}: {error}");
+    }
+    for options in ["severity=Critical&wait=0", "wait=1m30s", "severity=warning&wait=0s"] {
+        assert_eq!(review(&format!("https://a/b#{options}")), Ok(Vec::new()), "{options}");
     }
     assert!(review("https://a/b#fromat=slack").unwrap()[0].contains("options are format"));
 }
