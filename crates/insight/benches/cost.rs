@@ -52,7 +52,7 @@ fn cost(lab: &mut Lab, insight: &mut Insight) -> Duration {
     for _ in 0..WATCHED {
         let snapshot = lab.second();
         let begun = Instant::now();
-        std::hint::black_box(assess(&mut insight, &snapshot));
+        std::hint::black_box(assess(insight, &snapshot));
         taken += begun.elapsed();
     }
     taken / WATCHED

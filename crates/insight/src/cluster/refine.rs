@@ -93,7 +93,7 @@ impl Clusters {
         match finding.culprit.clone() {
             // People copy the commands with this name.
             Culprit::Node(node) if is_plain(node.as_str()) => {
-                self.explain_node(finding, node, outage)
+                self.explain_node(finding, node, outage);
             }
             _ if outage.nodes_answer => remark(finding, ClusterRemark::NodesAnswer),
             culprit if culprit.is_shared() => remark(finding, ClusterRemark::MayBePolicy),

@@ -79,8 +79,6 @@ pub enum State {
     Running,
 }
 
-/// The codes in entries are the positions in these lists.
-
 /// Nodes that have been without a bot for too long.
 #[derive(Clone, Debug)]
 pub(crate) struct MissingBots {

@@ -290,6 +290,8 @@ mod tests {
     use crate::generate::case::Pattern;
     use crate::generate::truth::name;
 
+    type Change = fn(&mut SentMessage);
+
     /// Six hosts in one data centre. A firewall drops all connections to host 4.
     fn blocked_host() -> Case {
         let fault = Planted {
@@ -319,7 +321,7 @@ mod tests {
         let honest = scores(&case, &played);
         assert!(honest.are_good() && honest.first_right.part == 1, "{honest}");
 
-        let changes: [(Miss, fn(&mut SentMessage)); 5] = [
+        let changes: [(Miss, Change); 5] = [
             (Miss::Culprit, |message| blame(message, 2)),
             (Miss::Direction, |one| Arc::make_mut(&mut one.incident).kind = Kind::OutboundBroken),
             (Miss::Severity, |one| Arc::make_mut(&mut one.incident).severity = Severity::Warning),
