@@ -252,6 +252,30 @@ fn new_fields_and_words_of_a_newer_bot_break_no_command_and_are_passed_on() {
     }
 }
 
+/// The responses of a bot that has findings, but no incident.
+fn without_incident(path: &str, is_green: bool, failed_checks: u32) -> (u16, String) {
+    if path.starts_with("/api/v2/incidents") {
+        let incidents: Value = serde_json::from_str(&reviewed("incidents.json")).unwrap();
+        return (200, json!({ "incidents": [], "waiting": incidents["waiting"] }).to_string());
+    }
+    let mut verdict: Value = serde_json::from_str(&reviewed("verdict.json")).unwrap();
+    verdict["green"] = is_green.into();
+    verdict["checks"] = json!({ "ok": 0, "failed": failed_checks, "not_measured": 0 });
+    (200, verdict.to_string())
+}
+
+#[test]
+fn status_says_why_there_is_no_incident_yet_unless_all_is_well() {
+    let pairs_fail = serve_with(|_, path| without_incident(path, false, 0));
+    let check_fails = serve_with(|_, path| without_incident(path, true, 1));
+    let all_is_well = serve_with(|_, path| without_incident(path, true, 0));
+    for (url, is_said) in [(pairs_fail, true), (check_fails, true), (all_is_well, false)] {
+        let text = stdout(&bot_command().args(["status", "--server", &url]).output().unwrap());
+        assert!(text.ends_with("incidents  none\n"), "{text}");
+        assert_eq!(text.contains("waiting    A possible target_unanswered"), is_said, "{text}");
+    }
+}
+
 #[test]
 fn commands_print_the_reviewed_text() {
     let url = serve();

@@ -63,7 +63,7 @@ impl Assessment {
 /// A possible problem that is no incident yet. It may disappear without becoming one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WaitingFinding {
-    /// The id that its incident would have.
+    /// The id that its incident would have, if it opened now.
     pub id: Id,
     /// The kind of problem.
     pub kind: Kind,

@@ -211,7 +211,10 @@ impl AlertReceiver {
         if let Some(text) = url.option("wait") {
             filter.wait = match humantime::parse_duration(text) {
                 Ok(wait) if wait <= WAIT_MAX => wait,
-                _ => return Err(format!("{url}: wait is no time of up to 1h; write wait=30s")),
+                Ok(_) => return Err(format!("{url}: wait is too long; it may be up to 1h")),
+                Err(_) => {
+                    return Err(format!("{url}: wait is no time with a unit; write wait=30s"));
+                }
             };
         }
         Ok(filter)

@@ -24,7 +24,7 @@ pub struct Incidents {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct WaitingFinding {
-    /// The id that its incident would have.
+    /// The id that its incident would have, if it opened now.
     pub id: String,
     /// The kind that its incident would have.
     pub kind: String,

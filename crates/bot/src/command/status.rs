@@ -128,10 +128,13 @@ impl Status {
         }
     }
 
-    /// Says why there is no incident yet, if the verdict is not green without one.
+    /// Says why there is no incident yet, if something is wrong without one.
     fn write_waiting(&self, out: &mut impl Write) -> io::Result<()> {
         let Incidents { incidents, waiting, .. } = &self.incidents.shape;
-        if self.verdict.shape.green == Some(true) || !incidents.is_empty() {
+        let Verdict { green, checks, .. } = &self.verdict.shape;
+        let a_check_fails = checks.as_ref().is_some_and(|checks| checks.failed > 0);
+        let all_is_well = *green == Some(true) && !a_check_fails;
+        if all_is_well || !incidents.is_empty() {
             return Ok(());
         }
         for finding in waiting.iter().take(WAITING_MAX) {

@@ -228,8 +228,8 @@ pub(crate) const FLAGS: &[Flag] = &[
         "URL",
         "none",
         "URL to send incidents to: an Alertmanager, such as http://alertmanager:9093, or a webhook. Slack, Mattermost, Teams, Discord, Google Chat, \
-         PagerDuty and ntfy get their own formats. Options follow a #, as in #format=ntfy&token-file=PATH&page=URL. The URL of a webhook is a \
-         secret: prefer the variable or the file",
+         PagerDuty and ntfy get their own formats. Options follow a #, as in #format=ntfy&token-file=PATH&page=URL or \
+         #severity=critical&wait=30s. The URL of a webhook is a secret: prefer the variable or the file",
     ),
     one(
         "alert-token-file",
