@@ -29,7 +29,7 @@ const HEADER: &str = "\
 # All that a program can reach from `canary_bot`. `cargo xtask library` writes this file.
 # A name that begins with `canary_` has no name in the library, but a signature leads to it.
 ";
-/// What to do about a difference.
+/// The advice that is printed with a difference.
 const REMEDY: &str = "\
 + is new. After a release it cannot be removed. If programs do not need it, make it private, or
   move it to a type that `canary_bot` does not reach. `#[doc(hidden)]` does not make it private.

@@ -39,7 +39,7 @@ use crate::same_fault::{FaultFacts, Link, is_same_fault};
 pub struct DueAlert {
     /// The incident that the message is about.
     pub incident: Arc<IncidentState>,
-    /// What the message says about it.
+    /// The kind of the message.
     pub kind: MessageKind,
     /// The severity of the alert: the highest one that the incident had since the alert was opened.
     pub severity: Severity,
@@ -275,7 +275,7 @@ impl AlertScheduler {
         }
     }
 
-    /// What this bot publishes about the alerts that the receiver has.
+    /// The alerts that the receiver has, as this bot publishes them in its row.
     pub fn published(&self, snapshot: &Snapshot) -> SentAlerts {
         let senders = Senders::read(snapshot, self.receiver);
         let mut alerts = Vec::new();

@@ -34,7 +34,7 @@ pub(super) fn describe(root: &Path, compile: &[&str]) -> Result<Vec<Value>, Stri
     Ok(descriptions)
 }
 
-/// What Cargo knows and has compiled.
+/// The metadata and the compiled files from Cargo.
 struct Build {
     /// The output of `cargo metadata`.
     metadata: Value,

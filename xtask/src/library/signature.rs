@@ -13,7 +13,7 @@ pub(super) struct Printer<'a> {
     home: &'a Crate,
     /// The names that items have in the library.
     names: &'a BTreeMap<Definition, String>,
-    /// What to print for `Self`, so that both spellings of a type give the same line.
+    /// The text that replaces `Self`, so that both spellings of a type give the same line.
     pub(super) self_type: String,
     /// The types and traits in all that was printed.
     pub(super) mentioned: Vec<Definition>,

@@ -1,5 +1,5 @@
-//! What the commands that inspect a host share: addresses, the paths between nodes, clocks, and
-//! advice for failures.
+//! Shared parts of the commands that inspect a host: addresses, the paths between nodes, clocks,
+//! and advice for failures.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;

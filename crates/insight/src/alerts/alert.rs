@@ -13,7 +13,7 @@ use crate::limits::{
 /// So many bots repeat an open alert often, so that it does not end while a dead one is replaced.
 const REPEATERS: usize = 2;
 
-/// What a message says about an incident.
+/// The kind of a message about an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageKind {
     /// The incident was opened.

@@ -13,7 +13,7 @@ use crate::incident::Severity;
 pub struct AlertMessage {
     /// The incident that the message is about.
     pub incident: Arc<Incident>,
-    /// What the message says about it.
+    /// The kind of the message.
     pub kind: MessageKind,
     /// The severity of the alert: the highest one that the incident had since the alert was opened.
     pub severity: Severity,
@@ -72,7 +72,7 @@ impl AlertPlanner {
         self.0.refused(&message.to_inner(), now);
     }
 
-    /// What this bot publishes about the alerts that the receiver has.
+    /// The alerts that the receiver has, as this bot publishes them in its row.
     pub fn published(&self, snapshot: &Snapshot) -> SentAlerts {
         self.0.published(snapshot)
     }

@@ -1,4 +1,4 @@
-//! What explains the attempts without the cause that is tested: chance, and the other causes.
+//! Explains the attempts without the cause that is tested: by chance, and by the other causes.
 //!
 //! A pair is *covered* if another cause has it, and *free* otherwise. A cause gets no evidence from
 //! the attempts of covered pairs that the other causes are expected to make go wrong.

@@ -18,7 +18,7 @@ use crate::search::groups::{LabelGroups, LabelPartition};
 
 /// The price of each direction that a cause of one node breaks, and of the second one of a path.
 const DIRECTION_PRICE: f64 = 1.0;
-/// What all groups of a label share costs this much more than a single group, so that it is only
+/// A cause that all groups of a label share costs this much more than a single group. So it is only
 /// chosen if several groups show it.
 const SHARED_BY_LABEL_PRICE: f64 = 1.0;
 /// The price of what all paths share, or all paths between groups without a label.

@@ -24,7 +24,7 @@ pub(super) fn add(route: &FaultyRoute, draft: &mut Draft) {
     }
 }
 
-/// What happens to the packets, such as `end after 10.4.0.1`.
+/// Describes where the packets go, such as `end after 10.4.0.1`.
 fn fate(end: &RouteEnd) -> String {
     match end {
         RouteEnd::Rejected(routers) => format!("are rejected by {}", list(routers)),

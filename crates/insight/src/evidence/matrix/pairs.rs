@@ -1,4 +1,4 @@
-//! What a row says about single pairs: that they fail, work again, or are slow.
+//! The states of single pairs in a row: they fail, work again, or are slow.
 
 use std::ops::Range;
 use std::time::Duration;

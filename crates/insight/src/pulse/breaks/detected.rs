@@ -1,4 +1,4 @@
-//! What the searches for breaks have in common: their result, and their tolerance of time.
+//! The result and the tolerance of time that all searches for breaks share.
 
 use std::ops::Range;
 use std::time::Duration;
