@@ -6,7 +6,7 @@ use std::time::Duration;
 use canary_core::Failure;
 use canary_insight::{
     AlertFilter, AlertScheduler, Assessment, Culprit, Hold, IncidentText, Insight, Kind,
-    MessageKind, assess,
+    MessageKind, Severity, assess,
 };
 
 use crate::support::{Lab, name, watch};
@@ -136,6 +136,39 @@ fn a_receiver_that_waits_gets_one_alert_about_short_outages_that_repeat() {
     let sent = filtered(waits, |second| second < 240 && second % 40 < 20);
     assert!(
         matches!(sent[..], [(_, MessageKind::Opened), (220.., MessageKind::Ended)]),
+        "{sent:?}"
+    );
+}
+
+#[test]
+fn a_receiver_of_critical_incidents_gets_a_warning_that_becomes_critical_and_its_end() {
+    const REPAIRED: u64 = 120;
+    let critical = 60..90;
+    let filter = AlertFilter { severity_min: Severity::Critical, ..AlertFilter::default() };
+    let mut lab = Lab::new(12, 3);
+    let mut insight = Insight::new();
+    let mut scheduler = AlertScheduler::new(1, false).with_filter(filter);
+    watch(&mut lab, &mut insight, 20);
+    cut_zones(&mut lab);
+    let mut sent = Vec::new();
+    for second in 0..300 {
+        if second == REPAIRED {
+            lab.failing.clear();
+        }
+        let snapshot = lab.second();
+        let mut assessment = assess(&mut insight, &snapshot);
+        if !critical.contains(&second) {
+            for incident in assessment.open.iter_mut().chain(&mut assessment.closed) {
+                Arc::make_mut(incident).severity = Severity::Warning;
+            }
+        }
+        for message in scheduler.due(&snapshot, &assessment) {
+            scheduler.sent(&message, snapshot.now.time);
+            sent.push((second, message.kind));
+        }
+    }
+    assert!(
+        matches!(sent[..], [(60, MessageKind::Opened), (REPAIRED.., MessageKind::Ended)]),
         "{sent:?}"
     );
 }
