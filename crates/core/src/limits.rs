@@ -178,6 +178,8 @@ pub const FLAWS_MAX: usize = 96;
 pub const PEER_CERTIFICATES_MAX: usize = 8;
 /// An attempt is only slow if it takes this much longer than usual. Less is noise of the hosts.
 pub const SLOW_MIN: Duration = Duration::from_millis(5);
+/// An attempt takes this long if the first packet of its connection is lost (RFC 6298).
+pub(crate) const LONG_ATTEMPT: Duration = Duration::from_secs(1);
 /// Patches on one frame. The next change is published as a new frame.
 pub const PATCHES_MAX: usize = 64;
 /// Memory in bytes for rows and rosters of other nodes, in addition to twice the need of an honest

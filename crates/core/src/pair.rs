@@ -129,6 +129,10 @@ pub(crate) struct PairSummary {
 /// noise of the hosts.
 const JUMP_MIN: Duration = Duration::from_millis(5);
 
+/// A retransmission that delays an attempt by less is no loss: the kernel also sends a packet again
+/// that was only overtaken. Its timeout for a lost one is at least 200 ms.
+const STALL_MIN: Duration = Duration::from_millis(100);
+
 impl Pair {
     /// Creates a pair from attempts of the main kind, each with the moment at which it began and
     /// ended. For tests of code that displays pairs.
@@ -356,12 +360,18 @@ impl Pair {
         match attempt {
             Attempt::Failed(kind) => Some(Flaw::Failed(kind)),
             Attempt::Ok(_) if packets.are_large() => None,
-            Attempt::Ok(timing) if timing.has_retransmissions() => Some(Flaw::Retransmitted),
+            Attempt::Ok(timing) if self.has_stalled(&timing) => Some(Flaw::Retransmitted),
             Attempt::Ok(timing) => {
                 let usual = self.usual.exceeded(timing.total())?;
                 Some(Flaw::Slow { total: LatencyCode::encode(timing.total()), usual })
             }
         }
+    }
+
+    /// Whether an attempt waited for a lost packet.
+    fn has_stalled(&self, timing: &Timing) -> bool {
+        let usual = self.usual.latency().map_or(Duration::ZERO, LatencyCode::decode);
+        timing.has_retransmissions() && timing.total() >= usual + STALL_MIN
     }
 
     /// Whether the latency jumped. An attempt with lost packets does not count.

@@ -180,9 +180,9 @@ impl Publisher {
     }
 
     /// Counts a scheduled probe, unless this host could not carry it out.
-    pub(crate) fn attempted(&mut self, slot: Slot, flaw: Option<Flaw>, now: Time) {
+    pub(crate) fn attempted(&mut self, slot: Slot, flaw: Option<Flaw>, is_long: bool, now: Time) {
         if flaw != Some(Flaw::Failed(Failure::Local)) {
-            self.attempts.add(slot, flaw, now);
+            self.attempts.add(slot, flaw, is_long, now);
         }
     }
 
@@ -516,7 +516,7 @@ impl Publisher {
             .with_routes(&traces, &ports)
             .with_peer_certificates(presented.collect());
         let log = std::mem::replace(&mut self.attempts, AttemptLog::new(now.time));
-        let frame = frame.with_attempts(&log.end(|slot| self.index_of(slot), now.time));
+        let frame = log.add_to(frame, |slot| self.index_of(slot), now.time);
         let row =
             Row::new(Arc::new(frame), Some(Arc::clone(&self.roster)), Duration::ZERO, now.time);
         self.row = Some(Arc::new(row));

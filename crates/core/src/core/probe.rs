@@ -111,7 +111,7 @@ impl Core {
                     }
                     publisher.pair_changed(slot, recorded.urgency, cx);
                     if probing.purpose == Purpose::Schedule {
-                        publisher.attempted(slot, recorded.flaw, now.time);
+                        publisher.attempted(slot, recorded.flaw, recorded.is_long, now.time);
                     }
                     tracer.recorded(slot, recorded.failure, cx);
                     ecmp.recorded(&probing, recorded.failure, cx);

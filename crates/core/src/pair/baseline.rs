@@ -1,6 +1,6 @@
-//! The usual latency of a pair: a median over ten minutes, which ignores slow periods. The source
-//! computes it and publishes it with its row. So all bots agree on it, and a restarted bot at once
-//! knows the usual latencies of all other nodes.
+//! The usual latency of a pair: a median over ten minutes, which ignores slow periods, and the tail
+//! above it. The source computes it and publishes it with its row. So all bots agree on it, and a
+//! restarted bot at once knows the usual latencies of all other nodes.
 
 use std::time::Duration;
 
@@ -31,6 +31,17 @@ const UNUSUAL_SPREADS: f64 = 4.0;
 const UNUSUAL_SHARE: f64 = 0.2;
 /// The number of attempts over which the spread is smoothed.
 const SPREAD_ATTEMPTS: u32 = 32;
+/// The tail rises by this part with each window that exceeds it. So it takes hours to learn spikes
+/// that are new, as it does to learn a new median.
+const TAIL_RISE: u32 = 128;
+/// It falls by this part with each other window. So one of five windows exceeds it in the end.
+const TAIL_FALL: u32 = 512;
+/// The tail can only rise from a value above zero.
+const TAIL_MIN: Duration = Duration::from_micros(100);
+/// A longer tail is a fault, even if the pair has never been better.
+const TAIL_MAX: Duration = Duration::from_millis(200);
+/// The median and this part of the tail are about the average that `ping` reports.
+const TAIL_PART: u32 = 4;
 /// How much a slow attempt raises, and a fast one lowers, the cumulative sum (CUSUM) of slowness,
 /// in tenths of a nat (the natural unit of information). On a slow pair nine of ten attempts are
 /// slow. On any other pair one of twenty is slow by chance. Successive attempts are correlated, so
@@ -75,6 +86,11 @@ pub(crate) struct Usual {
     cusum: u8,
     /// The mean distance of the latencies from the usual one, without the unusual ones.
     spread: Duration,
+    /// By how much the slowest attempt of a window usually exceeds its median.
+    tail: Duration,
+    /// That excess in the first windows, as latency codes. The first `tails_seen` are in use.
+    first_tails: [u16; KNOWN_FROM as usize],
+    tails_seen: u8,
 }
 
 impl Default for Usual {
@@ -89,6 +105,9 @@ impl Default for Usual {
             slow_medians: 0,
             cusum: 0,
             spread: Duration::ZERO,
+            tail: Duration::ZERO,
+            first_tails: [0; KNOWN_FROM as usize],
+            tails_seen: 0,
         }
     }
 }
@@ -105,6 +124,10 @@ pub(crate) struct Slowness {
 fn median(codes: &mut [u16]) -> u16 {
     codes.sort_unstable();
     codes.get(codes.len() / 2).copied().unwrap_or_default()
+}
+
+fn decode(code: u16) -> Duration {
+    LatencyCode::from_raw(code).map_or(Duration::ZERO, LatencyCode::decode)
 }
 
 impl Usual {
@@ -134,6 +157,9 @@ impl Usual {
             if self.usual.is_none() {
                 self.learn_spread(window[1], window[WINDOW - 2]);
             }
+            if !self.is_exceeded(decode(median)) {
+                self.learn_tail(decode(window[WINDOW - 1]) - decode(median));
+            }
             self.add_median(median);
         }
     }
@@ -141,20 +167,45 @@ impl Usual {
     /// Estimates the first spread from the middle of a window, because unusual attempts cannot be
     /// recognised yet.
     fn learn_spread(&mut self, low: u16, high: u16) {
-        let low = LatencyCode::from_raw(low).map_or(Duration::ZERO, LatencyCode::decode);
-        let high = LatencyCode::from_raw(high).map_or(Duration::ZERO, LatencyCode::decode);
         let windows = u32::from(self.kept);
-        self.spread = (self.spread * windows + high.saturating_sub(low)) / (windows + 1);
+        self.spread = (self.spread * windows + decode(high) - decode(low)) / (windows + 1);
     }
 
-    /// The usual latency, if this one is above it by more than the pair usually varies.
+    /// Begins with the median of the first windows, because a host is often busy when its bot starts.
+    fn learn_tail(&mut self, excess: Duration) {
+        if self.tails_seen < KNOWN_FROM {
+            self.first_tails[usize::from(self.tails_seen)] = LatencyCode::encode(excess).get();
+            self.tails_seen += 1;
+            if self.tails_seen == KNOWN_FROM {
+                self.tail = decode(median(&mut self.first_tails)).clamp(TAIL_MIN, TAIL_MAX);
+            }
+        } else if excess > self.tail {
+            self.tail = (self.tail + self.tail / TAIL_RISE).min(TAIL_MAX);
+        } else {
+            self.tail = (self.tail - self.tail / TAIL_FALL).max(TAIL_MIN);
+        }
+    }
+
+    /// Whether a latency is above the median by more than the pair usually varies.
+    fn is_exceeded(&self, total: Duration) -> bool {
+        self.usual.is_some_and(|usual| is_unusual(total, usual.decode(), self.spread))
+    }
+
+    /// The usual latency with its tail, if this one is unusual and above it.
     pub(crate) fn exceeded(&self, total: Duration) -> Option<LatencyCode> {
-        self.usual.filter(|usual| is_unusual(total, usual.decode(), self.spread))
+        if !self.is_exceeded(total) {
+            return None;
+        }
+        self.with_tail().filter(|usual| total > usual.decode())
+    }
+
+    /// The latency that applications are used to. On a radio link it is far above the median.
+    pub(crate) fn with_tail(&self) -> Option<LatencyCode> {
+        Some(LatencyCode::encode(self.usual?.decode() + self.tail / TAIL_PART))
     }
 
     fn add_median(&mut self, median_now: u16) {
-        let now = LatencyCode::from_raw(median_now);
-        if now.is_some_and(|now| self.exceeded(now.decode()).is_some()) {
+        if self.is_exceeded(decode(median_now)) {
             self.slow_medians += 1;
             if self.slow_medians >= SLOW_MEDIANS_MAX {
                 *self = Self::default();
@@ -176,7 +227,7 @@ impl Usual {
         self.usual.is_some()
     }
 
-    /// The usual latency.
+    /// The median of the usual latencies.
     pub(crate) fn latency(&self) -> Option<LatencyCode> {
         self.usual
     }
@@ -226,5 +277,22 @@ mod tests {
         // A new latency that persists becomes the usual one after some hours.
         measure(&mut pair, 80, 3 * 60);
         assert_eq!((known(&pair), pair.slower()), (Some(80), None));
+    }
+
+    /// Every fifth attempt takes `spike_millis`, and all others 6 ms.
+    fn measure_spikes(usual: &mut Usual, spike_millis: u64, minutes: u64) -> u128 {
+        for attempt in 0..minutes * 20 {
+            usual.measured(Duration::from_millis(if attempt % 5 == 0 { spike_millis } else { 6 }));
+        }
+        (usual.with_tail().unwrap().decode().as_micros() + 500) / 1000
+    }
+
+    #[test]
+    fn a_tail_is_usual_if_the_pair_has_always_had_it_and_it_is_not_too_long() {
+        assert_eq!(measure_spikes(&mut Usual::default(), 106, 1), 31);
+        assert_eq!(measure_spikes(&mut Usual::default(), 2_000, 600), 56);
+        let mut steady = Usual::default();
+        measure(&mut steady, 6, 1);
+        assert_eq!(measure_spikes(&mut steady, 106, 60), 6);
     }
 }

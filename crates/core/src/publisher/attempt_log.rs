@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::context::members::Slot;
 use crate::limits::{FLAWS_MAX, SLOW_MIN};
+use crate::row::Frame;
 use crate::row::section::attempts::{Attempts, Flaw};
 use crate::util::time::Time;
 
@@ -15,8 +16,17 @@ pub(crate) struct AttemptLog {
     from: (Time, u32),
     count: u32,
     wake_ups: (u32, u32),
-    /// Each with its time, and the count of attempts then.
-    flaws: VecDeque<(Time, u32, Slot, Flaw)>,
+    flaws: VecDeque<LoggedFlaw>,
+}
+
+#[derive(Debug)]
+struct LoggedFlaw {
+    at: Time,
+    /// The number of attempts up to this one.
+    count: u32,
+    target: Slot,
+    flaw: Flaw,
+    is_long: bool,
 }
 
 impl AttemptLog {
@@ -26,11 +36,12 @@ impl AttemptLog {
 
     /// Counts an attempt. If there are too many flaws, the oldest attempts are dropped whether they
     /// went wrong or not, so that the share of flaws stays right.
-    pub(crate) fn add(&mut self, slot: Slot, flaw: Option<Flaw>, now: Time) {
+    pub(crate) fn add(&mut self, target: Slot, flaw: Option<Flaw>, is_long: bool, now: Time) {
         self.count = self.count.saturating_add(1);
-        self.flaws.extend(flaw.map(|flaw| (now, self.count, slot, flaw)));
+        let count = self.count;
+        self.flaws.extend(flaw.map(|flaw| LoggedFlaw { at: now, count, target, flaw, is_long }));
         if self.flaws.len() > FLAWS_MAX
-            && let Some((at, count, ..)) = self.flaws.pop_front()
+            && let Some(LoggedFlaw { at, count, .. }) = self.flaws.pop_front()
         {
             self.from = (at, count);
         }
@@ -42,11 +53,24 @@ impl AttemptLog {
         self.wake_ups = (all.saturating_add(1), late.saturating_add(u32::from(delay > SLOW_MIN)));
     }
 
-    /// The attempts for a frame that is published now.
-    pub(crate) fn end(self, index_of: impl Fn(Slot) -> Option<u32>, now: Time) -> Attempts {
-        let Self { from, count, wake_ups, flaws } = self;
-        let flaw = |(at, _, slot, flaw)| Some((index_of(slot)?, now.since(at), flaw));
-        let flaws = flaws.into_iter().filter_map(flaw).collect();
-        Attempts { span: now.since(from.0), count: count - from.1, wake_ups, flaws }
+    /// Adds the attempts to a frame that is published now.
+    pub(crate) fn add_to(
+        self,
+        frame: Frame,
+        index_of: impl Fn(Slot) -> Option<u32>,
+        now: Time,
+    ) -> Frame {
+        let Self { from, count, wake_ups, .. } = self;
+        let mut flaws = Vec::new();
+        let mut long = Vec::new();
+        for LoggedFlaw { at, target, flaw, is_long, .. } in self.flaws {
+            let Some(index) = index_of(target) else { continue };
+            if is_long {
+                long.push(flaws.len() as u8);
+            }
+            flaws.push((index, now.since(at), flaw));
+        }
+        let attempts = Attempts { span: now.since(from.0), count: count - from.1, wake_ups, flaws };
+        frame.with_attempts(&attempts).with_long_attempts(long)
     }
 }

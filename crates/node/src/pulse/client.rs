@@ -18,6 +18,9 @@ use crate::prober::dial::{self, Dialled, take_lap};
 
 /// The time limit for opening a connection.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
+/// The kernel sends a packet again that was only overtaken. The peer reports that it has it twice
+/// when the late one arrives, which may be this long after the rest of a burst.
+const OVERTAKEN_BY_MAX: Duration = Duration::from_millis(200);
 /// The time limit for an answer that is due. It allows five retransmissions.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
 /// A burst leaves this room for the header of a TLS record.
@@ -107,6 +110,9 @@ async fn burst(dialled: &mut Dialled, bytes: u16, is_relayed: bool) -> Option<Ou
     let waited = Duration::from_micros(dialled.stream.read_u32().await.ok()?.into());
     // The second round trip allows for jitter, and for a kernel that paces its packets.
     let excess = take_lap(&dialled.clock)?.saturating_sub(waited + round_trip * 2);
+    if lost(dialled)? > before {
+        tokio::time::sleep(round_trip + OVERTAKEN_BY_MAX).await;
+    }
     Some(Outcome::Burst { has_lost: lost(dialled)? > before, excess })
 }
 

@@ -1935,6 +1935,7 @@ pub struct Section {
     /// its total and of the usual one, in two little-endian bytes each.
     /// 275: at most 8 peers whose certificates expire first, each as varints: its index, and that Unix second. Only a source without a certificate of
     /// its own has this entry.
+    /// 276: the probes of 274 that were answered after over a second, each as one byte: its position among those that went wrong.
     ///
     /// Field 1: `kind`
     pub kind: u32,

@@ -8,6 +8,7 @@ use crate::context::counters::EventKind;
 use crate::context::members::Slot;
 use crate::context::probes_in_flight::{Lane, ProbeOutcome, Probing, Purpose};
 use crate::identity::NodeName;
+use crate::limits::LONG_ATTEMPT;
 use crate::pair::packets::Packets;
 use crate::pair::series::{Attempt, Outcome};
 use crate::pair::{PairSummary, ProbeResult, Urgency};
@@ -25,6 +26,8 @@ pub(crate) struct RecordedAttempt {
     pub(crate) failure: Option<Failure>,
     /// Its flaw, if it has one.
     pub(crate) flaw: Option<Flaw>,
+    /// Whether it was answered, but only after [`LONG_ATTEMPT`].
+    pub(crate) is_long: bool,
 }
 
 impl Schedule {
@@ -66,7 +69,8 @@ impl Schedule {
         if failure.is_some() {
             self.follow_failure(probing, cx);
         }
-        Some(RecordedAttempt { urgency, failure, flaw })
+        let is_long = matches!(attempt, Attempt::Ok(timing) if timing.total() >= LONG_ATTEMPT);
+        Some(RecordedAttempt { urgency, failure, flaw, is_long })
     }
 
     /// Acts on what a recorded probe shows about large packets.

@@ -32,12 +32,17 @@ pub struct SentAlert {
 const OPEN: u64 = 1;
 const SEEN: u64 = 2;
 
+/// The times of one message differ by less. A later message has made its alert more severe.
+const SAME_MESSAGE: Duration = Duration::from_secs(15);
+
 impl SentAlerts {
-    /// Whether the states of all alerts are the same. The times may differ: each bot estimates them
-    /// by its own clock.
+    /// Whether the states of all alerts are the same. The times may differ a little: each bot
+    /// estimates them by its own clock.
     pub fn says_the_same(&self, other: &Self) -> bool {
         let said = |alert: &SentAlert| (alert.incident, alert.is_open, alert.is_seen);
+        let mut both = self.alerts.iter().zip(&other.alerts);
         self.receiver == other.receiver
+            && both.all(|(own, other)| own.at.max(other.at) <= own.at.min(other.at) + SAME_MESSAGE)
             && self.alerts.iter().map(said).eq(other.alerts.iter().map(said))
     }
 

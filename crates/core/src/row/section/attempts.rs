@@ -20,7 +20,7 @@ const FAILED: u8 = 2;
 pub enum Flaw {
     /// It failed.
     Failed(Failure),
-    /// It was answered, but packets were lost.
+    /// It was answered, but had to wait for lost packets.
     Retransmitted,
     /// No packet was lost, but it took longer than the pair usually varies.
     Slow {
@@ -102,6 +102,11 @@ impl Frame {
     pub fn with_attempts(self, attempts: &Attempts) -> Self {
         self.and(Some((kind::ATTEMPTS, attempts.pack().into())))
     }
+
+    /// Adds the data of [`Row::long_attempts`].
+    pub(crate) fn with_long_attempts(self, positions: Vec<u8>) -> Self {
+        self.and((!positions.is_empty()).then(|| (kind::LONG_ATTEMPTS, positions.into())))
+    }
 }
 
 impl Row {
@@ -109,5 +114,12 @@ impl Row {
     #[doc(hidden)]
     pub fn attempts(&self) -> Option<Attempts> {
         Attempts::unpack(self.frame.carried.get(kind::ATTEMPTS)?).ok()
+    }
+
+    /// The positions in [`Attempts::flaws`] of the attempts that were answered after over a second.
+    #[doc(hidden)]
+    pub fn long_attempts(&self) -> &[u8] {
+        let positions = self.frame.carried.get(kind::LONG_ATTEMPTS).unwrap_or_default();
+        &positions[..positions.len().min(FLAWS_MAX)]
     }
 }

@@ -46,5 +46,7 @@ pub(crate) const ATTEMPTS: u32 = 274;
 /// The certificates of peers that expire first. Only a source without a certificate of its own
 /// publishes this entry.
 pub(crate) const PEER_CERTIFICATES: u32 = 275;
+/// Which of the attempts that went wrong took over a second.
+pub(crate) const LONG_ATTEMPTS: u32 = 276;
 /// The first of the entries that other parts of a bot publish. Kinds of the core stay below it.
 pub(crate) const TOPICS: u32 = 512;
