@@ -96,7 +96,7 @@ fn receive(stream: &mut (impl Read + Write), store: &Mutex<Vec<Value>>) -> Optio
 
 /// Starts a mesh that sends alerts to this URL.
 fn alerting(count: usize, url: &str) -> Vec<Bot> {
-    mesh_of(&plans_with(count, &["--alert-url", url]))
+    mesh_of(&plans_with(count, &["--alert-url", &format!("{url}#wait=0s")]))
 }
 
 /// Lets an Alertmanager listen at an address and notify a webhook. Returns its address and port.
@@ -176,7 +176,7 @@ fn each_receiver_gets_only_the_incidents_that_it_wants() {
     let _turn = beside_others();
     let [all, critical, patient] = [(); 3].map(|()| Webhook::start());
     let urls = format!(
-        "--alert-url=http://{}/hook http://{}/hook#severity=critical http://{}/hook#wait=1h",
+        "--alert-url=http://{}/hook#wait=0s http://{}/hook#severity=critical&wait=0s http://{}/hook#wait=1h",
         all.address, critical.address, patient.address
     );
     let mut bots = mesh_of(&plans_with(3, &[&urls]));
@@ -314,7 +314,7 @@ fn each_replica_and_each_receiver_gets_the_alert_while_dns_and_another_receiver_
     let second = Webhook::listen(SocketAddr::new(far, first.address.port()), None);
     let dead = free_port_at(near);
     let urls = format!(
-        "--alert-url=http://{dead}/hook http://am.example:{},http://chat.example:{}/a?b=1,2#format=mattermost",
+        "--alert-url=http://{dead}/hook http://am.example:{}#wait=0s,http://chat.example:{}/a?b=1,2#format=mattermost&wait=0s",
         first.address.port(),
         chat.address.port()
     );
@@ -374,7 +374,10 @@ fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is
     let webhook = Webhook::start_at(lab.address(254), None);
     let bots = in_zones(&lab, 3, |number| {
         let member = [2, 3, 5].contains(&number).then(|| "--label=quorum=etcd".to_owned());
-        member.into_iter().chain([format!("--alert-url=http://{}/hook", webhook.address)]).collect()
+        member
+            .into_iter()
+            .chain([format!("--alert-url=http://{}/hook#wait=0s", webhook.address)])
+            .collect()
     });
     if !cut(&lab, &[4, 5], &[1, 2, 3]) {
         return;
@@ -412,7 +415,8 @@ fn the_alert_about_a_host_that_one_node_still_reaches_ends_with_the_way_in() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(6) else { return };
     let webhook = Webhook::start_at(lab.address(254), None);
-    let bots = in_zones(&lab, 6, |_| vec![format!("--alert-url=http://{}/hook", webhook.address)]);
+    let bots =
+        in_zones(&lab, 6, |_| vec![format!("--alert-url=http://{}/hook#wait=0s", webhook.address)]);
     if !cut(&lab, &[6], &[1, 2, 4, 5]) {
         return;
     }
@@ -455,7 +459,7 @@ fn broken_promise(seed: u64) -> Option<String> {
     let server = configure(&mut alertmanager, lab.address(254), &directory, &notified);
     let _alertmanager = Running::start(&mut alertmanager);
     eventually!(patience(MINUTE), || shown(server).is_some());
-    let mut bots = in_zones(&lab, 3, |_| vec![format!("--alert-url=http://{server}")]);
+    let mut bots = in_zones(&lab, 3, |_| vec![format!("--alert-url=http://{server}#wait=0s")]);
     let mut expected = BTreeSet::new();
     let is_cut = seed.is_multiple_of(2);
     if is_cut {

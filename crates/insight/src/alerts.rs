@@ -10,6 +10,7 @@
 //! In a partition each side sends every alert, because it cannot know what the other side sent.
 
 mod alert;
+mod filter;
 mod senders;
 #[cfg(test)]
 mod tests;
@@ -17,13 +18,13 @@ mod tests;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use canary_core::limits::SENT_ALERTS_MAX;
-use canary_core::{Attempt, Failure, SentAlert, SentAlerts, Snapshot, Time, Wall};
+use canary_core::{Attempt, Failure, SentAlert, SentAlerts, Snapshot, Time};
 
 pub use self::alert::MessageKind;
 use self::alert::{AlertState, SenderRole};
+pub use self::filter::AlertFilter;
 use self::senders::Senders;
 use crate::assessment::Assessment;
 use crate::cluster::{pod_network_id, rank_among_lost};
@@ -33,6 +34,7 @@ use crate::limits::{
     ALERT_TURNS_MAX, ALERTS_MAX,
 };
 use crate::same_fault::{FaultFacts, Link, is_same_fault};
+use crate::wording;
 
 /// A message that a receiver needs.
 #[derive(Clone, Debug)]
@@ -45,27 +47,6 @@ pub struct DueAlert {
     pub severity: Severity,
     /// The severity that the alert has at the receiver, if it was lower.
     pub severity_before: Option<Severity>,
-}
-
-/// The incidents that one receiver wants. By default it wants all of them at once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AlertFilter {
-    /// Less severe incidents get no alert, until they become so severe.
-    pub severity_min: Severity,
-    /// An incident gets an alert only if it still lasts so long after it began.
-    pub wait: Duration,
-}
-
-impl Default for AlertFilter {
-    fn default() -> Self {
-        Self { severity_min: Severity::Warning, wait: Duration::ZERO }
-    }
-}
-
-impl AlertFilter {
-    fn wants(&self, incident: &IncidentState, now: Wall) -> bool {
-        incident.severity >= self.severity_min && now.since(incident.since) >= self.wait
-    }
 }
 
 /// Decides which messages this bot sends to one receiver.
@@ -100,7 +81,7 @@ impl AlertScheduler {
             receiver,
             forgets,
             receiver_bits: 0,
-            filter: AlertFilter::default(),
+            filter: AlertFilter::AT_ONCE,
             started: None,
             alerts: BTreeMap::new(),
             dropped: 0,
@@ -114,7 +95,7 @@ impl AlertScheduler {
         Self { receiver_bits, ..self }
     }
 
-    /// Opens alerts only for the incidents that the receiver wants.
+    /// Opens alerts only for the incidents that the receiver wants, and not for all at once.
     #[must_use]
     pub fn with_filter(self, filter: AlertFilter) -> Self {
         Self { filter, ..self }
@@ -156,9 +137,11 @@ impl AlertScheduler {
         if incident.silence.is_some() {
             alert.is_owed = false;
         } else if incident.is_open() {
-            alert.severity = alert.severity.max(Some(incident.severity));
+            alert.raise(self.filter.severity(incident), assessment.now.time);
         }
-        if incident.is_open() || alert.is_open() && still_fails(incident, assessment) {
+        let may_go_on = still_fails(incident, assessment)
+            || self.filter.awaits_return(incident, assessment.now.wall);
+        if incident.is_open() || alert.is_open() && may_go_on {
             alert.seen_since.get_or_insert(assessment.now.time);
         } else {
             alert.seen_since = None;
@@ -174,39 +157,66 @@ impl AlertScheduler {
             is_seen_by_others: round.seen_by_others.contains(&incident.id),
         };
         let alert = self.alerts.get(&incident.id)?;
+        let severity = self.severity(incident, alert);
         let mut missing = alert.missing(role, now);
         // An alert that is open already continues, and gets its end.
         if missing == Some(MessageKind::Opened) && !self.may_open(incident, alert, round) {
             missing = None;
         }
-        let severity = alert.severity.unwrap_or(incident.severity);
-        // Only the bot that opened the alert knows the severity that the receiver has.
-        let is_known = alert.is_mine() && alert.is_open() && incident.is_open();
-        let severity_before = alert.severity_sent.filter(|before| is_known && *before < severity);
-        let is_worse = severity_before.is_some();
+        let severity_before = alert
+            .severity_sent
+            .filter(|sent| alert.is_open() && incident.is_open() && *sent < severity);
+        // The bot that opened an alert raises it at once. The others follow in their turns.
+        let turns = match severity_before {
+            Some(_) if alert.is_mine() => 0,
+            Some(_) => role.rank + 1,
+            None if missing == Some(MessageKind::Repeated) => 0,
+            None => role.rank,
+        };
+        let kind = missing.or(severity_before.map(|_| MessageKind::Opened));
 
         let alert = self.alerts.get_mut(&incident.id)?;
-        if missing.is_none() && !is_worse {
+        let Some(kind) = kind else {
             alert.missing_since = None;
             return None;
-        }
-        let kind = missing.unwrap_or(MessageKind::Opened);
-        alert.is_owed |= kind == MessageKind::Opened;
+        };
         let missing_for = now.since(*alert.missing_since.get_or_insert(now));
-        let is_turn = round.has_learned && missing_for >= ALERT_TURN * role.rank as u32;
-        let must_wait = !is_turn && kind != MessageKind::Repeated && !is_worse;
-        if must_wait || alert.paused_until.is_some_and(|until| now < until) {
+        let is_turn = round.has_learned && missing_for >= ALERT_TURN * turns as u32;
+        if !is_turn || alert.paused_until.is_some_and(|until| now < until) {
             return None;
         }
-        Some(DueAlert { incident: Arc::clone(incident), kind, severity, severity_before })
+        let mut incident = Arc::clone(incident);
+        if severity < incident.severity {
+            Arc::make_mut(&mut incident).severity = severity;
+        }
+        if let Some(series) = self.filter.series(&incident)
+            && !self.filter.has_lasted(&incident)
+        {
+            wording::add_series(&mut Arc::make_mut(&mut incident).text, series);
+        }
+        Some(DueAlert { incident, kind, severity, severity_before })
+    }
+
+    /// The severity of the next message about an incident.
+    fn severity(&self, incident: &IncidentState, alert: &AlertState) -> Severity {
+        // Nobody is woken for a fault that is over.
+        if alert.is_owed && !incident.is_open() && !self.filter.wait.is_zero() {
+            return Severity::Warning;
+        }
+        alert.severity.or(self.filter.severity(incident)).unwrap_or(Severity::Warning)
     }
 
     /// Whether this bot may open an alert for an incident now.
     fn may_open(&self, incident: &IncidentState, alert: &AlertState, round: &Round<'_>) -> bool {
         let snapshot = round.snapshot;
         let seen_for = alert.seen_for(round.assessment.now.time).unwrap_or_default();
-        let is_wanted = self.filter.wants(incident, round.assessment.now.wall);
+        let severity = self.severity(incident, alert);
+        let is_wanted =
+            self.filter.severity(incident).is_some() && severity >= self.filter.severity_min;
         if !is_wanted || incident.silence.is_some() || incident.seems_over {
+            return false;
+        }
+        if severity == Severity::Warning && self.has_alert_about_culprit(incident, round) {
             return false;
         }
         // Bots that refuse this one are alive and report it, but cannot tell it so. The wait has a
@@ -226,6 +236,16 @@ impl AlertScheduler {
             return turns >= rank_among_lost(snapshot, since) as u64;
         }
         true
+    }
+
+    /// Whether people already know that the pairs of a culprit have a fault. A full queue delays
+    /// packets and also loses them, and that is one piece of news.
+    fn has_alert_about_culprit(&self, incident: &IncidentState, round: &Round<'_>) -> bool {
+        let mut alerted = round.assessment.incidents().filter(|other| self.is_open(other));
+        !self.filter.wait.is_zero()
+            && alerted.any(|other| {
+                other.culprit == incident.culprit && other.pairs.overlap(&incident.pairs)
+            })
     }
 
     fn without_receiver(&self, id: Id) -> Id {
@@ -264,14 +284,14 @@ impl AlertScheduler {
     /// incident.
     pub fn failed(&mut self, message: &DueAlert, now: Time) {
         if let Some(alert) = self.alerts.get_mut(&message.incident.id) {
-            alert.record_failure(now);
+            alert.record_failure(message.kind, now);
         }
     }
 
     /// Notes that the receiver works, and refused a message of [`Self::due`].
     pub fn refused(&mut self, message: &DueAlert, now: Time) {
         if let Some(alert) = self.alerts.get_mut(&message.incident.id) {
-            alert.record_refusal(now);
+            alert.record_refusal(message.kind, now);
         }
     }
 

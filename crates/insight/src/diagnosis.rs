@@ -8,8 +8,10 @@
 mod assess;
 mod classify;
 mod ecmp;
+mod effect;
 pub(crate) mod ended;
 mod intermittent;
+mod notices;
 mod one_way;
 mod quorum;
 mod summary;
@@ -28,6 +30,7 @@ use crate::evidence::Evidence;
 use crate::evidence::block::Block;
 use crate::evidence::matrix::{Index, Matrix};
 use crate::evidence::outages::{KnownOutages, OpenOutage};
+use crate::facts::pulse::Fact;
 use crate::facts::{Doubt, Hold};
 use crate::finding::{Finding, MatrixCause, apart};
 use crate::incident::{Confidence, Kind};
@@ -83,6 +86,11 @@ struct LayerResult {
 impl Diagnosis {
     pub(crate) fn ended(&self) -> &EndedCauses {
         &self.ended
+    }
+
+    /// The changes of latency that last, and are no incidents.
+    pub(crate) fn notices(&self) -> &[Fact] {
+        self.intermittent.notices()
     }
 
     /// The findings of all layers, the worst layer first.

@@ -11,8 +11,9 @@ pub(crate) use self::absorb::{Findings, Knowledge, SourceOutput};
 pub(crate) use self::key::Key;
 use crate::facts::pulse::Direction;
 use crate::facts::reported::Reported;
+use crate::facts::service_check::CheckProblem;
 use crate::facts::{Doubt, Hold, Remark, Statement};
-use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind, Way};
+use crate::incident::{Confidence, Course, Culprit, Kind, Pairs, Severity, Subkind, Way};
 use crate::model::Layer;
 use crate::search::cause::Cause;
 
@@ -32,6 +33,8 @@ pub(crate) struct Finding {
     pub(crate) culprit: Culprit,
     /// When it began; `None` if that is unknown.
     pub(crate) since: Option<Wall>,
+    /// When the latest measurement showed it. `None` if its end would be published at once.
+    pub(crate) last_sign: Option<Wall>,
     pub(crate) pairs: Pairs,
     pub(crate) statement: Statement,
     /// Further facts, in the order in which they were added.
@@ -62,6 +65,7 @@ impl Finding {
             doubts: Vec::new(),
             culprit,
             since: None,
+            last_sign: None,
             pairs: Pairs::default(),
             statement,
             remarks: Vec::new(),
@@ -109,6 +113,26 @@ impl Finding {
         self.layer() == Some(Layer::Failing)
     }
 
+    /// How it goes on and ends.
+    pub(crate) fn course(&self) -> Course {
+        match &self.statement {
+            Statement::Pairs(pairs) if pairs.layer == Layer::Failing => Course::Outage,
+            Statement::Check(CheckProblem::Failing(checks)) if checks.at_times.is_none() => {
+                Course::Outage
+            }
+            Statement::Pairs(_)
+            | Statement::Check(CheckProblem::Failing(_))
+            | Statement::RepeatedBreaks(_)
+            | Statement::LastingPulse(_)
+            | Statement::Reported(Reported::LateResults | Reported::UnresolvedNames { .. }) => {
+                Course::Impairment
+            }
+            Statement::Check(_) | Statement::Reported(_) | Statement::MissingBots(_) => {
+                Course::Setup
+            }
+        }
+    }
+
     /// How most of its pairs fail.
     pub(crate) fn failure(&self) -> Option<Failure> {
         match &self.statement {
@@ -120,6 +144,9 @@ impl Finding {
     /// The one direction in which packets are lost or late, if that is known.
     pub(crate) fn way(&self) -> Option<Way> {
         match &self.statement {
+            Statement::Pairs(pairs) if self.subkind == Some(Subkind::SomeConnectionsFail) => {
+                pairs.harmed
+            }
             // Connections fail whichever direction loses their packets.
             Statement::Pairs(_) if self.subkind.is_some() => None,
             Statement::Pairs(_) if self.kind == Kind::ObserverUnreliable => None,

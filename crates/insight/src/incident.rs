@@ -4,6 +4,7 @@ mod culprit;
 mod kind;
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use canary_core::{ServiceCheck, Wall};
@@ -26,6 +27,13 @@ pub struct IncidentState {
     pub culprit: Culprit,
     /// When the network broke: the time of the first bad attempt, not when this bot noticed it.
     pub since: Wall,
+    /// Until when it is known to have lasted.
+    pub last_sign: Wall,
+    /// How it goes on and ends.
+    pub course: Course,
+    /// The recent times in which all its connections failed, the oldest first. They include those
+    /// from before it was closed and came back.
+    pub outages: Vec<Range<Wall>>,
     /// When this bot opened the incident.
     pub opened: Wall,
     /// When there was evidence for it for the last time; `None` while it is open.
@@ -62,6 +70,17 @@ impl IncidentState {
     pub fn is_open(&self) -> bool {
         self.closed.is_none()
     }
+}
+
+/// How a problem goes on and ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Course {
+    /// It stays until somebody mends it, such as a wrong clock or an expired certificate.
+    Setup,
+    /// All its connections fail. It may end at any moment.
+    Outage,
+    /// Some connections fail, stall or are slow. It may come in waves.
+    Impairment,
 }
 
 /// An incident in words.

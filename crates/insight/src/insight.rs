@@ -22,7 +22,7 @@ use crate::reported::unheard::Unheard;
 use crate::service_check::ServiceFaults;
 use crate::tracker::{Fate, Tracker};
 use crate::verdict::PairTally;
-use crate::{reported, verdict, wording};
+use crate::{agreement, reported, verdict, wording};
 
 /// Explains the snapshots of one bot. It stores which pairs lost packets, and which incidents are
 /// open.
@@ -68,10 +68,15 @@ impl Insight {
         Report::from_assessment(&assess(self, snapshot))
     }
 
-    /// The breaks and facts that the pulse has shown up to the latest observation.
+    /// The breaks and facts that the pulse has shown up to the latest observation, and the changes of
+    /// latency that are no incidents.
     #[doc(hidden)]
     pub fn pulse(&self) -> Arc<View> {
-        self.pulses.view()
+        let mut view = self.pulses.view();
+        if !self.diagnosis.notices().is_empty() {
+            Arc::make_mut(&mut view).facts.extend_from_slice(self.diagnosis.notices());
+        }
+        view
     }
 
     fn explain(&mut self, snapshot: &Snapshot) -> Assessment {
@@ -103,12 +108,13 @@ impl Insight {
         findings.add(self.unheard.findings(findings.all(), &self.tracker, &self.clocks, snapshot));
         findings.add(self.services.findings(findings.all(), snapshot));
         findings.add(self.clusters.findings(findings.all(), snapshot));
-        findings.add(self.pulses.findings(&self.tracker, snapshot));
+        findings.add(self.pulses.findings(&self.matrix, &self.tracker, snapshot));
         findings
     }
 
     /// Step 3: adds holds and remarks that concern the findings of all sources.
     fn refine(&mut self, snapshot: &Snapshot, findings: &mut Findings) {
+        agreement::follow_others(findings.all_mut(), snapshot);
         self.clusters.refine(findings.all_mut(), snapshot);
         self.pulses.refine(findings.all_mut(), snapshot.now);
         // Last, because it remembers the findings as they are in the end.

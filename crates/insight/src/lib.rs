@@ -23,7 +23,7 @@
 //!
 //! An incident opens when its cause has enough evidence against chance, and leads all its rivals.
 //! That lead is its confidence. It closes when the same test shows health. `model.rs` has the
-//! parameters.
+//! parameters. A cause that applications do not feel opens no incident: `harm.rs` measures that.
 //!
 //! The kind of an incident also depends on the rows of the nodes concerned. A node that no other node
 //! reaches is down if its row is silent. If its row advances, only its incoming connections are
@@ -43,6 +43,7 @@
 //! | act on the [`Assessment`] | `silences`, `alerts` |
 //! | convert it to the frozen types of the library | `released` |
 
+mod agreement;
 mod alerts;
 mod assessment;
 pub mod cluster;
@@ -52,6 +53,7 @@ mod evidence;
 pub mod expiry;
 mod facts;
 mod finding;
+mod harm;
 mod incident;
 mod insight;
 pub mod limits;
@@ -75,8 +77,8 @@ pub use assessment::{Assessment, WaitingFinding};
 pub use facts::Hold;
 pub use facts::coverage::{Coverage, Sight};
 pub use incident::{
-    Change, Confidence, Culprit, Group, Id, IncidentEvent, IncidentState, IncidentText, Kind,
-    Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way,
+    Change, Confidence, Course, Culprit, Group, Id, IncidentEvent, IncidentState, IncidentText,
+    Kind, Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way,
 };
 pub use insight::{Insight, assess};
 pub use pace::pause_after;

@@ -60,6 +60,8 @@ pub(crate) const TIME_ERROR: Duration = Duration::from_secs(1);
 pub(crate) const RESULTS_MISSING_MAX: Duration = Duration::from_secs(120);
 /// The longest time that an attempt to measure a pair takes, by default.
 pub(crate) const ATTEMPT: Duration = Duration::from_secs(3);
+/// A repair is known within this time: the next attempt has ended by then, and is published.
+pub(crate) const REPAIR_KNOWN_WITHIN: Duration = ATTEMPT.saturating_add(PROPAGATION);
 /// After a failure, the source repeats the attempt twice within this time.
 pub(crate) const REPEATED_WITHIN: Duration = Duration::from_millis(2500);
 
@@ -93,6 +95,8 @@ pub(crate) const ALERT_RETRIED: Duration = Duration::from_secs(5);
 /// settings are probably wrong.
 pub(crate) const ALERT_REFUSED_MIN: Duration = Duration::from_secs(10);
 pub(crate) const ALERT_REFUSED_MAX: Duration = Duration::from_secs(600);
+/// The end of an alert about a fault that may come back waits for at most this time.
+pub(crate) const ALERT_QUIET_MAX: Duration = Duration::from_secs(300);
 /// A bot that has just started first learns which alerts were sent.
 pub(crate) const ALERT_START: Duration = Duration::from_secs(10);
 /// How often an open alert is repeated at a receiver that forgets alerts.

@@ -71,6 +71,8 @@ pub(crate) struct Model {
     pub(crate) lasts: Duration,
     /// The least share of attempts that is assumed to go wrong in a healthy mesh.
     pub(crate) healthy_min: f64,
+    /// The same for attempts that lose packets. Most LANs lose none.
+    pub(crate) lossy_min: f64,
     /// The largest such share: that of a network that loses one packet in a hundred.
     pub(crate) healthy_max: f64,
     /// The share of attempts that fail by chance in a quiet mesh.
@@ -102,15 +104,13 @@ pub(crate) struct Model {
     pub(crate) flicker_turns: u32,
     /// The shares of attempts that a cause is first assumed to spoil. The best one is then refined.
     pub(crate) rates: [f64; 4],
-    /// If this share of the attempts to connect fails, users notice it more than lost packets, so it
-    /// is critical. On a link that loses 15 % of its packets, one attempt in twenty fails.
+    /// If this share of the attempts to connect fails, users notice it more than lost packets.
+    /// On a link that loses 15 % of its packets, one attempt in twenty fails.
     pub(crate) fails_often: f64,
     /// Pairs under one cause differ by up to this factor, so less is no sign of a second cause.
     pub(crate) unevenness: f64,
-    /// The packets of an attempt whose loss causes a retransmission.
+    /// The packets of an attempt without TLS whose loss causes a retransmission.
     pub(crate) packets_both_ways: f64,
-    /// Those of them that travel in one direction.
-    pub(crate) packets_one_way: f64,
     /// The price in nats of a service that ignores some requests, over a fault of the hosts that
     /// sent them. If it answers with errors, the fault of these hosts pays this price.
     pub(crate) flaky_service: f64,
@@ -143,6 +143,7 @@ pub(crate) const MODEL: Model = Model {
     undecided_max: Duration::from_secs(90),
     lasts: Duration::from_secs(8),
     healthy_min: 0.01,
+    lossy_min: 0.003,
     healthy_max: 0.055,
     fails_by_chance_min: 0.000_3,
     fails_by_chance_max: 0.5,
@@ -161,7 +162,6 @@ pub(crate) const MODEL: Model = Model {
     fails_often: 0.15,
     unevenness: 1.6,
     packets_both_ways: 4.0,
-    packets_one_way: 2.0,
     flaky_service: 4.0,
     starved: 0.25,
     pulse_by_chance_min: 0.000_1,

@@ -27,6 +27,7 @@ use self::explanations::Explanations;
 use self::graph::ConnectionGraph;
 use self::locate::Locator;
 use self::sources::PulseSources;
+use crate::evidence::matrix::Matrix;
 use crate::facts::pulse::LastingFault;
 pub use crate::facts::pulse::{Break, BreakKind, Fact, FactKind, Location, View};
 use crate::finding::{Finding, wall};
@@ -56,7 +57,12 @@ impl Pulses {
     }
 
     /// The findings of the pulse.
-    pub(crate) fn findings(&mut self, tracker: &Tracker, snapshot: &Snapshot) -> Vec<Finding> {
+    pub(crate) fn findings(
+        &mut self,
+        matrix: &Matrix,
+        tracker: &Tracker,
+        snapshot: &Snapshot,
+    ) -> Vec<Finding> {
         let now = snapshot.now;
         self.sources.read(snapshot);
         self.explanations.update(tracker.open(), now);
@@ -65,7 +71,7 @@ impl Pulses {
         if until > since && now.time >= self.due {
             self.due = now.time + PAUSE_PER_NODE * snapshot.members.len() as u32;
             self.judged = Some(until);
-            self.judge(since..until, snapshot);
+            self.judge(since..until, matrix, snapshot);
         }
         for own in &mut self.findings {
             // It then keeps the incident, even if the probes have a finding with the same key.
@@ -92,16 +98,17 @@ impl Pulses {
     }
 
     /// Finds the breaks, faults and facts of a period about which all bots have reported.
-    fn judge(&mut self, period: Range<Time>, snapshot: &Snapshot) {
+    fn judge(&mut self, period: Range<Time>, matrix: &Matrix, snapshot: &Snapshot) {
         let now = snapshot.now;
         let graph = ConnectionGraph::new(&self.sources);
         let locator = Locator::new(&graph);
         let watched = self.breaks.find(&locator, &period, now);
-        self.lasting = lasting::find(&locator, &self.explanations, &self.lasting, snapshot);
+        self.lasting = lasting::find(&locator, &self.explanations, &self.lasting, matrix, snapshot);
         self.findings = findings::repeated_breaks(
             self.breaks.recent(),
             &self.explanations,
             period.end,
+            matrix,
             snapshot,
         );
         self.findings.extend(self.lasting.iter().filter_map(|fault| fault.finding(snapshot)));

@@ -159,6 +159,10 @@ impl Incident {
             culprit: self.culprit.clone(),
             since: self.since,
             opened: self.opened,
+            // The released planner sends each alert at once, and needs none of these three.
+            last_sign: self.closed.unwrap_or(self.opened),
+            course: crate::Course::Setup,
+            outages: Vec::new(),
             closed: self.closed,
             seems_over: sentences::seems_over(&self.advice),
             is_replaced: self.is_replaced,

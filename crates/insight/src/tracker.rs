@@ -14,7 +14,7 @@ use canary_core::{Events, Now, Time, Wall};
 use self::tracked::{Returns, TrackedFinding};
 use crate::assessment::WaitingFinding;
 use crate::facts::{Doubt, Hold};
-use crate::finding::{Finding, Key, wall};
+use crate::finding::{Finding, Key};
 use crate::incident::{
     Change, Confidence, Id, IncidentEvent, IncidentState, Pairs, Severity, Subkind,
 };
@@ -268,6 +268,7 @@ impl Tracker {
         Returns {
             reopened: before.incident.reopened + 1,
             pause_max: if pause < CLOSE_AFTER_MAX { pause } else { Duration::ZERO },
+            outages: before.incident.outages.clone(),
         }
     }
 
@@ -359,9 +360,7 @@ impl Tracker {
     /// Forgets a finding. If it has an incident, that is remembered at its worst.
     fn close(&mut self, key: &Key, ending: Ending, now: Now) {
         let Some(tracked) = self.tracked.remove(key) else { return };
-        let Some(worst) = &tracked.worst else { return };
-        let mut incident = IncidentState::clone(worst);
-        incident.closed = Some(wall(tracked.seen_at, now));
+        let Some(mut incident) = tracked.closed(now) else { return };
         if ending == Ending::Replaced {
             incident.is_replaced = true;
             wording::add_replaced(&mut incident.text);

@@ -25,11 +25,13 @@ use canary_core::Wall;
 
 pub use self::headline::{Headline, Tense};
 pub(crate) use self::hold::describe_waiting;
+pub(crate) use self::pairs::latency_notice;
 use self::phrase::count;
 use self::sentence::Draft;
 pub use self::trace::route_text;
 use crate::facts::{Remark, Statement};
 use crate::finding::Finding;
+use crate::harm::Activity;
 use crate::incident::IncidentText;
 
 /// Begins the advice of an incident that seems to be over.
@@ -75,6 +77,16 @@ fn add_remark(remark: &Remark, draft: &mut Draft) {
 pub(crate) fn add_seems_over(text: &mut IncidentText) {
     text.summary.push_str(" It seems to be over.");
     text.advice.insert_str(0, ADVICE_SEEMS_OVER);
+}
+
+/// Says that an incident is one of several short outages.
+pub(crate) fn add_series(text: &mut IncidentText, series: Activity) {
+    text.summary += &format!(
+        " It flaps: {} outages in {} took {} s in total.",
+        series.episodes,
+        count(series.span.as_secs().div_ceil(60) as usize, "minute"),
+        series.active.as_secs()
+    );
 }
 
 /// Says that an incident is closed although its pairs still fail.

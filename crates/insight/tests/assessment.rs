@@ -1,7 +1,6 @@
 //! Tests the typed result of an observation: why findings wait, and that no sentence decides.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use canary_core::Failure;
 use canary_insight::{
@@ -104,7 +103,7 @@ fn filtered(filter: AlertFilter, is_cut: impl Fn(u64) -> bool) -> Vec<Sent> {
     let mut scheduler = AlertScheduler::new(1, false).with_filter(filter);
     watch(&mut lab, &mut insight, 20);
     let mut sent = Vec::new();
-    for second in 0..400 {
+    for second in 0..700 {
         lab.failing.clear();
         if is_cut(second) {
             cut_zones(&mut lab);
@@ -120,19 +119,19 @@ fn filtered(filter: AlertFilter, is_cut: impl Fn(u64) -> bool) -> Vec<Sent> {
 
 #[test]
 fn a_receiver_that_waits_gets_nothing_about_an_outage_that_is_over() {
-    let waits = AlertFilter { wait: Duration::from_secs(30), ..AlertFilter::default() };
-    assert_eq!(filtered(AlertFilter::default(), |second| second < 20).len(), 2);
+    let waits = AlertFilter::default();
+    assert_eq!(filtered(AlertFilter::AT_ONCE, |second| second < 20).len(), 2);
     assert_eq!(filtered(waits, |second| second < 20), []);
     let lasting = filtered(waits, |second| second < 60);
     assert!(
-        matches!(lasting[..], [(29..=31, MessageKind::Opened), (_, MessageKind::Ended)]),
+        matches!(lasting[..], [(34..=36, MessageKind::Opened), (_, MessageKind::Ended)]),
         "{lasting:?}"
     );
 }
 
 #[test]
 fn a_receiver_that_waits_gets_one_alert_about_short_outages_that_repeat() {
-    let waits = AlertFilter { wait: Duration::from_secs(30), ..AlertFilter::default() };
+    let waits = AlertFilter::default();
     let sent = filtered(waits, |second| second < 240 && second % 40 < 20);
     assert!(
         matches!(sent[..], [(_, MessageKind::Opened), (220.., MessageKind::Ended)]),
@@ -144,7 +143,7 @@ fn a_receiver_that_waits_gets_one_alert_about_short_outages_that_repeat() {
 fn a_receiver_of_critical_incidents_gets_a_warning_that_becomes_critical_and_its_end() {
     const REPAIRED: u64 = 120;
     let critical = 60..90;
-    let filter = AlertFilter { severity_min: Severity::Critical, ..AlertFilter::default() };
+    let filter = AlertFilter { severity_min: Severity::Critical, ..AlertFilter::AT_ONCE };
     let mut lab = Lab::new(12, 3);
     let mut insight = Insight::new();
     let mut scheduler = AlertScheduler::new(1, false).with_filter(filter);

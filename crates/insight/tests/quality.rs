@@ -16,7 +16,9 @@ fn a_pair_is_slow_compared_to_its_own_usual_latency() {
     let report = watch(&mut lab, &mut insight, 15);
     assert_eq!(kinds(&report), [Kind::NodeSlow]);
     assert!(
-        report.verdict.contains("slow for all others, about 20 ms instead of 2 ms, since"),
+        report
+            .verdict
+            .contains("slow for all others, about 11 ms instead of 1 ms for a round trip"),
         "{}",
         report.verdict
     );
@@ -43,7 +45,7 @@ fn a_restarted_bot_knows_the_usual_latencies_and_reopens_no_incident() {
     watch(&mut lab, &mut Insight::new(), 20);
     let report = watch(&mut lab, &mut Insight::new(), 15);
     assert_eq!(kinds(&report), [Kind::NodeSlow], "{}", report.verdict);
-    assert!(report.verdict.contains("about 20 ms instead of 2 ms"), "{}", report.verdict);
+    assert!(report.verdict.contains("about 12 ms instead of 1 ms"), "{}", report.verdict);
     lab.slow.clear();
     watch(&mut lab, &mut Insight::new(), 10);
     let report = watch(&mut lab, &mut Insight::new(), 60);

@@ -3,6 +3,7 @@
 
 pub mod brief;
 mod case;
+mod harm;
 mod lines;
 pub mod messages;
 mod parallel;
@@ -144,6 +145,9 @@ impl Scores {
         }
         self.in_health.1 += if case.faults.is_empty() { watched } else { Duration::ZERO };
         for (number, fault) in case.faults.iter().enumerate() {
+            if !harm::needs_incident(case, fault) {
+                continue;
+            }
             if truth.expected[number] != Expected::Hidden {
                 self.faint.add(truth.expected[number] == Expected::Faint);
             }

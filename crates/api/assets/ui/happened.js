@@ -1,5 +1,5 @@
-// The latest incidents and breaks, nodes that came and went, and the marks of users. An entry opens
-// the mesh as it was then.
+// The latest incidents, breaks and notices, nodes that came and went, and the marks of users. An
+// entry opens the mesh as it was then.
 
 import { byId, Card, element } from "./dom.js";
 import { breaksOf, folded, isMinor } from "./pulse.js";
@@ -50,6 +50,9 @@ export class HappenedView {
       ...events
         .filter(({ kind }) => kind === "mark")
         .map(({ at, text }) => ({ at, mark: "◆", text })),
+      ...events
+        .filter(({ kind }) => kind === "notice")
+        .map(({ at, text }) => ({ at, mark: "○", text })),
     ];
     const breaks = folded(breaksOf(known)).slice(0, BREAKS_MAX);
     const entryOf = ({ at, summary }) => ({ at, mark: "❙", text: summary });

@@ -22,7 +22,7 @@ pub struct Event {
     pub sequence: u64,
     /// When the answering bot noticed the event, by its own clock.
     pub at: String,
-    /// The kind of event, such as `node_died`, `path_failed`, `incident_opened` or `mark`. Later
+    /// The kind of event, such as `node_died`, `path_failed`, `incident_opened`, `notice` or `mark`. Later
     /// releases add kinds.
     pub kind: String,
     /// The node that the event is about, or at which a mark was set. Null if it is not about one
@@ -33,7 +33,7 @@ pub struct Event {
     /// The incident as it was at that time, in `incident_opened`, `incident_changed` and
     /// `incident_closed`.
     pub incident: Option<Incident>,
-    /// More information, such as the text of a mark or a reason.
+    /// More information, such as the text of a mark or a notice, or a reason.
     pub text: Option<String>,
     /// The silence, in `silence_set` and `silence_ended`.
     #[serde(skip_serializing_if = "Option::is_none")]

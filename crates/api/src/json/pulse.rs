@@ -59,9 +59,13 @@ pub struct PulseFact {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct PulseLocation {
     /// `node` or `group`: between `nodes` and all others. `path`: between the two `nodes`.
-    /// `between`: between the groups of `label`. Or `everywhere`.
+    /// `between`: between the groups of `label`. `sides`: between `nodes` and `other_nodes`. Or
+    /// `everywhere`.
     pub scope: String,
     /// A label such as `zone=a` or `zone=*`. Null if there is none.
     pub label: Option<String>,
     pub nodes: Vec<String>,
+    /// Only with the scope `sides`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_nodes: Vec<String>,
 }

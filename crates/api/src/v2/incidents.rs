@@ -124,7 +124,7 @@ pub(super) async fn incidents(
     }
     if from.is_some() || to.is_some() {
         let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
-        let (mut incidents, gaps) = incidents_of(&api, period).await;
+        let (mut incidents, gaps) = incidents_of(&api, period, &[]).await;
         incidents.retain(|incident| match state {
             Wanted::All => true,
             Wanted::Open => incident.until.is_none(),

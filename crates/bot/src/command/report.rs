@@ -136,6 +136,9 @@ impl Report {
             ));
         }
         lines.extend(break_lines(&report.breaks));
+        for notice in report.notices.iter().rev().take(INCIDENTS_MAX).rev() {
+            lines.push(format!("notice      {}  {}", time(&notice.since), notice.summary));
+        }
         let unseen = if report.incident_gaps.is_empty() {
             ""
         } else {

@@ -52,10 +52,11 @@ pub(super) struct AlertState {
     refusals: u32,
     /// The highest severity that this bot saw since the alert was opened.
     pub(super) severity: Option<Severity>,
-    /// The severity of the latest message of this bot.
+    /// The severity of the alert at the receiver. Bots do not publish it, so for the alert of another
+    /// bot it is the one that this bot would have sent.
     pub(super) severity_sent: Option<Severity>,
-    /// This bot wanted to open the alert, and no bot has done so. If the incident is over, it sends
-    /// only the end: otherwise no person would learn of an incident that cut off the receiver.
+    /// This bot tried to open the alert, and no bot has done so. It still opens it, and then ends it,
+    /// if the incident is over: otherwise no person would learn of one that cut off the receiver.
     pub(super) is_owed: bool,
 }
 
@@ -97,8 +98,17 @@ impl AlertState {
             }
             (None, _) => self.is_owed,
         };
-        let kind = if self.seen_since.is_some() { MessageKind::Opened } else { MessageKind::Ended };
-        is_missing.then_some(kind)
+        is_missing.then_some(if self.is_open() { MessageKind::Ended } else { MessageKind::Opened })
+    }
+
+    /// Notes the severity that this bot sees now.
+    pub(super) fn raise(&mut self, severity: Option<Severity>, now: Time) {
+        self.severity = self.severity.max(severity);
+        // Bots see a change some seconds apart, so the sender may have seen this one already.
+        let is_fresh = self.latest.is_some_and(|latest| now.since(latest.at) < ALERT_TURN);
+        if self.is_open() && !self.is_mine() && (is_fresh || self.severity_sent.is_none()) {
+            self.severity_sent = self.severity;
+        }
     }
 
     fn needs_repeat(&self, role: SenderRole, now: Time) -> bool {
@@ -123,16 +133,17 @@ impl AlertState {
     }
 
     /// Notes that the receiver did not get a message.
-    pub(super) fn record_failure(&mut self, now: Time) {
+    pub(super) fn record_failure(&mut self, kind: MessageKind, now: Time) {
+        self.is_owed |= kind == MessageKind::Opened && !self.is_open();
         self.missing_since = Some(now);
         self.paused_until = Some(now + ALERT_RETRIED);
     }
 
     /// Notes that the receiver refused a message.
-    pub(super) fn record_refusal(&mut self, now: Time) {
+    pub(super) fn record_refusal(&mut self, kind: MessageKind, now: Time) {
+        self.record_failure(kind, now);
         let pause = ALERT_REFUSED_MIN * 2_u32.saturating_pow(self.refusals.min(16));
         self.refusals = self.refusals.saturating_add(1);
-        self.missing_since = Some(now);
         self.paused_until = Some(now + pause.min(ALERT_REFUSED_MAX));
     }
 
@@ -140,13 +151,13 @@ impl AlertState {
     pub(super) fn learn(&mut self, sent: &SentAlert, now: Time) {
         let is_news = match self.latest {
             None => true,
-            Some(latest) if latest.is_open && sent.is_open => false,
             // The times of one message differ a little, because each bot estimates them.
-            Some(latest) if !latest.is_open && !sent.is_open => sent.at > latest.at + ALERT_TURN,
+            Some(latest) if latest.is_open == sent.is_open => sent.at > latest.at + ALERT_TURN,
             Some(latest) => sent.at > latest.at,
         };
         if is_news {
             self.restart(LatestMessage { at: sent.at, is_open: sent.is_open, is_mine: false }, now);
+            self.severity_sent = self.severity;
         }
     }
 

@@ -269,7 +269,7 @@ fn the_next_bot_takes_over_if_the_first_one_is_dead_or_does_not_reach_the_receiv
 }
 
 #[test]
-fn a_short_incident_is_reported_although_the_first_bot_does_not_reach_the_receiver() {
+fn a_bot_whose_turn_comes_after_a_short_incident_sends_no_end_without_an_opening() {
     let mut play = Play::new(5, false);
     let order = play.order();
     play.bots[order[0]].reaches_receiver = false;
@@ -278,7 +278,10 @@ fn a_short_incident_is_reported_although_the_first_bot_does_not_reach_the_receiv
     play.pass(12);
     play.show(false);
     play.pass(60);
-    assert_eq!(play.take(), [(order[1], Ended)]);
+    assert_eq!(play.take(), []);
+    play.bots[order[0]].reaches_receiver = true;
+    play.pass(60);
+    assert_eq!(play.take(), [(order[0], Opened), (order[0], Ended)]);
 }
 
 #[test]
@@ -433,7 +436,7 @@ fn each_side_of_a_partition_reports_it_and_one_of_them_its_end() {
 }
 
 #[test]
-fn an_incident_that_cut_off_the_receiver_causes_only_its_end_once_it_is_reached_again() {
+fn an_incident_that_cut_off_the_receiver_is_reported_once_it_is_reached_again() {
     for forgets in [false, true] {
         let mut play = Play::new(5, forgets);
         play.bots.iter_mut().for_each(|bot| bot.reaches_receiver = false);
@@ -445,7 +448,7 @@ fn an_incident_that_cut_off_the_receiver_causes_only_its_end_once_it_is_reached_
         play.bots.iter_mut().for_each(|bot| bot.reaches_receiver = true);
         play.pass(200);
         let first = play.order()[0];
-        assert_eq!(play.take(), [(first, Ended)], "{forgets}");
+        assert_eq!(play.take(), [(first, Opened), (first, Ended)], "{forgets}");
         // The same happens again.
         play.bots.iter_mut().for_each(|bot| bot.reaches_receiver = false);
         play.show(true);
@@ -453,7 +456,7 @@ fn an_incident_that_cut_off_the_receiver_causes_only_its_end_once_it_is_reached_
         play.show(false);
         play.bots.iter_mut().for_each(|bot| bot.reaches_receiver = true);
         play.pass(200);
-        assert!(matches!(play.take()[..], [(_, Ended)]), "{forgets}");
+        assert!(matches!(play.take()[..], [(_, Opened), (_, Ended)]), "{forgets}");
     }
 }
 

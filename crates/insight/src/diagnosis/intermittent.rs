@@ -7,14 +7,16 @@ use canary_core::{Snapshot, Time};
 
 use super::assess::Scene;
 use super::assess::failing::LossyBlock;
+use super::notices::LatencyChanges;
 use super::summary::summarize_rates;
 use crate::evidence::Evidence;
 use crate::evidence::block::Block;
-use crate::evidence::counts::AttemptCounts;
+use crate::evidence::counts::{AttemptCounts, SlowAttempts};
 use crate::evidence::matrix::Matrix;
 use crate::evidence::outages::KnownOutages;
 use crate::facts::Hold;
 use crate::facts::pairs::FlawRates;
+use crate::facts::pulse::Fact;
 use crate::finding::Finding;
 use crate::model::{Layer, MODEL};
 use crate::search::cause::Cause;
@@ -34,6 +36,7 @@ pub(super) struct IntermittentLayers {
     outages: BTreeSet<Cause>,
     layers: BTreeMap<Layer, IntermittentLayer>,
     findings: Vec<Finding>,
+    changes: LatencyChanges,
 }
 
 /// The state of one layer.
@@ -68,6 +71,10 @@ impl IntermittentLayers {
         &self.findings
     }
 
+    pub(super) fn notices(&self) -> &[Fact] {
+        self.changes.notices()
+    }
+
     /// Searches again if a step has passed, or the outages have changed. The pairs that are
     /// `broken` need no explanation.
     pub(super) fn update(
@@ -92,7 +99,13 @@ impl IntermittentLayers {
             state.causes.clear();
             state.lossy.clear();
             let evidence = &Evidence::without_pairs(matrix, layer);
-            let counts = AttemptCounts::from_flaws(evidence, state.since, broken, known);
+            let counts = AttemptCounts::from_flaws(
+                evidence,
+                SlowAttempts::Harmful,
+                state.since,
+                broken,
+                known,
+            );
             let Some(counts) = &counts else { continue };
             let groups = &LabelGroups::from_labels(evidence);
             let incumbents = &incumbents(layer, &before, matrix, tracker);
@@ -115,6 +128,7 @@ impl IntermittentLayers {
             state.forget_closed(&causes, incumbents, counts);
             state.causes = causes;
         }
+        self.changes.update(broken, known, &delays_by_loss, matrix, tracker, snapshot);
     }
 
     /// The pairs that go wrong at times in the same way as the pairs of a layer that fail each time.
@@ -168,14 +182,15 @@ impl IntermittentLayer {
         // A long queue also loses packets, and that is the worse news.
         let follows_loss = !is_open && is_due(findings, Layer::Lossy, &found.cause);
         if !follows_loss
-            && let Some(mut finding) = scene.assess_intermittent(found, summary, counts)
+            && let Some(mut finding) = scene.assess_intermittent(found, summary, is_open, counts)
         {
             if is_open {
                 finding.holds.clear();
             } else if !self.has_recent_evidence(found, scene.snapshot) {
                 finding.hold(Hold::MayBeOver);
             }
-            lossy.is_due = finding.has_no_hold();
+            // It explains failures as soon as it is certain, even if nobody is told yet.
+            lossy.is_due = finding.holds.iter().all(|hold| *hold == Hold::NotLasting);
             // A waiting one would take the place of the finding about pairs that lose all large packets.
             if finding.has_no_hold() || layer != Layer::Large {
                 findings.push(finding);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use canary_core::{FailureDetail, Flaw, LatencyCode, Time};
+use canary_core::{FailureDetail, Flaw, Time};
 use fixedbitset::FixedBitSet;
 
 use super::ecmp;
@@ -14,7 +14,7 @@ use crate::evidence::matrix::{Index, NodeState};
 use crate::evidence::{BadPair, Evidence};
 use crate::facts::pairs::{FailureCount, FailureSummary, FlawRates};
 use crate::limits::TIME_ERROR;
-use crate::model::{Layer, MODEL};
+use crate::model::Layer;
 use crate::search::rates::FittedCause;
 
 /// The pairs of one fault begin to fail within two turns and this time.
@@ -46,7 +46,7 @@ pub(super) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
         since: beginning(first_failures, evidence.matrix.pair_interval()),
         streak: pairs.iter().map(|pair| pair.streak).max().unwrap_or_default(),
         pairs: pairs.len(),
-        rates: FlawRates::default(),
+        ..FailureSummary::default()
     }
 }
 
@@ -73,8 +73,8 @@ pub(super) fn summarize_rates(found: &FittedCause, counts: &AttemptCounts<'_>) -
         }
     }
     flaws.attempts.sort_unstable_by_key(|attempt| attempt.at);
-    let failures = flaws.attempts.iter().filter_map(|attempt| attempt.failure());
     let mut rates = flaws.rates(found.fit.all);
+    let failures = flaws.attempts.iter().filter_map(|attempt| attempt.failure());
     rates.same_ports = ecmp::failing_share(&found.block, counts.evidence);
     FailureSummary {
         failures: FailureCount::by_frequency(failures),
@@ -95,6 +95,10 @@ struct CauseFlaws<'a> {
     /// How many of them belong to pairs that will go on failing.
     still_failing: f64,
     packet_bytes_max: Option<u16>,
+    /// The round trips of the slow ones.
+    slow: Vec<Duration>,
+    /// Their usual round trips.
+    usual: Vec<Duration>,
 }
 
 impl<'a> CauseFlaws<'a> {
@@ -117,6 +121,10 @@ impl<'a> CauseFlaws<'a> {
             }
             self.attempts.push(attempt);
             flawed_targets.insert(attempt.target);
+            if let Some(Flaw::Slow { total, usual }) = attempt.flaw {
+                self.slow.push(total.decode() / node.row_data.round_trips());
+                self.usual.push(usual.decode() / node.row_data.round_trips());
+            }
             let position = bad_now.binary_search_by_key(&attempt.target, |pair| pair.target);
             let Ok(pair) = position.map(|position| &bad_now[position]) else { continue };
             let bytes_max = pair.detail.and_then(FailureDetail::packet_bytes_max);
@@ -130,30 +138,20 @@ impl<'a> CauseFlaws<'a> {
     }
 
     /// The shares among so many attempts in all.
-    fn rates(&self, all: f64) -> FlawRates {
-        let mut slow = Vec::new();
-        let mut usual = Vec::new();
-        for attempt in &self.attempts {
-            if let Some(Flaw::Slow { total, usual: expected }) = attempt.flaw {
-                slow.push(total);
-                usual.push(expected);
-            }
-        }
+    fn rates(&mut self, all: f64) -> FlawRates {
         let bad = self.attempts.len();
         let failed = self.attempts.iter().filter(|attempt| attempt.failure().is_some()).count();
-        // Less one standard deviation, so that the first few attempts do not overstate it.
-        let failed_at_least = failed - failed.isqrt();
         FlawRates {
             bad_share: share(bad, all),
             failed_share: share(failed, all),
-            fails_often: share(failed_at_least, all) >= MODEL.fails_often || 2 * failed > bad,
             still_failing_share: share(self.still_failing as usize, all),
             lasted: match (self.time_after(1), self.time_after(9)) {
                 (Some(early), Some(late)) => late.since(early),
                 _ => Duration::ZERO,
             },
-            slow: median(slow),
-            usual: median(usual),
+            latest: self.time_after(10),
+            slow: median(&mut self.slow),
+            usual: median(&mut self.usual),
             same_ports: None,
         }
     }
@@ -184,7 +182,7 @@ fn lasting_share(node: &NodeState, targets: &FixedBitSet, evidence: &Evidence<'_
     (1.0 - 3.0 * recovered as f64 / failing.max(1) as f64).max(0.0)
 }
 
-fn median(mut latencies: Vec<LatencyCode>) -> Duration {
+fn median(latencies: &mut [Duration]) -> Duration {
     latencies.sort_unstable();
-    latencies.get(latencies.len() / 2).map_or(Duration::ZERO, |median| median.decode())
+    latencies.get(latencies.len() / 2).copied().unwrap_or_default()
 }

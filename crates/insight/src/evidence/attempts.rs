@@ -34,9 +34,17 @@ pub(crate) struct FlawedAttempt {
     pub(crate) target: u32,
     /// `None` if only its large packets were lost.
     pub(crate) flaw: Option<Flaw>,
+    /// Whether it was answered after over a second. Released bots do not publish this.
+    pub(crate) is_long: bool,
+    /// The size of its harm, if it was slow.
+    pub(crate) slowness: f32,
 }
 
 impl FlawedAttempt {
+    pub(crate) fn new(at: Time, target: u32, flaw: Option<Flaw>) -> Self {
+        Self { at, target, flaw, is_long: false, slowness: 0.0 }
+    }
+
     /// The kind of its failure, if it failed.
     pub(crate) fn failure(&self) -> Option<Failure> {
         if let Some(Flaw::Failed(kind)) = self.flaw { Some(kind) } else { None }

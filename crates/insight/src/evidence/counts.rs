@@ -51,6 +51,22 @@ impl Gap {
     }
 }
 
+/// Which of the attempts that were slower than usual count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SlowAttempts {
+    /// Those that applications feel. The waves of a working line then hide no fault, and take no
+    /// part in choosing its culprit.
+    Harmful,
+    All,
+}
+
+impl SlowAttempts {
+    fn counts(self, flawed: &FlawedAttempt, layer: Layer) -> bool {
+        flawed.layer() == layer
+            && (layer != Layer::Slow || self == Self::All || flawed.slowness >= 1.0)
+    }
+}
+
 /// The attempts of all pairs in one layer: those that lost packets or failed, those that lost
 /// large packets, or the slow ones.
 #[derive(Debug)]
@@ -60,6 +76,7 @@ pub(crate) struct AttemptCounts<'a> {
     start: Time,
     /// Earlier attempts do not count.
     since: Time,
+    slow: SlowAttempts,
     /// By source: the attempts of each of its pairs.
     pub(crate) per_pair: Vec<Steps>,
     /// By source: the targets whose attempts count.
@@ -79,13 +96,14 @@ impl<'a> AttemptCounts<'a> {
     /// `None` if no attempt went wrong. The pairs that are `broken` have an incident already.
     pub(crate) fn from_flaws(
         evidence: &'a Evidence<'a>,
+        slow: SlowAttempts,
         since: Time,
         broken: &[Block],
         outages: &KnownOutages,
     ) -> Option<Self> {
         let matrix = evidence.matrix;
         let mut flawed = matrix.nodes().flat_map(|(_, node)| &node.row_data.attempts.flawed);
-        if !flawed.any(|flawed| flawed.layer() == evidence.layer) {
+        if !flawed.any(|flawed| slow.counts(flawed, evidence.layer)) {
             return None;
         }
         let start = window_start(matrix.now());
@@ -93,6 +111,7 @@ impl<'a> AttemptCounts<'a> {
             evidence,
             start,
             since: since.max(start),
+            slow,
             per_pair: Vec::new(),
             measured: vec![FixedBitSet::new(); matrix.len()],
             gaps: vec![Vec::new(); matrix.len()],
@@ -185,7 +204,7 @@ impl<'a> AttemptCounts<'a> {
     ) -> impl Iterator<Item = FlawInStep<'a>> {
         let node = self.evidence.matrix.node(source);
         let all = node.into_iter().flat_map(|node| &node.row_data.attempts.flawed);
-        all.filter(move |flawed| flawed.at > self.since && flawed.layer() == layer)
+        all.filter(move |flawed| flawed.at > self.since && self.slow.counts(flawed, layer))
             .filter_map(move |flawed| self.with_step(source, flawed))
     }
 

@@ -57,8 +57,12 @@ impl Evidence<'_> {
             }
         }
         for (node, mut failures) in by_node.into_iter().enumerate() {
-            let is_refused = failures.refused * 2 > failures.count();
-            self.lost[node] = failures.median_first().map(|at| LostNode { at, is_refused });
+            let Some(at) = failures.median_first() else { continue };
+            // If its address has just refused while its bot ran, a firewall does that.
+            let has_firewall =
+                self.matrix.node(node).is_some_and(|node| node.refused_while_running(Some(at)));
+            let is_refused = failures.refused * 2 > failures.count() && !has_firewall;
+            self.lost[node] = Some(LostNode { at, is_refused });
         }
         self.rejected = self.behind_firewall();
         for node in self.rejected.ones() {

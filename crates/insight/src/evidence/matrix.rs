@@ -8,10 +8,14 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{MemberView, NodeName, Record, RosterId, Row, RowState, Snapshot, Status, Time};
+use canary_core::pulse::ZONE;
+use canary_core::{
+    Flaw, MemberView, NodeName, Record, RosterId, Row, RowState, Snapshot, State, Status, Time,
+};
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::attempts::FlawedAttempt;
+use crate::harm::Tolerance;
 use crate::limits::{ATTEMPT, PROPAGATION};
 use crate::model::MODEL;
 
@@ -319,6 +323,52 @@ impl Matrix {
     /// The index of a node.
     pub(crate) fn index(&self, name: &NodeName) -> Option<Index> {
         self.index.get(name).copied()
+    }
+
+    /// The tolerance of a fault on these paths. `host` is its culprit, if that is one node.
+    pub(crate) fn tolerance<'a>(
+        &self,
+        paths: impl Iterator<Item = [&'a NodeName; 2]>,
+        host: Option<&NodeName>,
+        snapshot: &Snapshot,
+    ) -> Tolerance {
+        let of_paths =
+            Tolerance::new(paths.filter_map(|path| self.usual_round_trip(path, snapshot)));
+        let has_neighbours = host.is_some_and(|host| !self.is_alone_in_zone(host));
+        if has_neighbours && of_paths == Tolerance::LAN { Tolerance::OWN_LINK } else { of_paths }
+    }
+
+    /// The usual round trip of a pair, if it is known. A source only publishes it with a slow
+    /// attempt. Without one, its latest attempt is as good.
+    fn usual_round_trip(
+        &self,
+        [source, target]: [&NodeName; 2],
+        snapshot: &Snapshot,
+    ) -> Option<Duration> {
+        let data = &self.node(self.index(source)?)?.row_data;
+        let index = self.index(target)? as u32;
+        for flawed in data.attempts.flawed.iter().rev().filter(|flawed| flawed.target == index) {
+            if let Some(Flaw::Slow { usual, .. }) = flawed.flaw {
+                return Some(usual.decode() / data.round_trips());
+            }
+        }
+        let row = match snapshot.member(source) {
+            Some(member) if *source != snapshot.me.name => &member.row,
+            _ => &snapshot.own_row,
+        };
+        let State::Ok { total, request, .. } = row.as_ref()?.cell_of(target)?.state else {
+            return None;
+        };
+        // A lost packet delays only one of the two.
+        let of_total = total.decode() / data.round_trips();
+        Some(request.map_or(of_total, |request| request.decode().min(of_total)))
+    }
+
+    /// Whether a node is the only one of its zone, so that all its paths lead to other zones.
+    fn is_alone_in_zone(&self, name: &NodeName) -> bool {
+        let node = self.index(name).and_then(|index| self.node(index));
+        let Some(zone) = node.and_then(|node| node.record.labels.value(ZONE)) else { return false };
+        self.nodes().filter(|(_, node)| node.record.labels.value(ZONE) == Some(zone)).count() == 1
     }
 
     /// How often others measure a node.

@@ -17,6 +17,8 @@ pub enum Hold {
     MayBeOutage,
     /// A healthy network loses or delays as much.
     TooMild,
+    /// Its harm has not lasted long enough for its size.
+    NotLasting,
     /// The latest measurements do not show it.
     MayBeOver,
     /// It may be left over from a repaired fault.
@@ -44,6 +46,7 @@ impl Hold {
             Self::MayBeLoss => "may_be_loss",
             Self::MayBeOutage => "may_be_outage",
             Self::TooMild => "too_mild",
+            Self::NotLasting => "not_lasting",
             Self::MayBeOver => "may_be_over",
             Self::MayBeRepaired => "may_be_repaired",
             Self::HostsBusy => "hosts_busy",

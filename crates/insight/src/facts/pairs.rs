@@ -6,6 +6,7 @@ use canary_core::{Failure, FailureDetail, NodeName, PortShare, Status, Time};
 
 use super::quorum::Quorum;
 use super::route::FaultyRoute;
+use crate::harm::Harm;
 use crate::incident::{Culprit, Way};
 use crate::model::Layer;
 
@@ -19,6 +20,8 @@ pub(crate) struct BadPairs {
     pub(crate) lost: Option<Way>,
     /// The direction in which packets take longer. `None` if it is both, or not clear.
     pub(crate) delay: Option<OneWayDelay>,
+    /// The direction of the connections that go wrong. `None` if it is both, or not clear.
+    pub(crate) harmed: Option<Way>,
 }
 
 /// A summary of the bad pairs of a cause.
@@ -38,6 +41,10 @@ pub(crate) struct FailureSummary {
     pub(crate) pairs: usize,
     /// Only for attempts that go wrong now and then.
     pub(crate) rates: FlawRates,
+    /// The effect of these attempts on applications.
+    pub(crate) harm: Harm,
+    /// The index of a source on the side whose attempts go wrong, if those of the other side do not.
+    pub(crate) harmed_source: Option<usize>,
 }
 
 impl FailureSummary {
@@ -78,13 +85,13 @@ pub(crate) struct FlawRates {
     pub(crate) failed_share: f64,
     /// The share of attempts that failed in pairs that have not worked since.
     pub(crate) still_failing_share: f64,
-    /// Whether users see it as failures: they are frequent, or most of the flaws.
-    pub(crate) fails_often: bool,
     /// The time from the first tenth of the bad attempts to the last.
     pub(crate) lasted: Duration,
-    /// The median latency of the slow attempts.
+    /// When the latest bad attempt ended.
+    pub(crate) latest: Option<Time>,
+    /// The median round trip of the slow attempts.
     pub(crate) slow: Duration,
-    /// The median of their usual latencies.
+    /// The median of their usual round trips.
     pub(crate) usual: Duration,
     /// How many connections fail, if they are always the same ones.
     pub(crate) same_ports: Option<PortShare>,

@@ -8,6 +8,7 @@ use canary_core::pulse::{Counter, Rise};
 use canary_core::{NodeName, Time, Wall};
 
 use super::hold::Hold;
+use crate::harm::Tolerance;
 
 /// The results at one time.
 #[derive(Clone, Debug, Default)]
@@ -35,15 +36,17 @@ pub enum Location {
     Between(String),
     /// All connections.
     Everywhere,
+    /// Those between two groups of nodes.
+    Sides([Vec<NodeName>; 2]),
 }
 
 impl Location {
-    /// The nodes that it names, sorted.
+    /// The nodes that it names, sorted. Of two sides, these are the nodes of the first one.
     pub fn nodes(&self) -> &[NodeName] {
         match self {
             Self::Node(name) => std::slice::from_ref(name),
             Self::Path(names) => names,
-            Self::Group(_, names) => names,
+            Self::Group(_, names) | Self::Sides([names, _]) => names,
             Self::Between(_) | Self::Everywhere => &[],
         }
     }
@@ -65,6 +68,7 @@ impl Location {
             Self::Group(..) => "group",
             Self::Between(_) => "between",
             Self::Everywhere => "everywhere",
+            Self::Sides(_) => "sides",
         }
     }
 }
@@ -167,6 +171,8 @@ pub enum FactKind {
     Bursts,
     /// Connections are dropped after at most this silence.
     IdleTimeout(Duration),
+    /// Round trips take longer than before, and that is no incident. The probes find this.
+    Latency,
 }
 
 impl FactKind {
@@ -179,6 +185,7 @@ impl FactKind {
             Self::Loss => "loss",
             Self::Bursts => "bursts",
             Self::IdleTimeout(_) => "idle_timeout",
+            Self::Latency => "latency",
         }
     }
 }
@@ -221,6 +228,8 @@ pub(crate) struct LastingFault {
     pub(crate) since: Option<Time>,
     /// Whether another location explains the results almost as well.
     pub(crate) has_rival: bool,
+    /// The limits of its paths.
+    pub(crate) tolerance: Tolerance,
     /// Why it must not open an incident now.
     pub(crate) hold: Option<Hold>,
 }

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time};
 
 use super::explanations::{Explanations, REPEATS_WITHIN};
+use crate::evidence::matrix::Matrix;
 use crate::facts::pulse::{Break, BreakKind, Location, PulseRemark};
 use crate::facts::{Remark, Statement};
 use crate::finding::{Finding, Key};
+use crate::harm::{REPEATS_MIN, Tolerance};
 use crate::incident::{Culprit, Group, Kind, Pairs, Subkind};
 use crate::model::{Layer, MODEL};
-
-/// So many breaks within [`REPEATS_WITHIN`] are an incident. A failover and its way back are two.
-const REPEATS_MIN: usize = 3;
 
 /// A finding with the key that the probes give to a loss there, so that both are one incident.
 pub(super) fn finding(
@@ -33,8 +33,8 @@ pub(super) fn finding(
                 Culprit::Path { source: source.clone(), target: target.clone(), both_ways: true };
             (Kind::PathLossy, path, between(&named[..1], &named[1..]))
         }
-        Location::Group(label, nodes) => {
-            let from = Group { label: label.clone(), is_rest: false, nodes: nodes.clone() };
+        Location::Group(..) | Location::Sides(_) => {
+            let from = Group { label: location.label(), is_rest: false, nodes: named.to_vec() };
             let to = Group { label: None, is_rest: true, nodes: rest.clone() };
             (Kind::GroupLossy, Culprit::Groups { from, to, both_ways: true }, between(named, &rest))
         }
@@ -93,6 +93,7 @@ pub(super) fn repeated_breaks<'a>(
     breaks: impl Iterator<Item = &'a Arc<Break>>,
     explanations: &Explanations,
     judged: Time,
+    matrix: &Matrix,
     snapshot: &Snapshot,
 ) -> Vec<Finding> {
     let mut all: BTreeMap<SeriesKey<'_>, Vec<Arc<Break>>> = BTreeMap::new();
@@ -103,8 +104,10 @@ pub(super) fn repeated_breaks<'a>(
             .or_default()
             .push(Arc::clone(one));
     }
-    let going_on = all.into_values().filter(|series| goes_on(series, judged));
-    going_on.filter_map(|series| series_finding(series, explanations, judged, snapshot)).collect()
+    let going_on = all.into_values().filter(|series| goes_on(series, REPEATS_WITHIN, judged));
+    going_on
+        .filter_map(|series| series_finding(series, explanations, judged, matrix, snapshot))
+        .collect()
 }
 
 /// `series` has the oldest break first.
@@ -112,8 +115,12 @@ fn series_finding(
     mut series: Vec<Arc<Break>>,
     explanations: &Explanations,
     judged: Time,
+    matrix: &Matrix,
     snapshot: &Snapshot,
 ) -> Option<Finding> {
+    let pairs = series.last()?.pairs.iter().map(<[_; 2]>::each_ref);
+    let Tolerance { break_min, breaks_within, .. } = matrix.tolerance(pairs, None, snapshot);
+    series.retain(|one| one.kind != BreakKind::Stalled || one.length >= break_min);
     let latest = Arc::clone(series.last()?);
     let subkind = match latest.kind {
         BreakKind::Stalled => Subkind::ShortBreaks,
@@ -127,25 +134,26 @@ fn series_finding(
     let outage = Key::pairs(Layer::Failing, &finding.culprit);
     let own = [outage.id(), finding.key.id()];
     series.retain(|one| {
-        latest.time.since(one.time) <= REPEATS_WITHIN
+        latest.time.since(one.time) <= breaks_within
             && explanations.incidents_of(one).all(|id| own.contains(&id))
     });
-    if !goes_on(&series, judged) {
+    if !goes_on(&series, breaks_within, judged) {
         return None;
     }
     if series.iter().flat_map(|one| explanations.incidents_of(one)).any(|id| id == outage.id()) {
         finding.key = outage;
     }
     finding.since = Some(series.first()?.at);
+    finding.last_sign = Some(latest.at);
     let shown = series.into_iter().rev().take(REPEATS_MIN).collect();
     finding.remarks.push(Remark::Pulse(PulseRemark::Breaks(shown)));
     Some(finding)
 }
 
-fn goes_on(series: &[Arc<Break>], judged: Time) -> bool {
+fn goes_on(series: &[Arc<Break>], within: Duration, judged: Time) -> bool {
     let Some([first, .., last]) = series.last_chunk::<REPEATS_MIN>() else { return false };
     let span = last.time.since(first.time);
-    span <= REPEATS_WITHIN && judged.since(last.time) < span.max(MODEL.lasts)
+    span <= within && judged.since(last.time) < span.max(MODEL.lasts)
 }
 
 /// Adds repeated breaks to the evidence of each fault of the matrix with the same culprit.

@@ -6,23 +6,25 @@
 
 use std::time::Duration;
 
-use canary_core::pulse::{BEAT, Bursts, ZONE};
-use canary_core::{NodeName, Record, Snapshot, Time};
+use canary_core::pulse::{BEAT, Bursts};
+use canary_core::{NodeName, Snapshot, Time};
 
 use super::explanations::Explanations;
 use super::findings::finding;
 use super::graph::{ConnectionGraph, Edge};
 use super::locate::{LocatedCause, Locator, OneWay, RATE_MAX, Trials};
 use super::sources::BeatCount;
+use crate::evidence::matrix::Matrix;
 use crate::facts::pulse::{FactKind, LastingFault, Location, PulseSymptom};
 use crate::facts::{Doubt, Hold, Statement};
 use crate::finding::{Finding, wall};
+use crate::harm::{SAMPLED_PATHS, Tolerance};
 use crate::incident::Subkind;
 use crate::model::MODEL;
 use crate::search::fit::{Fit, TimedCount};
 
-/// A lower loss is not reported: it harms few programs, and the window is too short for it.
-const LOSS_MIN: f64 = 0.002;
+/// A lower loss is not reported: it harms no path, and the window is too short for it.
+const LOSS_MIN: f64 = Tolerance::OWN_LINK.loss;
 /// From this loss on, bursts are not judged: single packets are lost too, and the probes find the
 /// cause.
 const LOSS_OF_PROBES: f64 = 0.02;
@@ -40,6 +42,7 @@ pub(super) fn find(
     locator: &Locator<'_>,
     explanations: &Explanations,
     before: &[LastingFault],
+    matrix: &Matrix,
     snapshot: &Snapshot,
 ) -> Vec<LastingFault> {
     let results = UnexplainedResults::new(locator.graph, explanations);
@@ -48,7 +51,8 @@ pub(super) fn find(
         for cause in causes(locator, results.burst_trials(symptom)) {
             let is_clear = cause.rate >= RATE_MAX && cause.value >= MODEL.opens;
             if is_clear || is_among(before, symptom, &cause.location) {
-                faults.push(LastingFault::new(symptom, cause));
+                let tolerance = tolerance(&cause, locator.graph, matrix, snapshot);
+                faults.push(LastingFault::new(symptom, cause, tolerance));
             }
         }
     }
@@ -58,15 +62,28 @@ pub(super) fn find(
         let is_clear =
             loss.rate >= LOSS_MIN && cause.lead >= MODEL.lead_sure && cause.value >= MODEL.opens;
         if is_clear || is_among(before, PulseSymptom::Loss, &cause.location) {
+            let tolerance = tolerance(&cause, locator.graph, matrix, snapshot);
             faults.push(LastingFault {
                 share: loss.rate,
                 since: Some(loss.since),
                 hold: loss_hold(&cause, &counts, snapshot),
-                ..LastingFault::new(PulseSymptom::Loss, cause)
+                ..LastingFault::new(PulseSymptom::Loss, cause, tolerance)
             });
         }
     }
     faults
+}
+
+fn tolerance(
+    cause: &LocatedCause,
+    graph: &ConnectionGraph<'_>,
+    matrix: &Matrix,
+    snapshot: &Snapshot,
+) -> Tolerance {
+    let sample = cause.edges.iter().step_by(cause.edges.len() / SAMPLED_PATHS + 1);
+    let pairs = sample.map(|edge| [graph.direct[*edge].from, graph.direct[*edge].to]);
+    let host = if let Location::Node(host) = &cause.location { Some(host) } else { None };
+    matrix.tolerance(pairs.map(|pair| pair.map(|node| graph.name(node))), host, snapshot)
 }
 
 fn loss_hold(cause: &LocatedCause, counts: &[&BeatCount], snapshot: &Snapshot) -> Option<Hold> {
@@ -230,7 +247,7 @@ fn goes_on(counts: &[&BeatCount], usual_loss: f64, snapshot: &Snapshot) -> bool 
 }
 
 impl LastingFault {
-    fn new(symptom: PulseSymptom, cause: LocatedCause) -> Self {
+    fn new(symptom: PulseSymptom, cause: LocatedCause, tolerance: Tolerance) -> Self {
         Self {
             symptom,
             location: cause.location,
@@ -239,6 +256,7 @@ impl LastingFault {
             path_count: cause.edges.len(),
             since: None,
             has_rival: cause.lead < MODEL.lead_sure,
+            tolerance,
             hold: None,
         }
     }
@@ -250,22 +268,27 @@ impl LastingFault {
         }
     }
 
-    /// `None` for a little loss and for narrow links between zones, where both are normal. Also
-    /// `None` if it names a node that the snapshot does not list.
+    /// `None` if a working path may be as bad. A loss on other paths than those of one host is left to
+    /// the probes, which see all of them.
     pub(super) fn finding(&self, snapshot: &Snapshot) -> Option<Finding> {
-        let is_host = match &self.location {
-            Location::Node(name) => !is_alone_in_zone(name, snapshot)?,
-            _ => false,
-        };
+        let is_listed =
+            |name: &NodeName| *name == snapshot.me.name || snapshot.member(name).is_some();
+        let is_host = matches!(self.location, Location::Node(_));
+        if is_host && !self.location.nodes().iter().all(is_listed) {
+            return None;
+        }
+        let is_own_link = self.tolerance == Tolerance::OWN_LINK;
+        let size =
+            if self.symptom == PulseSymptom::Loss { self.share / self.tolerance.loss } else { 1.0 };
         let subkind = match self.symptom {
-            PulseSymptom::Loss if is_host => Subkind::BeatsLost,
-            PulseSymptom::BurstsSlow if is_host => Subkind::TransfersSlow,
+            PulseSymptom::Loss if is_own_link || is_host && size >= 1.0 => Subkind::BeatsLost,
+            PulseSymptom::BurstsSlow if is_own_link => Subkind::TransfersSlow,
             PulseSymptom::BurstsFail => Subkind::TransfersSlow,
             PulseSymptom::Loss | PulseSymptom::BurstsSlow => return None,
         };
         let mut found = Finding {
             since: self.since.map(|since| wall(since, snapshot.now)),
-            lasts_min: PROBES_FIRST,
+            lasts_min: PROBES_FIRST.max(self.tolerance.lasting_for(size)),
             holds: Vec::from_iter(self.hold),
             ..finding(subkind, &self.location, Statement::LastingPulse(self.clone()), snapshot)
         };
@@ -274,17 +297,4 @@ impl LastingFault {
         }
         Some(found)
     }
-}
-
-/// Whether a node is the only one of its zone, so that all its connections lead to other zones.
-/// `None` if the snapshot does not list it.
-fn is_alone_in_zone(name: &NodeName, snapshot: &Snapshot) -> Option<bool> {
-    let record = records(snapshot).find(|record| record.name == *name)?;
-    let Some(zone) = record.labels.value(ZONE) else { return Some(false) };
-    let in_zone = records(snapshot).filter(|record| record.labels.value(ZONE) == Some(zone));
-    Some(in_zone.count() == 1)
-}
-
-fn records(snapshot: &Snapshot) -> impl Iterator<Item = &Record> {
-    snapshot.nodes().map(|member| &*member.record).chain([&*snapshot.me])
 }

@@ -8,7 +8,7 @@ use fixedbitset::FixedBitSet;
 use crate::evidence::block::{Block, Direction};
 use crate::evidence::counts::{AttemptCounts, Steps, TargetAndStep};
 use crate::evidence::matrix::Index;
-use crate::model::{MODEL, STEPS};
+use crate::model::{Layer, MODEL, STEPS};
 use crate::search::fit::{BlockCounts, Expected, Fit, StepCounts};
 
 /// The explanation of the attempts without the cause that is tested.
@@ -95,7 +95,8 @@ impl Background {
         let bad: f32 = free.bad.iter().chain(&covered.bad[..began]).sum();
         let all: f32 = free.all.iter().chain(&covered.all[..began]).sum();
         let share = (f64::from(bad) + 1.0) / (f64::from(all) + 1.0 / MODEL.healthy_max);
-        share.clamp(MODEL.healthy_min, MODEL.healthy_max)
+        let is_lossy = counts.evidence.layer == Layer::Lossy;
+        share.clamp(if is_lossy { MODEL.lossy_min } else { MODEL.healthy_min }, MODEL.healthy_max)
     }
 
     /// Sums up the attempts of a block.

@@ -14,6 +14,7 @@ use canary_core::Time;
 
 use crate::evidence::block::Block;
 use crate::evidence::counts::Steps;
+use crate::harm::Activity;
 use crate::model::{MODEL, STEPS, nats};
 
 /// Chance and other causes explain at most this share of the attempts, so that the evidence of a
@@ -161,6 +162,15 @@ impl Fit {
     pub(crate) fn steps(&self) -> Range<usize> {
         let end = (u128::BITS - self.active.leading_zeros()) as usize;
         end.min(self.active.trailing_zeros() as usize)..end
+    }
+
+    /// When it was active.
+    pub(crate) fn activity(&self) -> Activity {
+        Activity {
+            active: MODEL.step * self.active_steps(),
+            span: MODEL.step * self.steps().len() as u32,
+            episodes: (self.active & !(self.active << 1)).count_ones(),
+        }
     }
 
     /// The sum over the steps in which it was active.

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use canary_core::{CheckResult, CheckState, CheckedBy, Failure, NodeName, Record, Snapshot, Time};
 
+use crate::harm::Harm;
 use crate::limits::{
     CHECK_ATTEMPT, CHECK_RESULTS_MAX, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, TIME_ERROR,
 };
@@ -142,6 +143,12 @@ impl CheckColumn {
     /// Whether the cause is the service itself, and not the network of some hosts.
     pub(super) fn blames_service(&self) -> bool {
         self.blamed == AffectedHosts::All
+    }
+
+    /// The effect of the cause on the requests of its hosts.
+    pub(super) fn harm(&self) -> Harm {
+        let Fit { all, bad, .. } = self.fit;
+        Harm { attempts: all, failed: bad, activity: self.fit.activity(), ..Harm::default() }
     }
 
     /// Whether the service fails for one host after the other.

@@ -7,10 +7,15 @@ use canary_core::{
 
 use super::column::CheckColumn;
 use super::lasting::{note, works};
+use crate::facts::Hold;
 use crate::facts::pairs::FailureCount;
 use crate::facts::service_check::Scope;
+use crate::harm::Tolerance;
 use crate::limits::TIME_ERROR;
 use crate::model::MODEL;
+
+/// The request of a URL takes up to so many round trips: name, connection, TLS and answer.
+const URL_ROUND_TRIPS: u32 = 4;
 
 /// A check that fails for some hosts.
 #[derive(Debug)]
@@ -31,6 +36,8 @@ pub(super) struct FailingCheck<'a> {
     pub(super) status: Option<u16>,
     /// Why its TLS handshake fails.
     pub(super) reason: Option<String>,
+    /// Why its harm is no reason for an incident. Only a check that fails at times has one.
+    pub(super) hold: Option<Hold>,
 }
 
 /// A host for which a check fails.
@@ -64,7 +71,9 @@ impl<'a> FailingCheck<'a> {
         }
         let spared = spared(by, &hosts, since);
         let measured = hosts.len() + spared.len();
+        let hold = column.harm().hold(tolerance(check, by, failure));
         Some(Self {
+            hold: hold.filter(|_| column.comes_and_goes),
             check,
             column,
             measured,
@@ -131,6 +140,15 @@ impl<'a> FailingCheck<'a> {
             _ => self.failure == Failure::Dns,
         }
     }
+}
+
+/// Only a timeout can be the fault of a long line. Its length shows in the results that are good.
+fn tolerance(check: &ServiceCheck, by: &CheckedBy, failure: Failure) -> Tolerance {
+    let round_trips = if check.kind() == CheckKind::Http { URL_ROUND_TRIPS } else { 1 };
+    Tolerance::new(by.results.iter().filter_map(|(_, result)| match result.state {
+        CheckState::Ok(Some(latency)) if failure == Failure::Timeout => Some(latency / round_trips),
+        _ => None,
+    }))
 }
 
 fn has_host(hosts: &[FailingHost<'_>], name: &NodeName) -> bool {

@@ -74,11 +74,15 @@ pub(super) fn from_checks(
     let facts = facts(together);
     let since = together.iter().map(|one| one.since).min().unwrap_or(now.time);
     let culprit = culprit(together, &facts.hosts);
+    let is_critical = facts.hosts.len() > 1
+        && together.iter().any(|one| !one.column.comes_and_goes || one.column.harm().is_critical());
+    let failures = together.iter().flat_map(|one| &one.hosts);
     let mut finding = Finding {
         key,
         subkind: Some(Subkind::CheckFailed),
-        severity: if facts.hosts.len() > 1 { Severity::Critical } else { Severity::Warning },
+        severity: if is_critical { Severity::Critical } else { Severity::Warning },
         since: Some(wall(since, now)),
+        last_sign: failures.map(|host| wall(host.result.at, now)).max(),
         lasts_min: LASTS_MIN,
         // The closest kind that programs know.
         ..Finding::new(
@@ -99,6 +103,9 @@ pub(super) fn from_checks(
         finding.hold(Hold::MayBeChance);
     } else if !beyond_chance.iter().any(|one| one.is_decided(now.time)) {
         finding.hold(Hold::CulpritUnclear);
+    }
+    if together.iter().all(|one| one.hold.is_some()) {
+        finding.holds.extend(together[0].hold);
     }
     // Checks that fail together are no independent evidence.
     if together.iter().all(|one| one.column.fit.nats < MODEL.opens + MODEL.lead_sure) {

@@ -1,5 +1,6 @@
 //! The life of one finding: it waits, becomes an incident, and changes.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,8 +9,11 @@ use canary_core::{Now, Time, Wall};
 use crate::assessment::WaitingFinding;
 use crate::facts::Hold;
 use crate::finding::{Finding, wall};
-use crate::incident::{Change, IncidentState, Kind, Severity, Subkind};
-use crate::limits::{CLOSE_AFTER, CLOSE_AFTER_MAX, GAP, LASTS_MIN, UNSETTLED_FACTOR};
+use crate::incident::{Change, Course, IncidentState, Kind, Severity, Subkind};
+use crate::limits::{
+    CLOSE_AFTER, CLOSE_AFTER_MAX, GAP, LASTS_MIN, REOPENED_WITHIN, REPAIR_KNOWN_WITHIN,
+    UNSETTLED_FACTOR,
+};
 use crate::model::Layer;
 use crate::same_fault::FaultFacts;
 use crate::wording;
@@ -27,6 +31,8 @@ pub(super) struct TrackedFinding {
     pub(super) found_at: Time,
     /// When it was found for the last time.
     pub(super) seen_at: Time,
+    /// See [`IncidentState`].
+    last_sign: Wall,
     /// Since when it has blamed the same culprit.
     same_since: Time,
     returns: Returns,
@@ -35,12 +41,14 @@ pub(super) struct TrackedFinding {
 }
 
 /// How an incident has come back after it was over.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Returns {
     /// How often it was closed, and opened again.
     pub(super) reopened: u32,
     /// The longest pause after which it came back. Very long ones do not count.
     pub(super) pause_max: Duration,
+    /// See [`IncidentState`].
+    pub(super) outages: Vec<Range<Wall>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -74,6 +82,7 @@ impl TrackedFinding {
             since,
             found_at: now,
             seen_at: now,
+            last_sign: since,
             same_since: now,
             returns,
             change: None,
@@ -92,6 +101,7 @@ impl TrackedFinding {
         if self.finding.culprit != finding.culprit {
             self.same_since = now.time;
         }
+        self.record_times(&finding, now.wall);
         if self.delays_change(&finding, now.time) {
             return None;
         }
@@ -110,6 +120,32 @@ impl TrackedFinding {
             Some(before) if before.severity != self.finding.severity => Some(Change::Changed),
             Some(_) => None,
         }
+    }
+
+    fn record_times(&mut self, finding: &Finding, now: Wall) {
+        self.last_sign = finding.last_sign.unwrap_or(now.back(REPAIR_KNOWN_WITHIN));
+        let outages = &mut self.returns.outages;
+        outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
+        if finding.course() != Course::Outage {
+            return;
+        }
+        let began = finding.since.unwrap_or(self.since);
+        match outages.last_mut() {
+            Some(latest) if began <= latest.end => latest.end = now,
+            // The first one may be older than a restart of this bot.
+            None => outages.push(began.min(self.since)..now),
+            Some(_) => outages.push(began..now),
+        }
+    }
+
+    /// The incident at its worst, as it is remembered.
+    pub(super) fn closed(&self, now: Now) -> Option<IncidentState> {
+        Some(IncidentState {
+            closed: Some(wall(self.seen_at, now)),
+            last_sign: self.last_sign,
+            outages: self.returns.outages.clone(),
+            ..IncidentState::clone(self.worst.as_ref()?)
+        })
     }
 
     /// Whether a finding with another kind or culprit than the incident is still ignored. At the
@@ -147,6 +183,9 @@ impl TrackedFinding {
             subkind: finding.subkind,
             culprit: finding.culprit.clone(),
             since: self.since,
+            last_sign: self.last_sign,
+            course: finding.course(),
+            outages: self.returns.outages.clone(),
             opened: self.incident.as_ref().map_or(now, |incident| incident.opened),
             closed: None,
             seems_over: false,
@@ -197,7 +236,7 @@ impl TrackedFinding {
 
     /// How long it is kept without evidence. This grows each time it comes back.
     pub(super) fn close_after(&self) -> Duration {
-        let Returns { reopened, pause_max } = self.returns;
+        let Returns { reopened, pause_max, .. } = self.returns;
         let doubled = CLOSE_AFTER * 2u32.pow(reopened.min(8));
         let time = match self.finding.layer() {
             _ if self.incident.is_none() => GAP,

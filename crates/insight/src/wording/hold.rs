@@ -20,6 +20,7 @@ impl Hold {
             Self::MayBeLoss => "its failures may be a part of a wider loss of packets",
             Self::MayBeOutage => "its pairs have not worked since, so it may be an outage",
             Self::TooMild => "a healthy network may lose or delay as much",
+            Self::NotLasting => "a working line may be as bad for a short time",
             Self::MayBeOver => "the latest measurements do not show it",
             Self::MayBeRepaired => "it may be left over from a fault that was repaired",
             Self::HostsBusy => "several hosts lack CPU time, so the network may not be the cause",

@@ -3,7 +3,7 @@
 use canary_core::{Failure, FailureDetail};
 
 use super::phrase::{count, rounded_latency};
-use super::rates::{packets_lost, slow, some_connections};
+use super::rates::{LOOK_AT_FILTER, packets_lost, slow, some_connections};
 use super::sentence::Draft;
 use crate::facts::pairs::{BadPairs, FailureSummary, NodeFacts, Reach, Shortage};
 use crate::finding::Finding;
@@ -32,8 +32,11 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
         ),
         (_, Some(Subkind::SomeConnectionsFail)) => some_connections(
             facts,
-            &way(node, None),
-            "its link goes up and down, or one of several ways to it is broken",
+            &way(node, facts.harmed),
+            match facts.harmed {
+                Some(_) => LOOK_AT_FILTER,
+                None => "its link goes up and down, or one of several ways to it is broken",
+            },
         ),
         (Kind::NodeLossy, _) => {
             let way = way(node, facts.lost);

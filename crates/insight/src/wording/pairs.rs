@@ -1,10 +1,10 @@
 //! The sentences about causes in the matrix. Those that blame one node are in `node.rs`.
 
-use canary_core::{Failure, FailureDetail, PortShare};
+use canary_core::{Failure, FailureDetail, PortShare, Wall};
 
 use super::doubt::rival;
-use super::phrase::{count, grouped, inflect, list, rounded_latency};
-use super::rates::{packets_lost, slow, some_connections};
+use super::phrase::{clock, count, grouped, inflect, list, rounded_latency};
+use super::rates::{LOOK_AT_FILTER, latency, packets_lost, slow, some_connections};
 use super::sentence::{Clause, Draft};
 use super::{node, quorum, route};
 use crate::facts::pairs::{
@@ -55,6 +55,12 @@ pub(super) fn add_remark(remark: &PairsRemark, draft: &mut Draft) {
             draft.insert(format!("it may be {} instead", rival(other.as_ref())));
         }
     }
+}
+
+/// A change of latency that is no incident.
+pub(crate) fn latency_notice(facts: &BadPairs, since: Wall, now: Wall) -> String {
+    let way = way(&facts.culprit);
+    format!("The round trip {way} has been {} since {}.", latency(facts), clock(since, now))
 }
 
 fn evidence(facts: &BadPairs, finding: &Finding) -> Vec<String> {
@@ -199,7 +205,10 @@ fn describe_groups(facts: &BadPairs, groups: &GroupsFacts, finding: &Finding) ->
             )
         }
         Kind::GroupLossy if finding.subkind == Some(Subkind::SomeConnectionsFail) => {
-            let advice = "one of several parallel ways is broken, or a link goes up and down";
+            let advice = match facts.harmed {
+                Some(_) => LOOK_AT_FILTER,
+                None => "one of several parallel ways is broken, or a link goes up and down",
+            };
             some_connections(facts, &ends.way(None), advice)
         }
         Kind::GroupLossy => {

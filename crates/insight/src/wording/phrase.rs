@@ -44,16 +44,15 @@ fn shown_millis(at: Wall) -> u64 {
     at.unix_millis().min(MILLIS_MAX)
 }
 
-/// Rounds a latency to steps of a fifth to a half, so that a sentence does not change with every
-/// measurement.
+/// Rounds a latency to two digits, or to whole milliseconds, so that a sentence does not change with
+/// every measurement.
 pub(super) fn rounded_latency(latency: Duration) -> String {
     let millis = latency.as_secs_f64() * 1000.0;
     if millis < 1.0 {
         return "less than 1 ms".to_owned();
     }
-    let decade = 10_f64.powf(millis.log10().floor());
-    let steps = [1.0, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0].map(|step| step * decade);
-    format!("{} ms", nearest(&steps, |step| step - millis))
+    let step = 10_f64.powf(millis.log10().floor() - 1.0).max(1.0);
+    format!("{} ms", (millis / step).round() * step)
 }
 
 /// The first step whose `difference` from a value is the smallest.

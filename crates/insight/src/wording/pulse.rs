@@ -26,6 +26,7 @@ fn way(location: &Location, direction: Direction) -> String {
         (Location::Everywhere, _) => "on all paths".to_owned(),
         (Location::Between(key), _) => format!("between all {key}s"),
         (Location::Path([one, other]), _) => format!("between {one} and {other}"),
+        (Location::Sides([_, other]), _) => format!("between {name} and {}", list(other)),
         (_, Direction::From) => format!("from {name}"),
         (_, Direction::To) => format!("to {name}"),
         (Location::Node(_), _) => format!("of {name}"),

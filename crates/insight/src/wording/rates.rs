@@ -1,35 +1,44 @@
 //! The sentences that say how often attempts go wrong. Figures are rounded, so that a sentence does
 //! not change with every measurement.
 
+use super::node;
 use super::phrase::{nearest, rounded_latency};
 use super::sentence::{Clause, Draft};
-use crate::facts::pairs::BadPairs;
-use crate::model::MODEL;
+use crate::facts::pairs::{BadPairs, CulpritFacts};
 
 /// If a smaller share of the probes is slow, the sentence names it.
 const MOSTLY: f64 = 0.6;
 /// The losses that a sentence can name, in per cent.
-const LOSS_STEPS: [f64; 11] = [1.0, 2.0, 3.0, 5.0, 10.0, 15.0, 20.0, 30.0, 40.0, 50.0, 75.0];
+const LOSS_STEPS: [f64; 13] =
+    [0.3, 0.5, 1.0, 2.0, 3.0, 5.0, 10.0, 15.0, 20.0, 30.0, 40.0, 50.0, 75.0];
+
+/// The advice if connections fail in only one direction.
+pub(super) const LOOK_AT_FILTER: &str =
+    "the other direction works; look at the firewall, and at the free ports of a NAT";
+
+/// The round trip and the usual one, such as `about 200 ms instead of 170 ms`.
+pub(super) fn latency(facts: &BadPairs) -> String {
+    let rates = facts.summary.rates;
+    format!("about {} instead of {}", rounded_latency(rates.slow), rounded_latency(rates.usual))
+}
 
 /// Adds the latency to a head such as `duck has been slow`.
 pub(super) fn slow(facts: &BadPairs, head: &str, advice: impl Into<Clause>) -> Draft {
-    let rates = facts.summary.rates;
-    let mut latency = format!(
-        "about {} instead of {}",
-        rounded_latency(rates.slow),
-        rounded_latency(rates.usual)
-    );
-    if rates.bad_share < MOSTLY {
-        latency += &format!(" in {} of the probes", tenths(rates.bad_share));
+    let share = facts.summary.rates.bad_share;
+    let mut latency = latency(facts);
+    if share < MOSTLY {
+        latency += &format!(" in {} of the round trips", tenths(share));
     }
-    let mut draft = Draft::new(format!("{head}, {latency},"), advice);
+    let unit = if share < MOSTLY { "" } else { " for a round trip" };
+    let mut draft = Draft::new(format!("{head}, {latency}{unit},"), advice);
     draft.latency = Some(latency);
     draft
 }
 
 /// Says that a share of the connections on a `way` fails.
 pub(super) fn some_connections(facts: &BadPairs, way: &str, advice: impl Into<Clause>) -> Draft {
-    let share = tenths(facts.summary.rates.failed_share);
+    let harm = facts.summary.harm;
+    let share = tenths(harm.share(harm.failed));
     Draft::new(format!("{share} of the connections {way} have failed"), advice)
 }
 
@@ -41,15 +50,33 @@ pub(super) fn packets_lost(
     advice: impl Into<Clause>,
 ) -> Draft {
     // An attempt is bad if it loses any of its packets.
-    let packets =
-        if facts.lost.is_some() { MODEL.packets_one_way } else { MODEL.packets_both_ways };
+    let packets = facts.summary.harm.packets;
     let good_attempts = 1.0 - facts.summary.rates.bad_share.min(0.99);
     let percent = 100.0 * (1.0 - good_attempts.powf(1.0 / packets));
     let percent = nearest(&LOSS_STEPS, |step| step.ln() - percent.max(0.1).ln());
     let share = format!("{percent} % of the packets");
     let mut draft = Draft::new(format!("about {share} {way} have been lost"), advice);
     draft.loss = Some(format!("{share} {short_way}"));
+    if let Some(harm) = long_connections(facts) {
+        draft.prepend(harm);
+    }
     draft
+}
+
+/// Such as `1 in 9 new connections from duck takes over a second`. `None` if none does.
+fn long_connections(facts: &BadPairs) -> Option<String> {
+    let harm = facts.summary.harm;
+    if harm.long == 0.0 {
+        return None;
+    }
+    let one_in = (1.0 / harm.share(harm.long + harm.failed)).round().max(2.0);
+    let one_in = if one_in > 10.0 { (one_in / 5.0).round() * 5.0 } else { one_in };
+    let way = match (&facts.culprit, facts.harmed) {
+        (CulpritFacts::Node(node), Some(_)) => format!(" {}", node::way(node, facts.harmed)),
+        _ => String::new(),
+    };
+    let or_fails = if harm.failed * 10.0 > harm.long { " or fails" } else { "" };
+    Some(format!("1 in {one_in} new connections{way} takes over a second{or_fails}"))
 }
 
 /// A share in steps of a tenth, such as `about 50 %`.

@@ -88,6 +88,11 @@ impl Harm {
     }
 }
 
+/// Whether a fault must become an incident. On a LAN each one must, and on a WAN only lasting harm.
+pub(super) fn needs_incident(case: &Case, fault: &Planted) -> bool {
+    case.link.delay * 2 < WAN_ROUND_TRIP_MIN || Harm::new(case, fault).need == Need::Message
+}
+
 /// How many directions of a round trip a fault affects.
 fn directions(fault: &Planted) -> i32 {
     if matches!(fault.location, Location::FromHost(_) | Location::ToHost(_)) { 1 } else { 2 }

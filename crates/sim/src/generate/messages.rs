@@ -4,7 +4,6 @@
 //! direction and the right severity, and if no other incident replaces its own later. Each side of a
 //! cut sends its own messages, so each side is scored.
 
-mod harm;
 mod play;
 
 use std::fmt;
@@ -13,10 +12,10 @@ use std::time::Duration;
 
 use canary_insight::{Culprit, IncidentState, Kind, Severity, Subkind, Way};
 
-use self::harm::{Harm, Need};
 use self::play::{CaseMessages, SentMessage, SideMessages};
 use super::Share;
 use super::case::{Case, Location, Planted};
+use super::harm::{Harm, Need};
 use super::parallel::for_each_played;
 use super::truth::{Blame, Expected, Truth, host};
 use crate::world::Effect;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::{Break, Gap};
+use crate::json::{Break, Gap, PulseFact};
 
 /// How good the network between two sets of nodes was in a period.
 #[derive(Debug, Deserialize, Serialize)]
@@ -41,6 +41,9 @@ pub struct NetworkReport {
     /// availability only if a probe failed.
     #[serde(default)]
     pub breaks: Vec<Break>,
+    /// Changes that concern these pairs and need no alert, such as a longer route, oldest first.
+    #[serde(default)]
+    pub notices: Vec<PulseFact>,
     /// Parts of the period in which the answering bot may have missed incidents.
     pub incident_gaps: Vec<Gap>,
     /// Says which nodes could not be asked for their own records. Null if all could.

@@ -71,6 +71,20 @@ impl Episode {
         (self.incident.since, self.incident.closed_at, self.incident.state) = times;
     }
 
+    /// Extends it to the end of an episode that began during it, and keeps the more severe state.
+    fn absorb(&mut self, later: &Self) {
+        if later.incident.is_critical() && !self.incident.is_critical() {
+            let Incident { since, closed_at, state, .. } = self.incident.clone();
+            self.incident = Incident { since, closed_at, state, ..later.incident.clone() };
+        }
+        if self.until.is_some_and(|until| later.until.is_none_or(|end| end > until)) {
+            self.until = later.until;
+            self.included[1] = later.included[1];
+            self.incident.closed_at.clone_from(&later.incident.closed_at);
+            self.incident.state.clone_from(&later.incident.state);
+        }
+    }
+
     /// The incident in one sentence: as the diagnosis wrote it while it is open, and then in the
     /// past tense, without the doubts and the advice of that time.
     pub(crate) fn sentence(&self) -> String {
@@ -186,10 +200,27 @@ pub(crate) fn episodes(
             episode.incident.state = "closed".to_owned();
             episode.incident.closed_at = episode.until.map(time);
         }
+    }
+    let mut episodes = joined(episodes.into_iter().map(|(episode, _)| episode).collect());
+    for episode in &mut episodes {
         episode.incident.write_headline(false);
     }
-    episodes.sort_by_key(|(episode, _)| (!episode.incident.is_critical(), episode.since));
-    episodes.into_iter().map(|(episode, _)| episode).collect()
+    episodes.sort_by_key(|episode| (!episode.incident.is_critical(), episode.since));
+    episodes
+}
+
+/// Joins the episodes of one incident that overlap. Bots may differ by minutes in when a faint fault
+/// began, and in whether it had a pause.
+fn joined(mut episodes: Vec<Episode>) -> Vec<Episode> {
+    episodes.sort_by(|a, b| (&a.incident.id, a.since).cmp(&(&b.incident.id, b.since)));
+    episodes.dedup_by(|later, earlier| {
+        let overlaps = later.incident.id == earlier.incident.id && earlier.was_open(later.since);
+        if overlaps {
+            earlier.absorb(later);
+        }
+        overlaps
+    });
+    episodes
 }
 
 #[derive(Deserialize)]

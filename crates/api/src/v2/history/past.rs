@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, LatencyCode, NodeName, Record as Node, Snapshot, Status, Wall};
 use canary_history::{
-    Change, Minute, NODES_EVERY, Record, Sample, Seconds, Wanted, lost_share, state_at, when,
+    Change, Minute, NODES_EVERY, Record, Sample, Seconds, USUAL_MINUTES, Wanted, lost_share,
+    state_at, when,
 };
 use canary_insight::{Kind, Severity};
 use futures_util::{StreamExt as _, stream};
@@ -477,14 +478,22 @@ pub(crate) async fn find(
 }
 
 /// The incidents that were open during a part of a period, and the parts of it in which this bot
-/// recorded no measurements.
-pub(crate) async fn incidents_of(api: &Api, period: (Wall, Wall)) -> (Vec<Episode>, Vec<Gap>) {
+/// recorded no measurements. The incidents that the `others` have recorded count, too.
+pub(crate) async fn incidents_of(
+    api: &Api,
+    period: (Wall, Wall),
+    others: &[&NodeName],
+) -> (Vec<Episode>, Vec<Gap>) {
     let snapshot = api.source.snapshot();
     let now = snapshot.now.wall;
     let mut records = events_of(api, &snapshot.me.name, period, OPEN_BEFORE).await;
+    let gaps = gaps(&records, period, now);
+    for other in others.iter().filter(|other| ***other != snapshot.me.name) {
+        records.append(&mut events_of(api, other, period, USUAL_MINUTES).await);
+    }
     let episodes =
         followed(api, &mut records, period.1, View::Worst, |of| of.overlaps(period)).await;
-    (episodes, gaps(&records, period, now))
+    (episodes, gaps)
 }
 
 /// The incidents that were open at a time, and a gap if no bot that answers has a record of it.

@@ -22,6 +22,9 @@ const SAME_BREAK: Duration = Duration::from_millis(300);
 /// The most sentences that the pulse adds to an answer about its facts.
 const REMARKS_MAX: usize = 3;
 
+/// The facts that are *notices*: changes of the network that need no alert.
+const NOTICES: [FactKind; 3] = [FactKind::Latency, FactKind::Loss, FactKind::Bursts];
+
 /// A fact as it is stored. It has none of the fields of an event, so that no release lists it.
 #[derive(Deserialize, Serialize)]
 struct Note {
@@ -31,7 +34,11 @@ struct Note {
 impl PulseLocation {
     fn of(location: &Location) -> Self {
         let nodes = location.nodes().iter().map(ToString::to_string).collect();
-        Self { scope: location.scope().to_owned(), label: location.label(), nodes }
+        let other_nodes = match location {
+            Location::Sides([_, other]) => other.iter().map(ToString::to_string).collect(),
+            _ => Vec::new(),
+        };
+        Self { scope: location.scope().to_owned(), label: location.label(), nodes, other_nodes }
     }
 
     fn names(&self, name: &NodeName) -> bool {
@@ -50,6 +57,9 @@ impl PulseLocation {
             }
             None if self.nodes.is_empty() => Some(name.to_string()),
             None if self.scope == "path" => self.names(name).then(|| name.to_string()),
+            None if self.scope == "sides" && !self.names(name) => {
+                self.other_nodes.iter().any(|other| other == name.as_str()).then(String::new)
+            }
             None => Some(self.names(name).to_string()),
         };
         let [one, other] = sides.map(|side| side.iter().filter_map(part).collect::<BTreeSet<_>>());
@@ -101,9 +111,13 @@ impl PulseFact {
     fn is(&self, kind: FactKind) -> bool {
         self.kind == kind.as_str()
     }
+
+    fn is_notice(&self) -> bool {
+        NOTICES.into_iter().any(|kind| self.is(kind))
+    }
 }
 
-/// Records all breaks, and the facts about this bot's node.
+/// Records all breaks and notices, and the other facts about this bot's node.
 #[derive(Debug, Default)]
 pub(crate) struct PulseRecorder {
     view: Arc<View>,
@@ -125,13 +139,18 @@ impl PulseRecorder {
         }
         let (mut ended, mut due) = (std::mem::take(&mut self.own), Vec::new());
         let is_own = |fact: &&Fact| {
-            fact.location.nodes().is_empty() || fact.location.nodes().contains(&snapshot.me.name)
+            let nodes = fact.location.nodes();
+            NOTICES.contains(&fact.kind) || nodes.is_empty() || nodes.contains(&snapshot.me.name)
         };
+        let mut notices = Vec::new();
         for fact in self.view.facts.iter().filter(is_own) {
             let is_same = |(of, _): &mut (Fact, Wall)| {
                 (of.kind, of.since, &of.location) == (fact.kind, fact.since, &fact.location)
             };
             let recorded = ended.extract_if(.., is_same).next().map(|(_, recorded)| recorded);
+            if recorded.is_none() && NOTICES.contains(&fact.kind) {
+                notices.push(event("notice", &fact.location, fact.since, &fact.text));
+            }
             let recorded = recorded
                 .filter(|at| *at == fact.until || snapshot.now.wall.since(*at) < RECORDED_EVERY);
             due.extend(recorded.is_none().then_some(fact));
@@ -145,18 +164,23 @@ impl PulseRecorder {
             text: serde_json::to_string(&Note { pulse: PulseFact::of(fact) })
                 .expect("a note is texts"),
         };
-        let event = |found: &Arc<pulse::Break>| Event {
-            at: time(found.at),
-            kind: "break".to_owned(),
-            node: matches!(found.location, Location::Node(_))
-                .then(|| found.location.nodes()[0].to_string()),
-            text: Some(found.text.clone()),
-            r#break: Some(Break::of(found)),
-            ..Event::default()
-        };
         let known = before.breaks.last().map_or(0, |last| last.number);
-        let events = self.view.breaks.iter().filter(|found| found.number > known).map(event);
-        (events.collect(), due.into_iter().map(note).collect())
+        let breaks =
+            self.view.breaks.iter().filter(|found| found.number > known).map(|found| Event {
+                r#break: Some(Break::of(found)),
+                ..event("break", &found.location, found.at, &found.text)
+            });
+        (breaks.chain(notices).collect(), due.into_iter().map(note).collect())
+    }
+}
+
+fn event(kind: &str, location: &Location, began: Wall, text: &str) -> Event {
+    Event {
+        at: time(began),
+        kind: kind.to_owned(),
+        node: if let Location::Node(node) = location { Some(node.to_string()) } else { None },
+        text: Some(text.to_owned()),
+        ..Event::default()
     }
 }
 
@@ -230,7 +254,7 @@ impl PastPulse {
         own.map(|(span, _)| span.clone()).collect()
     }
 
-    /// The breaks and losses that affect the answer, the longest first.
+    /// The breaks, losses and changes of latency that affect the answer, the longest first.
     pub(crate) fn incidents(&self) -> Vec<Incident> {
         let breaks = self.breaks.iter().filter_map(|(span, found)| {
             let kind = match found.known_kind() {
@@ -241,9 +265,15 @@ impl PastPulse {
             };
             Some((kind, span, &found.summary))
         });
-        let losses = self.facts.iter().filter(|(_, fact)| fact.is(FactKind::Loss));
-        let losses = losses.map(|(span, fact)| (IncidentKind::LowLoss, span, &fact.summary));
-        let incidents = breaks.chain(losses).filter_map(|(kind, span, summary)| {
+        let notices = self.dated_notices().into_iter().filter_map(|(span, fact)| {
+            let kind = match fact {
+                _ if fact.is(FactKind::Loss) => IncidentKind::LowLoss,
+                _ if fact.is(FactKind::Latency) => IncidentKind::Degraded,
+                _ => return None,
+            };
+            Some((kind, span, &fact.summary))
+        });
+        let incidents = breaks.chain(notices).filter_map(|(kind, span, summary)| {
             // The summary continues a sentence, and does not begin with a name.
             let mut summary = summary.clone();
             summary.get_mut(..1)?.make_ascii_lowercase();
@@ -252,6 +282,27 @@ impl PastPulse {
         let mut incidents: Vec<_> = incidents.collect();
         incidents.sort_by_key(|of| std::cmp::Reverse(of.until.map(|until| until.since(of.since))));
         incidents
+    }
+
+    /// The notices, the oldest first.
+    pub(crate) fn notices(&self) -> Vec<PulseFact> {
+        self.dated_notices().into_iter().map(|(_, fact)| fact.clone()).collect()
+    }
+
+    /// Several bots record each notice, and each does so again while it goes on. The latest record of
+    /// a time is kept.
+    fn dated_notices(&self) -> Vec<&(Range<Wall>, PulseFact)> {
+        let mut notices: Vec<&(Range<Wall>, PulseFact)> = Vec::new();
+        let mut earliest = BTreeMap::new();
+        for dated @ (span, fact) in self.facts.iter().rev().filter(|(_, fact)| fact.is_notice()) {
+            let subject = (&fact.kind, &fact.location);
+            if earliest.get(&subject).is_none_or(|later: &Wall| span.end < *later) {
+                earliest.insert(subject, span.start);
+                notices.push(dated);
+            }
+        }
+        notices.sort_by_key(|(span, _)| span.start);
+        notices
     }
 
     /// The facts for people, each in its latest state.

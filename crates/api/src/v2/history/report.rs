@@ -23,7 +23,8 @@ use super::episodes::Episode;
 use super::past::{away, events_of, incidents_of, node, period_of, unknown};
 use super::pulse::PastPulse;
 use super::questions::{Permit, apart};
-use crate::json::{Break, NetworkReport, ReportDirection, ReportIncident, ReportProgress};
+use super::{BOTH_VIEWS_MAX, count};
+use crate::json::{NetworkReport, ReportDirection, ReportIncident, ReportProgress};
 use crate::state::Api;
 use crate::v2::Problem;
 use crate::v2::live::spell;
@@ -202,8 +203,9 @@ async fn make(
         quality.end_day();
     }
     let figures @ Figures { pairs, up, down, planned_down, .. } = quality.figures();
-    let breaks = breaks(api, &sides, period).await;
-    let (mut incidents, incident_gaps) = incidents_of(api, period).await;
+    let pulse = past_pulse(api, &sides, period).await;
+    let (mut incidents, incident_gaps) =
+        incidents_of(api, period, &witnesses(&sides, period)).await;
     incidents.retain(|episode| concerns(episode, &sides));
     let seconds = period.1.unix_millis().div_ceil(1_000) - period.0.unix_millis() / 1_000;
     NetworkReport {
@@ -222,19 +224,30 @@ async fn make(
         median_seconds: figures.median.map(|median| median.as_secs_f64()),
         worst_seconds: figures.worst.map(|worst| worst.as_secs_f64()),
         incidents: incidents.into_iter().map(brief).collect(),
-        breaks,
+        notices: pulse.notices(),
+        breaks: pulse
+            .breaks
+            .into_iter()
+            .map(|(_, found)| found)
+            .filter(|found| !found.is_pause())
+            .collect(),
         incident_gaps,
         away: away(&api.source.snapshot(), sides[0].nodes.union(&sides[1].nodes)),
     }
 }
 
-async fn breaks(api: &Api, sides: &[Side; 2], period: (Wall, Wall)) -> Vec<Break> {
+/// One node of each side. Their incidents count, too, as they do in an answer about their pair.
+fn witnesses(sides: &[Side; 2], period: (Wall, Wall)) -> Vec<&NodeName> {
+    let wanted = if count(period) <= BOTH_VIEWS_MAX { 2 } else { 1 };
+    let named = sides.iter().filter(|side| side.name != ALL);
+    named.filter_map(|side| side.nodes.first()).take(wanted).collect()
+}
+
+async fn past_pulse(api: &Api, sides: &[Side; 2], period: (Wall, Wall)) -> PastPulse {
     let snapshot = api.source.snapshot();
     let records = events_of(api, &snapshot.me.name, period, 1).await;
     let sides = sides.each_ref().map(|side| &side.nodes);
-    let past =
-        PastPulse::of((&records, &api.source.pulse()), sides, &(period.0..period.1), &snapshot);
-    past.breaks.into_iter().map(|(_, found)| found).filter(|found| !found.is_pause()).collect()
+    PastPulse::of((&records, &api.source.pulse()), sides, &(period.0..period.1), &snapshot)
 }
 
 fn directions(figures: &Figures, sides: &[Side; 2]) -> Vec<ReportDirection> {

@@ -1,23 +1,20 @@
 //! The holds and the doubts of a cause whose attempts go wrong now and then: they lose packets,
 //! fail, or are slow.
 //!
-//! It is held unless it is worse than a healthy network, goes on, has enough evidence, and leads its
+//! It is held unless it does lasting harm, goes on, has enough evidence, and leads its
 //! rivals. Hosts that wake up late are blamed before the network.
-
-use canary_core::limits::SLOW_MIN;
-use fixedbitset::FixedBitSet;
 
 use super::{PairCounts, Scene};
 use crate::diagnosis::classify::Classified;
-use crate::diagnosis::one_way::losing_side;
+use crate::diagnosis::effect::Effect;
 use crate::evidence::block::{Block, Direction};
 use crate::evidence::counts::AttemptCounts;
 use crate::evidence::matrix::Index;
 use crate::facts::pairs::{FailureSummary, FlawRates, PairsRemark};
 use crate::facts::{Doubt, Hold, Remark};
-use crate::finding::{Finding, Key};
+use crate::finding::{Finding, Key, wall};
 use crate::incident::{Culprit, Kind};
-use crate::model::{Layer, MODEL, STEPS, nats};
+use crate::model::{Layer, MODEL};
 use crate::search::cause::Cause;
 use crate::search::lateness::Lateness;
 use crate::search::rates::FittedCause;
@@ -30,26 +27,33 @@ const OPENS_IF_CONFIRMED: f64 = MODEL.opens - MODEL.lead;
 const OPENS_AMONG_OTHERS: f64 = 2.0 * MODEL.opens;
 /// The evidence from which the confidence can be high.
 const SURE: f64 = MODEL.opens + MODEL.lead_sure;
-/// The evidence from which a share of attempts is clearly above another one.
-const CLEARLY_ABOVE: f64 = MODEL.lead;
 
 /// One cause, and all that is known about it.
 struct FlawedCause<'a> {
     scene: Scene<'a>,
     found: &'a FittedCause,
     summary: FailureSummary,
+    effect: Effect,
     counts: &'a AttemptCounts<'a>,
 }
 
 impl Scene<'_> {
-    /// The finding of a cause that is not over.
+    /// The finding of a cause that is not over. `None` if its incident `is_open`, and it does no harm
+    /// any more.
     pub(crate) fn assess_intermittent(
         self,
         found: &FittedCause,
-        summary: FailureSummary,
+        mut summary: FailureSummary,
+        is_open: bool,
         counts: &AttemptCounts<'_>,
     ) -> Option<Finding> {
-        let cause = FlawedCause { scene: self, found, summary, counts };
+        let effect = Effect::measure(found, summary.since, counts, self.snapshot);
+        if is_open && !self.is_layer(Layer::Large) && effect.harm.has_faded(effect.tolerance) {
+            return None;
+        }
+        summary.harm = effect.harm;
+        summary.harmed_source = effect.one_way.as_ref().and_then(|pairs| pairs.from.minimum());
+        let cause = FlawedCause { scene: self, found, summary, effect, counts };
         match (Lateness::classify(&found.block, &found.fit, counts), found.cause.node()) {
             (Lateness::None, _) => cause.blame_network(),
             (Lateness::OneHost(host), _) => {
@@ -96,7 +100,7 @@ impl FlawedCause<'_> {
         let both_ways = self.scene.classify(&found.cause, &self.summary)?;
         let one_way = self.one_way_cause();
         let shown = self.scene.classify(one_way.as_ref().unwrap_or(&found.cause), &self.summary)?;
-        if !self.summary.rates.fails_often {
+        if !self.summary.harm.fails_often() {
             self.summary.failures.clear();
         }
         let mut finding = self.finding(&shown)?;
@@ -146,8 +150,10 @@ impl FlawedCause<'_> {
             all: fit.all.max(fit.bad),
             comes_and_goes: fit.has_returned(),
         }));
-        if !self.is_noticeable(&classified.block) {
-            finding.hold(Hold::TooMild);
+        finding.last_sign = self.summary.rates.latest.map(|at| wall(at, self.scene.snapshot.now));
+        // A connection that loses large packets hangs, however few there are.
+        if !self.scene.is_layer(Layer::Large) {
+            finding.holds.extend(self.effect.harm.hold(self.effect.tolerance));
         }
         self.hold_unless_going_on(&mut finding);
         Some(finding)
@@ -161,31 +167,6 @@ impl FlawedCause<'_> {
             }
         }
         pairs
-    }
-
-    /// Whether it is worse than a healthy network may be.
-    fn is_noticeable(&self, block: &Block) -> bool {
-        let FlawRates { bad_share, failed_share, slow, usual, .. } = self.summary.rates;
-        match self.scene.evidence.layer {
-            Layer::Large => true,
-            Layer::Slow => slow.saturating_sub(usual).mul_f64(bad_share) >= SLOW_MIN,
-            Layer::Failing | Layer::Lossy => {
-                // A loss in one direction hits fewer packets of an attempt.
-                let exposed = match losing_side(block, self.summary.since, self.scene.evidence) {
-                    Some(_) => MODEL.packets_one_way / MODEL.packets_both_ways,
-                    None => 1.0,
-                };
-                self.clearly_exceeds(bad_share, MODEL.healthy_max * exposed)
-                    || self.clearly_exceeds(failed_share, MODEL.healthy_min)
-            }
-        }
-    }
-
-    /// Whether a share of the attempts of the cause is above a `healthy` one, beyond chance.
-    fn clearly_exceeds(&self, share: f64, healthy: f64) -> bool {
-        let attempts = self.found.fit.all;
-        share > healthy
-            && nats(share * attempts, attempts, share.min(0.99), healthy) >= CLEARLY_ABOVE
     }
 
     fn hold_unless_going_on(&self, finding: &mut Finding) {
@@ -268,45 +249,17 @@ impl FlawedCause<'_> {
         self.scene.groups.is_empty() && for_everywhere < SURE
     }
 
-    /// The cause in one direction, if the attempts that go wrong are all made by one of its sides. A
-    /// firewall or a resolver can do this, a link cannot.
+    /// The cause in one direction, if the attempts that go wrong are all made by one of its sides.
     fn one_way_cause(&self) -> Option<Cause> {
-        let directions = self.found.block.directions().map(|direction| self.count(direction));
-        let [there, back] = <[_; 2]>::try_from(directions.collect::<Vec<_>>()).ok()?;
-        let [worse, better] = if there.bad > back.bad { [there, back] } else { [back, there] };
-        let rate = (worse.bad / worse.all.max(1.0)).clamp(MODEL.healthy_max, 0.9);
-        let is_spared = better.bad <= better.all * MODEL.healthy_max
-            && nats(better.bad, better.all, rate, MODEL.healthy_min) < -MODEL.opens;
-        let DirectionCounts { from, to, .. } = worse;
+        let pairs = self.effect.one_way.as_ref()?;
         match self.found.cause {
-            Cause::Path { .. } if is_spared => {
-                Some(Cause::Path { from: from.minimum()?, to: to.minimum()?, both: false })
-            }
-            Cause::Block(_) if is_spared => {
-                Some(Cause::Block(Block::one_way(from.clone(), to.clone())))
-            }
+            Cause::Path { .. } => Some(Cause::Path {
+                from: pairs.from.minimum()?,
+                to: pairs.to.minimum()?,
+                both: false,
+            }),
+            Cause::Block(_) => Some(Cause::Block(pairs.clone())),
             _ => None,
         }
     }
-
-    fn count<'b>(&self, Direction { from, to }: Direction<'b>) -> DirectionCounts<'b> {
-        let fit = &self.found.fit;
-        let mut bad = 0.0;
-        let mut attempts = [0.0; STEPS];
-        for source in from.ones() {
-            let flaws = self.counts.bad[source].iter();
-            let own = flaws.filter(|flaw| to.contains(flaw.target as usize) && fit.has(flaw.step));
-            bad += own.count() as f64;
-            self.counts.add_attempts(&mut attempts, source, to, &self.counts.measured[source]);
-        }
-        DirectionCounts { from, to, bad, all: fit.sum(&attempts) }
-    }
-}
-
-/// The attempts of one direction while a cause was active.
-struct DirectionCounts<'a> {
-    from: &'a FixedBitSet,
-    to: &'a FixedBitSet,
-    bad: f64,
-    all: f64,
 }

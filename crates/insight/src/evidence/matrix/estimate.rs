@@ -124,7 +124,7 @@ impl Estimate {
         let length = time.end.since(time.start);
         for number in 0..count.round() as u32 {
             let at = time.end.back(length.mul_f64(f64::from(number) / count));
-            self.flawed.push(FlawedAttempt { at, target, flaw: Some(flaw) });
+            self.flawed.push(FlawedAttempt::new(at, target, Some(flaw)));
         }
     }
 }

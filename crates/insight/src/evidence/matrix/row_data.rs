@@ -21,6 +21,7 @@ use super::{Index, UNKNOWN_NODE};
 use crate::evidence::attempts::{
     FlawedAttempt, FrameAttempts, LostPackets, RecentAttempts, WakeUps,
 };
+use crate::harm::slowness;
 use crate::limits::ENDED_KEPT;
 use crate::model::{Layer, MODEL};
 
@@ -251,7 +252,7 @@ impl RowData {
         let large_lost_before = update_failing(&mut self.large_lost, target, large_lost);
         // A failure only hides that large packets are lost, so their loss is not new after it.
         if large_lost.is_some() && large_lost_before.is_none() && failing_before.is_none() {
-            self.unframed.push(FlawedAttempt { at: attempted, target, flaw: None });
+            self.unframed.push(FlawedAttempt::new(attempted, target, None));
         }
         if failing.is_some() {
             if let Ok(position) = self.position_in_recovered(target) {
@@ -312,10 +313,11 @@ impl RowData {
 
     /// Adds the attempts of a new frame whose source has counted them.
     fn add_counted_frame(&mut self, counted: Attempts, input: &RowToRead<'_>) {
-        for (position, age, flaw) in counted.flaws {
+        let long = input.row.long_attempts();
+        for (number, (position, age, flaw)) in (0..).zip(counted.flaws) {
             if let Some(target) = input.target(position as usize) {
-                let at = self.framed_at.back(age);
-                self.unframed.push(FlawedAttempt { at, target, flaw: Some(flaw) });
+                let attempt = FlawedAttempt::new(self.framed_at.back(age), target, Some(flaw));
+                self.unframed.push(FlawedAttempt { is_long: long.contains(&number), ..attempt });
             }
         }
         let (all, late) = counted.wake_ups;
@@ -340,6 +342,13 @@ impl RowData {
             per_pair: per_pair.min(per_pair_max),
             wake_ups,
         };
+        let round_trips = self.round_trips();
+        for flawed in &mut self.unframed {
+            if let Some(Flaw::Slow { total, usual }) = flawed.flaw {
+                let size = slowness(total.decode() / round_trips, usual.decode() / round_trips);
+                flawed.slowness = size as f32;
+            }
+        }
         self.unframed.sort_by_key(|flawed| flawed.at);
         self.attempts.add(frame, std::mem::take(&mut self.unframed), timing.flaws_max);
     }
@@ -360,9 +369,14 @@ impl RowData {
             let fails_every = pair_interval * share.tried.into() / share.failed.max(1).into();
             if !self.attempts.has_failed(target, fails_every, self.framed_at) {
                 let flaw = Some(Flaw::Failed(Failure::Timeout));
-                self.attempts.flawed.push_back(FlawedAttempt { at: self.framed_at, target, flaw });
+                self.attempts.flawed.push_back(FlawedAttempt::new(self.framed_at, target, flaw));
             }
         }
+    }
+
+    /// The round trips of one of its probes: connect, the TLS handshake if there is one, and request.
+    pub(crate) fn round_trips(&self) -> u32 {
+        if self.expires.is_some() { 3 } else { 2 }
     }
 
     /// The pairs that are bad now in a layer.

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_insight::{AlertScheduler, Change, IncidentState, Insight, MessageKind, assess};
+use canary_insight::{
+    AlertFilter, AlertScheduler, Change, IncidentState, Insight, MessageKind, assess,
+};
 use fastrand::Rng;
 
 use crate::generate::case::Case;
@@ -88,7 +90,7 @@ pub(super) fn play(case: &Case) -> CaseMessages {
         bots.push(SendingBot {
             host: HostId(choose_observers(case, &hosts, &mut rng)[0]),
             insight: Insight::new(),
-            scheduler: AlertScheduler::new(0, false),
+            scheduler: AlertScheduler::new(0, false).with_filter(AlertFilter::default()),
             due: Duration::ZERO,
             has_open_incident: false,
             side: SideMessages { hosts, sent: Vec::new() },

@@ -1,0 +1,85 @@
+//! Decides which incidents a receiver gets, how severe they are for it, and when their alerts end.
+//!
+//! An incident shows a fault as soon as it is certain. People are only told of one that lasts or
+//! repeats, and they are told once.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use canary_core::Wall;
+
+use crate::harm::{Activity, Harm, REPEATS_MIN};
+use crate::incident::{Course, IncidentState, Severity};
+use crate::limits::{ALERT_QUIET_MAX, REPAIR_KNOWN_WITHIN};
+
+/// The incidents that one receiver wants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AlertFilter {
+    /// Less severe incidents get no alert, until they become so severe.
+    pub severity_min: Severity,
+    /// A fault gets an alert only if it still lasts so long after it began, or repeats. With zero,
+    /// each alert opens and ends with its incident.
+    pub wait: Duration,
+}
+
+impl Default for AlertFilter {
+    /// Most networks find another route within half a minute.
+    fn default() -> Self {
+        Self { wait: Duration::from_secs(30), ..Self::AT_ONCE }
+    }
+}
+
+impl AlertFilter {
+    /// All incidents, without a wait.
+    pub const AT_ONCE: Self = Self { severity_min: Severity::Warning, wait: Duration::ZERO };
+
+    /// The severity that an alert about an incident has now. `None` if it is too early for one.
+    pub(super) fn severity(&self, incident: &IncidentState) -> Option<Severity> {
+        self.has_lasted(incident)
+            .then_some(incident.severity)
+            .max(self.severity_of_series(incident))
+    }
+
+    /// Whether the fault, or its latest outage, has lasted for the wait.
+    pub(super) fn has_lasted(&self, incident: &IncidentState) -> bool {
+        let began = match (incident.course, incident.outages.last()) {
+            (Course::Setup, _) => return true,
+            (Course::Outage, Some(latest)) => latest.start,
+            (Course::Outage | Course::Impairment, _) => incident.since,
+        };
+        incident.last_sign.since(began) >= self.wait
+    }
+
+    fn severity_of_series(&self, incident: &IncidentState) -> Option<Severity> {
+        let is_critical = Harm::of_outages(self.series(incident)?).is_critical();
+        Some(if is_critical { incident.severity } else { Severity::Warning })
+    }
+
+    /// The outages of an incident that were too short for an alert, if they repeat.
+    pub(super) fn series(&self, incident: &IncidentState) -> Option<Activity> {
+        let all = incident.outages.iter();
+        let short: Vec<_> =
+            all.filter(|outage| length(outage) < self.wait + REPAIR_KNOWN_WITHIN).collect();
+        let span = short.last()?.end.since(short.first()?.start);
+        let is_series = !self.wait.is_zero() && short.len() >= REPEATS_MIN && span >= self.wait;
+        let active = short.iter().copied().map(length).sum();
+        is_series.then_some(Activity { active, span, episodes: short.len() as u32 })
+    }
+
+    /// Whether the alert of a closed incident stays open, because its fault may come back. It waits
+    /// for as long as the fault has lasted. The end of one critical fault is news at once.
+    pub(super) fn awaits_return(&self, incident: &IncidentState, now: Wall) -> bool {
+        let Some(closed) = incident.closed else { return false };
+        let lasted = match self.series(incident) {
+            Some(series) => series.span,
+            None if self.wait.is_zero() || incident.course != Course::Impairment => return false,
+            None if incident.severity == Severity::Critical => return false,
+            None => closed.since(incident.since),
+        };
+        now.since(closed) < lasted.min(ALERT_QUIET_MAX)
+    }
+}
+
+fn length(outage: &Range<Wall>) -> Duration {
+    outage.end.since(outage.start)
+}

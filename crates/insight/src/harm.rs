@@ -1,0 +1,202 @@
+//! The one measure of harm, for probes, pulse and checks.
+//!
+//! The searches find out whether something has changed, and where. This file decides whether
+//! applications feel it: their new connections fail, wait for a lost packet, or take longer than
+//! they are used to. The *size* of a harm is 1 at the limit of what a working path may do.
+//!
+//! | harm | result |
+//! |---|---|
+//! | its size is below 1, or it is short | no incident. A change that stays is a notice |
+//! | it has lasted. The greater it is, the shorter is that time | a warning |
+//! | many connections fail | critical |
+
+use std::time::Duration;
+
+use canary_core::limits::SLOW_MIN;
+
+use crate::facts::Hold;
+use crate::model::{MODEL, nats};
+
+/// From this usual round trip on, a path is a WAN. Its queues and radio links are shared.
+const WAN_ROUND_TRIP_MIN: Duration = Duration::from_millis(5);
+/// A round trip on a WAN must double, and grow by this much. Working lines vary by less.
+const WAN_DELAY_MIN: Duration = Duration::from_millis(30);
+/// The same on a LAN, where less is noise of the hosts. A probe has two round trips.
+const LAN_DELAY_MIN: Duration = Duration::from_micros(SLOW_MIN.as_micros() as u64 / 2);
+/// The share of connections that may fail on a working path.
+const FAILING_MAX: f64 = 0.01;
+/// If connections fail, and this share of all fails or stalls, somebody must be woken.
+const HURT_CRITICAL: f64 = 0.2;
+/// Failures are more than a side effect of lost packets if they are one in so many of the bad
+/// connections. A link that loses a fifth of its packets makes one in five of them fail.
+const FAILS_ONE_IN: f64 = 4.0;
+/// So many breaks or short outages are a series. A failover and its way back are two.
+pub(crate) const REPEATS_MIN: usize = 3;
+/// The usual round trips of about so many paths of a fault are read. Each takes time for a whole row.
+pub(crate) const SAMPLED_PATHS: usize = 24;
+/// An incident ends when its harm is below this size, so that one near the limit does not flap.
+const FADED: f64 = 0.9;
+
+/// The limits of a working path. They do not depend on its past, so a path that has always lost
+/// packets is still bad.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Tolerance {
+    /// The share of the packets that it may lose.
+    pub(crate) loss: f64,
+    /// How long a harm of size 1 must last. One of size 100, an outage, needs a tenth of that.
+    lasting: Duration,
+    /// Shorter breaks do no harm.
+    pub(crate) break_min: Duration,
+    /// Breaks that are further apart are no series.
+    pub(crate) breaks_within: Duration,
+}
+
+impl Tolerance {
+    /// Paths that many hosts share lose some packets: TCP finds its rate in this way.
+    pub(crate) const LAN: Self = Self {
+        loss: 0.014,
+        lasting: MODEL.lasts,
+        break_min: Duration::ZERO,
+        breaks_within: Duration::from_secs(1800),
+    };
+    /// The link of one host to its neighbours should lose none.
+    pub(crate) const OWN_LINK: Self = Self { loss: 0.002, ..Self::LAN };
+    /// A download fills a line for a minute, and a satellite link stalls at each handover.
+    pub(crate) const WAN: Self = Self {
+        lasting: Duration::from_secs(300),
+        break_min: Duration::from_secs(1),
+        breaks_within: Duration::from_secs(600),
+        ..Self::LAN
+    };
+
+    /// The tolerance of a fault from the usual round trips of some of its paths. It lies on all of
+    /// them, so the short ones decide.
+    pub(crate) fn new(round_trips: impl Iterator<Item = Duration>) -> Self {
+        let mut round_trips: Vec<_> = round_trips.collect();
+        round_trips.sort_unstable();
+        let short = round_trips.get(round_trips.len() / 8).copied().unwrap_or_default();
+        if short < WAN_ROUND_TRIP_MIN { Self::LAN } else { Self::WAN }
+    }
+
+    /// How long a harm of this size must last.
+    pub(crate) fn lasting_for(self, size: f64) -> Duration {
+        self.lasting.div_f64(size.max(1.0).sqrt())
+    }
+}
+
+/// The size of the harm of one round trip that `took` longer than `usual`.
+pub(crate) fn slowness(took: Duration, usual: Duration) -> f64 {
+    let delay_min = if usual < WAN_ROUND_TRIP_MIN { LAN_DELAY_MIN } else { WAN_DELAY_MIN };
+    took.saturating_sub(usual).div_duration_f64(usual.max(delay_min))
+}
+
+/// When a fault was active.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Activity {
+    /// The length of all its episodes together.
+    pub(crate) active: Duration,
+    /// The time from the first one to the end of the last one.
+    pub(crate) span: Duration,
+    pub(crate) episodes: u32,
+}
+
+impl Activity {
+    /// The share of the time in which it is active. A pause follows the last episode, too.
+    fn share(self) -> f64 {
+        if self.episodes < 2 {
+            return 1.0;
+        }
+        let pause = self.span.saturating_sub(self.active) / (self.episodes - 1);
+        self.active.div_duration_f64(self.span + pause)
+    }
+}
+
+/// The effect of a fault on the new connections while it was active.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Harm {
+    /// All connections.
+    pub(crate) attempts: f64,
+    /// Those that failed.
+    pub(crate) failed: f64,
+    /// Those that waited for a lost packet.
+    pub(crate) stalled: f64,
+    /// Those of them that took over a second.
+    pub(crate) long: f64,
+    /// The sum of the [`slowness`] of the others.
+    pub(crate) slowness: f64,
+    /// How many packets of a connection the fault can hit.
+    pub(crate) packets: f64,
+    pub(crate) activity: Activity,
+}
+
+impl Harm {
+    /// All connections fail while the fault is active.
+    pub(crate) fn of_outages(activity: Activity) -> Self {
+        Self { attempts: 1.0, failed: 1.0, activity, ..Self::default() }
+    }
+
+    /// The share of all connections that a number of them is.
+    pub(crate) fn share(&self, connections: f64) -> f64 {
+        (connections / self.attempts.max(1.0)).min(1.0)
+    }
+
+    /// Whether users see failures, and not lost packets.
+    pub(crate) fn fails_often(&self) -> bool {
+        // Less one standard deviation, so that the first few connections do not overstate it.
+        let failed = self.failed - self.failed.sqrt();
+        let is_only_flaw = self.failed > 0.0 && self.stalled == 0.0;
+        is_only_flaw
+            || self.share(failed) >= MODEL.fails_often
+            || failed * FAILS_ONE_IN > self.failed + self.stalled
+    }
+
+    /// Whether many connections fail, with the pauses of the fault.
+    pub(crate) fn is_critical(&self) -> bool {
+        let hurt = self.share(self.failed + self.stalled) * self.activity.share();
+        self.fails_often() && hurt >= HURT_CRITICAL
+    }
+
+    /// Why it is no reason for an incident; `None` if it is one.
+    pub(crate) fn hold(&self, tolerance: Tolerance) -> Option<Hold> {
+        let is_harmful = self.slowness >= self.attempts
+            || self.clearly_exceeds(self.stalled + self.failed, self.stalled_max(tolerance))
+            || self.clearly_exceeds(self.failed, FAILING_MAX);
+        if !is_harmful {
+            return Some(Hold::TooMild);
+        }
+        // An outage is shown at once, and so is one of a part of the connections.
+        let is_outage = self.activity.episodes == 1 && self.is_critical();
+        (!is_outage && !self.has_lasted(tolerance)).then_some(Hold::NotLasting)
+    }
+
+    /// A fault that keeps coming back also lasts through its pauses, with its average size.
+    fn has_lasted(&self, tolerance: Tolerance) -> bool {
+        let Activity { active, span, episodes } = self.activity;
+        let size = self.size(tolerance);
+        let average = size * self.activity.share();
+        let is_series = episodes as usize >= REPEATS_MIN && average >= 1.0;
+        active >= tolerance.lasting_for(size) || is_series && span >= tolerance.lasting_for(average)
+    }
+
+    /// Whether it is too small to keep an incident open.
+    pub(crate) fn has_faded(&self, tolerance: Tolerance) -> bool {
+        self.size(tolerance) < FADED
+    }
+
+    fn size(&self, tolerance: Tolerance) -> f64 {
+        self.share(self.failed) / FAILING_MAX
+            + self.share(self.stalled) / self.stalled_max(tolerance)
+            + self.slowness / self.attempts.max(1.0)
+    }
+
+    /// The share of the connections that stall on a working path at most.
+    fn stalled_max(&self, tolerance: Tolerance) -> f64 {
+        1.0 - (1.0 - tolerance.loss).powf(self.packets.max(1.0))
+    }
+
+    /// Whether so many connections are more than a share of all, beyond chance.
+    fn clearly_exceeds(&self, connections: f64, share_max: f64) -> bool {
+        let share = self.share(connections).min(0.99);
+        share > share_max && nats(connections, self.attempts, share, share_max) >= MODEL.lead
+    }
+}

@@ -1,0 +1,243 @@
+//! Plays faults on the line between two zones, and checks what people are told.
+//!
+//! All bots have the real core, diagnosis and scheduler, and a receiver with the default options.
+
+#![allow(clippy::unwrap_used)]
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use canary_core::{Config, Labels};
+use canary_insight::pulse::FactKind;
+use canary_insight::{AlertFilter, AlertScheduler, Insight, MessageKind, Severity, assess};
+use canary_sim::{Effect, HostId, Impairment, Line, Link, World};
+
+use Told::{Critical, Resolved, Warning};
+
+/// The first three are in zone a, with the receiver.
+const HOSTS: usize = 6;
+/// Seconds in which the bots learn what is usual.
+const WARM_UP: u64 = 90;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Told {
+    Warning,
+    Critical,
+    Resolved,
+}
+
+struct Bot {
+    insight: Insight,
+    scheduler: AlertScheduler,
+    is_green: bool,
+}
+
+struct Mesh {
+    world: World,
+    bots: Vec<Bot>,
+    /// Each message with its second after the warm-up, and its summary.
+    messages: Vec<(u64, Told, String)>,
+    notices: BTreeSet<String>,
+    /// The seconds in which any bot was not green.
+    not_green: u64,
+    /// The seconds in which some bots were green, and others were not.
+    disagreed: u64,
+}
+
+fn millis(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+/// A steady line with this round trip.
+fn line(round_trip_millis: u64) -> Line {
+    Line::LOCAL.longer_by(millis(round_trip_millis))
+}
+
+/// Makes a round trip longer by so much.
+fn longer(by_millis: u64) -> Option<Effect> {
+    Some(Effect::Delay(millis(by_millis) / 2))
+}
+
+const CUT: Option<Effect> = Some(Effect::Drop(1.0));
+
+impl Mesh {
+    /// Zone b is behind this line.
+    fn new(line: Line) -> Self {
+        let mut world = World::new(7, Config::default(), Link::default());
+        world.start_pulses(7);
+        world.add_uplink(Line::LOCAL, 1);
+        world.add_uplink(line, 2);
+        let mut bots = Vec::new();
+        for host in 0..HOSTS {
+            let zone = ["a", "b"][host / 3];
+            let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();
+            let seeds = world.seeds_of(HostId(host));
+            let id = world.add_labelled(&format!("{zone}{host}"), labels, &seeds);
+            world.set_uplink(id, host / 3);
+            let scheduler = AlertScheduler::new(1, false).with_filter(AlertFilter::default());
+            bots.push(Bot { insight: Insight::new(), scheduler, is_green: false });
+        }
+        let notices = BTreeSet::new();
+        Self { world, bots, messages: Vec::new(), notices, not_green: 0, disagreed: 0 }
+    }
+
+    /// A mesh that has learned what is usual.
+    fn settled(line: Line) -> Self {
+        let mut mesh = Self::new(line);
+        mesh.pass(WARM_UP, None);
+        mesh.not_green = 0;
+        mesh.disagreed = 0;
+        mesh
+    }
+
+    /// Lets time pass while the packets between the zones suffer an effect.
+    fn pass(&mut self, seconds: u64, effect: Option<Effect>) -> &mut Self {
+        let row = |from: usize| (0..=HOSTS).map(|to| from / 3 != to / 3).collect();
+        let impairment =
+            |effect| Impairment { packets: (0..=HOSTS).map(row).collect(), effect, share: 1.0 };
+        self.world.impair(effect.map(impairment).into_iter().collect());
+        for _ in 0..seconds {
+            self.world.run(Duration::from_secs(1));
+            for id in self.world.running().collect::<Vec<_>>() {
+                self.observe(id, id.0 < 3 || effect != CUT);
+            }
+            let green = self.bots.iter().filter(|bot| bot.is_green).count();
+            self.not_green += u64::from(green < HOSTS);
+            self.disagreed += u64::from(green > 0 && green < HOSTS);
+        }
+        self
+    }
+
+    fn repeat(&mut self, times: usize, cut: u64, pause: u64) -> &mut Self {
+        for _ in 0..times {
+            self.pass(cut, CUT).pass(pause, None);
+        }
+        self
+    }
+
+    fn observe(&mut self, id: HostId, reaches_receiver: bool) {
+        let snapshot = self.world.snapshot(id).unwrap();
+        let bot = &mut self.bots[id.0];
+        let assessment = assess(&mut bot.insight, &snapshot);
+        bot.is_green = assessment.is_green;
+        for fact in bot.insight.pulse().facts.iter().filter(|fact| fact.kind == FactKind::Latency) {
+            self.notices.insert(fact.text.clone());
+        }
+        for message in bot.scheduler.due(&snapshot, &assessment) {
+            if !reaches_receiver {
+                bot.scheduler.failed(&message, snapshot.now.time + Duration::from_secs(30));
+                continue;
+            }
+            bot.scheduler.sent(&message, snapshot.now.time);
+            let told = match (message.kind, message.severity) {
+                (MessageKind::Ended, _) => Resolved,
+                (_, Severity::Warning) => Warning,
+                (_, Severity::Critical) => Critical,
+            };
+            let second = self.world.elapsed().as_secs().saturating_sub(WARM_UP);
+            self.messages.push((second, told, message.incident.text.summary.clone()));
+        }
+        let sent = bot.scheduler.published(&snapshot);
+        self.world.tell(id, |core, now| core.handle_sent_alerts(sent, now));
+    }
+
+    /// Asserts which messages were sent, each within a range of seconds.
+    #[track_caller]
+    fn assert_told(&self, expected: &[(Told, Range<u64>)]) {
+        let fits = self.messages.len() == expected.len()
+            && self
+                .messages
+                .iter()
+                .zip(expected)
+                .all(|((at, told, _), (wanted, within))| told == wanted && within.contains(at));
+        assert!(fits, "{:#?}", self.messages);
+    }
+}
+
+#[test]
+fn working_lines_are_green_and_send_nothing() {
+    for line in [Line::IN_USE, Line::BUSY_SATELLITE] {
+        let mut mesh = Mesh::settled(line);
+        mesh.pass(1200, None).assert_told(&[]);
+        assert!(mesh.not_green <= 12, "{}: not green for {} s", line.name, mesh.not_green);
+    }
+}
+
+#[test]
+fn a_longer_route_is_a_notice_with_the_figures_of_ping() {
+    for (usual, added, figures) in
+        [(7, 6, "15 ms instead of 10 ms"), (78, 30, "110 ms instead of 8")]
+    {
+        let mut mesh = Mesh::settled(line(usual));
+        mesh.pass(400, longer(added)).assert_told(&[]);
+        assert_eq!(mesh.not_green, 0);
+        assert!(mesh.notices.iter().any(|text| text.contains(figures)), "{:?}", mesh.notices);
+    }
+}
+
+#[test]
+fn the_greater_a_delay_the_sooner_it_is_a_warning() {
+    for (usual, added, within) in [(8, 50, 200..300), (8, 390, 60..110), (0, 20, 30..50)] {
+        let mut mesh = Mesh::settled(line(usual));
+        mesh.pass(330, longer(added)).pass(400, None);
+        mesh.assert_told(&[(Warning, within), (Resolved, 330..730)]);
+        assert!(mesh.disagreed <= 30, "{} s", mesh.disagreed);
+    }
+}
+
+#[test]
+fn a_download_that_fills_a_line_for_a_minute_is_only_a_notice() {
+    let mut mesh = Mesh::settled(line(18));
+    mesh.pass(60, longer(150)).pass(300, None).assert_told(&[]);
+    assert!(mesh.not_green == 0 && !mesh.notices.is_empty(), "{} s", mesh.not_green);
+}
+
+#[test]
+fn a_line_that_is_congested_again_after_a_pause_is_one_warning() {
+    let mut mesh = Mesh::settled(line(8));
+    mesh.pass(300, longer(300)).pass(180, None).pass(200, longer(300)).pass(400, None);
+    mesh.assert_told(&[(Warning, 60..120), (Resolved, 680..1080)]);
+}
+
+#[test]
+fn a_loss_is_a_warning_by_its_size_even_from_the_first_minute() {
+    let mut mesh = Mesh::settled(line(38));
+    mesh.pass(900, Some(Effect::Drop(0.01))).assert_told(&[]);
+    let mut mesh = Mesh::new(line(38));
+    mesh.pass(400, Some(Effect::Drop(0.05))).assert_told(&[(Warning, 0..150)]);
+    let (_, _, summary) = &mesh.messages[0];
+    assert!(summary.contains("new connections takes over a second"), "{summary}");
+}
+
+#[test]
+fn an_outage_is_shown_at_once_and_sent_only_if_it_lasts() {
+    let mut mesh = Mesh::settled(line(18));
+    mesh.pass(27, CUT);
+    assert!(mesh.not_green >= 20, "{} s", mesh.not_green);
+    mesh.pass(700, None).assert_told(&[]);
+    mesh.pass(60, CUT).pass(200, None);
+    mesh.assert_told(&[(Critical, 757..772), (Resolved, 787..820)]);
+}
+
+#[test]
+fn short_outages_that_repeat_are_one_alert_that_is_critical_if_many_connections_fail() {
+    let mut mesh = Mesh::settled(line(18));
+    mesh.repeat(6, 12, 110).pass(700, None);
+    mesh.assert_told(&[(Warning, 244..300), (Resolved, 620..1432)]);
+    let mut mesh = Mesh::settled(line(18));
+    mesh.repeat(8, 20, 20).pass(700, None);
+    mesh.assert_told(&[(Critical, 30..130), (Resolved, 300..1020)]);
+}
+
+#[test]
+fn a_flapping_line_that_dies_wakes_somebody_whichever_bot_sent_the_warning() {
+    for lost_sender in 0..3 {
+        let mut mesh = Mesh::settled(line(18));
+        mesh.repeat(3, 12, 110);
+        // This bot stops sending, as if it did not reach the receiver any more.
+        mesh.bots[lost_sender].scheduler = AlertScheduler::new(2, false)
+            .with_filter(AlertFilter { wait: Duration::from_secs(3600), ..AlertFilter::default() });
+        mesh.pass(120, CUT).assert_told(&[(Warning, 244..300), (Critical, 396..440)]);
+    }
+}
