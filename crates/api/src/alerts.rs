@@ -120,7 +120,7 @@ impl Sender<'_> {
     async fn run(mut self, share: Share, lists: &Lists) {
         let (source, counts) = (&self.api.source, self.counts);
         let forgets = self.receiver.protocol == AlertProtocol::Alertmanager;
-        // A program that embeds the bot may not have reviewed the options. Then it gets all alerts.
+        // A program that embeds the bot may not have reviewed the options. Then the defaults apply.
         let filter = self.receiver.filter().unwrap_or_default();
         let mut planner = share.planner(forgets).with_filter(filter);
         let (mut waiting, mut dropped) = (0, 0);

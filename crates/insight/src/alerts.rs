@@ -134,14 +134,16 @@ impl AlertScheduler {
             self.alerts.entry(incident.id).or_default();
         }
         let Some(alert) = self.alerts.get_mut(&incident.id) else { return };
-        if incident.silence.is_some() {
-            alert.is_owed = false;
-        } else if incident.is_open() {
+        if incident.silence.is_none() && incident.is_open() {
             alert.raise(self.filter.severity(incident), assessment.now.time);
         }
-        let may_go_on = still_fails(incident, assessment)
-            || self.filter.awaits_return(incident, assessment.now.wall);
-        if incident.is_open() || alert.is_open() && may_go_on {
+        let awaits_return = self.filter.awaits_return(incident, assessment.now.wall);
+        // The pauses of a series do not end the turns of the bots.
+        let goes_on = incident.is_open() || awaits_return && self.filter.series(incident).is_some();
+        if incident.silence.is_some() || !goes_on && !self.filter.wants_late_reports() {
+            alert.give_up();
+        }
+        if goes_on || alert.is_open() && (awaits_return || still_fails(incident, assessment)) {
             alert.seen_since.get_or_insert(assessment.now.time);
         } else {
             alert.seen_since = None;
@@ -163,9 +165,14 @@ impl AlertScheduler {
         if missing == Some(MessageKind::Opened) && !self.may_open(incident, alert, round) {
             missing = None;
         }
-        let severity_before = alert
-            .severity_sent
-            .filter(|sent| alert.is_open() && incident.is_open() && *sent < severity);
+        // With another severity, a repetition would be a second alert.
+        if missing == Some(MessageKind::Repeated)
+            && alert.severity.is_none()
+            && !self.filter.wait.is_zero()
+        {
+            missing = None;
+        }
+        let severity_before = alert.lower_severity(severity, now).filter(|_| incident.is_open());
         // The bot that opened an alert raises it at once. The others follow in their turns.
         let turns = match severity_before {
             Some(_) if alert.is_mine() => 0,
@@ -200,10 +207,10 @@ impl AlertScheduler {
     /// The severity of the next message about an incident.
     fn severity(&self, incident: &IncidentState, alert: &AlertState) -> Severity {
         // Nobody is woken for a fault that is over.
-        if alert.is_owed && !incident.is_open() && !self.filter.wait.is_zero() {
+        if alert.is_owed && alert.seen_since.is_none() && !self.filter.wait.is_zero() {
             return Severity::Warning;
         }
-        alert.severity.or(self.filter.severity(incident)).unwrap_or(Severity::Warning)
+        alert.severity.or(self.filter.severity(incident)).unwrap_or(incident.severity)
     }
 
     /// Whether this bot may open an alert for an incident now.
@@ -213,7 +220,8 @@ impl AlertScheduler {
         let severity = self.severity(incident, alert);
         let is_wanted =
             self.filter.severity(incident).is_some() && severity >= self.filter.severity_min;
-        if !is_wanted || incident.silence.is_some() || incident.seems_over {
+        let is_over = incident.seems_over && self.filter.series(incident).is_none();
+        if !is_wanted || is_over || incident.silence.is_some() {
             return false;
         }
         if severity == Severity::Warning && self.has_alert_about_culprit(incident, round) {
@@ -263,7 +271,12 @@ impl AlertScheduler {
         for old in assessment.closed.iter().filter(|old| old.is_replaced && self.is_open(old)) {
             let all = assessment.incidents().map(|new| &**new);
             let mut candidates = all.filter(|new| !new.is_replaced && !self.is_open(new));
-            let old_facts = FaultFacts::from(&**old);
+            // The alert about short outages may be less severe than their incident.
+            let severity = self.alerts.get(&old.id).and_then(|alert| alert.severity);
+            let old_facts = FaultFacts {
+                severity: severity.unwrap_or(old.severity),
+                ..FaultFacts::from(&**old)
+            };
             if let Some(new) =
                 candidates.find(|new| is_same_fault(Link::SameAlert, old_facts, (*new).into()))
             {

@@ -70,12 +70,14 @@ impl Tolerance {
     };
 
     /// The tolerance of a fault from the usual round trips of some of its paths. It lies on all of
-    /// them, so the short ones decide.
+    /// them, so the short ones decide. While none is known, it waits as on a WAN.
     pub(crate) fn new(round_trips: impl Iterator<Item = Duration>) -> Self {
         let mut round_trips: Vec<_> = round_trips.collect();
         round_trips.sort_unstable();
-        let short = round_trips.get(round_trips.len() / 8).copied().unwrap_or_default();
-        if short < WAN_ROUND_TRIP_MIN { Self::LAN } else { Self::WAN }
+        match round_trips.get(round_trips.len() / 8) {
+            Some(short) if *short < WAN_ROUND_TRIP_MIN => Self::LAN,
+            _ => Self::WAN,
+        }
     }
 
     /// How long a harm of this size must last.

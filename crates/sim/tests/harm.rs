@@ -36,6 +36,8 @@ struct Bot {
 struct Mesh {
     world: World,
     bots: Vec<Bot>,
+    /// The hosts that reach the receiver while the line works.
+    senders: Range<usize>,
     /// Each message with its second after the warm-up, and its summary.
     messages: Vec<(u64, Told, String)>,
     notices: BTreeSet<String>,
@@ -79,7 +81,15 @@ impl Mesh {
             bots.push(Bot { insight: Insight::new(), scheduler, is_green: false });
         }
         let notices = BTreeSet::new();
-        Self { world, bots, messages: Vec::new(), notices, not_green: 0, disagreed: 0 }
+        Self {
+            world,
+            bots,
+            senders: 0..HOSTS,
+            messages: Vec::new(),
+            notices,
+            not_green: 0,
+            disagreed: 0,
+        }
     }
 
     /// A mesh that has learned what is usual.
@@ -100,7 +110,7 @@ impl Mesh {
         for _ in 0..seconds {
             self.world.run(Duration::from_secs(1));
             for id in self.world.running().collect::<Vec<_>>() {
-                self.observe(id, id.0 < 3 || effect != CUT);
+                self.observe(id, self.senders.contains(&id.0) && (id.0 < 3 || effect != CUT));
             }
             let green = self.bots.iter().filter(|bot| bot.is_green).count();
             self.not_green += u64::from(green < HOSTS);
@@ -231,13 +241,27 @@ fn short_outages_that_repeat_are_one_alert_that_is_critical_if_many_connections_
 }
 
 #[test]
-fn a_flapping_line_that_dies_wakes_somebody_whichever_bot_sent_the_warning() {
-    for lost_sender in 0..3 {
+fn short_outages_that_repeat_are_sent_whichever_bot_is_the_only_one_with_the_receiver() {
+    for sender in 0..3 {
         let mut mesh = Mesh::settled(line(18));
-        mesh.repeat(3, 12, 110);
-        // This bot stops sending, as if it did not reach the receiver any more.
-        mesh.bots[lost_sender].scheduler = AlertScheduler::new(2, false)
-            .with_filter(AlertFilter { wait: Duration::from_secs(3600), ..AlertFilter::default() });
-        mesh.pass(120, CUT).assert_told(&[(Warning, 244..300), (Critical, 396..440)]);
+        mesh.senders = sender..sender + 1;
+        mesh.repeat(5, 12, 60).assert_told(&[(Warning, 150..300)]);
+    }
+}
+
+#[test]
+fn an_outage_that_cut_off_the_receiver_is_a_warning_and_its_end_afterwards() {
+    let mut mesh = Mesh::settled(line(18));
+    mesh.senders = 0..0;
+    mesh.pass(100, CUT).pass(60, None).senders = 0..HOSTS;
+    mesh.pass(200, None).assert_told(&[(Warning, 160..260), (Resolved, 160..300)]);
+}
+
+#[test]
+fn a_flapping_line_that_dies_wakes_somebody_whichever_bot_sent_the_warning() {
+    for sender in 0..3 {
+        let mut mesh = Mesh::settled(line(18));
+        mesh.repeat(3, 12, 110).senders = sender..sender + 1;
+        mesh.pass(120, CUT).assert_told(&[(Warning, 244..300), (Critical, 396..450)]);
     }
 }

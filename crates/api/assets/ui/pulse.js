@@ -90,7 +90,7 @@ export class PulseView {
 
   render() {
     const list = pulseList(this.#results());
-    const text = this.#page.shown.at ? "breaks around that time" : "notes without an alert";
+    const text = this.#page.shown.at ? "breaks around that time" : "notices without an alert";
     this.#card.show(list && [element("h2", {}, "Pulse", element("span", { text })), list]);
   }
 

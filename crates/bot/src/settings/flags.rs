@@ -229,7 +229,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         "none",
         "URL to send incidents to: an Alertmanager, such as http://alertmanager:9093, or a webhook. Slack, Mattermost, Teams, Discord, Google Chat, \
          PagerDuty and ntfy get their own formats. Options follow a #, as in #format=ntfy&token-file=PATH&page=URL or \
-         #severity=critical&wait=30s. The URL of a webhook is a secret: prefer the variable or the file",
+         #severity=critical&wait=2m. The URL of a webhook is a secret: prefer the variable or the file",
     ),
     one(
         "alert-token-file",

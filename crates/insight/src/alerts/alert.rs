@@ -12,6 +12,10 @@ use crate::limits::{
 
 /// So many bots repeat an open alert often, so that it does not end while a dead one is replaced.
 const REPEATERS: usize = 2;
+/// Bots see the same change of an incident within this time.
+const BOTS_DIFFER_BY: Duration = Duration::from_secs(5);
+/// An alert is raised no sooner after its opening, so that other bots tell the two messages apart.
+const RAISED_AFTER: Duration = ALERT_TURN.saturating_add(BOTS_DIFFER_BY);
 
 /// The kind of a message about an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,9 +109,22 @@ impl AlertState {
     pub(super) fn raise(&mut self, severity: Option<Severity>, now: Time) {
         self.severity = self.severity.max(severity);
         // Bots see a change some seconds apart, so the sender may have seen this one already.
-        let is_fresh = self.latest.is_some_and(|latest| now.since(latest.at) < ALERT_TURN);
+        let is_fresh = self.latest.is_some_and(|latest| now.since(latest.at) < BOTS_DIFFER_BY);
         if self.is_open() && !self.is_mine() && (is_fresh || self.severity_sent.is_none()) {
             self.severity_sent = self.severity;
+        }
+    }
+
+    /// The severity that the alert has at the receiver, if it may now be raised to a higher one.
+    pub(super) fn lower_severity(&self, severity: Severity, now: Time) -> Option<Severity> {
+        let opened_at = self.latest.filter(|latest| latest.is_open)?.at;
+        self.severity_sent.filter(|sent| *sent < severity && now.since(opened_at) >= RAISED_AFTER)
+    }
+
+    /// Stops trying to open the alert.
+    pub(super) fn give_up(&mut self) {
+        if std::mem::take(&mut self.is_owed) {
+            self.paused_until = None;
         }
     }
 
@@ -130,6 +147,9 @@ impl AlertState {
             self.restart(LatestMessage { at: now, is_open, is_mine: true }, now);
         }
         self.severity_sent = Some(severity);
+        if kind == MessageKind::Opened {
+            self.severity = Some(severity);
+        }
     }
 
     /// Notes that the receiver did not get a message.
@@ -156,8 +176,10 @@ impl AlertState {
             Some(latest) => sent.at > latest.at,
         };
         if is_news {
+            // A second opening has made the alert more severe.
+            let is_raised = self.is_open() && sent.is_open;
             self.restart(LatestMessage { at: sent.at, is_open: sent.is_open, is_mine: false }, now);
-            self.severity_sent = self.severity;
+            self.severity_sent = if is_raised { Some(Severity::Critical) } else { self.severity };
         }
     }
 

@@ -40,6 +40,12 @@ impl AlertFilter {
             .max(self.severity_of_series(incident))
     }
 
+    /// Whether it gets an incident that could not be sent while it lasted. That is only a warning,
+    /// unless the receiver wants all at once.
+    pub(super) fn wants_late_reports(&self) -> bool {
+        self.severity_min == Severity::Warning || self.wait.is_zero()
+    }
+
     /// Whether the fault, or its latest outage, has lasted for the wait.
     pub(super) fn has_lasted(&self, incident: &IncidentState) -> bool {
         let began = match (incident.course, incident.outages.last()) {
@@ -61,7 +67,9 @@ impl AlertFilter {
         let short: Vec<_> =
             all.filter(|outage| length(outage) < self.wait + REPAIR_KNOWN_WITHIN).collect();
         let span = short.last()?.end.since(short.first()?.start);
-        let is_series = !self.wait.is_zero() && short.len() >= REPEATS_MIN && span >= self.wait;
+        // Older outages are forgotten, so a long wait would never be over.
+        let has_lasted = span >= self.wait.min(ALERT_QUIET_MAX);
+        let is_series = !self.wait.is_zero() && short.len() >= REPEATS_MIN && has_lasted;
         let active = short.iter().copied().map(length).sum();
         is_series.then_some(Activity { active, span, episodes: short.len() as u32 })
     }
@@ -69,7 +77,7 @@ impl AlertFilter {
     /// Whether the alert of a closed incident stays open, because its fault may come back. It waits
     /// for as long as the fault has lasted. The end of one critical fault is news at once.
     pub(super) fn awaits_return(&self, incident: &IncidentState, now: Wall) -> bool {
-        let Some(closed) = incident.closed else { return false };
+        let Some(closed) = incident.closed.filter(|closed| *closed <= now) else { return false };
         let lasted = match self.series(incident) {
             Some(series) => series.span,
             None if self.wait.is_zero() || incident.course != Course::Impairment => return false,

@@ -11,7 +11,7 @@ use crate::facts::Hold;
 use crate::facts::pairs::FailureCount;
 use crate::facts::service_check::Scope;
 use crate::harm::Tolerance;
-use crate::limits::TIME_ERROR;
+use crate::limits::{CHECKS_MISSING_MAX, TIME_ERROR};
 use crate::model::MODEL;
 
 /// The request of a URL takes up to so many round trips: name, connection, TLS and answer.
@@ -38,6 +38,8 @@ pub(super) struct FailingCheck<'a> {
     pub(super) reason: Option<String>,
     /// Why its harm is no reason for an incident. Only a check that fails at times has one.
     pub(super) hold: Option<Hold>,
+    /// Whether many of the requests of its hosts fail.
+    pub(super) fails_often: bool,
 }
 
 /// A host for which a check fails.
@@ -71,9 +73,11 @@ impl<'a> FailingCheck<'a> {
         }
         let spared = spared(by, &hosts, since);
         let measured = hosts.len() + spared.len();
-        let hold = column.harm().hold(tolerance(check, by, failure));
+        let harm = column.harm();
+        let is_outage = !column.comes_and_goes || is_down(by);
         Some(Self {
-            hold: hold.filter(|_| column.comes_and_goes),
+            hold: harm.hold(tolerance(check, by, failure)).filter(|_| !is_outage),
+            fails_often: is_outage || harm.is_critical(),
             check,
             column,
             measured,
@@ -142,11 +146,21 @@ impl<'a> FailingCheck<'a> {
     }
 }
 
+/// Whether a check has failed without a pause for most of its hosts, whatever it did before.
+fn is_down(by: &CheckedBy) -> bool {
+    let failing = by.results.iter().filter(|(_, result)| result.state.is_failed());
+    let lasting = failing.filter(|(_, result)| result.at.since(result.since) >= CHECKS_MISSING_MAX);
+    2 * lasting.count() > by.results.len()
+}
+
 /// Only a timeout can be the fault of a long line. Its length shows in the results that are good.
 fn tolerance(check: &ServiceCheck, by: &CheckedBy, failure: Failure) -> Tolerance {
+    if failure != Failure::Timeout {
+        return Tolerance::LAN;
+    }
     let round_trips = if check.kind() == CheckKind::Http { URL_ROUND_TRIPS } else { 1 };
     Tolerance::new(by.results.iter().filter_map(|(_, result)| match result.state {
-        CheckState::Ok(Some(latency)) if failure == Failure::Timeout => Some(latency / round_trips),
+        CheckState::Ok(Some(latency)) => Some(latency / round_trips),
         _ => None,
     }))
 }

@@ -74,8 +74,7 @@ pub(super) fn from_checks(
     let facts = facts(together);
     let since = together.iter().map(|one| one.since).min().unwrap_or(now.time);
     let culprit = culprit(together, &facts.hosts);
-    let is_critical = facts.hosts.len() > 1
-        && together.iter().any(|one| !one.column.comes_and_goes || one.column.harm().is_critical());
+    let is_critical = facts.hosts.len() > 1 && together.iter().any(|one| one.fails_often);
     let failures = together.iter().flat_map(|one| &one.hosts);
     let mut finding = Finding {
         key,

@@ -91,7 +91,8 @@ impl TrackedFinding {
 
     /// Takes the finding of the present observation. Returns how that changed the incident.
     pub(super) fn see(&mut self, finding: Finding, now: Now) -> Option<Change> {
-        if self.incident.as_ref().is_some_and(|incident| incident.seems_over) {
+        let seemed_over = self.incident.as_ref().is_some_and(|incident| incident.seems_over);
+        if seemed_over {
             self.returns.pause_max = self.returns.pause_max.max(now.time.since(self.seen_at));
         }
         self.seen_at = now.time;
@@ -101,7 +102,7 @@ impl TrackedFinding {
         if self.finding.culprit != finding.culprit {
             self.same_since = now.time;
         }
-        self.record_times(&finding, now.wall);
+        self.record_times(&finding, seemed_over, now);
         if self.delays_change(&finding, now.time) {
             return None;
         }
@@ -122,19 +123,27 @@ impl TrackedFinding {
         }
     }
 
-    fn record_times(&mut self, finding: &Finding, now: Wall) {
+    /// Notes until when the fault has lasted, and the times of its outages.
+    fn record_times(&mut self, finding: &Finding, seemed_over: bool, now: Now) {
+        let is_new = self.found_at == now.time;
+        let now = now.wall;
         self.last_sign = finding.last_sign.unwrap_or(now.back(REPAIR_KNOWN_WITHIN));
         let outages = &mut self.returns.outages;
-        outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
+        // The clock may have been set back.
+        outages.retain(|outage| outage.start <= now && now.since(outage.end) < REOPENED_WITHIN);
         if finding.course() != Course::Outage {
             return;
         }
         let began = finding.since.unwrap_or(self.since);
         match outages.last_mut() {
+            // It may have begun before a restart of this bot.
+            None if is_new => outages.push(self.since..now),
+            Some(latest) if began <= latest.end && (is_new || seemed_over) => {
+                // Old rows make it seem to have had no pause.
+                outages.push(now.back(REPAIR_KNOWN_WITHIN)..now);
+            }
             Some(latest) if began <= latest.end => latest.end = now,
-            // The first one may be older than a restart of this bot.
-            None => outages.push(began.min(self.since)..now),
-            Some(_) => outages.push(began..now),
+            None | Some(_) => outages.push(began..now),
         }
     }
 

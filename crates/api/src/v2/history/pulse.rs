@@ -263,7 +263,7 @@ impl PastPulse {
                 Some(BreakKind::ProcessPaused) => return None,
                 _ => IncidentKind::PartialBreak,
             };
-            Some((kind, span, &found.summary))
+            Some((kind, span.clone(), &found.summary))
         });
         let notices = self.dated_notices().into_iter().filter_map(|(span, fact)| {
             let kind = match fact {
@@ -286,21 +286,26 @@ impl PastPulse {
 
     /// The notices, the oldest first.
     pub(crate) fn notices(&self) -> Vec<PulseFact> {
-        self.dated_notices().into_iter().map(|(_, fact)| fact.clone()).collect()
+        let notices = self.dated_notices().into_iter();
+        notices
+            .map(|(span, notice)| PulseFact { until: time(span.end), ..notice.clone() })
+            .collect()
     }
 
-    /// Several bots record each notice, and each does so again while it goes on. The latest record of
-    /// a time is kept.
-    fn dated_notices(&self) -> Vec<&(Range<Wall>, PulseFact)> {
-        let mut notices: Vec<&(Range<Wall>, PulseFact)> = Vec::new();
-        let mut earliest = BTreeMap::new();
-        for dated @ (span, fact) in self.facts.iter().rev().filter(|(_, fact)| fact.is_notice()) {
-            let subject = (&fact.kind, &fact.location);
-            if earliest.get(&subject).is_none_or(|later: &Wall| span.end < *later) {
-                earliest.insert(subject, span.start);
-                notices.push(dated);
+    /// Several bots record each notice, and each does so again while it goes on. Records that overlap
+    /// are one notice, with the text of the one that began first.
+    fn dated_notices(&self) -> Vec<(Range<Wall>, &PulseFact)> {
+        let all = self.facts.iter().rev().filter(|(_, fact)| fact.is_notice());
+        let mut notices: Vec<_> = all.map(|(span, fact)| (span.clone(), fact)).collect();
+        notices.sort_by_key(|(span, fact)| (&fact.kind, &fact.location, span.start));
+        notices.dedup_by(|(later, other), (span, fact)| {
+            let overlaps = (&other.kind, &other.location) == (&fact.kind, &fact.location)
+                && later.start <= span.end;
+            if overlaps {
+                span.end = span.end.max(later.end);
             }
-        }
+            overlaps
+        });
         notices.sort_by_key(|(span, _)| span.start);
         notices
     }

@@ -22,7 +22,7 @@ pub enum Flaw {
     Failed(Failure),
     /// It was answered, but had to wait for lost packets.
     Retransmitted,
-    /// No packet was lost, but it took longer than the pair usually varies.
+    /// It did not wait for a lost packet, but took longer than the pair usually varies.
     Slow {
         /// How long it took.
         total: LatencyCode,
