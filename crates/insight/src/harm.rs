@@ -21,8 +21,8 @@ use crate::model::{MODEL, nats};
 const WAN_ROUND_TRIP_MIN: Duration = Duration::from_millis(5);
 /// A round trip on a WAN must double, and grow by this much. Working lines vary by less.
 const WAN_DELAY_MIN: Duration = Duration::from_millis(30);
-/// The same on a LAN, where less is noise of the hosts. A probe has two round trips.
-const LAN_DELAY_MIN: Duration = Duration::from_micros(SLOW_MIN.as_micros() as u64 / 2);
+/// On a LAN it must double beyond this noise of the hosts. A probe has two round trips.
+const LAN_NOISE: Duration = Duration::from_micros(SLOW_MIN.as_micros() as u64 / 2);
 /// The share of connections that may fail on a working path.
 const FAILING_MAX: f64 = 0.01;
 /// If connections fail, and this share of all fails or stalls, somebody must be woken.
@@ -34,6 +34,8 @@ const FAILS_ONE_IN: f64 = 4.0;
 pub(crate) const REPEATS_MIN: usize = 3;
 /// The usual round trips of about so many paths of a fault are read. Each takes time for a whole row.
 pub(crate) const SAMPLED_PATHS: usize = 24;
+/// From this length on, a break outlasts the first retransmission of a new connection.
+const BREAK_FAILS_FROM: Duration = Duration::from_secs(1);
 /// An incident ends when its harm is below this size, so that one near the limit does not flap.
 const FADED: f64 = 0.9;
 
@@ -45,29 +47,15 @@ pub(crate) struct Tolerance {
     pub(crate) loss: f64,
     /// How long a harm of size 1 must last. One of size 100, an outage, needs a tenth of that.
     lasting: Duration,
-    /// Shorter breaks do no harm.
-    pub(crate) break_min: Duration,
-    /// Breaks that are further apart are no series.
-    pub(crate) breaks_within: Duration,
 }
 
 impl Tolerance {
     /// Paths that many hosts share lose some packets: TCP finds its rate in this way.
-    pub(crate) const LAN: Self = Self {
-        loss: 0.014,
-        lasting: MODEL.lasts,
-        break_min: Duration::ZERO,
-        breaks_within: Duration::from_secs(1800),
-    };
+    pub(crate) const LAN: Self = Self { loss: 0.014, lasting: MODEL.lasts };
     /// The link of one host to its neighbours should lose none.
     pub(crate) const OWN_LINK: Self = Self { loss: 0.002, ..Self::LAN };
-    /// A download fills a line for a minute, and a satellite link stalls at each handover.
-    pub(crate) const WAN: Self = Self {
-        lasting: Duration::from_secs(300),
-        break_min: Duration::from_secs(1),
-        breaks_within: Duration::from_secs(600),
-        ..Self::LAN
-    };
+    /// A download fills a line for a minute, and a radio link has short breaks.
+    pub(crate) const WAN: Self = Self { lasting: Duration::from_secs(300), ..Self::LAN };
 
     /// The tolerance of a fault from the usual round trips of some of its paths. It lies on all of
     /// them, so the short ones decide. While none is known, it waits as on a WAN.
@@ -88,8 +76,9 @@ impl Tolerance {
 
 /// The size of the harm of one round trip that `took` longer than `usual`.
 pub(crate) fn slowness(took: Duration, usual: Duration) -> f64 {
-    let delay_min = if usual < WAN_ROUND_TRIP_MIN { LAN_DELAY_MIN } else { WAN_DELAY_MIN };
-    took.saturating_sub(usual).div_duration_f64(usual.max(delay_min))
+    let is_lan = usual < WAN_ROUND_TRIP_MIN;
+    let delay_max = if is_lan { usual + LAN_NOISE } else { usual.max(WAN_DELAY_MIN) };
+    took.saturating_sub(usual).div_duration_f64(delay_max)
 }
 
 /// When a fault was active.
@@ -137,6 +126,20 @@ impl Harm {
         Self { attempts: 1.0, failed: 1.0, activity, ..Self::default() }
     }
 
+    /// No packet passes while the fault is active. It may be too short for a connection to fail.
+    pub(crate) fn of_breaks(activity: Activity) -> Self {
+        if activity.active >= BREAK_FAILS_FROM * activity.episodes {
+            return Self::of_outages(activity);
+        }
+        Self {
+            attempts: 1.0,
+            stalled: 1.0,
+            packets: MODEL.packets_both_ways,
+            activity,
+            ..Self::default()
+        }
+    }
+
     /// The share of all connections that a number of them is.
     pub(crate) fn share(&self, connections: f64) -> f64 {
         (connections / self.attempts.max(1.0)).min(1.0)
@@ -172,7 +175,7 @@ impl Harm {
     }
 
     /// A fault that keeps coming back also lasts through its pauses, with its average size.
-    fn has_lasted(&self, tolerance: Tolerance) -> bool {
+    pub(crate) fn has_lasted(&self, tolerance: Tolerance) -> bool {
         let Activity { active, span, episodes } = self.activity;
         let size = self.size(tolerance);
         let average = size * self.activity.share();

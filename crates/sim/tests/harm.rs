@@ -231,6 +231,14 @@ fn an_outage_is_shown_at_once_and_sent_only_if_it_lasts() {
 }
 
 #[test]
+fn breaks_of_a_wan_are_a_warning_if_they_fill_enough_time() {
+    let mut mesh = Mesh::settled(line(18));
+    mesh.repeat(6, 1, 240).assert_told(&[]);
+    let mut mesh = Mesh::settled(line(18));
+    mesh.repeat(12, 2, 23).assert_told(&[(Warning, 50..200)]);
+}
+
+#[test]
 fn short_outages_that_repeat_are_one_alert_that_is_critical_if_many_connections_fail() {
     let mut mesh = Mesh::settled(line(18));
     mesh.repeat(6, 12, 110).pass(700, None);

@@ -10,14 +10,13 @@ use canary_core::{NodeName, Now, Time};
 
 use crate::facts::pulse::Break;
 use crate::finding::Finding;
-use crate::harm::Tolerance;
 use crate::incident::{Id, IncidentState, Subkind};
 use crate::limits::CLOSED_MAX;
 use crate::model::MODEL;
 use crate::same_fault::{FaultFacts, Link, is_same_fault};
 
-/// Breaks that are further apart than this are no series on any path.
-pub(super) const REPEATS_WITHIN: Duration = Tolerance::LAN.breaks_within;
+/// Breaks that are further apart than this are no series.
+pub(super) const REPEATS_WITHIN: Duration = Duration::from_secs(1800);
 /// A fault may begin this long before a probe or a reading of the counters shows it.
 pub(super) const UNNOTICED: Duration = Duration::from_secs(30);
 

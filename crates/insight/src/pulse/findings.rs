@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time};
 
@@ -11,7 +10,7 @@ use crate::evidence::matrix::Matrix;
 use crate::facts::pulse::{Break, BreakKind, Location, PulseRemark};
 use crate::facts::{Remark, Statement};
 use crate::finding::{Finding, Key};
-use crate::harm::{REPEATS_MIN, Tolerance};
+use crate::harm::{Activity, Harm, REPEATS_MIN, Tolerance};
 use crate::incident::{Culprit, Group, Kind, Pairs, Subkind};
 use crate::model::{Layer, MODEL};
 
@@ -104,7 +103,7 @@ pub(super) fn repeated_breaks<'a>(
             .or_default()
             .push(Arc::clone(one));
     }
-    let going_on = all.into_values().filter(|series| goes_on(series, REPEATS_WITHIN, judged));
+    let going_on = all.into_values().filter(|series| goes_on(series, judged));
     going_on
         .filter_map(|series| series_finding(series, explanations, judged, matrix, snapshot))
         .collect()
@@ -118,9 +117,6 @@ fn series_finding(
     matrix: &Matrix,
     snapshot: &Snapshot,
 ) -> Option<Finding> {
-    let pairs = series.last()?.pairs.iter().map(<[_; 2]>::each_ref);
-    let Tolerance { break_min, breaks_within, .. } = matrix.tolerance(pairs, None, snapshot);
-    series.retain(|one| one.kind != BreakKind::Stalled || one.length >= break_min);
     let latest = Arc::clone(series.last()?);
     let subkind = match latest.kind {
         BreakKind::Stalled => Subkind::ShortBreaks,
@@ -134,10 +130,10 @@ fn series_finding(
     let outage = Key::pairs(Layer::Failing, &finding.culprit);
     let own = [outage.id(), finding.key.id()];
     series.retain(|one| {
-        latest.time.since(one.time) <= breaks_within
+        latest.time.since(one.time) <= REPEATS_WITHIN
             && explanations.incidents_of(one).all(|id| own.contains(&id))
     });
-    if !goes_on(&series, breaks_within, judged) {
+    if !goes_on(&series, judged) || !does_harm(&series, matrix, snapshot) {
         return None;
     }
     if series.iter().flat_map(|one| explanations.incidents_of(one)).any(|id| id == outage.id()) {
@@ -150,10 +146,28 @@ fn series_finding(
     Some(finding)
 }
 
-fn goes_on(series: &[Arc<Break>], within: Duration, judged: Time) -> bool {
+/// A LAN has no breaks, so any series is a fault. On a WAN, its latest breaks must do lasting harm.
+fn does_harm(series: &[Arc<Break>], matrix: &Matrix, snapshot: &Snapshot) -> bool {
+    let Some(latest) = series.last() else { return false };
+    let paths = latest.pairs.iter().map(<[_; 2]>::each_ref);
+    if latest.kind != BreakKind::Stalled
+        || matrix.tolerance(paths, None, snapshot) != Tolerance::WAN
+    {
+        return true;
+    }
+    let mut activity = Activity::default();
+    series.iter().rev().any(|one| {
+        activity.active += one.length;
+        activity.span = (latest.time + latest.length).since(one.time);
+        activity.episodes += 1;
+        Harm::of_breaks(activity).has_lasted(Tolerance::WAN)
+    })
+}
+
+fn goes_on(series: &[Arc<Break>], judged: Time) -> bool {
     let Some([first, .., last]) = series.last_chunk::<REPEATS_MIN>() else { return false };
     let span = last.time.since(first.time);
-    span <= within && judged.since(last.time) < span.max(MODEL.lasts)
+    span <= REPEATS_WITHIN && judged.since(last.time) < span.max(MODEL.lasts)
 }
 
 /// Adds repeated breaks to the evidence of each fault of the matrix with the same culprit.

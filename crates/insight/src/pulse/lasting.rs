@@ -25,6 +25,8 @@ use crate::search::fit::{Fit, TimedCount};
 
 /// A lower loss is not reported: it harms no path, and the window is too short for it.
 const LOSS_MIN: f64 = Tolerance::OWN_LINK.loss;
+/// A lower loss is usual on a WAN, and not worth a notice.
+const WAN_LOSS_MIN: f64 = Tolerance::WAN.loss / 2.0;
 /// From this loss on, bursts are not judged: single packets are lost too, and the probes find the
 /// cause.
 const LOSS_OF_PROBES: f64 = 0.02;
@@ -59,10 +61,11 @@ pub(super) fn find(
     for cause in causes(locator, results.loss_trials()) {
         let counts: Vec<_> = cause.edges.iter().flat_map(|edge| results.counts(*edge)).collect();
         let Some(loss) = present_loss(&counts) else { continue };
+        let tolerance = tolerance(&cause, locator.graph, matrix, snapshot);
+        let loss_min = if tolerance == Tolerance::WAN { WAN_LOSS_MIN } else { LOSS_MIN };
         let is_clear =
-            loss.rate >= LOSS_MIN && cause.lead >= MODEL.lead_sure && cause.value >= MODEL.opens;
+            loss.rate >= loss_min && cause.lead >= MODEL.lead_sure && cause.value >= MODEL.opens;
         if is_clear || is_among(before, PulseSymptom::Loss, &cause.location) {
-            let tolerance = tolerance(&cause, locator.graph, matrix, snapshot);
             faults.push(LastingFault {
                 share: loss.rate,
                 since: Some(loss.since),

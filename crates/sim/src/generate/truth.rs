@@ -294,7 +294,8 @@ impl<'a> Truth<'a> {
             let is_alike = is_slow == matches!(effect, Some(Effect::Delay(_) | Effect::Spikes(_)))
                 && is_large == matches!(effect, Some(Effect::SizeLimit(_)));
             let shared = blamed.intersection(&self.pairs[*number].0).count();
-            (named.contains(number), is_alike && shared > 0, shared)
+            let is_visible = self.expected[*number] != Expected::Hidden;
+            (named.contains(number), is_alike && shared > 0, shared, is_visible)
         };
         (0..self.pairs.len()).max_by_key(rank)
     }
