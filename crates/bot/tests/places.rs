@@ -64,6 +64,19 @@ const FAULTS: &[Fault] = &[
         },
     },
     Fault {
+        name: "lost first packets of one zone",
+        kind: "group_lossy",
+        cause: |zones, _| {
+            let source = zones.network(0);
+            let drop = "-m statistic --mode random --probability 0.2 -j DROP";
+            rule(zones.routers()[1], &format!("FORWARD -s {source} -p tcp --syn {drop}"));
+            Expected {
+                says: vec![vec!["new connections takes over a second".to_owned()]],
+                never: vec!["always the same".to_owned()],
+            }
+        },
+    },
+    Fault {
         name: "one broken link of four",
         kind: "group_lossy",
         cause: |zones, run| {

@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::{at, fails, run, well, with_members};
+use crate::support::{Mock, answer_timed, at, fails, run, well, with_members};
 use canary_core::limits::FLAWS_MAX;
-use canary_core::{Attempts, Cell, Failure, Flaw, Frame, Output, ProbeKind, Roster, Row, Wall};
+use canary_core::{
+    Attempts, Cell, Failure, Flaw, Frame, KernelTiming, Output, ProbeKind, Roster, Row, Timing,
+    Wall,
+};
 
 #[test]
 fn a_frame_counts_its_attempts_and_lists_those_that_failed() {
@@ -31,6 +34,30 @@ fn a_frame_counts_its_attempts_and_lists_those_that_failed() {
     let flaws = frames.values().flat_map(|attempts| &attempts.flaws);
     let flaws: Vec<_> = flaws.map(|(index, _, flaw)| (*index, *flaw)).collect();
     assert_eq!(flaws, [(2, Flaw::Failed(Failure::Timeout))]);
+}
+
+#[test]
+fn a_retransmission_counts_if_the_probe_waited_for_it() {
+    for (waited_millis, expected) in [(3, (0, 0)), (200, (1, 0)), (1_000, (1, 1))] {
+        let (mut core, _) = with_members(["owl"]);
+        let kernel = Some(KernelTiming { retransmissions: 1, ..KernelTiming::default() });
+        let connect = Duration::from_millis(waited_millis);
+        let mut has_waited = false;
+        let mut frames = BTreeMap::new();
+        for from in (0..40_000).step_by(1_000) {
+            run(&mut core, from, from + 1_000, |output, now| match output {
+                Output::Probe { peer, .. } if now > 15_000 && !has_waited => {
+                    has_waited = true;
+                    Mock::Probe(answer_timed(peer, |timing| Timing { connect, kernel, ..timing }))
+                }
+                _ => well(output),
+            });
+            let Some(row) = core.snapshot(at(from + 1_000)).own_row else { continue };
+            let counts = (row.attempts().unwrap().flaws.len(), row.long_attempts().len());
+            frames.insert(row.frame().version(), counts);
+        }
+        assert_eq!(frames.into_values().max(), Some(expected), "{waited_millis} ms");
+    }
 }
 
 /// The row that another bot makes of a frame with these attempts and this many other kinds of probes.

@@ -113,7 +113,7 @@ fn replay(seed: u64) -> (Vec<&'static str>, Scores, String) {
 
 #[test]
 fn a_fault_that_comes_and_goes_stays_open_after_its_first_return() {
-    let (_, scores, lines) = replay(182);
+    let (_, scores, lines) = replay(605);
     assert!(scores.right.part == 1 && scores.reopened.part <= 1, "{lines}");
 }
 

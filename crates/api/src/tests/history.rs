@@ -564,3 +564,49 @@ async fn a_low_loss_without_an_incident_prevents_the_acquittal_of_its_paths() {
         assert_eq!((answer == doubt, is_acquitted), (is_affected, !is_affected), "{answer}");
     }
 }
+
+#[tokio::test]
+async fn a_new_route_is_one_notice_of_its_pairs_in_history_and_report() {
+    let summary = "The round trip between duck and owl has been about 200 ms instead of 170 ms.";
+    let api = api();
+    // A second bot has started later, and has recorded the same change.
+    for (since, until) in [(900, 600), (700, 300)] {
+        let note = serde_json::json!({ "pulse": {
+            "kind": "latency", "since": crate::v2::time(ago(since)), "until": crate::v2::time(ago(until)),
+            "location": { "scope": "sides", "nodes": ["duck"], "other_nodes": ["owl"] }, "summary": summary,
+        } });
+        api.mesh.past.lock().unwrap().push(stored(ago(until), note));
+    }
+    let report = api.get("/api/v2/report?source=owl&target=duck&from=-20m").await;
+    let [notice] = &report["notices"].as_array().unwrap()[..] else { panic!("{report}") };
+    assert_eq!(
+        [&notice["since"], &notice["until"]],
+        [900, 300].map(|at| crate::v2::time(ago(at))).each_ref()
+    );
+    let other = api.get("/api/v2/report?source=goose&target=duck&from=-20m").await;
+    assert_eq!(other["notices"], serde_json::json!([]));
+
+    let past = api.get("/api/v2/history?source=duck&target=owl&from=-20m").await;
+    let answer = past["answer"].as_str().unwrap();
+    assert_eq!(answer.matches("200 ms instead of 170 ms").count(), 1, "{answer}");
+    assert!(!answer.starts_with("Not the network"), "{answer}");
+}
+
+#[tokio::test]
+async fn history_and_report_list_an_incident_once_if_bots_differ_in_its_times() {
+    let api = api();
+    let incident = stored_incident(serde_json::json!({
+        "since": "2023-11-14T22:00:00.000Z", "opened_at": "2023-11-14T22:04:00.000Z",
+        "closed_at": "2023-11-14T22:04:30.000Z",
+    }));
+    let event = serde_json::json!({
+        "sequence": ago(530).unix_millis(), "kind": "incident_closed", "incident": incident,
+    });
+    api.mesh.past.lock().unwrap().push(stored(ago(530), event));
+    for command in ["history", "report"] {
+        let past = api.get(&format!("/api/v2/{command}?source=duck&target=goose&from=-20m")).await;
+        let [one] = &past["incidents"].as_array().unwrap()[..] else { panic!("{past}") };
+        let times = [&one["since"], &one["closed_at"]];
+        assert_eq!(times, ["2023-11-14T22:00:00.000Z", "2023-11-14T22:05:10.000Z"], "{command}");
+    }
+}

@@ -194,6 +194,9 @@ impl Asked {
         );
         let pulse =
             PastPulse::of((&records, &api.source.pulse()), sides.each_ref(), &asked, &snapshot);
+        if known.is_empty() {
+            known.extend(pulse.latency_change());
+        }
         known.extend(pulse.incidents());
         let span = minutes(period);
         let mut question = Question {

@@ -81,14 +81,18 @@ impl LatencyChanges {
             };
             let Statement::Pairs(facts) = &finding.statement else { continue };
             let Some(location) = location(&finding.culprit) else { continue };
-            let before = began.get(&location).copied();
+            let now = snapshot.now.wall;
+            let found_since = finding.since.unwrap_or(now);
+            // A change that began later is another one. The counts reach back only to their window.
+            let before = began.get(&location).copied().filter(|before| {
+                found_since.since(now.back(MODEL.window).max(*before)) < LASTS_MIN
+            });
             let goes_on = before.is_some() && !found.fit.is_over();
             let is_notice = goes_on || is_new_change(&found, &finding);
             if !is_notice || tracker.open().iter().any(|open| open.pairs.cover(&finding.pairs)) {
                 continue;
             }
-            let now = snapshot.now.wall;
-            let since = before.or(finding.since).unwrap_or(now);
+            let since = before.unwrap_or(found_since);
             let until = finding.last_sign.unwrap_or(now);
             let text = wording::latency_notice(facts, since, now);
             self.notices.push(Fact { kind: FactKind::Latency, location, since, until, text });

@@ -88,5 +88,8 @@ pub fn fact_subject(summary: &str) -> String {
 /// Whether an answer quotes a stored incident about the same fault as a stored fact or break of the
 /// pulse. Both then end with the same words.
 pub fn answer_repeats(answer: &str, summary: &str) -> bool {
-    summary.rsplit(": ").next().is_some_and(|end| answer.contains(end))
+    summary
+        .rsplit(": ")
+        .next()
+        .is_some_and(|end| answer.to_lowercase().contains(&end.to_lowercase()))
 }

@@ -76,7 +76,9 @@ impl<'a> FailingCheck<'a> {
         let harm = column.harm();
         let is_outage = !column.comes_and_goes || is_down(by);
         Some(Self {
-            hold: harm.hold(tolerance(check, by, failure)).filter(|_| !is_outage),
+            hold: harm
+                .hold(Tolerance::WAN)
+                .filter(|_| !is_outage && is_line_suspect(check, by, failure)),
             fails_often: is_outage || harm.is_critical(),
             check,
             column,
@@ -153,16 +155,15 @@ fn is_down(by: &CheckedBy) -> bool {
     2 * lasting.count() > by.results.len()
 }
 
-/// Only a timeout can be the fault of a long line. Its length shows in the results that are good.
-fn tolerance(check: &ServiceCheck, by: &CheckedBy, failure: Failure) -> Tolerance {
-    if failure != Failure::Timeout {
-        return Tolerance::LAN;
-    }
+/// Whether a WAN may cause the failures: they are timeouts, and the good results take long. Other
+/// failures do not happen on a working path at all.
+fn is_line_suspect(check: &ServiceCheck, by: &CheckedBy, failure: Failure) -> bool {
     let round_trips = if check.kind() == CheckKind::Http { URL_ROUND_TRIPS } else { 1 };
-    Tolerance::new(by.results.iter().filter_map(|(_, result)| match result.state {
+    let good = by.results.iter().filter_map(|(_, result)| match result.state {
         CheckState::Ok(Some(latency)) => Some(latency / round_trips),
         _ => None,
-    }))
+    });
+    failure == Failure::Timeout && Tolerance::new(good) == Tolerance::WAN
 }
 
 fn has_host(hosts: &[FailingHost<'_>], name: &NodeName) -> bool {

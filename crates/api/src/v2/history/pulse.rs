@@ -184,6 +184,13 @@ fn event(kind: &str, location: &Location, began: Wall, text: &str) -> Event {
     }
 }
 
+fn incident(kind: IncidentKind, span: Range<Wall>, summary: &str) -> Option<Incident> {
+    // The summary continues a sentence, and does not begin with a name.
+    let mut summary = summary.to_owned();
+    summary.get_mut(..1)?.make_ascii_lowercase();
+    Some(Incident { kind, since: span.start, until: Some(span.end), summary })
+}
+
 /// The breaks and facts of some pairs in a period, each with its time.
 pub(crate) struct PastPulse {
     pub(crate) breaks: Vec<(Range<Wall>, Break)>,
@@ -254,7 +261,7 @@ impl PastPulse {
         own.map(|(span, _)| span.clone()).collect()
     }
 
-    /// The breaks, losses and changes of latency that affect the answer, the longest first.
+    /// The breaks and losses that affect the answer, the longest first.
     pub(crate) fn incidents(&self) -> Vec<Incident> {
         let breaks = self.breaks.iter().filter_map(|(span, found)| {
             let kind = match found.known_kind() {
@@ -265,23 +272,21 @@ impl PastPulse {
             };
             Some((kind, span.clone(), &found.summary))
         });
-        let notices = self.dated_notices().into_iter().filter_map(|(span, fact)| {
-            let kind = match fact {
-                _ if fact.is(FactKind::Loss) => IncidentKind::LowLoss,
-                _ if fact.is(FactKind::Latency) => IncidentKind::Degraded,
-                _ => return None,
-            };
-            Some((kind, span, &fact.summary))
-        });
-        let incidents = breaks.chain(notices).filter_map(|(kind, span, summary)| {
-            // The summary continues a sentence, and does not begin with a name.
-            let mut summary = summary.clone();
-            summary.get_mut(..1)?.make_ascii_lowercase();
-            Some(Incident { kind, since: span.start, until: Some(span.end), summary })
-        });
+        let losses = self.dated_notices().into_iter().filter(|(_, fact)| fact.is(FactKind::Loss));
+        let losses = losses.map(|(span, fact)| (IncidentKind::LowLoss, span, &fact.summary));
+        let incidents =
+            breaks.chain(losses).filter_map(|(kind, span, summary)| incident(kind, span, summary));
         let mut incidents: Vec<_> = incidents.collect();
         incidents.sort_by_key(|of| std::cmp::Reverse(of.until.map(|until| until.since(of.since))));
         incidents
+    }
+
+    /// The longest change of latency, as the cause of a problem that no incident explains.
+    pub(crate) fn latency_change(&self) -> Option<Incident> {
+        let changes =
+            self.dated_notices().into_iter().filter(|(_, fact)| fact.is(FactKind::Latency));
+        let (span, change) = changes.max_by_key(|(span, _)| span.end.since(span.start))?;
+        incident(IncidentKind::Degraded, span, &change.summary)
     }
 
     /// The notices, the oldest first.
