@@ -14,7 +14,6 @@ use std::time::Duration;
 
 use canary_core::limits::SLOW_MIN;
 
-use crate::facts::Hold;
 use crate::model::{MODEL, nats};
 
 /// From this usual round trip on, a path is a WAN. Its queues and radio links are shared.
@@ -161,17 +160,16 @@ impl Harm {
         self.fails_often() && hurt >= HURT_CRITICAL
     }
 
-    /// Why it is no reason for an incident; `None` if it is one.
-    pub(crate) fn hold(&self, tolerance: Tolerance) -> Option<Hold> {
-        let is_harmful = self.slowness >= self.attempts
+    /// Whether it is clearly beyond the limits of a working path.
+    pub(crate) fn exceeds(&self, tolerance: Tolerance) -> bool {
+        self.slowness >= self.attempts
             || self.clearly_exceeds(self.stalled + self.failed, self.stalled_max(tolerance))
-            || self.clearly_exceeds(self.failed, FAILING_MAX);
-        if !is_harmful {
-            return Some(Hold::TooMild);
-        }
-        // An outage is shown at once, and so is one of a part of the connections.
-        let is_outage = self.activity.episodes == 1 && self.is_critical();
-        (!is_outage && !self.has_lasted(tolerance)).then_some(Hold::NotLasting)
+            || self.clearly_exceeds(self.failed, FAILING_MAX)
+    }
+
+    /// Whether many connections fail without a pause. Like any outage, it is shown at once.
+    pub(crate) fn is_outage(&self) -> bool {
+        self.activity.episodes == 1 && self.is_critical()
     }
 
     /// A fault that keeps coming back also lasts through its pauses, with its average size.

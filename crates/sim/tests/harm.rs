@@ -1,4 +1,4 @@
-//! Plays faults on the line between two zones, and checks what people are told.
+//! Plays faults on the line between two zones, and checks the messages that people get.
 //!
 //! All bots have the real core, diagnosis and scheduler, and a receiver with the default options.
 

@@ -1,7 +1,7 @@
 //! Decides which incidents a receiver gets, how severe they are for it, and when their alerts end.
 //!
-//! An incident shows a fault as soon as it is certain. People are only told of one that lasts or
-//! repeats, and they are told once.
+//! An incident shows a fault as soon as it is certain. People get a message only about one that
+//! lasts or repeats, and they get it once.
 
 use std::ops::Range;
 use std::time::Duration;

@@ -189,7 +189,7 @@ impl IntermittentLayer {
             } else if !self.has_recent_evidence(found, scene.snapshot) {
                 finding.hold(Hold::MayBeOver);
             }
-            // It explains failures as soon as it is certain, even if nobody is told yet.
+            // It explains failures as soon as it is certain, even if it is no incident yet.
             lossy.is_due = finding.holds.iter().all(|hold| *hold == Hold::NotLasting);
             // A waiting one would take the place of the finding about pairs that lose all large packets.
             if finding.has_no_hold() || layer != Layer::Large {

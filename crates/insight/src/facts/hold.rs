@@ -1,5 +1,7 @@
 //! The reasons why a finding is no incident yet.
 
+use crate::harm::{Harm, Tolerance};
+
 /// A reason why a finding waits. A hold only delays the opening: it closes no incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Hold {
@@ -36,6 +38,14 @@ pub enum Hold {
 }
 
 impl Hold {
+    /// Why a harm is no reason for an incident; `None` if it is one.
+    pub(crate) fn for_harm(harm: &Harm, tolerance: Tolerance) -> Option<Self> {
+        if !harm.exceeds(tolerance) {
+            return Some(Self::TooMild);
+        }
+        (!harm.is_outage() && !harm.has_lasted(tolerance)).then_some(Self::NotLasting)
+    }
+
     /// The lower-case name, as in the API.
     pub const fn as_str(self) -> &'static str {
         match self {

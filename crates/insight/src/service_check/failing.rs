@@ -76,8 +76,7 @@ impl<'a> FailingCheck<'a> {
         let harm = column.harm();
         let is_outage = !column.comes_and_goes || is_down(by);
         Some(Self {
-            hold: harm
-                .hold(Tolerance::WAN)
+            hold: Hold::for_harm(&harm, Tolerance::WAN)
                 .filter(|_| !is_outage && is_line_suspect(check, by, failure)),
             fails_often: is_outage || harm.is_critical(),
             check,

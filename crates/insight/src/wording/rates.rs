@@ -1,10 +1,10 @@
 //! The sentences that say how often attempts go wrong. Figures are rounded, so that a sentence does
 //! not change with every measurement.
 
-use super::node;
 use super::phrase::{nearest, rounded_latency};
 use super::sentence::{Clause, Draft};
 use crate::facts::pairs::{BadPairs, CulpritFacts};
+use crate::incident::Way;
 
 /// If a smaller share of the probes is slow, the sentence names it.
 const MOSTLY: f64 = 0.6;
@@ -72,7 +72,8 @@ fn long_connections(facts: &BadPairs) -> Option<String> {
     let one_in = (1.0 / harm.share(harm.long + harm.failed)).round().max(2.0);
     let one_in = if one_in > 10.0 { (one_in / 5.0).round() * 5.0 } else { one_in };
     let way = match (&facts.culprit, facts.harmed) {
-        (CulpritFacts::Node(node), Some(_)) => format!(" {}", node::way(node, facts.harmed)),
+        (CulpritFacts::Node(node), Some(Way::From)) => format!(" from {}", node.name),
+        (CulpritFacts::Node(node), Some(Way::To)) => format!(" to {}", node.name),
         _ => String::new(),
     };
     let or_fails = if harm.failed * 10.0 > harm.long { " or fails" } else { "" };

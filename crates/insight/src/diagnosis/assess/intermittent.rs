@@ -153,7 +153,7 @@ impl FlawedCause<'_> {
         finding.last_sign = self.summary.rates.latest.map(|at| wall(at, self.scene.snapshot.now));
         // A connection that loses large packets hangs, however few there are.
         if !self.scene.is_layer(Layer::Large) {
-            finding.holds.extend(self.effect.harm.hold(self.effect.tolerance));
+            finding.holds.extend(Hold::for_harm(&self.effect.harm, self.effect.tolerance));
         }
         self.hold_unless_going_on(&mut finding);
         Some(finding)
