@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use canary_core::limits::SENT_ALERTS_MAX;
-use canary_core::{Attempt, Failure, SentAlert, SentAlerts, Snapshot, Time};
+use canary_core::{Attempt, Failure, Now, SentAlert, SentAlerts, Snapshot, Time};
 
 pub use self::alert::MessageKind;
 use self::alert::{AlertState, SenderRole};
@@ -28,6 +28,7 @@ pub use self::filter::AlertFilter;
 use self::senders::Senders;
 use crate::assessment::Assessment;
 use crate::cluster::{pod_network_id, rank_among_lost};
+use crate::finding::wall;
 use crate::incident::{Culprit, Id, IncidentState, Severity};
 use crate::limits::{
     ALERT_DISAGREED, ALERT_KEEPERS, ALERT_REMEMBERED, ALERT_REPLACED, ALERT_START, ALERT_TURN,
@@ -159,7 +160,8 @@ impl AlertScheduler {
             is_seen_by_others: round.seen_by_others.contains(&incident.id),
         };
         let alert = self.alerts.get(&incident.id)?;
-        let severity = self.severity(incident, alert);
+        let severity = self.severity(incident, alert, round.assessment.now);
+        let is_late = self.is_late(incident, alert, round.assessment.now);
         let mut missing = alert.missing(role, now);
         // An alert that is open already continues, and gets its end.
         if missing == Some(MessageKind::Opened) && !self.may_open(incident, alert, round) {
@@ -201,23 +203,38 @@ impl AlertScheduler {
         {
             wording::add_series(&mut Arc::make_mut(&mut incident).text, series);
         }
+        if is_late {
+            wording::add_late(&mut Arc::make_mut(&mut incident).text);
+        }
         Some(DueAlert { incident, kind, severity, severity_before })
     }
 
     /// The severity of the next message about an incident.
-    fn severity(&self, incident: &IncidentState, alert: &AlertState) -> Severity {
+    fn severity(&self, incident: &IncidentState, alert: &AlertState, now: Now) -> Severity {
         // Nobody is woken for a fault that is over.
-        if alert.is_owed && alert.seen_since.is_none() && !self.filter.wait.is_zero() {
+        if self.is_late(incident, alert, now) && !self.filter.wait.is_zero() {
             return Severity::Warning;
         }
         alert.severity.or(self.filter.severity(incident)).unwrap_or(incident.severity)
+    }
+
+    /// Whether an alert opens, or was opened, after the end of its fault.
+    fn is_late(&self, incident: &IncidentState, alert: &AlertState, now: Now) -> bool {
+        let Some(closed) = incident.closed else { return false };
+        match alert.latest.filter(|latest| latest.is_open) {
+            Some(opening) => {
+                wall(opening.at, now).since(closed) > ALERT_TURN
+                    && self.filter.series(incident).is_none()
+            }
+            None => alert.is_owed && alert.seen_since.is_none(),
+        }
     }
 
     /// Whether this bot may open an alert for an incident now.
     fn may_open(&self, incident: &IncidentState, alert: &AlertState, round: &Round<'_>) -> bool {
         let snapshot = round.snapshot;
         let seen_for = alert.seen_for(round.assessment.now.time).unwrap_or_default();
-        let severity = self.severity(incident, alert);
+        let severity = self.severity(incident, alert, round.assessment.now);
         let is_wanted =
             self.filter.severity(incident).is_some() && severity >= self.filter.severity_min;
         let is_over = incident.seems_over && self.filter.series(incident).is_none();

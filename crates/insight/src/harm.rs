@@ -117,6 +117,8 @@ pub(crate) struct Harm {
     /// How many packets of a connection the fault can hit.
     pub(crate) packets: f64,
     pub(crate) activity: Activity,
+    /// Whether the connections in the other direction work. Then no link loses their packets.
+    pub(crate) is_one_way: bool,
 }
 
 impl Harm {
@@ -146,8 +148,9 @@ impl Harm {
 
     /// Whether users see failures, and not lost packets.
     pub(crate) fn fails_often(&self) -> bool {
-        // Less one standard deviation, so that the first few connections do not overstate it.
-        let failed = self.failed - self.failed.sqrt();
+        // The first few connections must not make a lossy link seem worse than it is.
+        let error = if self.is_one_way { 0.0 } else { self.failed.sqrt() };
+        let failed = self.failed - error;
         let is_only_flaw = self.failed > 0.0 && self.stalled == 0.0;
         is_only_flaw
             || self.share(failed) >= MODEL.fails_often
@@ -156,8 +159,16 @@ impl Harm {
 
     /// Whether many connections fail, with the pauses of the fault.
     pub(crate) fn is_critical(&self) -> bool {
-        let hurt = self.share(self.failed + self.stalled) * self.activity.share();
-        self.fails_often() && hurt >= HURT_CRITICAL
+        self.fails_often() && self.hurt() >= HURT_CRITICAL
+    }
+
+    /// Whether a critical incident stays so. One near the limit must not change back and forth.
+    pub(crate) fn stays_critical(&self) -> bool {
+        self.fails_often() && self.hurt() >= HURT_CRITICAL / 2.0
+    }
+
+    fn hurt(&self) -> f64 {
+        self.share(self.failed + self.stalled) * self.activity.share()
     }
 
     /// Whether it is clearly beyond the limits of a working path.

@@ -89,6 +89,11 @@ pub(crate) fn add_series(text: &mut IncidentText, series: Activity) {
     );
 }
 
+/// Says why people learn of an incident that is over.
+pub(crate) fn add_late(text: &mut IncidentText) {
+    text.summary.push_str(" It is over; the receiver was not reachable while it lasted.");
+}
+
 /// Says that an incident is closed although its pairs still fail.
 pub(crate) fn add_replaced(text: &mut IncidentText) {
     text.summary.push_str(" Another incident explains it now.");

@@ -40,6 +40,8 @@ struct Mesh {
     senders: Range<usize>,
     /// Each message with its second after the warm-up, and its summary.
     messages: Vec<(u64, Told, String)>,
+    /// That of the latest message.
+    severity: Option<Severity>,
     notices: BTreeSet<String>,
     /// The seconds in which any bot was not green.
     not_green: u64,
@@ -86,6 +88,7 @@ impl Mesh {
             bots,
             senders: 0..HOSTS,
             messages: Vec::new(),
+            severity: None,
             notices,
             not_green: 0,
             disagreed: 0,
@@ -145,6 +148,9 @@ impl Mesh {
                 (_, Severity::Warning) => Warning,
                 (_, Severity::Critical) => Critical,
             };
+            // Alertmanager ends only the alert that has the same severity.
+            let before = self.severity.replace(message.severity);
+            assert!(told != Resolved || before == self.severity, "{:?}", self.messages);
             let second = self.world.elapsed().as_secs().saturating_sub(WARM_UP);
             self.messages.push((second, told, message.incident.text.summary.clone()));
         }
@@ -263,6 +269,7 @@ fn an_outage_that_cut_off_the_receiver_is_a_warning_and_its_end_afterwards() {
     mesh.senders = 0..0;
     mesh.pass(100, CUT).pass(60, None).senders = 0..HOSTS;
     mesh.pass(200, None).assert_told(&[(Warning, 160..260), (Resolved, 160..300)]);
+    assert!(mesh.messages[0].2.contains("It is over"), "{:?}", mesh.messages);
 }
 
 #[test]

@@ -38,6 +38,7 @@ impl Effect {
         let one_way = harmed.map(|way| Block::one_way(way.from.clone(), way.to.clone()));
         let mut tally =
             Tally::new(one_way.as_ref().unwrap_or(&found.block).directions(), found, counts);
+        tally.harm.is_one_way = one_way.is_some();
         if one_way.is_none() {
             tally.harm.attempts = found.fit.all;
         }
@@ -57,7 +58,7 @@ fn only_harmed<'a>(found: &'a FittedCause, counts: &AttemptCounts<'_>) -> Option
     let rate = worse.harm.share(worse.bad.len() as f64).clamp(MODEL.healthy_max, 0.9);
     let bad = better.bad.len() as f64;
     let is_spared = better.harm.share(bad) <= MODEL.healthy_max
-        && nats(bad, better.harm.attempts, rate, MODEL.healthy_min) < -MODEL.opens;
+        && nats(bad, better.harm.attempts, rate, MODEL.healthy_min) < -MODEL.lead_sure;
     is_spared.then_some(if is_there { ways[0] } else { ways[1] })
 }
 

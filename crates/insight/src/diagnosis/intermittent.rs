@@ -14,10 +14,11 @@ use crate::evidence::block::Block;
 use crate::evidence::counts::{AttemptCounts, SlowAttempts};
 use crate::evidence::matrix::Matrix;
 use crate::evidence::outages::KnownOutages;
-use crate::facts::Hold;
 use crate::facts::pairs::FlawRates;
 use crate::facts::pulse::Fact;
+use crate::facts::{Hold, Statement};
 use crate::finding::Finding;
+use crate::incident::Severity;
 use crate::model::{Layer, MODEL};
 use crate::search::cause::Cause;
 use crate::search::fit::FittedBlock;
@@ -116,7 +117,9 @@ impl IntermittentLayers {
             let scene = Scene { evidence, groups, snapshot };
             for found in causes.iter().filter(|found| !found.fit.is_over()) {
                 let is_open = incumbents.contains(&found.cause);
-                state.assess(found, is_open, scene, counts, &mut self.findings);
+                let earlier = finding_of(&before, layer, &found.cause);
+                let open = is_open.then(|| earlier.map_or(Severity::Warning, |one| one.severity));
+                state.assess(found, open, scene, counts, &mut self.findings);
             }
             match layer {
                 Layer::Lossy => {
@@ -162,16 +165,18 @@ impl IntermittentLayers {
 }
 
 impl IntermittentLayer {
-    /// Adds the finding of a cause that goes on, and records its pairs.
+    /// Adds the finding of a cause that goes on, and records its pairs. `open` is the severity of
+    /// its incident, if it has one.
     fn assess(
         &mut self,
         found: &FittedCause,
-        is_open: bool,
+        open: Option<Severity>,
         scene: Scene<'_>,
         counts: &AttemptCounts<'_>,
         findings: &mut Vec<Finding>,
     ) {
         let layer = scene.evidence.layer;
+        let is_open = open.is_some();
         let summary = summarize_rates(found, counts);
         let mut lossy = LossyBlock {
             block: found.block.clone(),
@@ -184,6 +189,11 @@ impl IntermittentLayer {
         if !follows_loss
             && let Some(mut finding) = scene.assess_intermittent(found, summary, is_open, counts)
         {
+            if let Statement::Pairs(pairs) = &finding.statement
+                && pairs.summary.harm.stays_critical()
+            {
+                finding.severity = finding.severity.max(open.unwrap_or(Severity::Warning));
+            }
             if is_open {
                 finding.holds.clear();
             } else if !self.has_recent_evidence(found, scene.snapshot) {

@@ -40,7 +40,11 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
         ),
         (Kind::NodeLossy, _) => {
             let way = way(node, facts.lost);
-            packets_lost(facts, &way, &way, "look at its network interface and uplink")
+            let advice = match facts.harmed {
+                Some(_) => LOOK_AT_FILTER,
+                None => "look at its network interface and uplink",
+            };
+            packets_lost(facts, &way, &way, advice)
         }
         (Kind::ObserverUnreliable, _) => Draft::new(
             format!("{name} has had too little CPU time"),

@@ -212,8 +212,9 @@ fn describe_groups(facts: &BadPairs, groups: &GroupsFacts, finding: &Finding) ->
             some_connections(facts, &ends.way(None), advice)
         }
         Kind::GroupLossy => {
+            let advice = if facts.harmed.is_some() { LOOK_AT_FILTER } else { LOOK_AT_LINK };
             let short_way = Ends::of_groups(groups, short_side).way(facts.lost);
-            packets_lost(facts, &ends.way(facts.lost), &short_way, LOOK_AT_LINK)
+            packets_lost(facts, &ends.way(facts.lost), &short_way, advice)
         }
         _ => slow_between(facts, "the network", &ends, LOOK_AT_LINK),
     }

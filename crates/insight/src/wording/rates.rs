@@ -12,7 +12,7 @@ const MOSTLY: f64 = 0.6;
 const LOSS_STEPS: [f64; 13] =
     [0.3, 0.5, 1.0, 2.0, 3.0, 5.0, 10.0, 15.0, 20.0, 30.0, 40.0, 50.0, 75.0];
 
-/// The advice if connections fail in only one direction.
+/// The advice if only the connections in one direction suffer. A link would harm both.
 pub(super) const LOOK_AT_FILTER: &str =
     "the other direction works; look at the firewall, and at the free ports of a NAT";
 

@@ -21,7 +21,8 @@ use crate::search::rates::FittedCause;
 
 // The thresholds are in nats, as are the `value` of a cause and its `lead` over its rivals.
 
-/// A host that reports late wake-ups confirms its cause, so less evidence is enough.
+/// Late wake-ups of a host confirm its cause, and so do flaws that all have one direction. Then less
+/// evidence is enough.
 const OPENS_IF_CONFIRMED: f64 = MODEL.opens - MODEL.lead;
 /// The evidence that a cause needs to stand out from a wider fault, or from other late hosts.
 const OPENS_AMONG_OTHERS: f64 = 2.0 * MODEL.opens;
@@ -108,7 +109,11 @@ impl FlawedCause<'_> {
         finding.key = Key::pairs(self.scene.evidence.layer, &both_ways.culprit);
 
         // The attempts of one source come in batches, so a wider fault hits some sources harder.
-        let opens = if found.is_within_another { OPENS_AMONG_OTHERS } else { MODEL.opens };
+        let opens = match self.effect.one_way {
+            _ if found.is_within_another => OPENS_AMONG_OTHERS,
+            Some(_) => OPENS_IF_CONFIRMED,
+            None => MODEL.opens,
+        };
         if found.value < opens {
             finding.hold(Hold::MayBeChance);
         }
