@@ -33,6 +33,8 @@ const FAILS_ONE_IN: f64 = 4.0;
 pub(crate) const REPEATS_MIN: usize = 3;
 /// The usual round trips of about so many paths of a fault are read. Each takes time for a whole row.
 pub(crate) const SAMPLED_PATHS: usize = 24;
+/// So many connections in one direction may fail by chance, if only some first packets are lost.
+const ONE_WAY_CHANCE: f64 = 2.0;
 /// From this length on, a break outlasts the first retransmission of a new connection.
 const BREAK_FAILS_FROM: Duration = Duration::from_secs(1);
 /// An incident ends when its harm is below this size, so that one near the limit does not flap.
@@ -149,7 +151,7 @@ impl Harm {
     /// Whether users see failures, and not lost packets.
     pub(crate) fn fails_often(&self) -> bool {
         // The first few connections must not make a lossy link seem worse than it is.
-        let error = if self.is_one_way { 0.0 } else { self.failed.sqrt() };
+        let error = if self.is_one_way { ONE_WAY_CHANCE } else { self.failed.sqrt() };
         let failed = self.failed - error;
         let is_only_flaw = self.failed > 0.0 && self.stalled == 0.0;
         is_only_flaw
@@ -159,12 +161,18 @@ impl Harm {
 
     /// Whether many connections fail, with the pauses of the fault.
     pub(crate) fn is_critical(&self) -> bool {
-        self.fails_often() && self.hurt() >= HURT_CRITICAL
+        self.fails_often() && self.hurt() >= self.hurt_critical()
     }
 
     /// Whether a critical incident stays so. One near the limit must not change back and forth.
     pub(crate) fn stays_critical(&self) -> bool {
-        self.fails_often() && self.hurt() >= HURT_CRITICAL / 2.0
+        self.fails_often() && self.hurt() >= self.hurt_critical() / 2.0
+    }
+
+    /// A NAT or a table that is full refuses a busy application far more often than a probe.
+    fn hurt_critical(&self) -> f64 {
+        let is_full = self.is_one_way && self.activity.episodes == 1;
+        if is_full { HURT_CRITICAL / 2.0 } else { HURT_CRITICAL }
     }
 
     fn hurt(&self) -> f64 {
