@@ -140,7 +140,8 @@ impl AlertScheduler {
         }
         let awaits_return = self.filter.awaits_return(incident, assessment.now.wall);
         // The pauses of a series do not end the turns of the bots.
-        let goes_on = incident.is_open() || awaits_return && self.filter.series(incident).is_some();
+        let is_series = !incident.is_replaced && self.filter.series(incident).is_some();
+        let goes_on = incident.is_open() || is_series && awaits_return;
         if incident.silence.is_some() || !goes_on && !self.filter.wants_late_reports() {
             alert.give_up();
         }
