@@ -34,6 +34,7 @@ pub(crate) fn follow_others(findings: &mut [Finding], snapshot: &Snapshot) {
 
 /// Whether a fault does harm and goes on, and only needs more time.
 fn is_near_limit(finding: &Finding) -> bool {
-    let needs_time = |hold: &Hold| matches!(hold, Hold::NotLasting | Hold::CulpritUnclear);
-    !finding.has_no_hold() && finding.holds.iter().all(needs_time)
+    let mut holds = finding.holds.iter();
+    !finding.has_no_hold()
+        && holds.all(|hold| matches!(hold, Hold::NotLasting | Hold::CulpritUnclear))
 }

@@ -105,8 +105,9 @@ impl LatencyChanges {
 fn is_new_change(FittedCause { fit, .. }: &FittedCause, finding: &Finding) -> bool {
     let is_steady =
         fit.rate >= MODEL.most && fit.activity().active >= LASTS_MIN && !fit.has_returned();
-    let is_allowed = |hold: &Hold| *hold == Hold::NotLasting || *hold == Hold::TooMild && is_steady;
-    finding.kind != Kind::ObserverUnreliable && finding.holds.iter().all(is_allowed)
+    let mut holds = finding.holds.iter();
+    finding.kind != Kind::ObserverUnreliable
+        && holds.all(|hold| *hold == Hold::NotLasting || *hold == Hold::TooMild && is_steady)
 }
 
 fn location(culprit: &Culprit) -> Option<Location> {

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use canary_core::pulse::{BEAT, Bursts};
-use canary_core::{NodeName, Snapshot, Time};
+use canary_core::{Snapshot, Time};
 
 use super::explanations::Explanations;
 use super::findings::finding;
@@ -274,12 +274,13 @@ impl LastingFault {
     /// `None` if a working path may be as bad. A loss on other paths than those of one host is left to
     /// the probes, which see all of them.
     pub(super) fn finding(&self, snapshot: &Snapshot) -> Option<Finding> {
-        let is_listed =
-            |name: &NodeName| *name == snapshot.me.name || snapshot.member(name).is_some();
-        let is_host = matches!(self.location, Location::Node(_));
-        if is_host && !self.location.nodes().iter().all(is_listed) {
+        if let Location::Node(name) = &self.location
+            && *name != snapshot.me.name
+            && snapshot.member(name).is_none()
+        {
             return None;
         }
+        let is_host = matches!(self.location, Location::Node(_));
         let is_own_link = self.tolerance == Tolerance::OWN_LINK;
         let size =
             if self.symptom == PulseSymptom::Loss { self.share / self.tolerance.loss } else { 1.0 };
