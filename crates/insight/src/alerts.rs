@@ -212,7 +212,7 @@ impl AlertScheduler {
 
     /// The severity of the next message about an incident.
     fn severity(&self, incident: &IncidentState, alert: &AlertState, now: Now) -> Severity {
-        // Nobody is woken for a fault that is over.
+        // A late message about a fault that is over is not critical.
         if self.is_late(incident, alert, now) && !self.filter.wait.is_zero() {
             return Severity::Warning;
         }

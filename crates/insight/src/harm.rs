@@ -2,7 +2,7 @@
 //!
 //! The searches find out whether something has changed, and where. This file decides whether
 //! applications feel it: their new connections fail, wait for a lost packet, or take longer than
-//! they are used to. The *size* of a harm is 1 at the limit of what a working path may do.
+//! usual. The *size* of a harm is 1 at the limit of what a working path may do.
 //!
 //! | harm | result |
 //! |---|---|
@@ -24,7 +24,7 @@ const WAN_DELAY_MIN: Duration = Duration::from_millis(30);
 const LAN_NOISE: Duration = Duration::from_micros(SLOW_MIN.as_micros() as u64 / 2);
 /// The share of connections that may fail on a working path.
 const FAILING_MAX: f64 = 0.01;
-/// If connections fail, and this share of all fails or stalls, somebody must be woken.
+/// If connections fail, and this share of all fails or stalls, the incident is critical.
 const HURT_CRITICAL: f64 = 0.2;
 /// Failures are more than a side effect of lost packets if they are one in so many of the bad
 /// connections. A link that loses a fifth of its packets makes one in five of them fail.

@@ -26,7 +26,7 @@ use crate::search::rates::{FittedCause, RateSearch};
 use crate::tracker::Tracker;
 use crate::wording;
 
-/// The pause between two searches. Nobody waits for a notice, and some lines always have waves.
+/// The pause between two searches. Notices are not urgent, and the delay of some lines always varies.
 const PAUSE: Duration = Duration::from_secs(10);
 /// A shorter change that does no harm is a wave.
 const LASTS_MIN: Duration = Duration::from_secs(60);
