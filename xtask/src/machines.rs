@@ -12,6 +12,7 @@ const MACHINES: &[(&str, &str)] = &[
     ("Ecmp", "route/ecmp"),
     ("Gossip", "gossip"),
     ("Membership", "membership"),
+    ("NeverTests", "never"),
     ("Publisher", "publisher"),
     ("Schedule", "measure/schedule"),
     ("ServiceChecks", "service_check/schedule"),

@@ -21,6 +21,7 @@ mod openapi;
 mod paging;
 mod pairs;
 mod pulse;
+mod reach;
 mod removal;
 mod response;
 mod route;
@@ -70,7 +71,7 @@ impl FromRef<HandlerState> for Arc<Live> {
 }
 
 /// Every endpoint.
-fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 21] {
+fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 22] {
     [
         ("/api/v2/verdict", get(incidents::verdict)),
         ("/api/v2/incidents", get(incidents::incidents)),
@@ -83,6 +84,7 @@ fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 21] {
         ("/api/v2/pairs/{source}/{target}", get(pairs::pair)),
         ("/api/v2/route", get(route::route)),
         ("/api/v2/matrix", get(matrix::matrix)),
+        ("/api/v2/reach", get(reach::reach)),
         ("/api/v2/checks", get(service_check::checks)),
         ("/api/v2/pulse", get(pulse::pulse)),
         ("/api/v2/pulse/idle-test", post(pulse::test_idle)),

@@ -210,6 +210,7 @@ pub(crate) fn described(settings: &Settings, guard: canary_net::Guard) -> crate:
     let builder = Bot::builder(settings.name.clone())
         .listen(settings.listen)
         .labels(settings.labels.clone())
+        .rules(settings.rules.clone())
         .config(settings.config.clone())
         .remove_unlisted(settings.remove_unlisted)
         .protocol(settings.protocol)

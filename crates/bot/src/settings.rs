@@ -20,6 +20,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 use std::time::Duration;
 
+use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Value};
 use canary_net::IpNet;
 use canary_net::origin::Origin;
@@ -96,6 +97,7 @@ pub(crate) struct Settings {
     pub(crate) alerts: Option<(AlertReceiver, TokenSource)>,
     /// Services outside the mesh that this bot measures.
     pub(crate) checks: Vec<Check>,
+    pub(crate) rules: Rules,
     /// The authorities to trust at all of these; the system's authorities if empty.
     pub(crate) push_trust: Materials,
     pub(crate) log: LogSettings,
@@ -205,6 +207,7 @@ impl Settings {
         );
         let content = parser.content();
         let (destinations, alerts) = (parser.destinations(), parser.alerts());
+        let rules = parser.rules();
         let checks = parser.each("check", "write host, dns:NAME or tcp:HOST:PORT", parse::check);
         if let Err(error) = Check::verify_all(&checks) {
             parser.problem_of("check", error);
@@ -268,6 +271,7 @@ impl Settings {
                 destinations,
                 alerts,
                 checks,
+                rules,
                 push_trust,
                 log,
                 dry_run,
@@ -326,6 +330,18 @@ impl Parser<'_> {
                 None
             }
         }
+    }
+
+    /// The rules of `--reach` and `--never`.
+    fn rules(&mut self) -> Rules {
+        let mut all = Vec::new();
+        for kind in [RuleKind::Reach, RuleKind::Never] {
+            all.extend(self.each(kind.as_str(), "", |text| Rule::parse(kind, text)));
+        }
+        Rules::new(all).unwrap_or_else(|error| {
+            self.problem_of("reach", error);
+            Rules::NONE
+        })
     }
 
     fn each<T, E: Display>(

@@ -242,7 +242,7 @@ impl Context {
         self.outbox.push(Output::Reply { to, response });
     }
 
-    /// Orders a probe outside the schedule. Returns `None` if the node is no longer a member.
+    /// Orders a probe outside the schedule. Returns `None` if the node is no dialled member.
     pub(crate) fn order_probe(&mut self, slot: Slot, purpose: Purpose) -> Option<ProbeId> {
         let packets = MtuDiscovery::between(&self.members.get(slot)?.pair);
         self.order_probe_with(slot, purpose, packets)
@@ -255,7 +255,7 @@ impl Context {
         purpose: Purpose,
         packets: Packets,
     ) -> Option<ProbeId> {
-        let member = self.members.get(slot)?;
+        let member = self.members.get(slot).filter(|member| member.is_dialled)?;
         let peer = Arc::clone(&member.record);
         let verify_after = member.pair.verify_after(self.config.probe_timeout);
         let id = ProbeId(self.outbox.number());
@@ -310,15 +310,20 @@ impl Context {
 /// Liveness of members.
 impl Context {
     /// How often this bot dials a dead member. Rendezvous hashing over the names of the present
-    /// members selects two bots that dial it often. All others dial it rarely.
+    /// members selects two of its callers that dial it often. All others dial it rarely.
     pub(crate) fn dial_interval(&self, slot: Slot) -> Duration {
         let Some(dead) = self.members.get(slot) else {
             return DEAD_DIAL_INTERVAL_OTHERS;
         };
         let weight = |name: &NodeName| rendezvous(name, &dead.record.name);
         let mine = weight(&self.record().name);
-        let ahead = self.members.all().filter(|(other, member)| {
-            *other != ME && member.is_present() && weight(&member.record.name) > mine
+        let ahead = self.members.others().filter(|(_, member)| {
+            // Any other node may only seem present, because its news came through the dead one.
+            let is_in_touch = member.is_dialled || member.is_caller;
+            member.is_present()
+                && is_in_touch
+                && weight(&member.record.name) > mine
+                && self.members.requires(member, dead)
         });
         if ahead.take(2).count() < 2 { DEAD_DIAL_INTERVAL } else { DEAD_DIAL_INTERVAL_OTHERS }
     }
@@ -362,6 +367,14 @@ impl Context {
             self.deadlines.peers.set_earlier(PeerDeadline::Death(slot), deadline);
         }
         change
+    }
+
+    /// Suspects a member that has been silent for long. If this bot does not dial it, the news of it
+    /// may only be late here, so the suspicion is not shared.
+    pub(crate) fn suspect_silent(&mut self, slot: Slot) {
+        let is_private = self.members.get(slot).is_some_and(|member| !member.is_dialled);
+        let attempts = FailedAttempts::unanswered(self.now.time, self.now);
+        self.suspect(slot, FailedAttempts { is_private, ..attempts });
     }
 
     /// Changes the liveness of a member, and everything in the context that depends on it. Returns

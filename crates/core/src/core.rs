@@ -9,6 +9,7 @@ mod exchange;
 pub(crate) mod freshness;
 mod housekeeping;
 mod probe;
+mod reach;
 mod route;
 mod service_check;
 mod snapshot;
@@ -38,6 +39,7 @@ use crate::measure::schedule::{Schedule, TurnReason};
 use crate::membership::member_list::MemberList;
 use crate::membership::{Listing, Membership, NotRemoved};
 use crate::message::{Answer, Exchange, Request, Response};
+use crate::never::NeverTests;
 use crate::publisher::{NotExpected, Publisher};
 use crate::route::ecmp::Ecmp;
 use crate::route::tracer::Tracer;
@@ -81,6 +83,8 @@ pub struct Core {
     ecmp: Ecmp,
     /// Checks of services outside the mesh.
     service_checks: ServiceChecks,
+    /// Tests of the ways that must be closed.
+    never_tests: NeverTests,
     /// Whether this bot is leaving. It does nothing else then.
     leaving: bool,
 }
@@ -124,6 +128,7 @@ impl Core {
             tracer: Tracer::default(),
             ecmp: Ecmp::default(),
             service_checks: ServiceChecks::default(),
+            never_tests: NeverTests::default(),
             leaving: false,
         }
     }
@@ -247,10 +252,7 @@ impl Core {
             CallPurpose::Route { request, relayed } => {
                 route::answered(request, relayed, result, cx);
             }
-            CallPurpose::Leave if cx.calls.in_flight(CountedCall::Leave) == 0 => {
-                self.finish_leaving();
-            }
-            CallPurpose::Leave => {}
+            CallPurpose::Leave => self.finish_leaving(),
         }
         self.follow();
     }
@@ -279,9 +281,7 @@ impl Core {
             };
             cx.call(peer, CallPurpose::Leave, Request::Exchange(Box::new(exchange)), LEAVE_TIME);
         }
-        if partners.is_empty() {
-            self.finish_leaving();
-        }
+        self.finish_leaving();
     }
 
     /// Removes a dead node from the mesh, on every bot, on behalf of an operator. The node comes
@@ -475,6 +475,10 @@ impl Core {
     fn timer_ended(&mut self, timer: Timer) {
         match timer {
             Timer::Tick => self.tick(),
+            Timer::Watch => {
+                self.advance_heartbeat();
+                self.gossip.call_watchers(!self.membership.yields(), &mut self.cx);
+            }
             Timer::Push if self.membership.yields() => {}
             Timer::Push => self.gossip.push(&mut self.cx),
             Timer::Publish if self.membership.yields() => self.publisher.postpone(&mut self.cx),
@@ -541,7 +545,14 @@ impl Core {
         }
     }
 
+    /// Ends the wait for goodbyes if all are answered. A bot that gets calls from nodes which it
+    /// does not dial waits for the whole time, because its answers are their only goodbye.
     fn finish_leaving(&mut self) {
+        let mut others = self.cx.members.others();
+        let has_callers = others.any(|(_, of)| of.is_present() && of.is_caller && !of.is_dialled);
+        if has_callers || self.cx.calls.in_flight(CountedCall::Leave) > 0 {
+            return;
+        }
         let timers = &mut self.cx.deadlines.timers;
         // The first call cancels the timer, so that [`Output::Left`] is sent once.
         if timers.at(Timer::Leave).is_some() {
@@ -574,9 +585,7 @@ impl Core {
         }
         match fact {
             Fact::Added { slot, has_answered } => {
-                if has_answered || publisher.lists_all(cx) {
-                    publisher.request_frame(cx);
-                }
+                publisher.member_added(slot, has_answered, cx);
                 gossip.spread_record(slot, cx);
                 schedule.give_turn(slot, TurnReason::New, cx);
             }
@@ -586,15 +595,17 @@ impl Core {
                 detector.cancel(slot, cx);
                 gossip.rows.forget(slot);
                 gossip.spread_record(slot, cx);
+                if !cx.members.rules().is_empty() {
+                    // With other labels, its pair may be required now, or no longer.
+                    publisher.roster_shrank();
+                }
                 schedule.give_turn(slot, TurnReason::New, cx);
             }
             Fact::Answered { slot, is_first } => {
                 if is_first {
                     gossip.partner_found(slot, cx);
                 }
-                if !publisher.will_list(slot) {
-                    publisher.request_frame(cx);
-                }
+                publisher.list(slot, cx);
             }
             Fact::LivenessChanged(slot, StatusChange::Suspected) => {
                 gossip.spread_suspicion(slot, cx);
@@ -631,6 +642,12 @@ impl Core {
                 publisher.restart();
                 gossip.spread_record(ME, cx);
                 publisher.request_frame(cx);
+                // With other labels, it may have to reach other nodes.
+                if !cx.members.rules().is_empty() {
+                    for slot in cx.members.other_slots() {
+                        schedule.give_turn(slot, TurnReason::New, cx);
+                    }
+                }
             }
             Fact::NameYielded => {
                 gossip.rows.forget(ME);

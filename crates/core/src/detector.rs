@@ -21,7 +21,8 @@ use crate::context::{CallPurpose, Context, Fact, PeerDeadline};
 use crate::identity::Instance;
 use crate::limits::{
     FEW_SUSPECTS, FLAP_PAUSE, FLAP_PAUSE_MAX, INDIRECT_PROBE_TIMEOUT, INDIRECT_PROBES, INQUIRIES,
-    NODES_PER_VERIFICATION, REPEAT_DELAY, VERIFICATION_TIME, VERIFICATIONS_MAX, VERIFICATIONS_MIN,
+    NODES_PER_VERIFICATION, REPEAT_DELAY, SILENCE_MAX, VERIFICATION_TIME, VERIFICATIONS_MAX,
+    VERIFICATIONS_MIN, WATCHED_SILENCE_MAX,
 };
 use crate::message::{Answer, Request};
 use crate::row::cell::Failure;
@@ -132,7 +133,7 @@ impl Detector {
             return;
         }
         let Some(member) = cx.members.get(slot) else { return };
-        if slot == ME || !needs_verification(member, cx) {
+        if slot == ME || !needs_verification(member, trigger, cx) {
             return;
         }
         if self.is_pausing(slot, member, cx) || !self.has_room(cx) {
@@ -172,13 +173,14 @@ impl Detector {
         let is_futile = self.open.len() >= VERIFICATIONS_MIN && cx.receives_nothing();
         let peers = if is_futile { Vec::new() } else { self.peers_to_ask(slot, cx) };
         let number = cx.outbox.number();
+        let is_dialled = cx.members.get(slot).is_some_and(|member| member.is_dialled);
         let verification = Verification {
             number,
             raised_by: trigger.overdue_order(),
             first_failure: now.time,
             first_failure_active: now.active,
             refused: trigger.is_refusal(),
-            probes_open: 2,
+            probes_open: if is_dialled { 2 } else { 0 },
             indirect_open: peers.len() as u8,
             discarded: 0,
             confirmed: false,
@@ -198,13 +200,16 @@ impl Detector {
         }
     }
 
-    /// Chooses random peers that will probe the member `about`.
+    /// Chooses random peers that will probe the member `about`, or that it calls.
     fn peers_to_ask(&self, about: Slot, cx: &mut Context) -> Vec<Slot> {
         let mut peers = Vec::new();
+        let Some(suspect) = cx.members.get(about) else { return peers };
         for (slot, member) in cx.members.others() {
+            let is_in_touch =
+                || cx.members.requires(member, suspect) || cx.members.requires(suspect, member);
             let may_be_down =
                 member.liveness.status() != Status::Alive || self.open.contains_key(&slot);
-            if slot != about && member.is_gossip_partner() && !may_be_down {
+            if slot != about && member.is_gossip_partner() && !may_be_down && is_in_touch() {
                 peers.push(slot);
             }
         }
@@ -343,20 +348,39 @@ impl Detector {
         }
     }
 
-    /// Handles a member that gave no evidence for [`SILENCE_MAX`](crate::limits::SILENCE_MAX),
-    /// although no probe of it failed.
-    pub(crate) fn member_is_silent(&mut self, slot: Slot, cx: &mut Context) {
-        if cx.members.get(slot).is_some_and(|member| member.proven) {
+    /// Verifies or suspects a member that has given no evidence for too long, although no probe of
+    /// it failed. Runs once a second.
+    pub(crate) fn check_silence(&mut self, slot: Slot, cx: &mut Context) {
+        let now = cx.now;
+        let is_alive = |member: &&Member| member.liveness.status() == Status::Alive;
+        let Some(member) = cx.members.get(slot).filter(is_alive) else { return };
+        let is_watched = member.is_watched(now.time);
+        let mut silence = member.liveness.silence(now);
+        if !member.is_dialled && !member.is_caller {
+            // Its heartbeats come through others, so they wait while this bot is cut off.
+            silence = silence.min(cx.local_health.receiving_for(now.time));
+        }
+        let silence_max = match member.is_dialled {
+            _ if is_watched => WATCHED_SILENCE_MAX,
+            true => SILENCE_MAX,
+            false => SILENCE_MAX + cx.members.heartbeat_delay(),
+        };
+        // The probes of a bot that is cut off find that out.
+        if silence <= silence_max || member.is_dialled && cx.local_health.is_isolated() {
+            return;
+        }
+        if member.proven || is_watched && !member.is_dialled {
             self.verify(slot, VerificationTrigger::Silence, cx);
         } else {
-            cx.suspect(slot, FailedAttempts::unanswered(cx.now.time, cx.now));
+            cx.suspect_silent(slot);
         }
     }
 }
 
 /// Whether a verification of a member can tell this bot anything new.
-fn needs_verification(member: &Member, cx: &Context) -> bool {
-    if !member.is_partner() || member.is_spared(cx.now.time) {
+fn needs_verification(member: &Member, trigger: VerificationTrigger, cx: &Context) -> bool {
+    let is_silent_caller = !member.is_dialled && matches!(trigger, VerificationTrigger::Silence);
+    if !(member.is_partner() || is_silent_caller) || member.is_spared(cx.now.time) {
         return false;
     }
     if member.liveness.status() == Status::Suspect {

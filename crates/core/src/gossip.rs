@@ -11,6 +11,8 @@ mod broadcasts;
 mod calm;
 mod neighbours;
 pub(crate) mod replication;
+mod uneven;
+mod watchers;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -67,6 +69,8 @@ pub(crate) struct Gossip {
     row_pushes: Bucket,
     /// Where the next digest of a large mesh begins.
     cursor: Instance,
+    /// When the next digest to a crowded partner is due.
+    hub_digest_at: Time,
 }
 
 impl Gossip {
@@ -89,12 +93,13 @@ impl Gossip {
             pushed_at: Time::ZERO,
             row_pushes: Bucket::new(ROW_PUSHES, now),
             cursor: InstanceRange::ALL.low(),
+            hub_digest_at: now,
         }
     }
 
-    /// The rows of all partners.
+    /// The rows of all partners, and of the present members that this bot does not dial.
     pub(crate) fn partner_rows(&self, cx: &Context) -> Vec<(Arc<Record>, Arc<Row>)> {
-        let partners = cx.members.others().filter(|(_, member)| member.is_partner());
+        let partners = cx.members.others().filter(|(_, of)| of.is_present() && of.is_trusted());
         let row = |(slot, member): (Slot, &Member)| {
             Some((Arc::clone(&member.record), Arc::clone(self.rows.row(slot)?)))
         };
@@ -106,7 +111,7 @@ impl Gossip {
     pub(crate) fn tick(&mut self, may_exchange: bool, cx: &mut Context) {
         let fanout = cx.config.gossip_fanout.div_ceil(if self.calm.holds(cx) { 2 } else { 1 });
         let pause = cx.config.gossip_interval.div_f64(fanout as f64);
-        let pause = pause.mul_f64(0.9 + 0.2 * cx.rng.f64());
+        let pause = uneven::digest_pause(pause, cx).mul_f64(0.9 + 0.2 * cx.rng.f64());
         // The timer is still set if this exchange is early.
         let due = cx.deadlines.timers.at(Timer::Tick);
         self.following = match due {
@@ -123,6 +128,7 @@ impl Gossip {
         if self.own_credit(cx.now.time) < CREDIT_MIN {
             return cx.refuse(Refusal::GossipRate);
         }
+        self.exchange_with_hub(cx);
         let Some(partner) = self.next_partner(cx) else { return };
         self.begin_exchange(partner, cx);
         // This partner cannot pass news on. Start a second exchange with one that can, so that such
@@ -141,6 +147,7 @@ impl Gossip {
     /// first to notice a crash.
     pub(crate) fn may_follow(&self, cx: &Context) -> bool {
         self.following > 0
+            && cx.members.rules().is_empty()
             && cx.members.present_gossipers() >= EXCHANGES_TOGETHER_FROM
             && cx.config.gossip_interval <= GOSSIP_PAUSE_MAX
             && cx.load.keeps_up()
@@ -148,7 +155,9 @@ impl Gossip {
 
     /// The peers to which this bot passes on news.
     fn gossipers(&self, cx: &Context) -> Vec<Slot> {
-        let fit = |member: &Member| member.can_gossip && !member.is_spared(cx.now.time);
+        let fit = |member: &Member| {
+            member.can_gossip && !member.is_crowded && !member.is_spared(cx.now.time)
+        };
         self.neighbours.among(cx.members.partners(fit), &cx.members)
     }
 
@@ -156,14 +165,18 @@ impl Gossip {
         for refill in [false, true] {
             if refill {
                 self.neighbours.move_on(&cx.members);
-                let mut partners =
-                    if visits_all(cx) { cx.members.partners(|_| true) } else { self.gossipers(cx) };
+                let mut partners = if visits_all(cx) {
+                    cx.members.partners(|member| !member.is_crowded)
+                } else {
+                    self.gossipers(cx)
+                };
                 cx.rng.shuffle(&mut partners);
                 self.partners = partners.into();
             }
             while let Some(slot) = self.partners.pop_front() {
                 let is_free = |member: &Member| {
                     member.is_partner()
+                        && !member.is_crowded
                         && !self.is_exchanging(slot)
                         && !member.is_spared(cx.now.time)
                 };
@@ -299,7 +312,7 @@ impl Gossip {
 }
 
 /// Whether a round has all partners, and not only the neighbours. A node outside gossip gets the
-/// row of each bot from that bot itself.
+/// row of each bot from that bot itself, and a mute node gossips only when it is called.
 fn visits_all(cx: &Context) -> bool {
-    cx.members.present_gossipers() < cx.members.present_known()
+    cx.members.present_gossipers() < cx.members.present_known() || uneven::dials_mute_nodes(cx)
 }

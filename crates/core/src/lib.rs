@@ -10,8 +10,8 @@
 //! 1. Pass an input: [`Core::handle_request`], [`Core::handle_response`], [`Core::handle_probe`],
 //!    [`Core::handle_seeds`], [`Core::handle_listings`], [`Core::handle_pending`],
 //!    [`Core::handle_refused`], [`Core::handle_sent_alerts`], [`Core::handle_planned_checks`],
-//!    [`Core::handle_check`], [`Core::handle_trace`], [`Core::handle_timeout`] or [`Core::leave`],
-//!    each with [`Now`].
+//!    [`Core::handle_check`], [`Core::handle_connect`], [`Core::handle_trace`],
+//!    [`Core::handle_timeout`] or [`Core::leave`], each with [`Now`].
 //!    [`Core::handle_secured`] and [`Core::handle_unresolved`] need no time.
 //! 2. Drain [`Core::poll_output`] and execute each output. Report each probe and each call when it
 //!    ends.
@@ -36,6 +36,8 @@
 //!   name and takes a few bytes.
 //! * **Service checks.** Bots with the same check of a service outside the mesh, such as a name
 //!   server, share the work ([`ServiceCheck`]).
+//! * **Rules.** A bot connects only to the nodes that it must reach, and tests that it cannot
+//!   connect to those that it must not ([`reach`]).
 //! * **Views.** Readers get a [`Snapshot`]. It shares rows and pairs instead of copying them.
 //!
 //! Everything that a peer can make grow has a bound in [`limits`]. [`Refusals`] counts what was
@@ -53,9 +55,11 @@ pub mod limits;
 mod measure;
 mod membership;
 mod message;
+mod never;
 mod pair;
 mod publisher;
 pub mod pulse;
+pub mod reach;
 mod route;
 mod row;
 mod service_check;
@@ -67,7 +71,7 @@ pub use context::liveness;
 pub use context::liveness::Status;
 pub use context::log_throttle::LogThrottle;
 pub use context::output::{
-    BurstId, CallError, CallId, Output, ProbeId, ProbeReport, RequestId, TraceId,
+    BurstId, CallError, CallId, ConnectId, Output, ProbeId, ProbeReport, RequestId, TraceId,
 };
 pub use context::outside_gossip::OutsideGossip;
 pub use core::freshness::{RowState, Unmeasured, unmeasured};
@@ -98,6 +102,7 @@ pub use row::section::attempts::{Attempts, Flaw};
 pub use row::section::failure_detail::FailureDetail;
 pub use row::section::lost::Lost;
 pub use row::section::pending_joins::PendingJoin;
+pub use row::section::reach::{Breach, NeverOutcome, ReachOutcome};
 pub use row::section::refused_hosts::{Client, RefusedFor, RefusedHost};
 pub use row::section::release::Release;
 pub use row::section::removal::End;

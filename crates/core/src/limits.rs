@@ -524,6 +524,35 @@ pub const CHECK_PAUSE_PER_BOT: Duration = Duration::from_millis(50);
 /// After this time without a new result, a service check counts as not measured. It is three
 /// pauses if that is more.
 pub const CHECK_RESULT_MAX: Duration = Duration::from_secs(35);
+
+/// Reach and never rules of one bot. Each is one bit of a number.
+pub const RULES_MAX: usize = 128;
+/// Length of a rule: two names, and limits.
+pub const RULE_BYTES_MAX: usize = 2 * NAME_BYTES_MAX + 64;
+/// Targets that a row lists because they accept a forbidden connection. Further ones are counted.
+pub const BREACHES_MAX: usize = 32;
+/// How often each target of a never rule is tested, if the rate allows it.
+pub const NEVER_INTERVAL: Duration = Duration::from_secs(10);
+/// The rate of those tests. Their addresses are unproven, so it is that of [`UNPROVEN_DIALS`].
+pub const NEVER_TESTS_PER_SECOND: usize = UNPROVEN_DIALS.per_second as usize;
+/// How many partners a bot with rules calls regularly. One of them may be down.
+pub const WATCHERS: usize = 2;
+/// The longest pause between those calls. Each of two hubs gets 250 a second from 1,000 spokes.
+pub const WATCH_INTERVAL: Duration = Duration::from_secs(4);
+/// A watcher verifies a node after this silence. One call may be lost.
+pub const WATCHED_SILENCE_MAX: Duration = Duration::from_secs(9);
+/// A bot is no longer the watcher of a node that has not called it for this long.
+pub const WATCHED_FOR: Duration = Duration::from_secs(20);
+/// A node is crowded if it would get this many times the gossip of a mesh without rules. Up to
+/// here, it also has room for the pulse of all its callers.
+pub const CROWDED_LOAD: f64 = 20.0;
+/// The digests that a hub exchanges with all its spokes together in one second.
+pub const HUB_DIGESTS_PER_SECOND: f64 = 2.0 * CROWDED_LOAD;
+/// A heartbeat passes a hub within so many of its rounds. A digest covers only a part of a large
+/// mesh, and the hub may get the heartbeat as late as it passes it on.
+pub const HUB_ROUNDS_PER_HEARTBEAT: u32 = 8;
+/// A node that dials no other one gets a digest about this often, if the rate above allows it.
+pub const MUTE_VISIT_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of latest attempts over which the loss ratio is computed.
 pub const LOSS_WINDOW: u32 = 64;
 /// Interval of housekeeping: it expires old data, finds silent nodes and forgets old ones.

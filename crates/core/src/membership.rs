@@ -56,6 +56,8 @@ pub(crate) struct Membership {
     ends: Ends,
     /// Members from before the last restart of this bot.
     stored: Stored,
+    /// Whether peers need a mesh token or a certificate.
+    are_credentials_required: bool,
 }
 
 impl Membership {
@@ -68,7 +70,12 @@ impl Membership {
             listings: Listings::default(),
             ends: Ends::default(),
             stored: Stored::default(),
+            are_credentials_required: false,
         }
+    }
+
+    pub(crate) fn set_credentials_required(&mut self, are_required: bool) {
+        self.are_credentials_required = are_required;
     }
 
     /// Whether this bot holds its own name.

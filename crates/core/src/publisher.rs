@@ -31,6 +31,7 @@ use crate::row::section::attempts::Flaw;
 use crate::row::section::failure_detail::FailureDetail;
 use crate::row::section::lost::Lost;
 use crate::row::section::pending_joins::PendingJoin;
+use crate::row::section::reach::{NeverOutcome, ReachOutcome};
 use crate::row::section::refused_hosts::RefusedHost;
 use crate::row::section::release::Release;
 use crate::row::section::removal::End;
@@ -121,6 +122,7 @@ pub(crate) struct Publisher {
     /// Pairs in which the same source ports fail every time.
     ports: Vec<(Slot, Time, PortShare)>,
     checks: HostChecks,
+    never: Vec<NeverOutcome>,
     framed_at: Time,
     /// The pair interval at that time.
     framed_interval: Duration,
@@ -163,6 +165,7 @@ impl Publisher {
             routes: Vec::new(),
             ports: Vec::new(),
             checks: HostChecks::default(),
+            never: Vec::new(),
             framed_at: now,
             framed_interval: Duration::ZERO,
             turn: 1.0,
@@ -223,9 +226,23 @@ impl Publisher {
         (held == slot).then_some(index)
     }
 
-    /// Whether a member has an index in the own row, or the next frame has a new roster anyway.
-    pub(crate) fn will_list(&self, slot: Slot) -> bool {
-        self.index_of(slot).is_some() || self.roster_stale
+    /// Handles a new member. The first one causes the first frame, even if no roster lists it.
+    pub(crate) fn member_added(&mut self, slot: Slot, has_answered: bool, cx: &mut Context) {
+        let is_listed = match cx.members.get(slot).is_some_and(|member| member.is_dialled) {
+            true => has_answered || self.lists_all(cx),
+            false => self.row.is_none(),
+        };
+        if is_listed {
+            self.request_frame(cx);
+        }
+    }
+
+    /// Requests a new roster if a dialled member is known, and the present roster lacks it.
+    pub(crate) fn list(&mut self, slot: Slot, cx: &mut Context) {
+        let belongs = cx.members.get(slot).is_some_and(|member| member.is_dialled && member.known);
+        if belongs && self.index_of(slot).is_none() && !self.roster_stale {
+            self.request_frame(cx);
+        }
     }
 
     /// Notes that a member left for good, so that the next frame has a roster without it.
@@ -354,6 +371,21 @@ impl Publisher {
         }
     }
 
+    /// Replaces the outcomes of the never rules. Other bots receive them with the next frame, which
+    /// comes soon if they are urgent.
+    pub(crate) fn publish_never(
+        &mut self,
+        outcomes: Vec<NeverOutcome>,
+        is_urgent: bool,
+        cx: &mut Context,
+    ) {
+        self.never = outcomes;
+        if is_urgent {
+            (self.push_frame, self.change_is_state) = (true, true);
+            self.request_frame(cx);
+        }
+    }
+
     /// Applies a shorter publish interval.
     pub(crate) fn publish_sooner(&self, cx: &mut Context) {
         let due = self.frame_due(cx).max(cx.now.time);
@@ -469,7 +501,10 @@ impl Publisher {
         if is_stale || self.lists_all != all {
             let listed = |slot| {
                 cx.members.get(slot).is_some_and(|member| {
-                    (member.known || all && member.is_present()) && !member.left_long_ago(now.time)
+                    // This includes the bot itself, so that bots with equal roles share a roster.
+                    cx.members.requires(cx.members.me(), member)
+                        && (member.known || all && member.is_present())
+                        && !member.left_long_ago(now.time)
                 })
             };
             let (names, slots): (Vec<_>, Vec<_>) = cx
@@ -514,12 +549,13 @@ impl Publisher {
             .with_lost(self.lost(cx))
             .with_entries(&self.entries, now.time)
             .with_routes(&traces, &ports)
+            .with_reach(&self.reach(cx), now.time)
             .with_peer_certificates(presented.collect());
         let log = std::mem::replace(&mut self.attempts, AttemptLog::new(now.time));
         let frame = log.add_to(frame, |slot| self.index_of(slot), now.time);
         let row =
             Row::new(Arc::new(frame), Some(Arc::clone(&self.roster)), Duration::ZERO, now.time);
-        self.row = Some(Arc::new(row));
+        self.row = Some(Arc::new(row.with_rules(cx.members.rules())));
         let others = cx.members.others().filter(|(_, member)| member.pair.has_lost());
         for slot in others.map(|(slot, _)| slot).collect::<Vec<_>>() {
             if let Some(member) = cx.members.get_mut(slot) {
@@ -579,7 +615,8 @@ impl Publisher {
     /// Pairs of the own row that may be slower than usual. `None` until the usual latency of at
     /// least half of the present members is known.
     fn slower(&self, cx: &Context) -> Option<Vec<Slower>> {
-        let present = || cx.members.others().filter(|(_, member)| member.is_present());
+        let is_measured = |member: &Member| member.is_present() && member.is_dialled;
+        let present = || cx.members.others().filter(|(_, member)| is_measured(member));
         let known = present().filter(|(_, member)| member.pair.usual().is_known()).count();
         if known == 0 || known * 2 < present().count() {
             return None;
@@ -596,6 +633,19 @@ impl Publisher {
         let mut slower: Vec<_> = present().filter_map(slower).collect();
         slower.sort_unstable_by_key(|pair| pair.place);
         Some(slower)
+    }
+
+    /// The outcome of the rules, and the pairs whose cells do not show that they have worked.
+    fn reach(&self, cx: &Context) -> ReachOutcome {
+        let mut worked = Vec::new();
+        for (slot, member) in cx.members.others() {
+            let has_worked = member.was_reached_before || member.pair.main().successes > 0;
+            if has_worked && !matches!(member.pair.latest(), Some((Attempt::Ok(_), _))) {
+                worked.extend(self.index_of(slot));
+            }
+        }
+        worked.sort_unstable();
+        ReachOutcome { digest: cx.members.rules().digest(), worked, never: self.never.clone() }
     }
 
     /// Details of our failures beyond their kinds, in the order of the roster.

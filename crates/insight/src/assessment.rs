@@ -8,6 +8,7 @@ use canary_core::{Now, Wall};
 use crate::facts::Hold;
 use crate::facts::coverage::{Coverage, Sight};
 use crate::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Subkind};
+use crate::reach::ReachState;
 use crate::wording;
 
 /// The problems that one observation found.
@@ -38,6 +39,8 @@ pub struct Assessment {
     pub sight: Sight,
     /// How many pairs are measured, and why others are not.
     pub coverage: Coverage,
+    /// The rules of this bot, and how far they are known to hold.
+    pub reach: Arc<ReachState>,
 }
 
 impl Assessment {

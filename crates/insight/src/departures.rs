@@ -8,6 +8,7 @@ use crate::facts::Remark;
 use crate::finding::{Finding, Key};
 use crate::incident::{Culprit, Kind, Subkind};
 use crate::limits::GAP;
+use crate::reported::silent_joiners::is_removed;
 use crate::tracker::Tracker;
 
 /// The latest findings that blame nodes, from before any of these nodes left.
@@ -72,7 +73,5 @@ fn departed_node<'a>(finding: &'a Finding, snapshot: &Snapshot) -> Option<&'a No
 /// Whether a node has left, and no bot has published that it was removed.
 fn has_said_goodbye(node: &NodeName, snapshot: &Snapshot) -> bool {
     let Some(member) = snapshot.member(node) else { return false };
-    let rows = snapshot.nodes().filter_map(|member| member.row.as_ref());
-    let mut ends = rows.chain(&snapshot.own_row).flat_map(|row| row.frame().ends());
-    member.status == Status::Left && !ends.any(|end| end.instance == member.record.instance)
+    member.status == Status::Left && !is_removed(member, snapshot)
 }

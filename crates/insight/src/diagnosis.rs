@@ -13,6 +13,7 @@ pub(crate) mod ended;
 mod intermittent;
 mod notices;
 mod one_way;
+mod pattern;
 mod quorum;
 mod summary;
 
@@ -26,14 +27,16 @@ use self::assess::Scene;
 use self::assess::failing::Background;
 use self::ended::{CauseWithPairs, EndedCauses};
 use self::intermittent::IntermittentLayers;
+use self::pattern::PairSet;
 use crate::evidence::Evidence;
 use crate::evidence::block::Block;
-use crate::evidence::matrix::{Index, Matrix};
+use crate::evidence::failures::Treat;
+use crate::evidence::matrix::{FailingPair, Index, Matrix};
 use crate::evidence::outages::{KnownOutages, OpenOutage};
 use crate::facts::pulse::Fact;
-use crate::facts::{Doubt, Hold};
-use crate::finding::{Finding, MatrixCause, apart};
-use crate::incident::{Confidence, Kind};
+use crate::facts::{Doubt, Hold, Remark};
+use crate::finding::{Finding, Key, MatrixCause, apart};
+use crate::incident::{Confidence, Kind, Pairs, Subkind};
 use crate::limits::{ATTEMPT, COMPARED_PAIRS_MAX};
 use crate::model::{Layer, MODEL};
 use crate::search::OutageSearch;
@@ -49,6 +52,10 @@ pub(crate) struct Diagnosis {
     /// The outages that the latest observation found with high confidence, and that had no incident.
     unopened: Vec<FoundOutage>,
     intermittent: IntermittentLayers,
+    /// The cause that fits all pairs which have never worked, if there is one.
+    first_day: Option<Cause>,
+    /// Many pairs that fail steadily, and that no cause fits.
+    without_cause: PairSet,
     /// For how long this bot has stood still in all.
     stalled: Duration,
     /// When it last stood still for a whole attempt.
@@ -83,6 +90,14 @@ struct LayerResult {
     outages: Vec<FoundOutage>,
 }
 
+impl LayerResult {
+    fn append(&mut self, other: Self) {
+        self.causes.extend(other.causes);
+        self.findings.extend(other.findings);
+        self.outages.extend(other.outages);
+    }
+}
+
 impl Diagnosis {
     pub(crate) fn ended(&self) -> &EndedCauses {
         &self.ended
@@ -102,9 +117,19 @@ impl Diagnosis {
     ) -> Vec<Finding> {
         self.ended.forget(&matrix.freed);
         let open = tracker.incumbents(Layer::Failing);
-        let mut failing = self.search(Layer::Failing, &[], matrix, tracker, snapshot);
+        let evidence = self.evidence(Layer::Failing, matrix);
+        let mut failing = self.search(evidence.as_ref(), &[], tracker, snapshot);
+        let mut patterns = Vec::from_iter(self.find_pattern(
+            evidence.as_ref(),
+            &mut failing,
+            matrix,
+            tracker,
+            snapshot,
+        ));
+        patterns.extend(self.find_never_worked(&mut failing, matrix, tracker, snapshot));
         let broken = self.record_outages(&failing, &open, matrix, tracker);
-        let large = self.search(Layer::Large, &failing.causes, matrix, tracker, snapshot);
+        let large = self.evidence(Layer::Large, matrix);
+        let large = self.search(large.as_ref(), &failing.causes, tracker, snapshot);
 
         self.hold_remainders(&mut failing, matrix);
         let present = failing.outages.into_iter().map(FoundOutage::into_cause).collect();
@@ -115,24 +140,119 @@ impl Diagnosis {
         findings.extend(large.findings);
         findings.extend_from_slice(self.intermittent.findings());
         doubt_coincidences(&mut findings, matrix.pair_interval().max(MODEL.together));
+        findings.extend(patterns);
         findings
+    }
+
+    /// The evidence of a layer of pairs that fail each time.
+    fn evidence<'a>(&self, layer: Layer, matrix: &'a Matrix) -> Option<Evidence<'a>> {
+        Evidence::from_failures_and_deaths(matrix, layer, |source, pair| {
+            if self.is_explained(layer, source, pair, matrix) {
+                return Treat::Ignore;
+            }
+            let target = pair.target as usize;
+            let is_aside = matrix.node(source).is_some_and(|node| node.set_aside.contains(target));
+            match matrix.node(target) {
+                Some(node) if is_aside && node.status.is_present() => Treat::Ignore,
+                Some(node) if is_aside => Treat::CountSince(node.evidence_at),
+                _ => Treat::Count,
+            }
+        })
+    }
+
+    /// Whether a failure is left from a cause that has ended, or is probable under a loss.
+    fn is_explained(
+        &self,
+        layer: Layer,
+        source: Index,
+        pair: &FailingPair,
+        matrix: &Matrix,
+    ) -> bool {
+        let mut lossy = self.intermittent.lossy(layer).iter();
+        layer == Layer::Failing && self.ended.is_outdated(source, pair)
+            || lossy.any(|lossy| lossy.explains(source, pair, matrix))
+    }
+
+    /// The finding about many pairs that no cause fits. When it begins, it takes the place of the
+    /// causes that are held.
+    fn find_pattern(
+        &mut self,
+        evidence: Option<&Evidence<'_>>,
+        failing: &mut LayerResult,
+        matrix: &Matrix,
+        tracker: &Tracker,
+        snapshot: &Snapshot,
+    ) -> Option<Finding> {
+        if let Some(evidence) = evidence.filter(|_| self.without_cause.len() == 0) {
+            let fits = |finding: &Finding| {
+                let Pairs { explained, contradicting, .. } = finding.pairs;
+                let is_exact = explained >= contradicting * MODEL.nearly;
+                tracker.is_open(&finding.key) || finding.has_no_hold() || is_exact && explained > 2
+            };
+            let found = failing.findings.iter().zip(&failing.outages);
+            let fitting: Vec<_> =
+                found.filter(|(one, _)| fits(one)).map(|(_, of)| &of.block).collect();
+            let unexplained = PairSet::outside(&fitting, evidence);
+            if unexplained.is_pattern(matrix) {
+                self.without_cause = unexplained;
+                for finding in failing.findings.iter_mut().filter(|finding| !fits(finding)) {
+                    finding.hold(Hold::CulpritUnclear);
+                }
+            }
+        }
+        self.without_cause.without_cause(matrix, snapshot)
+    }
+
+    /// Explains the pairs that have never worked, apart from those that a cause covers. If one
+    /// cause fits them, it is added to the others. Otherwise their pattern is returned.
+    fn find_never_worked(
+        &mut self,
+        failing: &mut LayerResult,
+        matrix: &Matrix,
+        tracker: &Tracker,
+        snapshot: &Snapshot,
+    ) -> Option<Finding> {
+        let pairs = PairSet::new(matrix, |source, pair| {
+            let target = pair.target as usize;
+            matrix.has_never_worked(source, target)
+                && matrix.node(target).is_some_and(|node| node.status.is_present())
+                && !self.is_explained(Layer::Failing, source, pair, matrix)
+                && !failing.outages.iter().any(|outage| outage.block.covers(source, target))
+        });
+        self.first_day = None;
+        // An open pattern goes on while its pairs are repaired one after the other.
+        let is_open = tracker.is_open(&Key::pattern(Subkind::NeverWorked));
+        if (1..=COMPARED_PAIRS_MAX).contains(&pairs.len()) && !is_open {
+            let treat = |source, pair: &_| {
+                if pairs.has(source, pair) { Treat::Count } else { Treat::Ignore }
+            };
+            let evidence = Evidence::from_failures(matrix, Layer::Failing, treat);
+            let mut found = self.search(evidence.as_ref(), &[], tracker, snapshot);
+            if let ([finding], [outage]) = (&mut found.findings[..], &found.outages[..])
+                && finding.pairs.explained >= pairs.len()
+                && finding.pairs.contradicting == 0
+                && outage.block.from.is_disjoint(&outage.block.to)
+            {
+                let has_rules = !matrix.required().rules().is_empty();
+                finding.remarks.push(Remark::NeverWorked { has_rules });
+                self.first_day = Some(outage.cause.clone());
+                failing.append(found);
+                return None;
+            }
+        }
+        pairs.never_worked(matrix, snapshot)
     }
 
     /// Explains a layer of pairs that fail each time. The pairs of `worse` causes need no explanation.
     fn search(
         &self,
-        layer: Layer,
+        evidence: Option<&Evidence<'_>>,
         worse: &[Cause],
-        matrix: &Matrix,
         tracker: &Tracker,
         snapshot: &Snapshot,
     ) -> LayerResult {
-        let lossy = self.intermittent.lossy(layer);
-        let evidence = Evidence::from_failures(matrix, layer, |source, failing| {
-            layer == Layer::Failing && self.ended.is_outdated(source, failing)
-                || lossy.iter().any(|lossy| lossy.explains(source, failing, matrix))
-        });
-        let Some(evidence) = &evidence else { return LayerResult::default() };
+        let Some(evidence) = evidence else { return LayerResult::default() };
+        let lossy = self.intermittent.lossy(evidence.layer);
         let groups = &LabelGroups::from_labels(evidence);
         let incumbents = &self.incumbents(evidence, tracker);
         let causes = OutageSearch { evidence, groups, incumbents, worse }.explain();
@@ -160,7 +280,9 @@ impl Diagnosis {
         }
         let mut causes = tracker.incumbents(evidence.layer);
         if evidence.layer == Layer::Failing {
-            causes.retain(|cause| !self.ended.has_ended(cause));
+            causes.retain(|cause| {
+                !self.ended.has_ended(cause) && self.first_day.as_ref() != Some(cause)
+            });
         }
         // Traces arrive later than failures, and may show that a node is one of many behind a firewall.
         causes.retain(|cause| cause.node().is_none_or(|node| !evidence.rejected.contains(node)));
@@ -241,12 +363,22 @@ impl Diagnosis {
     /// Whether most pairs of a cause fail each time now.
     fn still_fails(&self, layer: Layer, cause: &Cause, matrix: &Matrix) -> bool {
         let layer = if layer == Layer::Large { Layer::Large } else { Layer::Failing };
-        let evidence = Evidence::from_failures(matrix, layer, |source, failing| {
-            self.ended.is_outdated(source, failing)
+        let evidence = Evidence::from_failures_and_deaths(matrix, layer, |source, failing| {
+            if self.ended.is_outdated(source, failing) { Treat::Ignore } else { Treat::Count }
         });
         let Some(evidence) = &evidence else { return false };
         let score = cause.block(evidence).weigh(evidence, &[]);
         score.bad > score.good
+    }
+
+    /// Takes the pairs that have never worked, and those of the pattern, out of all searches.
+    fn set_aside(&mut self, matrix: &mut Matrix) {
+        let before = &self.without_cause;
+        self.without_cause = PairSet::new(matrix, |source, pair| before.has(source, pair));
+        matrix.set_aside(|matrix, source, pair| {
+            self.without_cause.has(source, pair)
+                || matrix.has_never_worked(source, pair.target as usize)
+        });
     }
 
     /// Forgets the attempts that failed in an outage, so that they do not look like a loss of packets
@@ -259,6 +391,7 @@ impl Diagnosis {
         if stall >= ATTEMPT {
             self.latest_stall = now.back(stall + ATTEMPT)..now + ATTEMPT;
         }
+        self.set_aside(matrix);
         let cuts = CutsFromHere::new(matrix, &self.outages);
         matrix.forget_flaws(|source, flawed| {
             let target = flawed.target as usize;

@@ -12,10 +12,11 @@
 pub(crate) mod attempts;
 pub(crate) mod block;
 pub(crate) mod counts;
-mod failures;
+pub(crate) mod failures;
 pub(crate) mod lost;
 pub(crate) mod matrix;
 pub(crate) mod outages;
+mod required_part;
 
 use std::time::Duration;
 
@@ -45,6 +46,8 @@ pub(crate) struct BadPair {
     pub(crate) kind: Option<Failure>,
     /// More details of the failure.
     pub(crate) detail: Option<FailureDetail>,
+    /// Whether the source does not measure the pair, and it only stands for the death of the target.
+    pub(crate) is_implied: bool,
 }
 
 /// The bad pairs of one source that have the same number of failures in a row.

@@ -10,6 +10,7 @@ mod hold;
 pub(crate) mod pairs;
 pub(crate) mod pulse;
 pub(crate) mod quorum;
+pub(crate) mod reach;
 pub(crate) mod reported;
 pub(crate) mod route;
 pub(crate) mod service_check;
@@ -24,6 +25,7 @@ pub(crate) use self::doubt::Doubt;
 pub use self::hold::Hold;
 use self::pairs::{BadPairs, PairsRemark};
 use self::pulse::{Break, LastingFault, PulseRemark};
+use self::reach::{Pattern, ReachProblem};
 use self::reported::Reported;
 use self::service_check::{CheckProblem, CheckRemark};
 
@@ -32,6 +34,10 @@ use self::service_check::{CheckProblem, CheckRemark};
 pub(crate) enum Statement {
     /// Pairs of the matrix fail, lose packets or are slow.
     Pairs(Box<BadPairs>),
+    /// Pairs of the matrix fail, and no single cause fits them.
+    Pattern(Pattern),
+    /// The network does not do what a rule states.
+    Reach(ReachProblem),
     /// A node reports a problem that no pair shows.
     Reported(Reported),
     /// A service outside the mesh has a problem.
@@ -53,4 +59,10 @@ pub(crate) enum Remark {
     Pulse(PulseRemark),
     /// The blamed node left the mesh before a repair was measured.
     NodeLeft(NodeName),
+    /// The pairs have never worked.
+    NeverWorked {
+        has_rules: bool,
+    },
+    /// The refused host no longer asks to join.
+    StoppedAsking,
 }

@@ -10,6 +10,7 @@ use canary_core::{Failure, Now, ServiceCheck, Time, Wall};
 pub(crate) use self::absorb::{Findings, Knowledge, SourceOutput};
 pub(crate) use self::key::Key;
 use crate::facts::pulse::Direction;
+use crate::facts::reach::ReachProblem;
 use crate::facts::reported::Reported;
 use crate::facts::service_check::CheckProblem;
 use crate::facts::{Doubt, Hold, Remark, Statement};
@@ -117,19 +118,22 @@ impl Finding {
     pub(crate) fn course(&self) -> Course {
         match &self.statement {
             Statement::Pairs(pairs) if pairs.layer == Layer::Failing => Course::Outage,
+            Statement::Pattern(_) => Course::Outage,
             Statement::Check(CheckProblem::Failing(checks)) if checks.at_times.is_none() => {
                 Course::Outage
             }
             Statement::Pairs(_)
             | Statement::Check(CheckProblem::Failing(_))
+            | Statement::Reach(ReachProblem::Excess(_))
             | Statement::RepeatedBreaks(_)
             | Statement::LastingPulse(_)
             | Statement::Reported(Reported::LateResults | Reported::UnresolvedNames { .. }) => {
                 Course::Impairment
             }
-            Statement::Check(_) | Statement::Reported(_) | Statement::MissingBots(_) => {
-                Course::Setup
-            }
+            Statement::Check(_)
+            | Statement::Reach(_)
+            | Statement::Reported(_)
+            | Statement::MissingBots(_) => Course::Setup,
         }
     }
 

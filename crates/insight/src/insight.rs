@@ -16,8 +16,10 @@ use crate::finding::Findings;
 use crate::incident::Id;
 use crate::limits::ATTEMPT;
 use crate::pulse::Pulses;
+use crate::reach::Reach;
 use crate::released::Report;
 use crate::reported::clocks::Clocks;
+use crate::reported::silent_joiners::SilentJoiners;
 use crate::reported::unheard::Unheard;
 use crate::service_check::ServiceFaults;
 use crate::tracker::{Fate, Tracker};
@@ -32,6 +34,8 @@ pub struct Insight {
     clocks: Clocks,
     diagnosis: Diagnosis,
     unheard: Unheard,
+    silent_joiners: SilentJoiners,
+    reach: Reach,
     services: ServiceFaults,
     clusters: Clusters,
     pulses: Pulses,
@@ -106,6 +110,8 @@ impl Insight {
         of_pairs.extend(reported::known_reasons(&self.matrix, snapshot));
         findings.add(of_pairs);
         findings.add(self.unheard.findings(findings.all(), &self.tracker, &self.clocks, snapshot));
+        findings.add(self.silent_joiners.findings(findings.all(), &self.tracker, snapshot));
+        findings.add(self.reach.findings(findings.all(), &self.matrix, &self.tracker, snapshot));
         findings.add(self.services.findings(findings.all(), snapshot));
         findings.add(self.clusters.findings(findings.all(), snapshot));
         findings.add(self.pulses.findings(&self.matrix, &self.tracker, snapshot));
@@ -137,7 +143,8 @@ impl Insight {
     fn conclude(&self, snapshot: &Snapshot) -> Assessment {
         let open = self.tracker.open();
         let tally = PairTally::count(&self.matrix, self.diagnosis.ended(), &open);
-        let verdict = verdict::decide(&open, &tally, &self.clusters, snapshot);
+        let reach = self.reach.state(&self.matrix, snapshot);
+        let verdict = verdict::decide(&open, &tally, &reach, &self.clusters, snapshot);
         let quoted = match &verdict {
             Verdict::Incidents(OpenIncidents { worst: Worst::One(first), .. }) => Some(first.id),
             _ => None,
@@ -147,6 +154,7 @@ impl Insight {
             verdict: wording::verdict::describe(
                 &verdict,
                 self.clusters.problem(),
+                reach.problems.first(),
                 snapshot.now.wall,
             ),
             quoted,
@@ -158,6 +166,7 @@ impl Insight {
             events: self.tracker.events(),
             sight: tally.sight,
             coverage: tally.coverage,
+            reach,
         }
     }
 }

@@ -36,7 +36,7 @@
 //! | step | folders |
 //! |---|---|
 //! | read the rows | `evidence` |
-//! | find problems | the *sources*: `diagnosis` with `search` and `route`, `reported`, `service_check`, `cluster`, `pulse` |
+//! | find problems | the *sources*: `diagnosis` with `search` and `route`, `reported`, `reach`, `service_check`, `cluster`, `pulse` |
 //! | keep one finding for each cause | `finding`, with the table in `finding/absorb.rs` |
 //! | open and close incidents | `tracker`, `same_fault.rs` |
 //! | make sentences from the types in `facts` | `wording` |
@@ -60,6 +60,7 @@ pub mod limits;
 mod model;
 mod pace;
 pub mod pulse;
+pub mod reach;
 pub mod recorded;
 pub mod released;
 mod reported;

@@ -156,6 +156,15 @@ pub(crate) const CHECKS_READ: Duration = Duration::from_secs(10);
 /// The longest time that a measurement of such a service takes, with the error of its time.
 pub(crate) const CHECK_ATTEMPT: Duration = Duration::from_secs(6);
 
+/// How long a pair must exceed the round trip that a rule allows, before it is an incident.
+pub(crate) const EXCESS_LASTS_MIN: Duration = Duration::from_secs(60);
+
+/// How long the incident about a refused host stays open after the host stopped asking. No command
+/// ends it for a host without a name, which may have been switched off for good.
+pub(crate) const SILENT_JOINER_KEPT: Duration = Duration::from_secs(24 * 3600);
+/// Nodes report a refused host for at most this long after one of them has admitted it.
+pub(crate) const REFUSALS_END_WITHIN: Duration = Duration::from_secs(60);
+
 /// How long a DNS name may still list a node that left before it is an incident.
 pub(crate) const LEFT_LISTED_LASTS_MIN: Duration = Duration::from_secs(600);
 

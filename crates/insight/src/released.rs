@@ -72,6 +72,7 @@ impl Report {
             open: self.open.iter().map(|incident| incident.to_state()).collect(),
             closed: self.closed.iter().map(|incident| incident.to_state()).collect(),
             waiting: Vec::new(),
+            reach: Arc::default(),
             events: self.events.iter().map(Event::to_inner).collect(),
             sight: self.sight,
             coverage: self.coverage,

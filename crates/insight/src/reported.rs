@@ -6,6 +6,7 @@ mod certificates;
 pub(crate) mod clocks;
 mod dns_listings;
 mod refused_hosts;
+pub(crate) mod silent_joiners;
 pub(crate) mod unheard;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -177,6 +177,10 @@ impl OutageSearch<'_> {
             && !other.cause.has_same_culprit(&best.cause)
             && self.overlap(best, other)
             && !self.is_same_silent_node(&best.cause, &other.cause)
+            && !self.evidence.have_same_required_pairs(
+                &best.cause.block(self.evidence),
+                &other.cause.block(self.evidence),
+            )
     }
 
     /// Whether two causes explain mostly the same pairs. Otherwise both may be true.

@@ -6,13 +6,15 @@ mod tally;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_core::reach::RuleKind;
 use canary_core::{NodeName, Snapshot, Status, Target, Unmeasured};
 
 pub(crate) use self::tally::PairTally;
 use crate::cluster::Clusters;
 use crate::facts::reported::JoinProblem;
-use crate::facts::verdict::{OpenIncidents, Verdict, WhyNoPeer, Worst};
+use crate::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
 use crate::incident::{Culprit, IncidentState, Kind};
+use crate::reach::ReachState;
 
 /// For this long the green verdict names a node that left.
 const LEFT_NAMED_FOR: Duration = Duration::from_secs(3600);
@@ -21,13 +23,16 @@ const LEFT_NAMED_FOR: Duration = Duration::from_secs(3600);
 pub(crate) fn decide(
     open: &[Arc<IncidentState>],
     tally: &PairTally,
+    reach: &ReachState,
     clusters: &Clusters,
     snapshot: &Snapshot,
 ) -> Verdict {
     if !open.is_empty() {
         return Verdict::Incidents(open_incidents(open, tally));
     }
-    let of_mesh = pairs_problem(tally, snapshot).or_else(|| members_problem(tally, snapshot));
+    let of_mesh = pairs_problem(tally, snapshot)
+        .or_else(|| rules_problem(reach))
+        .or_else(|| members_problem(tally, snapshot));
     // Kubernetes knows more about dead nodes that it is removing.
     if (of_mesh.is_none() || clusters.excuses_dead_nodes(snapshot))
         && let Some(of_cluster) = clusters.verdict(snapshot)
@@ -36,6 +41,7 @@ pub(crate) fn decide(
     }
     of_mesh.unwrap_or_else(|| Verdict::Green {
         nodes: tally.coverage.nodes,
+        rules: rules_hold(reach, tally),
         left: left_lately(snapshot),
     })
 }
@@ -87,6 +93,9 @@ fn worst(open: &[Arc<IncidentState>]) -> Worst {
 fn pairs_problem(tally: &PairTally, snapshot: &Snapshot) -> Option<Verdict> {
     let coverage = &tally.coverage;
     let pairs = coverage.pairs();
+    if tally.is_split {
+        return Some(Verdict::Split { nodes: coverage.nodes });
+    }
     if coverage.nodes < 2 {
         return Some(Verdict::NoPeer { me: snapshot.me.name.clone(), why: why_no_peer(snapshot) });
     }
@@ -108,6 +117,26 @@ fn pairs_problem(tally: &PairTally, snapshot: &Snapshot) -> Option<Verdict> {
         return Some(Verdict::NotMeasuredSinceFault { failed: tally.outdated, pairs });
     }
     None
+}
+
+/// `None` if each never rule was tested, and holds. One slow probe does not break a limit.
+fn rules_problem(reach: &ReachState) -> Option<Verdict> {
+    let mut never = reach.rules.iter().filter(|state| state.rule.kind() == RuleKind::Never);
+    if let Some(state) = never.clone().find(|state| state.broken > 0) {
+        return Some(Verdict::RuleBroken { rule: state.rule.clone(), pairs: state.broken });
+    }
+    let state = never.find(|state| state.not_measured() > 0)?;
+    Some(Verdict::NotTested { rule: state.rule.clone(), pairs: state.not_measured() })
+}
+
+/// `None` if there are no rules.
+fn rules_hold(reach: &ReachState, tally: &PairTally) -> Option<RulesHold> {
+    let never = reach.rules.iter().filter(|state| state.rule.kind() == RuleKind::Never);
+    (!reach.rules.is_empty()).then(|| RulesHold {
+        required: tally.coverage.pairs(),
+        closed: never.clone().map(|state| state.holding).sum(),
+        untestable: never.map(|state| state.untestable).sum(),
+    })
 }
 
 /// `None` if this bot knows all nodes, as far as it can tell.

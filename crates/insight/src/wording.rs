@@ -13,6 +13,7 @@ mod phrase;
 pub(crate) mod pulse;
 mod quorum;
 mod rates;
+pub(crate) mod reach;
 mod reported;
 mod route;
 mod sentence;
@@ -41,6 +42,8 @@ pub(crate) const ADVICE_SEEMS_OVER: &str = "it seems to be over; ";
 pub(crate) fn describe(finding: &Finding, since: Wall, reopened: u32, now: Wall) -> IncidentText {
     let mut draft = match &finding.statement {
         Statement::Pairs(facts) => pairs::describe(facts, finding),
+        Statement::Pattern(pattern) => reach::describe_pattern(pattern),
+        Statement::Reach(problem) => reach::describe(problem, since, now),
         Statement::Reported(problem) => reported::describe(problem, &finding.culprit, now),
         Statement::Check(problem) => service_check::describe(problem, &finding.culprit),
         Statement::MissingBots(missing) => cluster::describe(missing),
@@ -64,6 +67,13 @@ fn add_remark(remark: &Remark, draft: &mut Draft) {
         Remark::Check(remark) => service_check::add_remark(remark, draft),
         Remark::Cluster(remark) => cluster::add_remark(remark, draft),
         Remark::Pulse(remark) => pulse::add_remark(remark, draft),
+        Remark::NeverWorked { has_rules } => reach::add_never_worked(*has_rules, draft),
+        Remark::StoppedAsking => {
+            draft.append("it has stopped asking, and was never admitted");
+            draft
+                .evidence
+                .push("this incident ends when it is admitted, or after a day".to_owned());
+        }
         Remark::NodeLeft(node) => {
             draft.prepend(format!("{node} left the mesh before a repair was measured"));
             draft.evidence.push(format!(

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use canary_core::reach::Rules;
 use canary_core::{
     Config, ConfigError, Core, Labels, MemberList, MemberView, NoTrace, NodeName, NotRemoved,
     Release, Response, Route, RowEntry, SentAlerts, ServiceCheck, Snapshot, Target, TargetError,
@@ -82,6 +83,7 @@ pub struct Builder {
     target: Option<Target>,
     host: Option<String>,
     labels: Labels,
+    rules: Rules,
     seeds: Vec<Seed>,
     remove_unlisted: bool,
     waits_for_stored: bool,
@@ -123,6 +125,15 @@ impl Builder {
     #[must_use]
     pub fn labels(mut self, labels: Labels) -> Self {
         self.labels = labels;
+        self
+    }
+
+    /// Which nodes must reach each other, and which must not. All bots of a mesh need the same
+    /// rules. Default: all must reach each other.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rules(mut self, rules: Rules) -> Self {
+        self.rules = rules;
         self
     }
 
@@ -402,7 +413,8 @@ impl Builder {
         let seed = getrandom::u64().map_err(StartError::Random)?;
         let (config, name, labels) = (self.config.clone(), self.name.clone(), self.labels.clone());
         let core = Core::new(config, name, target, labels, seed, clock::now())
-            .with_outside_gossip(old_bots::outside_gossip(&self.config));
+            .with_outside_gossip(old_bots::outside_gossip(&self.config))
+            .with_rules(self.rules.clone(), self.has_credentials());
         let core = if self.waits_for_stored { core.awaiting_stored() } else { core };
         let can_trace = self.routes && cfg!(target_os = "linux");
         let core = if can_trace { core.with_routes() } else { core };
@@ -416,9 +428,13 @@ impl Builder {
     /// certificates or mesh names.
     fn uses_v1(&self) -> bool {
         self.protocol != Protocol::V2
-            && self.guard.tokens.get().is_empty()
-            && !self.guard.tls.get().requires_certificates
+            && !self.has_credentials()
             && self.config.mesh_name.as_str().is_empty()
+    }
+
+    /// Whether peers need a mesh token or a certificate.
+    fn has_credentials(&self) -> bool {
+        !self.guard.tokens.get().is_empty() || self.guard.tls.get().requires_certificates
     }
 }
 
@@ -621,6 +637,7 @@ impl Bot {
             target: None,
             host: None,
             labels: Labels::default(),
+            rules: Rules::NONE,
             seeds: Vec::new(),
             remove_unlisted: false,
             waits_for_stored: false,

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use canary_core::{
-    BurstId, CallError, CallId, CheckReport, Core, Output, PortResult, ProbeId, Record, Request,
-    RequestId, Response, Secured, ServiceCheck, Snapshot, Trace, TraceId,
+    BurstId, CallError, CallId, CheckReport, ConnectId, Core, Output, PortResult, ProbeId, Record,
+    Request, RequestId, Response, Secured, ServiceCheck, Snapshot, Trace, TraceId,
 };
 use canary_net::tls::{Facts, PeerNames};
 use canary_net::{Alarm, Boxed, RefusedClients};
@@ -25,7 +25,7 @@ use crate::discovery::Discovery;
 use crate::impostor::Impostor;
 use crate::old_bots;
 use crate::prober::{Probed, Prober};
-use crate::service_check::Checker;
+use crate::service_check::{Checker, is_open};
 use crate::transport::traffic::Traffic;
 use crate::transport::{IncomingRequest, Links, MeshService, Refused};
 
@@ -86,6 +86,7 @@ enum Done {
     Trace(TraceId, Result<Trace, String>),
     Burst(BurstId, Vec<PortResult>),
     Check(ServiceCheck, Option<CheckReport>),
+    Connect(ConnectId, Option<bool>),
 }
 
 /// The parts that a driver is built from.
@@ -394,6 +395,9 @@ impl Driver {
             Ok(Done::Check(check, report)) => {
                 self.parts.core.handle_check(&check, report, clock::now());
             }
+            Ok(Done::Connect(id, is_open)) => {
+                self.parts.core.handle_connect(id, is_open, clock::now());
+            }
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => {}
         }
@@ -467,6 +471,12 @@ impl Driver {
                         Done::Check(check, report)
                     });
                 }
+            }
+            Output::Connect { id, target } => {
+                let links = Arc::clone(&self.parts.links);
+                self.run(
+                    async move { Done::Connect(id, is_open(links.untrusted(), &target).await) },
+                );
             }
             Output::NameTaken(holder) => return Some(End::NameTaken(holder)),
             Output::Left => return Some(End::Left),

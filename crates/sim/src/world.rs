@@ -10,6 +10,7 @@ mod input;
 mod network;
 mod old_bots;
 mod pulse;
+mod reach;
 mod release;
 mod route;
 mod service_check;
@@ -20,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_core::reach::Rules;
 use canary_core::{
     Config, Core, Events, Failure, Labels, MemberView, NodeName, Now, Snapshot, Status, Target,
     Time, Wall,
@@ -95,6 +97,11 @@ pub struct World {
     now: Time,
     rng: Rng,
     config: Config,
+    /// The rules of the bots that start from now on.
+    rules: Rules,
+    /// Connections that these rules do not require are dropped.
+    firewall: Option<Rules>,
+    dropped_by_firewall: u64,
     link: Link,
     hosts: Vec<Host>,
     listening: BTreeMap<Target, HostId>,
@@ -140,6 +147,9 @@ impl World {
             now: Time::ZERO + EPOCH,
             rng: Rng::with_seed(seed),
             config,
+            rules: Rules::NONE,
+            firewall: None,
+            dropped_by_firewall: 0,
             link,
             hosts: Vec::new(),
             listening: BTreeMap::new(),
@@ -228,6 +238,7 @@ impl World {
             seed,
             now,
         );
+        core = core.with_rules(self.rules.clone(), true);
         if self.hosts_old_bots {
             core = core.with_outside_gossip(outside_gossip(&self.config));
         }

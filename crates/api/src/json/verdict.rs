@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::RulesState;
+
 /// The state of the mesh.
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -41,6 +43,9 @@ pub struct Verdict {
     /// Counts of the checks of services outside the mesh. Absent if no node has any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub checks: Option<CheckCounts>,
+    /// The rules of the answering bot, and the mistakes in them. Absent if no bot has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reach: Option<RulesState>,
     /// The id of the incident that the sentence `verdict` describes. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quoted_incident: Option<String>,
@@ -98,7 +103,7 @@ pub struct PairCounts {
 pub struct Coverage {
     /// Nodes that belong to the mesh, alive or dead, including the answering bot.
     pub expected_nodes: usize,
-    /// Pairs between these nodes. Each direction counts as one pair.
+    /// Pairs between these nodes that the rules require: all, if there are no rules. Each direction counts as one pair.
     pub expected_pairs: usize,
     /// Pairs that were measured recently, and pairs that fail.
     pub measured_pairs: usize,

@@ -9,7 +9,7 @@ use utoipa::openapi::{Content, RefOr};
 use super::history::report;
 use super::response::PACKED;
 use super::{
-    events, export, history, incidents, matrix, mesh, nodes, pairs, pulse, removal, route,
+    events, export, history, incidents, matrix, mesh, nodes, pairs, pulse, reach, removal, route,
     service_check, silences, stream,
 };
 
@@ -34,6 +34,7 @@ use super::{
         pairs::pair,
         route::route,
         matrix::matrix,
+        reach::reach,
         service_check::checks,
         pulse::pulse,
         pulse::test_idle,

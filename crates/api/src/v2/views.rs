@@ -7,6 +7,7 @@ use canary_core::{
     EventKind, Failure, FailureDetail, MemberView, NodeName, Outcome, Snapshot, Status, Unmeasured,
     Wall,
 };
+use canary_insight::reach::ReachState;
 use canary_insight::{
     Assessment, Change, Culprit as Blamed, Group as Nodes, Kind, Severity, Subkind, SummaryParts,
 };
@@ -18,8 +19,8 @@ use super::Problem;
 use crate::HistoryState;
 use crate::json::{
     CheckCounts, Coverage, Culprit, Event, ExplainedPairs, Gap, Gone, Group, Incident,
-    IncidentCounts, IncidentParts, Measured, NodeCounts, OrNewer, PairCounts, Verdict,
-    WaitingFinding,
+    IncidentCounts, IncidentParts, Measured, NodeCounts, OrNewer, PairCounts, RuleState,
+    RulesState, Verdict, WaitingFinding,
 };
 use crate::pair_matrix::{Cell, MeasuredTime};
 
@@ -75,6 +76,21 @@ impl Coverage {
     }
 }
 
+impl RulesState {
+    pub(super) fn of(reach: &ReachState) -> Self {
+        let rules = reach.rules.iter().map(|state| RuleState {
+            kind: state.rule.kind().as_str().to_owned(),
+            rule: state.rule.to_string(),
+            pairs: state.pairs,
+            holding: state.holding,
+            broken: state.broken,
+            not_measured: state.not_measured(),
+            untestable: state.untestable,
+        });
+        Self { rules: rules.collect(), problems: reach.problems.clone() }
+    }
+}
+
 impl Verdict {
     pub(crate) fn of(report: &Assessment, snapshot: &Snapshot) -> Self {
         let count = |severity: Severity| {
@@ -105,6 +121,9 @@ impl Verdict {
             left: Some(Gone::all(snapshot)),
             history_problem: None,
             checks: CheckCounts::of(snapshot),
+            reach: Some(&*report.reach)
+                .filter(|reach| **reach != ReachState::default())
+                .map(RulesState::of),
             quoted_incident: report.quoted.map(|id| id.to_string()),
             quoted_silence: report.silence.clone(),
         }

@@ -159,6 +159,7 @@ mod tests {
                 quoted: None,
                 silence: None,
                 waiting: Vec::new(),
+                reach: Arc::default(),
                 open: Vec::new(),
                 closed: Vec::new(),
                 events: Vec::new(),

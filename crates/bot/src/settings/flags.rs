@@ -185,6 +185,20 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Maximum size of the history, such as 500MB. The oldest measurements are removed first",
     ),
     many(
+        "reach",
+        "RULE",
+        "all pairs",
+        "Pairs that must work, such as 'role=spoke->role=hub', 'role=hub<->*' or 'same:zone'. A side is a label, a node or *. \
+         Other pairs are not dialled. Limits follow a #, as in #rtt=5ms&loss=0.1%. Give all bots the same rules",
+    ),
+    many(
+        "never",
+        "RULE",
+        "none",
+        "Pairs that must not work, such as 'tier=web->tier=db', or one port of them, such as 'tier=web->tier=db:5432'. \
+         It wins over --reach. A connection that succeeds is a critical incident",
+    ),
+    many(
         "check",
         "CHECK",
         "none",
@@ -352,6 +366,7 @@ const HEADINGS: &[(&str, &str)] = &[
     ("target", "Mesh"),
     ("api-address", "API"),
     ("data-dir", "History"),
+    ("reach", "Which nodes must reach each other"),
     ("check", "Checks of services outside the mesh"),
     ("remote-write-url", "Sending metrics"),
     ("alert-url", "Alerts"),

@@ -11,6 +11,8 @@ use crate::util::time::{ActiveTime, Time};
 pub(crate) enum Timer {
     /// The next regular gossip exchange.
     Tick,
+    /// The next call to the watchers.
+    Watch,
     /// The next push of broadcasts.
     Push,
     /// The next frame or patch of the own row.

@@ -38,6 +38,8 @@ pub(crate) struct LocalHealth {
     received_at_active: ActiveTime,
     /// When this bot received something again after a silence of [`ISOLATED_AFTER`].
     received_again_at: Time,
+    /// The longest time without a message that is no sign of a fault.
+    quiet_max: Duration,
     /// Whether the latest check found this bot isolated.
     isolated: bool,
     /// When this host last discarded a probe, that is, could not carry it out in time.
@@ -57,6 +59,7 @@ impl LocalHealth {
             received_at: now,
             received_at_active: ActiveTime::starting_at(now),
             received_again_at: now,
+            quiet_max: ISOLATED_AFTER,
             isolated: false,
             discarded_at: None,
         }
@@ -91,7 +94,7 @@ impl LocalHealth {
     /// worked.
     pub(crate) fn handle_contact(&mut self, at: Time) {
         let active = self.active.back(self.input_at.since(at));
-        if active.since(self.received_at_active) > ISOLATED_AFTER {
+        if active.since(self.received_at_active) > self.quiet_max {
             self.received_again_at = at;
         }
         self.received_at = self.received_at.max(at);
@@ -147,7 +150,17 @@ impl LocalHealth {
 
     /// Whether nothing arrived from any node for so long that our own network is the likely cause.
     pub(crate) fn receives_nothing(&self) -> bool {
-        self.active.since(self.received_at_active) > ISOLATED_AFTER
+        self.active.since(self.received_at_active) > self.quiet_max
+    }
+
+    /// Sets the pause between the regular messages of a bot that gets them rarely.
+    pub(crate) fn expect_pause(&mut self, pause: Duration) {
+        self.quiet_max = ISOLATED_AFTER + pause;
+    }
+
+    /// For how long messages have arrived without a gap.
+    pub(crate) fn receiving_for(&self, now: Time) -> Duration {
+        if self.receives_nothing() { Duration::ZERO } else { now.since(self.received_again_at) }
     }
 
     /// Whether nothing arrived from any node since `at`. Our own network may be the cause of a

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use crate::context::liveness::{Liveness, Status};
 use crate::identity::{Instance, Record, Target};
-use crate::limits::{BROKEN_PATH_EVIDENCE, FLAP_MEMORY, LEFT_LISTED, VERIFY_AFTER};
+use crate::limits::{BROKEN_PATH_EVIDENCE, FLAP_MEMORY, LEFT_LISTED, VERIFY_AFTER, WATCHED_FOR};
 use crate::message::digest::{Entry, Line, earliest_change};
 use crate::message::{Heard, Suspicion};
 use crate::pair::Pair;
+use crate::reach::Role;
 use crate::row::Version;
 use crate::util::time::{Moment, Time};
 
@@ -20,8 +21,9 @@ pub(crate) struct Member {
     /// Whether it answered this bot at its target, by its name, in this incarnation. Until then its
     /// address is dialled at a low rate.
     pub(crate) proven: bool,
-    /// Whether it did so in any incarnation, or other members reach it. Otherwise it is only a
-    /// reported name: it does not stretch the pair interval, and it is not listed.
+    /// Whether it did so in any incarnation, or other members reach it, or this bot does not dial
+    /// it. Otherwise it is only a reported name: it does not stretch the pair interval, and it is
+    /// not listed.
     pub(crate) known: bool,
     /// Whether it is known only because other members reach it.
     pub(crate) vouched: bool,
@@ -50,6 +52,21 @@ pub(crate) struct Member {
     /// Whether it takes part in gossip. If not, two other members publish its row, and it is asked
     /// only for its own heartbeat.
     pub(crate) can_gossip: bool,
+    /// The sides of the rules that match it.
+    pub(crate) role: Role,
+    /// Whether this bot must reach it. Otherwise this bot does not connect to it, and never proves
+    /// it.
+    pub(crate) is_dialled: bool,
+    /// Whether it must reach this bot.
+    pub(crate) is_caller: bool,
+    /// Whether so many others dial it that this bot must call it less often.
+    pub(crate) is_crowded: bool,
+    /// Whether it dials no node, so that it only gossips when it is called.
+    pub(crate) is_mute: bool,
+    /// When it last called this bot as its watcher.
+    pub(crate) called_at: Option<Time>,
+    /// Whether this bot reached it before it was restarted.
+    pub(crate) was_reached_before: bool,
 }
 
 impl Member {
@@ -77,6 +94,13 @@ impl Member {
             lost_at: None,
             changed_at: now,
             can_gossip,
+            role: Role::default(),
+            is_dialled: true,
+            is_caller: true,
+            is_crowded: false,
+            is_mute: false,
+            called_at: None,
+            was_reached_before: false,
         }
     }
 
@@ -99,6 +123,21 @@ impl Member {
 
     pub(crate) fn is_present(&self) -> bool {
         self.liveness.status().is_present()
+    }
+
+    /// Whether it is known, and has not left.
+    pub(crate) fn is_expected(&self) -> bool {
+        self.known && self.liveness.status() != Status::Left
+    }
+
+    /// Whether it has given all the proof that this bot can ask for.
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.proven || !self.is_dialled
+    }
+
+    /// Whether it calls this bot regularly, so that its silence shows a fault.
+    pub(crate) fn is_watched(&self, now: Time) -> bool {
+        self.called_at.is_some_and(|at| now.since(at) < WATCHED_FOR)
     }
 
     /// Whether it is alive, and answered this bot in its present incarnation.

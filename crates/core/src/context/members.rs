@@ -10,9 +10,13 @@ use crate::context::liveness::{Liveness, Status};
 use crate::context::member::Member;
 use crate::context::outside_gossip::OutsideGossip;
 use crate::identity::{Instance, NodeName, Record, Target};
-use crate::limits::{HEARD_PER_INTRODUCER_MAX, MEMBERS_MAX, RETIRED_MAX, UNPROVEN_MAX};
+use crate::limits::{
+    HEARD_PER_INTRODUCER_MAX, HUB_ROUNDS_PER_HEARTBEAT, MEMBERS_MAX, RETIRED_MAX, UNPROVEN_MAX,
+};
 use crate::message::InstanceRange;
 use crate::message::digest::Entry;
+use crate::reach::shape::Shape;
+use crate::reach::{Need, Rules};
 use crate::util::sorted_map::SortedMap;
 use crate::util::time::{Moment, Time};
 
@@ -69,10 +73,14 @@ pub(crate) struct Members {
     present_known: usize,
     /// How many of these take part in gossip.
     present_gossipers: usize,
-    /// How many other members have not answered in their present incarnation.
+    /// How many dialled members have not answered in their present incarnation.
     unproven: usize,
     /// The facts about members that take no part in gossip.
     pub(crate) outside_gossip: OutsideGossip,
+    rules: Arc<Rules>,
+    shape: Shape,
+    /// Whether members came or went since the shape was found.
+    is_shape_stale: bool,
 }
 
 impl Members {
@@ -90,6 +98,9 @@ impl Members {
             present_gossipers: 0,
             unproven: 0,
             outside_gossip: OutsideGossip::NONE,
+            rules: Arc::default(),
+            shape: Shape::default(),
+            is_shape_stale: false,
         };
         members.put(ME, me, Liveness::new(1, Duration::ZERO, now), None, now.time);
         members
@@ -119,7 +130,7 @@ impl Members {
             self.seats.push(Seat::default());
         }
         self.seats[slot.index()].member = Some(member);
-        self.count(slot);
+        self.apply_rules(slot);
     }
 
     /// Updates the totals for the member in this slot. Call it when the member is new, is removed,
@@ -132,9 +143,10 @@ impl Members {
         let now = seat.member.as_ref().map_or([0; 4], |member| {
             let present = member.is_present();
             let known = present && member.known;
-            [present, known, known && member.can_gossip, !member.proven].map(usize::from)
+            [present, known, known && member.can_gossip, !member.is_trusted()].map(usize::from)
         });
         let before = std::mem::replace(&mut seat.counted, now);
+        self.is_shape_stale |= before != now;
         let totals = [
             &mut self.present,
             &mut self.present_known,
@@ -155,7 +167,9 @@ impl Members {
         introducer: Option<Instance>,
         now: Time,
     ) -> Result<(Slot, Option<(Slot, Member)>), Refusal> {
-        if let Some(introducer) = introducer
+        // A member that this bot does not dial can never be proven.
+        let unproven_by = introducer.filter(|_| self.dials(&record));
+        if let Some(introducer) = unproven_by
             && self
                 .introduced
                 .get(&introducer)
@@ -163,7 +177,7 @@ impl Members {
         {
             return Err(Refusal::IntroducerFull);
         }
-        if introducer.is_some() && self.unproven >= UNPROVEN_MAX {
+        if unproven_by.is_some() && self.unproven >= UNPROVEN_MAX {
             return Err(Refusal::UnprovenFull);
         }
         let evicted = if self.by_name.len() >= MEMBERS_MAX {
@@ -231,7 +245,7 @@ impl Members {
         if let Some(introducer) = introducer {
             *self.introduced.entry(introducer).or_default() += 1;
         }
-        self.count(slot);
+        self.apply_rules(slot);
         self.retire(former, slot);
     }
 
@@ -292,6 +306,9 @@ impl Members {
         let Some(member) = self.get_mut(slot) else {
             return false;
         };
+        if !member.is_dialled {
+            return false;
+        }
         member.known = true;
         member.vouched = false;
         let is_news = !std::mem::replace(&mut member.proven, true);
@@ -440,7 +457,7 @@ impl Members {
         self.present_gossipers
     }
 
-    /// How many other members have not answered this bot in their present incarnation.
+    /// How many dialled members have not answered this bot in their present incarnation.
     pub(crate) fn unproven(&self) -> usize {
         self.unproven
     }
@@ -476,5 +493,77 @@ impl Members {
             listed.peek() != Some(instance)
         });
         missing.map(|(_, slot)| *slot).collect()
+    }
+}
+
+/// The rules, applied to the members.
+impl Members {
+    pub(crate) fn rules(&self) -> &Arc<Rules> {
+        &self.rules
+    }
+
+    pub(crate) fn set_rules(&mut self, rules: Rules) {
+        self.rules = Arc::new(rules);
+        self.apply_rules(ME);
+    }
+
+    /// Whether this bot must reach a node.
+    pub(crate) fn dials(&self, node: &Record) -> bool {
+        self.rules.need(&self.me().role, &self.rules.role(node)) == Need::Required
+    }
+
+    /// Whether one member must reach another.
+    pub(crate) fn requires(&self, source: &Member, target: &Member) -> bool {
+        self.rules.need(&source.role, &target.role) == Need::Required
+    }
+
+    /// Decides the pairs with a member that has a new record. That of this bot changes all pairs.
+    fn apply_rules(&mut self, slot: Slot) {
+        let rules = Arc::clone(&self.rules);
+        if !rules.is_empty()
+            && let Some(member) = self.get_mut(slot)
+        {
+            member.role = rules.role(&member.record);
+            let changed = if slot == ME { self.other_slots() } else { vec![slot] };
+            changed.into_iter().for_each(|slot| self.decide_pairs(slot));
+            self.is_shape_stale = true;
+        }
+        self.count(slot);
+    }
+
+    fn decide_pairs(&mut self, slot: Slot) {
+        let Some(member) = self.get(slot) else { return };
+        let is_dialled = self.requires(self.me(), member);
+        let is_caller = self.requires(member, self.me());
+        let Some(member) = self.get_mut(slot) else { return };
+        (member.is_dialled, member.is_caller) = (is_dialled, is_caller);
+        if !is_dialled {
+            (member.proven, member.known, member.vouched) = (false, true, false);
+            member.pair = Arc::default();
+            self.unlist_introduction(slot);
+        }
+        self.count(slot);
+    }
+
+    /// Finds the crowded and the mute members again, if members came or went. Runs once a second.
+    pub(crate) fn update_shape(&mut self) {
+        if !std::mem::take(&mut self.is_shape_stale) || self.rules.is_empty() {
+            return;
+        }
+        let expected = self.all().filter(|(_, member)| member.is_expected());
+        self.shape = Shape::new(&self.rules, expected.map(|(_, member)| &member.role));
+        for member in self.seats.iter_mut().filter_map(|seat| seat.member.as_mut()) {
+            member.is_crowded = self.shape.is_crowded(&member.role, &self.rules);
+            member.is_mute = self.shape.is_mute(&member.role, &self.rules);
+        }
+    }
+
+    pub(crate) fn shape(&self) -> &Shape {
+        &self.shape
+    }
+
+    /// How much later than usual a heartbeat may arrive that passes a hub.
+    pub(crate) fn heartbeat_delay(&self) -> Duration {
+        self.shape.hub_round() * HUB_ROUNDS_PER_HEARTBEAT
     }
 }

@@ -42,6 +42,10 @@ pub struct TraceId(pub(crate) Order);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BurstId(pub(crate) Order);
 
+/// Identifies a bare connection from its order to its result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ConnectId(pub(crate) Order);
+
 /// Identifies the request of a peer from its arrival to the reply. The transport chooses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
@@ -111,6 +115,14 @@ pub enum Output {
     /// Measure a service outside the mesh, and report by
     /// [`Core::handle_check`](crate::Core::handle_check).
     Check(ServiceCheck),
+    /// Try to connect to a port that must be closed, send nothing, and report by
+    /// [`Core::handle_connect`](crate::Core::handle_connect) after at most some seconds.
+    Connect {
+        /// Identifies it in the report.
+        id: ConnectId,
+        /// Where to dial. The host is one that a peer claims.
+        target: Target,
+    },
     /// Another living node already had our name when this bot started. The bot must not run.
     NameTaken(Arc<Record>),
     /// All goodbyes have been sent. The process may end.

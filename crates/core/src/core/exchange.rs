@@ -1,6 +1,7 @@
 //! Gossip messages: what a received message changes, and what its sender is missing.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Core;
 use crate::context::counters::Refusal;
@@ -42,6 +43,17 @@ impl Core {
             cx.refuse(Refusal::NotAdmitted);
             return cx.reply(id, Response::NotAdmitted);
         };
+        if let Some(member) = cx.members.get_mut(from) {
+            if self.leaving && !member.is_dialled {
+                let mut goodbye = cx.members.me().entry(0, cx.now.time);
+                goodbye.line.left = true;
+                let answer = Exchange { entries: vec![goodbye], ..Exchange::default() };
+                return cx.reply(id, Response::Exchange(Box::new(answer)));
+            }
+            if exchange.range == Some(InstanceRange::NOBODY) && !exchange.entries.is_empty() {
+                member.called_at = Some(cx.now.time);
+            }
+        }
         let (is_pushed, range) = (!exchange.is_digest(), exchange.range);
         let reaction = self.merge(from, exchange, range, is_pushed);
         let answer = self.gossip.answer(from, reaction, is_pushed, &mut self.cx);
@@ -194,12 +206,15 @@ impl Core {
                 }
             }
         }
+        // This bot's own digests bring rows only from the nodes that it calls regularly.
+        let comes_by_itself = self.cx.members.get(from).is_some_and(|member| member.is_dialled)
+            && !self.cx.members.me().is_crowded;
         // An honest digest is sorted already.
         let mut entries = exchange.entries;
         entries.truncate(ENTRIES_ACCEPTED_MAX);
         entries.sort_unstable_by_key(|entry| entry.instance);
         for (entry, slot) in self.cx.members.resolve(&entries) {
-            self.compare(entry, slot, is_digest, &mut reaction);
+            self.compare(entry, slot, is_digest, comes_by_itself, &mut reaction);
             self.follow_facts();
         }
         if is_digest && !list.is_empty() {
@@ -290,6 +305,7 @@ impl Core {
         &Entry { instance, line }: &Entry,
         slot: Option<Slot>,
         digest: bool,
+        comes_by_itself: bool,
         reaction: &mut Reaction,
     ) {
         let Self { cx, membership, publisher, gossip, .. } = self;
@@ -338,8 +354,10 @@ impl Core {
         if !digest && line.version == 0 {
             return;
         }
-        let refresh =
-            || publisher.interval(cx).mul_f64(if gossip.calm.holds(cx) { 2.0 } else { 1.5 });
+        let refresh = || match comes_by_itself {
+            true => publisher.interval(cx).mul_f64(if gossip.calm.holds(cx) { 2.0 } else { 1.5 }),
+            false => Duration::ZERO,
+        };
         match gossip.rows.compare(slot, line, digest, refresh, cx.now.time) {
             Outdated::Ours(held)
                 if slot != ME

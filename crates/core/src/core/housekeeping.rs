@@ -8,7 +8,7 @@ use crate::context::liveness::Status;
 use crate::context::members::Slot;
 use crate::context::{Context, Timer};
 use crate::limits::{
-    HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, LEFT_RETAINED, SILENCE_MAX, UNPROVEN_FORGET_AFTER,
+    HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, LEFT_RETAINED, UNPROVEN_FORGET_AFTER,
 };
 use crate::membership::Membership;
 
@@ -17,6 +17,9 @@ impl Core {
         let Self { cx, membership, schedule, publisher, gossip, tracer, ecmp, .. } = self;
         let latest = cx.now.time + HOUSEKEEPING_INTERVAL + HOUSEKEEPING_SLACK;
         cx.deadlines.timers.set(Timer::Housekeeping, latest);
+        cx.members.update_shape();
+        let pause = gossip.pause_between_messages(cx);
+        cx.local_health.expect_pause(pause);
         notice_isolation(membership, cx);
         if cx.load.look() {
             publisher.publish_sooner(cx);
@@ -43,6 +46,7 @@ impl Core {
         tracer.compare(cx);
         ecmp.send(cx);
         self.poll_service_checks(&rows);
+        self.poll_never_tests();
         self.follow();
         for slot in self.cx.members.other_slots() {
             self.maintain_member(slot);
@@ -81,11 +85,7 @@ impl Core {
             return cx.forget(slot);
         }
         membership.confirm_missing(slot, cx);
-        let is_alive =
-            cx.members.get(slot).is_some_and(|member| member.liveness.status() == Status::Alive);
-        if is_alive && silence > SILENCE_MAX && !cx.local_health.is_isolated() {
-            self.detector.member_is_silent(slot, cx);
-        }
+        self.detector.check_silence(slot, cx);
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Core;
+use crate::context::Context;
 use crate::context::counters::{Events, Refusals};
 use crate::context::liveness::Status;
 use crate::context::member::Member;
@@ -14,8 +15,9 @@ use crate::limits::ENDS_STORED_MAX;
 use crate::membership::member_list::{ExpectedNode, MemberList};
 use crate::membership::{JoinFailure, SilentAddress, Standing};
 use crate::pair::Pair;
+use crate::row::roster::Roster;
 use crate::row::section::pending_joins::PendingJoin;
-use crate::row::{Row, Version};
+use crate::row::{Frame, Row, Version};
 use crate::util::hash::all_runs;
 use crate::util::histogram::Histogram;
 use crate::util::time::{Now, Time};
@@ -62,7 +64,8 @@ pub struct Snapshot {
     /// How often each pair is measured if this host is not overloaded. The results of a bot that
     /// measures less often are old, also its own.
     pub planned_interval: Duration,
-    /// How often the own row is published.
+    /// How often the own row is published, or how often a busy hub passes on rows if that is less
+    /// often.
     pub publish_interval: Duration,
     /// How often something was refused, by reason.
     pub refusals: Refusals,
@@ -158,6 +161,7 @@ impl Snapshot {
         /// Eight first probes, or those of an eighth of the mesh, cause little load.
         const FEW: usize = 8;
         let new = self.membership().filter(|of| of.takes_part && of.pair.latest().is_none());
+        let new = new.filter(|of| self.dials(&of.record));
         self.pair_interval > self.planned_interval
             || new.count() > FEW.max(self.members.len() / FEW)
     }
@@ -279,7 +283,7 @@ impl Core {
         Snapshot {
             now,
             me: Arc::clone(cx.record()),
-            own_row: self.gossip.rows.row(ME).cloned(),
+            own_row: self.gossip.rows.row(ME).cloned().or_else(|| empty_row(cx)),
             members: cx.members.by_name().filter_map(view).collect(),
             standing: membership.standing().clone(),
             isolated: cx.local_health.is_isolated(),
@@ -293,13 +297,21 @@ impl Core {
             join_failures: membership.join_failures(),
             pair_interval: self.pair_interval(),
             planned_interval: cx.planned_interval(),
-            publish_interval: self.publish_interval(),
+            publish_interval: self.publish_interval().max(self.gossip.relay_time(cx)),
             refusals: cx.journal.refusals(),
             schedule_delay: self.schedule.delay(),
             stalled: cx.local_health.stalled(),
             events: cx.journal.events().clone(),
         }
     }
+}
+
+/// The own row of a bot with rules that has published none. Readers get the rules from it.
+fn empty_row(cx: &Context) -> Option<Arc<Row>> {
+    let rules = Some(cx.members.rules()).filter(|rules| !rules.is_empty())?;
+    let roster = Roster::new([]);
+    let frame = Arc::new(Frame::new(0, roster.id(), cx.now.wall, &[]));
+    Some(Arc::new(Row::new(frame, Some(roster), Duration::ZERO, cx.now.time).with_rules(rules)))
 }
 
 /// Whether a row was still correct about the state of every pair at the highest heartbeat of its

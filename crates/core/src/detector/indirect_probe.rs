@@ -6,10 +6,17 @@ use crate::context::output::RequestId;
 use crate::context::probes_in_flight::{Lane, Purpose};
 use crate::context::{Context, PeerDeadline};
 use crate::identity::Instance;
+use crate::limits::WATCH_INTERVAL;
 use crate::message::{Answer, Response};
 
-/// Probes a node for a peer that failed to reach it.
+/// Probes a node for a peer that failed to reach it. For a node that this bot does not dial, its
+/// latest call is the answer.
 pub(crate) fn probe_for_peer(id: RequestId, about: Instance, cx: &mut Context) {
+    if let Some(member) = cx.members.member_of_instance(about).filter(|member| !member.is_dialled) {
+        let has_called = member.called_at.is_some_and(|at| cx.now.time.since(at) <= WATCH_INTERVAL);
+        let answer = if has_called { Answer::Reached } else { Answer::Unknown };
+        return cx.reply(id, Response::IndirectProbe(answer));
+    }
     match cx.members.of_instance(about) {
         Some(ME) => cx.reply(id, Response::IndirectProbe(Answer::Reached)),
         Some(slot) if may_probe_for_peers(slot, cx) => order_probe_for_peer(id, slot, cx),

@@ -2,6 +2,7 @@
 
 use super::Detector;
 use crate::context::liveness::{FailedAttempts, StatusChange};
+use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::{Context, Fact};
 use crate::limits::{DEATH_AFTER_SILENCE, INQUIRERS, INQUIRY_PAUSE};
@@ -26,6 +27,11 @@ impl Detector {
         if cx.local_health.input_is_stale(now.time) {
             // The message may have waited while our own loop stalled. Its age is unknown, and newer
             // evidence may have refuted it. If the suspicion still holds, peers send it again.
+            return;
+        }
+        // This bot could not refute it in time, and will notice a death by itself.
+        let only_calls = |member: &Member| !member.is_dialled && member.is_watched(now.time);
+        if cx.members.get(slot).is_some_and(only_calls) {
             return;
         }
         let first_failure = now.time.back(suspicion.age);

@@ -3,6 +3,7 @@
 use super::{Gossip, anti_entropy};
 use crate::context::Context;
 use crate::context::counters::Refusal;
+use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::reaction::Reaction;
 use crate::limits::{
@@ -114,5 +115,5 @@ impl Gossip {
 
 /// The member whose budget pays for an answer. Peers that never answered this bot share one budget.
 fn asker_of(from: Slot, cx: &Context) -> Slot {
-    if cx.members.get(from).is_some_and(|member| member.proven) { from } else { ME }
+    if cx.members.get(from).is_some_and(Member::is_trusted) { from } else { ME }
 }

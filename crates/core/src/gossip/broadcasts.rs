@@ -122,6 +122,10 @@ impl Gossip {
             Some((Broadcast::Suspicion(_) | Broadcast::Liveness(_), _))
         );
         let mut partners = self.gossipers(cx);
+        if partners.is_empty() && !self.pause_between_messages(cx).is_zero() {
+            // No partner will ever take pushes. The next digests carry the news.
+            return self.broadcasts.clear();
+        }
         if partners.is_empty() || !urgent && !cx.may_send(Priority::Changes) {
             cx.deadlines.timers.set(Timer::Push, now.time + PUSH_RETRY);
             return;

@@ -35,6 +35,8 @@ impl Calm {
 fn can_spare_digests(cx: &Context) -> bool {
     let (config, partners) = (&cx.config, cx.members.present());
     CALM_PARTNERS.contains(&partners)
+        // With rules, news takes more hops, and few probes may test a node.
+        && cx.members.rules().is_empty()
         // A node outside gossip gets each row from its source.
         && cx.members.present_gossipers() == partners
         && partners as f64 >= CALM_PROBE_RATE_MIN * cx.planned_interval().as_secs_f64()

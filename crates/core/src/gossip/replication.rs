@@ -114,6 +114,16 @@ impl Replication {
         self.copies_of(slot)?.readable()
     }
 
+    /// The average size of the stored rows on the wire, in bytes.
+    pub(crate) fn average_len(&self, members: &Members) -> f64 {
+        let (mut rows, mut bytes) = (0_usize, 0);
+        for row in members.all().filter_map(|(slot, _)| self.row(slot)) {
+            rows += 1;
+            bytes += row.packed_len();
+        }
+        bytes as f64 / rows.max(1) as f64
+    }
+
     /// The latest stored version, readable or not. 0 if there is none.
     pub(crate) fn version(&self, slot: Slot) -> Version {
         self.copies_of(slot).map_or(0, Copies::version)
@@ -350,11 +360,15 @@ impl Replication {
         members: &Members,
         now: Time,
     ) -> bool {
+        let has_hubs = members.shape().nodes_per_hub() > 0.0;
         let mut lacking: Vec<_> = lacking.into_iter().collect();
         lacking.sort_by_cached_key(|(slot, version)| {
             let lag = self.version(*slot).saturating_sub(*version);
             let is_whole = self.row(*slot).is_none_or(|row| *version < row.frame().version());
-            (is_whole, Reverse(lag))
+            // A hub has the whole rows of all others waiting for each of its spokes.
+            let is_news = || members.get(*slot).is_some_and(|of| of.liveness.changed() > *version);
+            let can_wait = has_hubs && !is_news();
+            (can_wait, is_whole, Reverse(lag))
         });
         let mut left_out = 0;
         for (slot, version) in lacking {

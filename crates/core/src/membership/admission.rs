@@ -1,4 +1,5 @@
-//! Admission: a joiner is accepted once it has answered at the target that it claims.
+//! Admission: a joiner is accepted once it has answered at the target that it claims. If
+//! this bot need not reach the joiner, its credentials are enough, and its target stays unproven.
 
 use std::sync::Arc;
 
@@ -11,12 +12,17 @@ use crate::context::members::ME;
 use crate::context::output::{CallError, RequestId};
 use crate::context::{CallPurpose, Context, CountedCall, IdentifyOutcome};
 use crate::identity::{Record, Target};
-use crate::limits::{IDENTIFY_TIMEOUT, JOINS_PENDING_MAX, WAY_BACK_NAME};
+use crate::limits::{
+    IDENTIFY_TIMEOUT, JOINS_PENDING_MAX, VERIFY_AFTER, WATCH_INTERVAL, WAY_BACK_NAME,
+};
 use crate::message::{Heard, JoinAnswer, Request, Response};
 use crate::row::cell::Failure;
 
 /// The answer to a joiner at whose target another node, or no bot, answers.
 const ANOTHER_ANSWERS: &str = "another answers there";
+/// The answer to a joiner that this bot need not reach, in a mesh that anybody may join.
+const CREDENTIALS_MISSING: &str =
+    "no connection; a host that only dials out needs a mesh with a mesh token or certificates";
 
 /// The answer to a joiner after a failed dial-back. It is enough to correct the joiner's set-up,
 /// and too little to scan other hosts through this bot.
@@ -58,8 +64,23 @@ impl Membership {
                 let purpose = CallPurpose::Incumbent { request, joiner };
                 cx.call(&incumbent, purpose, Request::Identify, IDENTIFY_TIMEOUT);
             }
-            _ => dial_back(request, joiner, cx),
+            _ => self.verify_joiner(request, joiner, cx),
         }
+    }
+
+    /// Calls the target that a joiner claims, unless its credentials admit it.
+    fn verify_joiner(&mut self, request: RequestId, joiner: Arc<Record>, cx: &mut Context) {
+        if self.needs_no_dial_back(&joiner, cx) {
+            cx.dial_limiter.refund_joiner();
+            let answer = self.admit(&joiner, &joiner.target, cx);
+            return cx.reply(request, Response::Join(answer));
+        }
+        let purpose = CallPurpose::DialBack { request, joiner: Arc::clone(&joiner) };
+        cx.call(&joiner, purpose, Request::Identify, IDENTIFY_TIMEOUT);
+    }
+
+    fn needs_no_dial_back(&self, joiner: &Record, cx: &Context) -> bool {
+        self.are_credentials_required && !cx.members.dials(joiner)
     }
 
     /// The answer to a joiner, if this bot has to call no node for it.
@@ -83,6 +104,19 @@ impl Membership {
         }
         if is_healthy_member(joiner, cx) {
             return Some(self.admission(cx));
+        }
+        let holder = cx.members.member_named(&joiner.name);
+        if let Some(holder) = holder.filter(|holder| holds_name_unasked(holder, joiner, cx)) {
+            let holder = Arc::clone(&holder.record);
+            cx.refuse(Refusal::NameTaken);
+            // At the same target, it may be the same host after a crash.
+            if holder.target != joiner.target {
+                cx.log.name_claimed(joiner, &holder.target, now);
+            }
+            return Some(JoinAnswer::NameTaken(holder));
+        }
+        if self.needs_no_dial_back(joiner, cx) {
+            return None;
         }
         if let Some(why) = cx.dial_limiter.why_unreachable(&joiner.target, now.time) {
             cx.refuse(Refusal::JoinUnreachable);
@@ -109,7 +143,7 @@ impl Membership {
             }
             // The holder of the name is alive but busy.
             IdentifyOutcome::Busy => cx.reply(request, Response::Join(JoinAnswer::Busy)),
-            _ => dial_back(request, joiner, cx),
+            _ => self.verify_joiner(request, joiner, cx),
         }
     }
 
@@ -153,7 +187,10 @@ impl Membership {
             IdentifyOutcome::NoAnswer(error) => {
                 // Block the address only if nothing answered there. Otherwise anybody could keep a
                 // living node out by claiming its address.
-                let reason = reason_for_joiner(error.failure);
+                let reason = match cx.members.dials(&joiner) {
+                    true => reason_for_joiner(error.failure),
+                    false => CREDENTIALS_MISSING,
+                };
                 cx.dial_limiter.failed(&joiner.target, Some(reason), cx.now.time);
                 report_unreachable(&joiner, &error.detail, cx);
                 JoinAnswer::Unreachable(reason.to_owned())
@@ -226,17 +263,21 @@ fn may_check(joiner: &Record, cx: &mut Context) -> bool {
     is_known || cx.dial_limiter.may_dial_joiner(cx.now.time)
 }
 
-/// Whether the holder of the joiner's name is another node that may still run.
+/// Whether the holder of the joiner's name is another node that may still run, and can be asked.
 fn is_incumbent(holder: &Member, joiner: &Record) -> bool {
-    holder.record.instance != joiner.instance
+    holder.is_dialled
+        && holder.record.instance != joiner.instance
         && holder.record.target != joiner.target
         && holder.liveness.status() != Status::Left
 }
 
-/// Calls the target that a joiner claims.
-fn dial_back(request: RequestId, joiner: Arc<Record>, cx: &mut Context) {
-    let purpose = CallPurpose::DialBack { request, joiner: Arc::clone(&joiner) };
-    cx.call(&joiner, purpose, Request::Identify, IDENTIFY_TIMEOUT);
+/// Whether the holder of the joiner's name is another node that this bot does not dial, and that is
+/// known to have run a moment ago.
+fn holds_name_unasked(holder: &Member, joiner: &Record, cx: &Context) -> bool {
+    !holder.is_dialled
+        && holder.record.instance != joiner.instance
+        && holder.is_present()
+        && holder.liveness.silence(cx.now) <= WATCH_INTERVAL + VERIFY_AFTER
 }
 
 /// Counts and logs a failed dial-back. The `detail` is only for this bot: the joiner must not

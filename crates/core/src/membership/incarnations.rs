@@ -8,7 +8,7 @@ use tracing::info;
 
 use super::Membership;
 use crate::context::counters::{EventKind, Refusal};
-use crate::context::liveness::{FailedAttempts, Liveness, Status};
+use crate::context::liveness::{Liveness, Status};
 use crate::context::member::Member;
 use crate::context::members::Slot;
 use crate::context::{Context, Fact, PeerDeadline, Timer};
@@ -177,12 +177,12 @@ impl Membership {
         cx.heartbeat_reported(slot, heard.heartbeat, heard.changed, heard.age);
         if heard.left {
             cx.change_life(slot, |liveness, now| liveness.left(heard.age, now));
-        } else if heard.age > SILENCE_MAX
+        } else if heard.age > SILENCE_MAX + cx.members.heartbeat_delay()
             && cx.members.get(slot)?.liveness.status() == Status::Alive
         {
             // The peer reports a long silence, but its report may be stale. Suspect the node first,
             // so that newer evidence can refute it.
-            cx.suspect(slot, FailedAttempts::unanswered(now.time, now));
+            cx.suspect_silent(slot);
         }
         Some(slot)
     }
@@ -225,11 +225,12 @@ impl Membership {
         let held = cx.members.get(slot);
         let moved = held.is_some_and(|held| held.record.target != record.target);
         let is_known = held.is_some_and(|held| held.known);
+        let was_dialled = held.is_some_and(|held| held.is_dialled);
         cx.deadlines.peers.cancel(PeerDeadline::Death(slot));
         cx.deadlines.timers.cancel(Timer::Dial(slot));
         let Record { name, target, labels, .. } = &*record;
         cx.members.replace(slot, Arc::clone(&record), liveness, introducer, now.time);
-        if is_known {
+        if is_known && was_dialled {
             // The former incarnation failed at this address. The new one must not wait for its
             // back-off.
             cx.dial_limiter.remove(target);
@@ -274,7 +275,7 @@ impl Membership {
             self.hold_missing(slot, cx);
             return Some(slot);
         }
-        if introducer.is_none() {
+        if cx.members.get(slot).is_some_and(|member| member.known) {
             info!(node = %name, %target, %labels, "a new node");
             cx.record_event(EventKind::Joined(name.clone()));
         }
@@ -294,7 +295,7 @@ impl Membership {
             if to_call.len() == SLOW_NODES_CALLED_MAX {
                 break;
             }
-            let is_new = !member.proven && member.is_present() && !member.can_gossip;
+            let is_new = !member.is_trusted() && member.is_present() && !member.can_gossip;
             if is_new
                 && !is_exchanging(slot)
                 && cx.dial_limiter.admit(&member.record.target, cx.now.time).is_ok()
@@ -312,7 +313,8 @@ impl Membership {
         if is_first {
             cx.dial_limiter.refund_unproven();
         }
-        if let Some(member) = cx.members.get(slot) {
+        // The address of a member that is not dialled is only a claim.
+        if let Some(member) = cx.members.get(slot).filter(|member| member.is_dialled) {
             cx.dial_limiter.remove(&member.record.target);
             if !was_known {
                 let Record { name, target, labels, .. } = &*member.record;

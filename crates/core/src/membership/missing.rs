@@ -202,7 +202,8 @@ impl Membership {
         cx: &mut Context,
     ) {
         let now = cx.now;
-        let Some(peer) = cx.members.get(from).filter(|peer| peer.proven && peer.can_gossip) else {
+        let Some(peer) = cx.members.get(from).filter(|peer| peer.is_trusted() && peer.can_gossip)
+        else {
             return;
         };
         let (reporter, sent_at) = (peer.record.instance, self.expected.lists.get(from).sent_at);

@@ -114,7 +114,7 @@ impl Membership {
             .others()
             .filter(|(_, member)| {
                 let was_reached = member.pair.main().successes > 0 || member.was_stored();
-                member.liveness.status() == Status::Dead && was_reached
+                member.liveness.status() == Status::Dead && was_reached && member.is_dialled
             })
             .map(|(slot, _)| slot)
             .collect();

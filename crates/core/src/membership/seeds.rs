@@ -10,6 +10,7 @@ use tracing::{debug, info, warn};
 use super::Membership;
 use crate::context::counters::{EventKind, Refusal};
 use crate::context::liveness::Status;
+use crate::context::member::Member;
 use crate::context::members::{ME, Members, Slot};
 use crate::context::request_budget::Priority;
 use crate::context::{CallPurpose, Context, Timer};
@@ -63,6 +64,8 @@ pub(crate) struct SeedState {
     pub(crate) listed: bool,
     /// Whether it is called only to find out whether a bot is there.
     watched: bool,
+    /// Whether it is the address of a node that this bot need not reach, so that it is not called.
+    is_needless: bool,
     /// How the latest call failed, if it was not answered.
     failure: Option<Failure>,
     /// The name of the node that answered there last.
@@ -82,9 +85,15 @@ impl SeedState {
             logged: false,
             listed: true,
             watched: false,
+            is_needless: false,
             failure: None,
             held_by: None,
         }
+    }
+
+    /// Whether discovery lists it as a target, and this bot has a use for it.
+    fn is_given(&self) -> bool {
+        self.listed && !self.watched && !self.is_needless
     }
 
     /// Whether it does not admit this bot, and is not only deferring that.
@@ -104,6 +113,22 @@ impl SeedState {
         let slot = members.of_instance(self.answered?)?;
         let member = members.get(slot)?;
         (member.record.target == self.target && member.is_present()).then_some(slot)
+    }
+
+    /// Whether it is the target of a node that this bot need not reach. A bot that has no pair with
+    /// any node calls it all the same, to learn of others.
+    fn is_of_undialled_member(&self, members: &Members) -> bool {
+        if members.rules().is_empty() {
+            return false;
+        }
+        let expected = || members.others().map(|(_, of)| of).filter(|of| of.is_expected());
+        let is_there = |of: &&Member| {
+            of.record.target == self.target || self.held_by.as_ref() == Some(&of.record.name)
+        };
+        let mut there = expected().filter(is_there).peekable();
+        there.peek().is_some()
+            && there.all(|member| !member.is_dialled)
+            && expected().any(|member| member.is_dialled || member.is_caller)
     }
 
     /// Whether this node answered there last.
@@ -177,7 +202,7 @@ impl Seeds {
 
     /// The seeds that discovery lists.
     pub(crate) fn listed(&self) -> impl Iterator<Item = &SeedState> {
-        self.all.iter().filter(|seed| seed.listed && !seed.watched)
+        self.all.iter().filter(|seed| seed.is_given())
     }
 
     /// The seed with this target, if it is listed.
@@ -189,7 +214,7 @@ impl Seeds {
     /// this bot for now are left out:
     /// [`PendingJoin`](crate::row::section::pending_joins::PendingJoin) reports those.
     pub(crate) fn wrong(&mut self) -> impl Iterator<Item = &mut SeedState> {
-        self.all.iter_mut().filter(|seed| seed.listed && !seed.watched && seed.may_be_wrong())
+        self.all.iter_mut().filter(|seed| seed.is_given() && seed.may_be_wrong())
     }
 }
 
@@ -264,12 +289,13 @@ impl Membership {
     /// Handles the timer of a seed: asks it for admission, unless its node is a member.
     pub(crate) fn seed_due(&mut self, index: u32, cx: &mut Context) {
         let now = cx.now;
-        let Some(seed) = self.seeds.get(index) else {
-            return;
-        };
-        if !seed.listed {
-            return;
+        let Some(seed) = self.seeds.get_mut(index).filter(|seed| seed.listed) else { return };
+        seed.is_needless = seed.is_of_undialled_member(&cx.members);
+        if seed.is_needless {
+            seed.problem = None;
+            return self.set_seed_timer(Some(index), KNOWN_SEED_INTERVAL, cx);
         }
+        let seed = &self.seeds.all[index as usize];
         if let Some(slot) = seed.own_member(&cx.members) {
             let pause = if slot == ME { SELF_SEED_INTERVAL } else { KNOWN_SEED_INTERVAL };
             return self.set_seed_timer(Some(index), pause, cx);

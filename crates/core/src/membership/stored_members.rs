@@ -95,7 +95,11 @@ impl Membership {
         self.stored.usual.retain(|(record, usual)| {
             let slot = cx.members.named(&record.name);
             let member = slot.and_then(|slot| cx.members.get_mut(slot));
-            let Some(member) = member.filter(|member| member.is_partner()) else { return true };
+            let Some(member) = member else { return true };
+            member.was_reached_before = true;
+            if !member.is_partner() {
+                return true;
+            }
             if member.record.target == record.target {
                 Arc::make_mut(&mut member.pair).resume_usual(*usual);
             }
@@ -180,7 +184,8 @@ impl Membership {
     /// Asks some stored nodes to admit this bot.
     fn ask_stored(&mut self, nodes: &[(Arc<Record>, Time)], cx: &mut Context) {
         let known = nodes.iter().filter(|(record, _)| !record.target.is_unknown());
-        for (record, _) in known.take(ASKED_MAX) {
+        let dialled: Vec<_> = known.filter(|(record, _)| cx.members.dials(record)).collect();
+        for (record, _) in dialled.into_iter().take(ASKED_MAX) {
             if cx.joins.allows(Priority::Join, cx.now.time) {
                 self.ask_to_join(record.target.clone(), None, cx);
             }

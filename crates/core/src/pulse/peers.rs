@@ -30,6 +30,8 @@ pub(super) fn choose(
     let mut ring: Vec<_> = snapshot.present().filter(has_pulse).collect();
     let service = service.filter(|_| ring.len() == snapshot.present().count());
     let has_proxies = ring.iter().any(|member| is_direct(member) == Some(false));
+    let is_crowded = snapshot.crowded();
+    ring.retain(|member| is_crowded(&snapshot.me) || !is_crowded(&member.record));
     // A failed probe says nothing about a proxy. The pulse must outlast it if there are none.
     ring.retain(|member| {
         member.proven && member.pair.latest().is_some() && is_direct(member).unwrap_or(!has_proxies)

@@ -6,6 +6,7 @@ pub(crate) mod failure_detail;
 pub(crate) mod kind;
 pub(crate) mod lost;
 pub(crate) mod pending_joins;
+pub(crate) mod reach;
 pub(crate) mod refused_hosts;
 pub(crate) mod release;
 pub(crate) mod removal;

@@ -10,7 +10,7 @@ mod intermittent;
 use canary_core::{NodeName, Snapshot, Status, Time};
 use fixedbitset::FixedBitSet;
 
-use super::classify::{Classified, sorted_names, subkind};
+use super::classify::{Classified, subkind};
 use super::quorum::majorities;
 use crate::evidence::Evidence;
 use crate::facts::pairs::{CulpritFacts, FailureSummary, PairsRemark};
@@ -121,7 +121,7 @@ impl Scene<'_> {
     }
 
     fn names(&self, nodes: &FixedBitSet) -> Vec<NodeName> {
-        sorted_names(nodes.ones(), self.evidence.matrix)
+        self.evidence.matrix.sorted_names(nodes.ones())
     }
 
     fn is_layer(&self, layer: Layer) -> bool {

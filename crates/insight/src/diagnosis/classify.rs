@@ -6,7 +6,7 @@ use fixedbitset::FixedBitSet;
 
 use crate::evidence::Evidence;
 use crate::evidence::block::Block;
-use crate::evidence::matrix::{Index, Matrix};
+use crate::evidence::matrix::Index;
 use crate::facts::pairs::FailureSummary;
 use crate::incident::{Culprit, Group, Kind, Subkind};
 use crate::model::Layer;
@@ -102,7 +102,7 @@ impl Classifier<'_> {
         let is_alone = snapshot.isolated || !others.any(|(_, other)| other.status.is_present());
         let is_cut = matches!(
             self.summary.main_failure(),
-            Some(Failure::Timeout | Failure::Unreachable | Failure::Refused)
+            None | Some(Failure::Timeout | Failure::Unreachable | Failure::Refused)
         );
         if node == matrix.me && is_alone && is_cut {
             Kind::HostCutOff
@@ -146,7 +146,7 @@ impl Classifier<'_> {
 
     /// Blames something that all paths share, or all paths between the groups of a label.
     fn shared(&self, label: Option<String>, block: Block) -> Classified {
-        let nodes = sorted_names(self.evidence.all.ones(), self.evidence.matrix);
+        let nodes = self.evidence.matrix.sorted_names(self.evidence.all.ones());
         let all = Group { is_rest: label.is_none(), label, nodes };
         Classified {
             kind: self.by_layer(Kind::Partition, Kind::GroupLossy, Kind::GroupSlow),
@@ -156,11 +156,16 @@ impl Classifier<'_> {
     }
 
     fn between_groups(&self, given: &Block, groups: &LabelGroups) -> Classified {
+        let measured = self.evidence.required_part(given);
+        let given = measured.as_ref().unwrap_or(given);
         let cut = as_cut(given, self.evidence);
         let both_ways = cut.is_some();
         let block = cut.unwrap_or_else(|| given.clone());
         let sides = with_ended_bots(&block, self.evidence);
-        let names = groups.describe(&sides, self.evidence.name_price());
+        let names = match measured {
+            Some(_) => groups.name_both(&sides, self.evidence.name_price()),
+            None => groups.describe(&sides, self.evidence.name_price()),
+        };
         let mut from = self.group(&sides.from, names.from);
         let mut to = self.group(&sides.to, names.to);
         if both_ways {
@@ -172,7 +177,7 @@ impl Classifier<'_> {
     }
 
     fn group(&self, side: &FixedBitSet, name: SideName) -> Group {
-        let nodes = sorted_names(side.ones(), self.evidence.matrix);
+        let nodes = self.evidence.matrix.sorted_names(side.ones());
         match name {
             SideName::Label(label) | SideName::LabelBut(label, _) => {
                 Group { label: Some(label), is_rest: false, nodes }
@@ -220,6 +225,11 @@ fn as_cut(given: &Block, evidence: &Evidence<'_>) -> Option<Block> {
         return Some(given.clone());
     }
     if !evidence.layer.is_hard() || !given.from.is_disjoint(&given.to) {
+        return None;
+    }
+    // Nothing measures the other direction. Rows still arrive, so it is no cut.
+    let matrix = evidence.matrix;
+    if !matrix.requires_any(&given.to, &given.from) && given.silent_side(evidence).is_none() {
         return None;
     }
     let began = given.began(evidence);
@@ -278,11 +288,4 @@ pub(super) fn is_last_witness_of(index: Index, evidence: &Evidence<'_>) -> bool 
     let is_dead =
         evidence.matrix.node(index).is_some_and(|node| !node.is_heard && !node.status.is_present());
     evidence.layer == Layer::Failing && is_dead && evidence.witnesses.count_ones(..) == 1
-}
-
-pub(super) fn sorted_names(nodes: impl Iterator<Item = Index>, matrix: &Matrix) -> Vec<NodeName> {
-    let mut names: Vec<_> =
-        nodes.filter_map(|index| Some(matrix.node(index)?.name().clone())).collect();
-    names.sort_unstable();
-    names
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use canary_core::{NodeName, Snapshot, Time};
 
-use super::classify::{Classified, sorted_names};
+use super::classify::Classified;
 use crate::evidence::Evidence;
 use crate::evidence::matrix::{Index, Matrix};
 use crate::facts::pairs::PairsRemark;
@@ -72,7 +72,7 @@ pub(super) fn majorities(
         (Kind::NodeUnreachable | Kind::HostCutOff, Culprit::Node(name)) => {
             let host = matrix.index(name)?;
             quorums.retain(|_, members| members.contains(&host));
-            others = sorted_names(evidence.all.ones().filter(|index| *index != host), matrix);
+            others = matrix.sorted_names(evidence.all.ones().filter(|index| *index != host));
             [std::slice::from_ref(name), &others].map(|nodes| CutSide { label: None, nodes })
         }
         _ => return None,
@@ -138,7 +138,7 @@ impl QuorumCut<'_> {
             return Majority::Lost { members: placed };
         }
         let unsure = if unknown.is_empty() { silent.concat() } else { unknown };
-        let unknown = sorted_names(unsure.into_iter(), self.evidence.matrix);
+        let unknown = self.evidence.matrix.sorted_names(unsure.into_iter());
         Majority::Unknown { members: placed, unknown }
     }
 
@@ -192,7 +192,7 @@ impl QuorumCut<'_> {
         let location = label.filter(|label| label.split('=').next() != Some(LABEL));
         let nodes = match shown {
             [] => nodes.to_vec(),
-            _ => sorted_names(shown.iter().copied(), self.evidence.matrix),
+            _ => self.evidence.matrix.sorted_names(shown.iter().copied()),
         };
         QuorumSide { label: location.map(str::to_owned), nodes, members }
     }

@@ -24,11 +24,16 @@ const SPREAD: Duration = Duration::from_secs(10);
 pub(super) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummary {
     let mut pairs: Vec<&BadPair> = Vec::new();
     let mut first_failures = Vec::new();
+    let mut unrequired = 0;
     for Direction { from, to } in block.directions() {
         for source in from.intersection(&evidence.witnesses) {
             let Some(node) = evidence.matrix.node(source) else { continue };
             for pair in evidence.bad[source].iter().filter(|bad| to.contains(bad.target)) {
                 pairs.push(pair);
+                let required = evidence.matrix.required();
+                let is_required =
+                    required.has(source, pair.target) || required.has(pair.target, source);
+                unrequired += usize::from(!is_required);
                 // The first row after a silence does not show how long its pairs have failed.
                 if !node.silence.contains(&pair.first) {
                     first_failures.push(pair.first);
@@ -39,13 +44,16 @@ pub(super) fn summarize(block: &Block, evidence: &Evidence<'_>) -> FailureSummar
     if first_failures.is_empty() {
         first_failures.extend(pairs.iter().map(|pair| pair.first));
     }
+    let all = pairs.len();
+    pairs.retain(|pair| !pair.is_implied);
     FailureSummary {
         failures: FailureCount::by_frequency(pairs.iter().filter_map(|pair| pair.kind)),
         failure_detail: detail_of_most(&pairs),
         packet_bytes_max: pairs.iter().filter_map(|pair| pair.detail?.packet_bytes_max()).max(),
         since: beginning(first_failures, evidence.matrix.pair_interval()),
         streak: pairs.iter().map(|pair| pair.streak).max().unwrap_or_default(),
-        pairs: pairs.len(),
+        unrequired,
+        pairs: all - unrequired,
         ..FailureSummary::default()
     }
 }

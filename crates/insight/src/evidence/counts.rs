@@ -151,6 +151,7 @@ impl<'a> AttemptCounts<'a> {
             let mut measured = &node.row_data.known & witnesses;
             measured.grow(matrix.len());
             measured.remove(source);
+            measured.difference_with(&node.set_aside);
             for peers in broken.iter().flat_map(|block| block.peers_of(source)) {
                 measured.difference_with(peers);
             }

@@ -16,11 +16,13 @@ use fixedbitset::FixedBitSet;
 
 use crate::evidence::attempts::FlawedAttempt;
 use crate::harm::Tolerance;
+use crate::incident::NamedPair;
 use crate::limits::{ATTEMPT, PROPAGATION};
 use crate::model::MODEL;
 
 mod estimate;
 mod pairs;
+pub(crate) mod required;
 mod row_data;
 
 use estimate::SourceTiming;
@@ -28,6 +30,8 @@ use pairs::EndedRefusal;
 pub(crate) use pairs::{FailingPair, SamePorts};
 pub(crate) use row_data::RowData;
 use row_data::RowToRead;
+
+use self::required::Required;
 
 /// The index of a node.
 pub(crate) type Index = usize;
@@ -54,6 +58,7 @@ pub(crate) struct Matrix {
     pub(crate) freed: Vec<Index>,
     pair_interval: Duration,
     publish_interval: Duration,
+    required: Required,
 }
 
 /// One node, and the contents of its row.
@@ -80,6 +85,10 @@ pub(crate) struct NodeState {
     pub(crate) is_heard: bool,
     /// Whether the node is expected: it is present, or missing.
     pub(crate) expected: bool,
+    /// Whether it would be expected, but no chain of required pairs leads to it from this bot.
+    pub(crate) is_apart: bool,
+    /// The nodes that it fails to reach, and that the search for causes leaves out.
+    pub(crate) set_aside: FixedBitSet,
     /// The time of the latest evidence that it is alive.
     pub(crate) evidence_at: Time,
     /// The latest time in which its rows did not arrive.
@@ -153,14 +162,46 @@ impl Matrix {
     pub(crate) fn read(&mut self, snapshot: &Snapshot) {
         self.pair_interval = snapshot.pair_interval;
         self.publish_interval = snapshot.publish_interval;
-        if self.has_same_nodes(snapshot) {
+        let has_same_nodes = self.has_same_nodes(snapshot);
+        if has_same_nodes {
             self.is_renumbered = false;
             self.freed.clear();
         } else {
             self.renumber(snapshot);
         }
         self.forget_rosters(snapshot);
+        if !has_same_nodes || self.required.rules() != snapshot.rules() {
+            let nodes = self.order.iter().copied().zip(records(snapshot).map(|record| &**record));
+            self.required = Required::new(snapshot.rules(), nodes, self.nodes.len());
+        }
         self.read_nodes(snapshot);
+        self.find_hidden_nodes();
+    }
+
+    /// Finds the nodes whose news cannot get here over the required pairs. Those behind dead nodes
+    /// count as dead at once, so that all nodes behind one cut are lost together.
+    fn find_hidden_nodes(&mut self) {
+        if self.required.rules().is_empty() {
+            return;
+        }
+        let expected = self.nodes().filter(|(_, node)| node.expected);
+        let mut through: FixedBitSet = expected.map(|(index, _)| index).collect();
+        let connected = self.required.connected(self.me, &through);
+        for (index, _) in
+            self.nodes().filter(|(_, node)| node.expected && !node.status.is_present())
+        {
+            through.remove(index);
+        }
+        let visible = self.required.connected(self.me, &through);
+        for (index, node) in self.nodes.iter_mut().enumerate() {
+            let Some(node) = node else { continue };
+            node.is_apart = node.expected && !connected.contains(index);
+            if node.expected && !visible.contains(index) {
+                (node.status, node.row_state) = (Status::Dead, RowState::Dead);
+                (node.is_heard, node.is_witness, node.is_behind) = (false, false, false);
+                node.expected = !node.is_apart;
+            }
+        }
     }
 
     /// Reads the state and the row of each node.
@@ -191,6 +232,7 @@ impl Matrix {
                     succession: observed.record.succession(),
                     positions,
                     regular: &regular,
+                    required: self.required.targets(index),
                     now,
                     timing: SourceTiming { source: index, ..timing },
                 });
@@ -325,6 +367,53 @@ impl Matrix {
         self.index.get(name).copied()
     }
 
+    /// The names of some nodes, sorted.
+    pub(crate) fn sorted_names(&self, nodes: impl Iterator<Item = Index>) -> Vec<NodeName> {
+        let mut names: Vec<_> =
+            nodes.filter_map(|index| Some(self.node(index)?.name().clone())).collect();
+        names.sort_unstable();
+        names
+    }
+
+    /// The names of a source and a target.
+    pub(crate) fn named_pair(&self, [source, target]: [Index; 2]) -> Option<NamedPair> {
+        let (source, target) =
+            (self.node(source)?.name().clone(), self.node(target)?.name().clone());
+        Some(NamedPair { source, target })
+    }
+
+    /// The pairs that the rules of this bot require.
+    pub(crate) fn required(&self) -> &Required {
+        &self.required
+    }
+
+    /// Whether any pair from some nodes to some others is required.
+    pub(crate) fn requires_any(&self, from: &FixedBitSet, to: &FixedBitSet) -> bool {
+        from.ones().any(|source| self.required.targets(source).is_none_or(|of| !of.is_disjoint(to)))
+    }
+
+    /// Whether a failing pair has never worked, as far as this bot and its source know. If the other
+    /// direction has stopped working, the source has probably started during that fault.
+    pub(crate) fn has_never_worked(&self, source: Index, target: Index) -> bool {
+        let (Some(from), Some(to)) = (self.node(source), self.node(target)) else { return false };
+        let (there, back) = (&from.row_data, &to.row_data);
+        there.reach.is_some()
+            && !there.has_worked.contains(target)
+            && !(back.has_worked.contains(source) && back.fails(source))
+    }
+
+    /// Sets the failing pairs that the search for causes leaves out.
+    pub(crate) fn set_aside(&mut self, is_aside: impl Fn(&Self, Index, &FailingPair) -> bool) {
+        for source in 0..self.nodes.len() {
+            let Some(node) = self.node(source) else { continue };
+            let aside = node.row_data.failing.iter().filter(|pair| is_aside(self, source, pair));
+            let aside = aside.map(|pair| pair.target as usize).collect();
+            if let Some(node) = &mut self.nodes[source] {
+                node.set_aside = aside;
+            }
+        }
+    }
+
     /// The tolerance of a fault on these paths. `host` is its culprit, if that is one node.
     pub(crate) fn tolerance<'a>(
         &self,
@@ -359,9 +448,7 @@ impl Matrix {
         let State::Ok { total, request, .. } = row.as_ref()?.cell_of(target)?.state else {
             return None;
         };
-        // A lost packet delays only one of the two.
-        let of_total = total.decode() / data.round_trips();
-        Some(request.map_or(of_total, |request| request.decode().min(of_total)))
+        Some(data.round_trip(total, request))
     }
 
     /// Whether a node is the only one of its zone, so that all its paths lead to other zones.
@@ -395,7 +482,9 @@ impl Matrix {
         for (source, node) in self.nodes.iter_mut().enumerate() {
             let Some(node) = node else { continue };
             node.row_data.attempts.flawed.retain(|flawed| {
-                !is_of_restart(flawed, &restarted) && !is_explained(source, flawed)
+                !is_of_restart(flawed, &restarted)
+                    && !node.set_aside.contains(flawed.target as usize)
+                    && !is_explained(source, flawed)
             });
         }
     }
@@ -432,6 +521,8 @@ impl NodeState {
             refused: Range::default(),
             is_heard: false,
             expected: false,
+            is_apart: false,
+            set_aside: FixedBitSet::new(),
             evidence_at: Time::ZERO,
             silence: Range::default(),
             is_behind: false,

@@ -28,12 +28,20 @@ pub struct Coverage {
     pub failed: usize,
     /// Pairs that are not measured, in the order of [`Unmeasured::ALL`].
     pub(crate) unmeasured: [usize; Unmeasured::ALL.len()],
+    /// Pairs that no rule requires, or that one forbids.
+    pub(crate) not_required: usize,
 }
 
 impl Coverage {
-    /// The number of all pairs. Each direction counts.
+    /// The number of all required pairs. Each direction counts.
     pub fn pairs(&self) -> usize {
-        self.nodes * self.nodes.saturating_sub(1)
+        self.nodes * self.nodes.saturating_sub(1) - self.not_required
+    }
+
+    /// Pairs that no rule requires, or that one forbids. They count nowhere else.
+    #[doc(hidden)]
+    pub fn not_required(&self) -> usize {
+        self.not_required
     }
 
     /// Pairs whose state is unknown for this reason.

@@ -37,7 +37,10 @@ pub(crate) struct FailureSummary {
     pub(crate) since: Option<Time>,
     /// The most attempts in a row that failed.
     pub(crate) streak: u8,
-    /// The number of bad pairs.
+    /// The number of bad pairs that only stand for the death of a node, and are not required in
+    /// either direction.
+    pub(crate) unrequired: usize,
+    /// The number of all other bad pairs.
     pub(crate) pairs: usize,
     /// Only for attempts that go wrong now and then.
     pub(crate) rates: FlawRates,
@@ -134,9 +137,11 @@ pub(crate) struct NodeFacts {
     /// Whether a firewall in front of it rejects packets.
     pub(crate) is_rejected: bool,
     pub(crate) shortage: Option<Shortage>,
-    /// The number of other expected nodes.
+    /// The number of other expected nodes that must reach it.
     pub(crate) others: usize,
-    /// Whether the results of any other node arrive.
+    /// The nodes with which it has required pairs, if these are not all others.
+    pub(crate) peers: Option<NamedSide>,
+    /// Whether the results arrive of any other node that must reach it.
     pub(crate) has_witness: bool,
     /// The other nodes that are known to have tried to connect to it.
     pub(crate) inbound: Reach,
@@ -180,6 +185,8 @@ pub(crate) struct GroupsFacts {
     pub(crate) from: NamedSide,
     pub(crate) to: NamedSide,
     pub(crate) both_ways: bool,
+    /// Whether the rules require any pair in the other direction.
+    pub(crate) has_way_back: bool,
     /// For a partition: the nodes that reach both sides.
     pub(crate) bridges: Vec<NodeName>,
     /// For a partition: the size of a side from which no results arrive.

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use canary_core::reach::Rule;
 use canary_core::{NodeName, Target, Unmeasured, Wall};
 
 use super::cluster::Census;
@@ -15,8 +16,14 @@ use crate::incident::IncidentState;
 /// The most important fact about the mesh.
 #[derive(Clone, Debug)]
 pub(crate) enum Verdict {
-    /// All nodes reach each other. Some nodes may have `left` lately.
-    Green { nodes: usize, left: Vec<NodeName> },
+    /// All nodes reach each other, or all rules hold. Some nodes may have `left` lately.
+    Green { nodes: usize, rules: Option<RulesHold>, left: Vec<NodeName> },
+    /// The rules connect this bot with only so many nodes, including itself.
+    Split { nodes: usize },
+    /// So many pairs break a rule, and that is no incident yet.
+    RuleBroken { rule: Rule, pairs: usize },
+    /// So many pairs of a never rule have no recent test.
+    NotTested { rule: Rule, pairs: usize },
     /// Incidents are open.
     Incidents(OpenIncidents),
     /// This bot knows no other node.
@@ -39,6 +46,14 @@ pub(crate) enum Verdict {
     NodesWithoutBot(Census),
     /// The bots of a Kubernetes cluster do not know yet which nodes it has.
     NoCensus,
+}
+
+/// The pairs of a mesh with rules in which all is well.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RulesHold {
+    pub(crate) required: usize,
+    pub(crate) closed: usize,
+    pub(crate) untestable: usize,
 }
 
 /// The open incidents, and what they leave unexplained.

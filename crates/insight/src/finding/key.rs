@@ -5,9 +5,10 @@
 
 use std::fmt::Display;
 
+use canary_core::reach::RuleId;
 use canary_core::{NodeName, Release, stable_hash};
 
-use crate::incident::{Culprit, Id, Kind};
+use crate::incident::{Culprit, Id, Kind, Subkind};
 use crate::model::Layer;
 
 /// Names a culprit and its problem. It stays the same when the kind of the incident changes.
@@ -34,6 +35,16 @@ impl Key {
     /// A problem whose kind never changes.
     pub(crate) fn kind(kind: Kind, culprit: &Culprit) -> Self {
         Self(format!("{} {culprit}", kind.as_str()))
+    }
+
+    /// A mesh has one pattern of each kind, whichever pairs it has.
+    pub(crate) fn pattern(subkind: Subkind) -> Self {
+        Self(subkind.as_str().to_owned())
+    }
+
+    /// One way in which a rule is broken, whichever pairs do that.
+    pub(crate) fn rule(broken: &str, rule: RuleId) -> Self {
+        Self(format!("rule {broken} {}", rule.0))
     }
 
     pub(crate) fn busy_host(node: &NodeName) -> Self {

@@ -1,8 +1,16 @@
 //! The culprit of an incident, and the pairs that it explains.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use canary_core::NodeName;
+
+/// One direction between two nodes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct NamedPair {
+    pub(crate) source: NodeName,
+    pub(crate) target: NodeName,
+}
 
 /// The node, path or address that an incident blames.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,6 +48,16 @@ impl Culprit {
             [name] => Self::Node(name.clone()),
             _ => Self::Nodes(Group { label: None, is_rest: false, nodes }),
         }
+    }
+
+    /// One path, or all paths from the sources of some pairs to their targets.
+    pub(crate) fn from_pairs(pairs: &[NamedPair]) -> Self {
+        if let [NamedPair { source, target }] = pairs {
+            return Self::Path { source: source.clone(), target: target.clone(), both_ways: false };
+        }
+        let Pairs { sources, targets, .. } = Pairs::around(pairs);
+        let group = |nodes| Group { label: None, is_rest: false, nodes };
+        Self::Groups { from: group(sources), to: group(targets), both_ways: false }
     }
 
     /// Whether it is something that all paths share, or all paths between the groups of a label.
@@ -139,6 +157,18 @@ pub struct Pairs {
 }
 
 impl Pairs {
+    /// The fewest sources and targets that include these bad pairs.
+    pub(crate) fn around(bad: &[NamedPair]) -> Self {
+        let sources: BTreeSet<_> = bad.iter().map(|pair| pair.source.clone()).collect();
+        let targets: BTreeSet<_> = bad.iter().map(|pair| pair.target.clone()).collect();
+        Self {
+            sources: sources.into_iter().collect(),
+            targets: targets.into_iter().collect(),
+            explained: bad.len(),
+            ..Self::default()
+        }
+    }
+
     /// Whether the pair from `source` to `target` is included.
     pub(crate) fn include(&self, source: &NodeName, target: &NodeName) -> bool {
         self.lead(source, target) || self.both_ways && self.lead(target, source)

@@ -177,6 +177,14 @@ pub enum Subkind {
     BeatsLost,
     /// Bursts of packets fail or are slow, while single packets pass.
     TransfersSlow,
+    /// Pairs have failed ever since their bots started, and no single cause fits them.
+    NeverWorked,
+    /// Many pairs fail, and no single cause fits them.
+    ManyPairsFail,
+    /// A connection succeeds that a never rule forbids.
+    ForbiddenConnection,
+    /// Pairs are slower, or lose more packets, than their rule allows.
+    LimitExceeded,
 }
 
 /// All subkinds.
@@ -196,6 +204,10 @@ pub const SUBKINDS: &[Subkind] = &[
     Subkind::MachinePaused,
     Subkind::BeatsLost,
     Subkind::TransfersSlow,
+    Subkind::NeverWorked,
+    Subkind::ManyPairsFail,
+    Subkind::ForbiddenConnection,
+    Subkind::LimitExceeded,
 ];
 
 impl Subkind {
@@ -207,6 +219,7 @@ impl Subkind {
         Self::ClockWrong,
         Self::NamesNotResolved,
         Self::CheckFailed,
+        Self::ForbiddenConnection,
     ];
 
     /// The lower-case name, as in metrics and APIs.
@@ -227,6 +240,10 @@ impl Subkind {
             Self::MachinePaused => "machine_paused",
             Self::BeatsLost => "beats_lost",
             Self::TransfersSlow => "transfers_slow",
+            Self::NeverWorked => "never_worked",
+            Self::ManyPairsFail => "many_pairs_fail",
+            Self::ForbiddenConnection => "forbidden_connection",
+            Self::LimitExceeded => "limit_exceeded",
         }
     }
 }

@@ -119,11 +119,9 @@ impl LabelGroups {
 
     /// Finds the cheapest way to name both sides of a block. `node_price` is the price of one node.
     pub(crate) fn describe(&self, block: &Block, node_price: f64) -> BlockNames {
-        let from = self.name(&block.from);
-        let to = self.name(&block.to);
-        let from_price = self.price(&from, &block.from, node_price);
-        let to_price = self.price(&to, &block.to, node_price);
-        let both_named = BlockNames { from, to, price: from_price + to_price };
+        let both_named = self.name_both(block, node_price);
+        let from_price = self.price(&both_named.from, &block.from, node_price);
+        let to_price = self.price(&both_named.to, &block.to, node_price);
         // The more expensive side may be "the rest" instead, without the spared nodes.
         let Some(spared) = self.spared(block) else { return both_named };
         let is_from_named = match from_price.total_cmp(&to_price) {
@@ -142,6 +140,14 @@ impl LabelGroups {
         } else {
             BlockNames { from: SideName::Rest, to: both_named.to, price }
         }
+    }
+
+    /// Names each side of a block by itself.
+    pub(crate) fn name_both(&self, block: &Block, node_price: f64) -> BlockNames {
+        let (from, to) = (self.name(&block.from), self.name(&block.to));
+        let price =
+            self.price(&from, &block.from, node_price) + self.price(&to, &block.to, node_price);
+        BlockNames { from, to, price }
     }
 
     /// Whether a label names this set of nodes.

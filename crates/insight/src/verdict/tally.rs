@@ -23,6 +23,8 @@ pub(crate) struct PairTally {
     pub(super) unexplained: usize,
     /// Pairs of visible nodes that are not measured, if no open incident blames either node.
     pub(super) not_measured: usize,
+    /// Whether the rules connect this bot with only some of the nodes.
+    pub(super) is_split: bool,
     /// Nodes with pairs that are not measured, by reason.
     sources: [Vec<NodeName>; Unmeasured::ALL.len()],
 }
@@ -35,8 +37,11 @@ impl PairTally {
         let mut tally = Self::default();
         tally.sight.nodes = all.expected.count_ones(..);
         tally.coverage.nodes = tally.sight.nodes;
+        tally.is_split = matrix.nodes().any(|(_, node)| node.is_apart);
         for (index, node) in matrix.nodes().filter(|(_, node)| node.expected) {
-            let row = RowTally::count(node, &all);
+            let required = matrix.required().targets(index);
+            let row = RowTally::count(index, node, &all, required);
+            tally.coverage.not_required += tally.sight.nodes - 1 - row.pairs;
             tally.add_to_coverage(node, &row);
             if !node.is_heard {
                 continue;
@@ -46,7 +51,8 @@ impl PairTally {
             tally.sight.failed += row.failed;
             tally.sight.unknown += row.not_measured();
             if row.not_measured() > 0 && !explained.blamed.contains(index) {
-                tally.not_measured += RowTally::count(node, &unblamed).not_measured();
+                tally.not_measured +=
+                    RowTally::count(index, node, &unblamed, required).not_measured();
             }
             if row.failed == 0 {
                 continue;
@@ -115,6 +121,8 @@ impl Targets {
 /// The pairs of one source.
 #[derive(Debug, Default)]
 struct RowTally {
+    /// All that are required.
+    pairs: usize,
     ok: usize,
     failed: usize,
     unmeasured: [usize; Unmeasured::ALL.len()],
@@ -122,9 +130,15 @@ struct RowTally {
 
 impl RowTally {
     /// Counts the results of [`canary_core::unmeasured`] over all pairs, without a call for each.
-    fn count(node: &NodeState, Targets { expected, present }: &Targets) -> Self {
-        let mut row = Self::default();
-        let others = expected.count_ones(..) - 1;
+    fn count(
+        source: Index,
+        node: &NodeState,
+        Targets { expected, present }: &Targets,
+        required: Option<&FixedBitSet>,
+    ) -> Self {
+        let required = required.unwrap_or(expected);
+        let others = required.intersection_count(expected) - usize::from(required.contains(source));
+        let mut row = Self { pairs: others, ..Self::default() };
         if let Some(why) = node.row_state.unmeasured() {
             row.unmeasured[why as usize] = others;
             return row;
@@ -161,8 +175,13 @@ struct ExplainedPart {
 impl ExplainedPart {
     fn new(matrix: &Matrix, open: &[Arc<IncidentState>]) -> Self {
         let mut part = Self { blamed: empty(matrix), blocks: Vec::new() };
-        // A service outside the mesh explains nothing about pairs.
-        for incident in open.iter().filter(|one| one.subkind != Some(Subkind::CheckFailed)) {
+        // These incidents explain no failure of a pair.
+        for incident in open.iter().filter(|one| {
+            !matches!(
+                one.subkind,
+                Some(Subkind::CheckFailed | Subkind::ForbiddenConnection | Subkind::LimitExceeded)
+            )
+        }) {
             part.blamed.union_with(&match &incident.culprit {
                 Culprit::Path { source, target, .. } => indexes([source, target], matrix),
                 Culprit::Groups { from, to, .. } => {

@@ -92,7 +92,7 @@ impl Headline<'_> {
     }
 
     fn describe_subkind(&self, subkind: Subkind, names: &Names, tense: Tense) -> String {
-        let Names { who, way, .. } = names;
+        let Names { who, way, from, to, .. } = names;
         let is = tense.verb("is", "was");
         let are = tense.verb("are", "were");
         let has = tense.verb("has", "had");
@@ -121,6 +121,19 @@ impl Headline<'_> {
             }
             Subkind::AddressConflict => format!("Two machines {have} the address of {who}"),
             Subkind::CertificateExpired => format!("The certificate of {who} {has} expired"),
+            Subkind::NeverWorked => format!("Some connections {way} {have} never worked"),
+            Subkind::ManyPairsFail => {
+                format!("Many connections {way} {}", tense.verb("fail", "failed"))
+            }
+            Subkind::ForbiddenConnection => {
+                format!("{from} {} connect to {to}, and must not", tense.verb("can", "could"))
+            }
+            Subkind::LimitExceeded => {
+                format!(
+                    "Connections {way} {} the limit of their rule",
+                    tense.verb("exceed", "exceeded")
+                )
+            }
             Subkind::CheckFailed => format!("A check {}: {who}", tense.verb("fails", "failed")),
         }
     }

@@ -2,7 +2,7 @@
 
 use canary_core::{Failure, FailureDetail};
 
-use super::phrase::{count, rounded_latency};
+use super::phrase::{count, inflect, list, rounded_latency};
 use super::rates::{LOOK_AT_FILTER, packets_lost, slow, some_connections};
 use super::sentence::Draft;
 use crate::facts::pairs::{BadPairs, FailureSummary, NodeFacts, Reach, Shortage};
@@ -91,7 +91,17 @@ fn no_new_connections_advice(node: &NodeFacts, summary: &FailureSummary) -> &'st
 
 fn unreachable(node: &NodeFacts, advice: &str) -> Draft {
     let Reach { failing, working } = node.inbound;
+    if node.others == 0 {
+        return Draft::new(
+            format!("{} has been silent", node.name),
+            "it only dials out, and its calls have stopped; the host or its bot is down, or cut off",
+        );
+    }
     let for_which = match working {
+        0 if node.others == 1 && node.peers.is_some() => {
+            "for the one node that dials it".to_owned()
+        }
+        0 if node.peers.is_some() => format!("for the {} nodes that dial it", node.others),
         0 if failing <= 1 => "from here".to_owned(),
         0 if failing == node.others => format!("for all {failing} others"),
         0 => format!("for all {failing} others that tried"),
@@ -124,6 +134,14 @@ fn unreachable_advice(node: &NodeFacts, summary: &FailureSummary) -> &'static st
 
 fn cut_off(node: &NodeFacts, summary: &FailureSummary) -> Draft {
     let name = &node.name;
+    if let Some(peers) = &node.peers {
+        let label = peers.labels.first().map(|label| format!(" ({label})")).unwrap_or_default();
+        let are = inflect(peers.nodes.len(), "that node is", "those nodes are");
+        return Draft::new(
+            format!("{name} has been cut off from {}{label}", list(&peers.nodes)),
+            format!("{are} down, or its own network is; nothing is known of the others"),
+        );
+    }
     if summary.main_failure() == Some(Failure::Refused) {
         return Draft::new(
             format!("{name} has reached no other node"),

@@ -8,7 +8,8 @@ use super::rates::{LOOK_AT_FILTER, latency, packets_lost, slow, some_connections
 use super::sentence::{Clause, Draft};
 use super::{node, quorum, route};
 use crate::facts::pairs::{
-    BadPairs, CulpritFacts, GroupsFacts, NamedSide, PairsRemark, PathFacts, SharedFacts,
+    BadPairs, CulpritFacts, FailureCount, GroupsFacts, NamedSide, PairsRemark, PathFacts,
+    SharedFacts,
 };
 use crate::finding::Finding;
 use crate::incident::{Kind, Pairs, Subkind, Way};
@@ -71,10 +72,7 @@ fn evidence(facts: &BadPairs, finding: &Finding) -> Vec<String> {
         all => format!("{explained} of {all} pairs are bad"),
     }];
     if !summary.failures.is_empty() {
-        let counts = summary.failures.iter();
-        let counts: Vec<_> =
-            counts.map(|one| format!("{} {}", one.count, one.failure.as_str())).collect();
-        lines.push(format!("how they fail: {}", counts.join(", ")));
+        lines.push(how_they_fail(&summary.failures));
     }
     let is_broken = matches!(finding.kind, Kind::InboundBroken | Kind::OutboundBroken);
     if let CulpritFacts::Node(node) = &facts.culprit
@@ -87,6 +85,11 @@ fn evidence(facts: &BadPairs, finding: &Finding) -> Vec<String> {
         lines.push(format!("up to {} attempts in a row failed", summary.streak));
     }
     lines
+}
+
+pub(super) fn how_they_fail(failures: &[FailureCount]) -> String {
+    let counts = failures.iter().map(|one| format!("{} {}", one.count, one.failure.as_str()));
+    format!("how they fail: {}", counts.collect::<Vec<_>>().join(", "))
 }
 
 fn failure(kind: Failure) -> &'static str {
@@ -199,9 +202,10 @@ fn describe_groups(facts: &BadPairs, groups: &GroupsFacts, finding: &Finding) ->
         Kind::Partition => partition(facts, groups, &finding.pairs),
         Kind::OneWay => {
             let location = outside_network(facts).unwrap_or("the firewall between them");
+            let back = if groups.has_way_back { "the other direction works; " } else { "" };
             Draft::new(
                 format!("no connection from {} to {} has worked", ends.from, ends.to),
-                format!("the other direction works; look at {location}"),
+                format!("{back}look at {location}"),
             )
         }
         Kind::GroupLossy if finding.subkind == Some(Subkind::SomeConnectionsFail) => {

@@ -9,15 +9,20 @@ use super::phrase::{clock, count, inflect, list};
 use super::reported::join_problem;
 use crate::facts::cluster::Problem;
 use crate::facts::coverage::{Coverage, Sight};
-use crate::facts::verdict::{OpenIncidents, Verdict, WhyNoPeer, Worst};
+use crate::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
 
-/// The verdict, and why the nodes of a cluster are not known for sure.
-pub(crate) fn describe(verdict: &Verdict, census: Option<Problem>, now: Wall) -> String {
-    let sentence = sentence(verdict, now);
-    match census {
-        Some(problem) => format!("{sentence} {}", census_problem(problem)),
-        None => sentence,
-    }
+/// The verdict, why the nodes of a cluster are not known for sure, and the first problem of the
+/// rules.
+pub(crate) fn describe(
+    verdict: &Verdict,
+    census: Option<Problem>,
+    of_rules: Option<&String>,
+    now: Wall,
+) -> String {
+    let mut sentences = vec![sentence(verdict, now)];
+    sentences.extend(census.map(|problem| census_problem(problem).to_string()));
+    sentences.extend(of_rules.cloned());
+    sentences.join(" ")
 }
 
 /// The verdict of a bot that has not read new results for this long.
@@ -30,12 +35,23 @@ pub(crate) fn outdated(age: Duration) -> String {
 
 fn sentence(verdict: &Verdict, now: Wall) -> String {
     match verdict {
-        Verdict::Green { nodes, left } if left.is_empty() => {
-            format!("All {nodes} nodes reach each other.")
+        Verdict::Green { nodes, rules, left } if left.is_empty() => green(*nodes, *rules),
+        Verdict::Green { nodes, rules, left } => {
+            format!("{} {} left in the last hour.", green(*nodes, *rules), list(left))
         }
-        Verdict::Green { nodes, left } => {
-            format!("All {nodes} nodes reach each other. {} left in the last hour.", list(left))
+        Verdict::Split { nodes } => {
+            format!("Only {} can be seen from here.", count(*nodes, "node"))
         }
+        Verdict::RuleBroken { rule, pairs } => format!(
+            "{} {} open, although the never rule '{rule}' forbids that.",
+            count(*pairs, "pair"),
+            inflect(*pairs, "is", "are")
+        ),
+        Verdict::NotTested { rule, pairs } => format!(
+            "No fault is known, but {} of the never rule '{rule}' {} not tested yet.",
+            count(*pairs, "pair"),
+            inflect(*pairs, "is", "are")
+        ),
         Verdict::Incidents(open) => incidents(open, now),
         Verdict::NoPeer { me, why } => format!("{me} waits for the first peer: {}.", no_peer(why)),
         Verdict::Unexplained { failing, pairs } => format!(
@@ -77,6 +93,25 @@ fn sentence(verdict: &Verdict, now: Wall) -> String {
                               the nodes of the cluster yet."
             .to_owned(),
     }
+}
+
+fn green(nodes: usize, rules: Option<RulesHold>) -> String {
+    let Some(RulesHold { required, closed, untestable }) = rules else {
+        return format!("All {nodes} nodes reach each other.");
+    };
+    let mut text = match required {
+        1 => format!("The one required pair of {nodes} nodes works"),
+        _ => format!("All {required} required pairs of {nodes} nodes work"),
+    };
+    if closed > 0 {
+        let are = inflect(closed, "is", "are");
+        text += &format!(", and {} {are} closed", count(closed, "forbidden pair"));
+    }
+    if untestable > 0 {
+        let pairs = count(untestable, "forbidden pair");
+        text += &format!("; {pairs} cannot be tested, because nodes share an address");
+    }
+    text + "."
 }
 
 fn incidents(open: &OpenIncidents, now: Wall) -> String {
@@ -132,11 +167,12 @@ impl Coverage {
     /// A summary in plain words, such as `18 of 20 pairs are measured; the others: 2 not yet`.
     pub fn summary(&self) -> String {
         let pairs = self.pairs();
+        let noun = if self.not_required > 0 { "required pair" } else { "pair" };
         if pairs == 0 {
             return "no other node is known".to_owned();
         }
         if self.not_measured() == 0 {
-            return format!("all {} are measured", count(pairs, "pair"));
+            return format!("all {} are measured", count(pairs, noun));
         }
         let mut reasons = Vec::new();
         for why in Unmeasured::ALL {
@@ -152,6 +188,6 @@ impl Coverage {
             }
         }
         let measured = pairs - self.not_measured();
-        format!("{measured} of {pairs} pairs are measured; the others: {}", reasons.join(", "))
+        format!("{measured} of {pairs} {noun}s are measured; the others: {}", reasons.join(", "))
     }
 }

@@ -129,6 +129,11 @@ impl Links {
         }
     }
 
+    /// The resolver for targets that peers claim, and at which no node has answered.
+    pub(crate) fn untrusted(&self) -> &Resolver {
+        &self.untrusted
+    }
+
     /// How often the last good addresses of a name were used because it could not be resolved.
     pub(crate) fn stale_lookups(&self) -> u64 {
         self.resolver.stale()
@@ -226,7 +231,7 @@ impl Links {
         target: &NodeName,
     ) -> Result<Detail, CallError> {
         let peer = &member.target;
-        let link = self.member_link(peer).await?;
+        let link = self.link_to(member).await?;
         let request = pb::DescribeRequest {
             from: from.0,
             to: member.instance.0,
@@ -268,7 +273,17 @@ impl Links {
         self.traffic.count(kind, direction, bytes);
     }
 
-    /// A warm connection to a member.
+    /// A warm connection to a member, if the rules allow one. Otherwise its address may even lead
+    /// to another host.
+    pub(super) async fn link_to(&self, member: &Record) -> Result<Link, CallError> {
+        if !self.snapshot.borrow().dials(member) {
+            let detail = "no rule lets this bot connect to it".to_owned();
+            return Err(CallError { failure: Failure::Unreachable, detail });
+        }
+        self.member_link(&member.target).await
+    }
+
+    /// A warm connection to the target of a member.
     pub(crate) async fn member_link(&self, target: &Target) -> Result<Link, CallError> {
         if let Some(link) = self.warm(target) {
             return Ok(link);

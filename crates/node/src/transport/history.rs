@@ -65,7 +65,7 @@ impl Links {
         message: Bytes,
     ) -> Result<Bytes, Unanswered> {
         let failed = |error: canary_core::CallError| Unanswered::Failed(error.detail);
-        let link = self.member_link(&member.target).await.map_err(failed)?;
+        let link = self.link_to(member).await.map_err(failed)?;
         self.count(Kind::History, Direction::Out, message.len());
         let path = format!("/mesh.v2.MeshService/{method}");
         match link.call(&member.target, &path, message).await {

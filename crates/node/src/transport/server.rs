@@ -321,7 +321,9 @@ impl MeshService {
         snapshot: &Snapshot,
         instance: Instance,
     ) -> Result<(), ConnectError> {
-        let is_caller = |member: &&MemberView| member.record.instance == instance && member.proven;
+        let is_trusted = |member: &MemberView| member.proven || !snapshot.dials(&member.record);
+        let is_caller =
+            |member: &&MemberView| member.record.instance == instance && is_trusted(member);
         let Some(member) = snapshot.members.iter().find(is_caller) else {
             return Err(ConnectError::new(ErrorCode::PermissionDenied, "join first"));
         };

@@ -66,6 +66,7 @@ pub(super) fn of_input(input: &Input) -> Duration {
         Input::Response { result: Err(_), .. } | Input::Probe { .. } => Duration::ZERO,
         Input::ProbeRequest(_) | Input::Trace { .. } | Input::Checked(_) => PROBE,
         Input::Burst { results, .. } => CONNECTION * results.len() as u32,
+        Input::Connect { .. } => CONNECTION,
         Input::V1(_) => MESSAGE,
     }
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use canary_core::{
-    CallId, Core, Failure, Flow, Labels, NodeName, Output, ProbeId, ProbeReport, RequestId, Target,
-    Time,
+    CallId, Core, Failure, Flow, Incarnation, Instance, Labels, MeshName, NodeName, Output,
+    ProbeId, ProbeReport, Record, RequestId, Target, Time,
 };
 
 use super::cpu::{self, Cpu};
@@ -137,6 +137,18 @@ impl Host {
             refused_name: false,
             left: false,
             wake_at: None,
+        }
+    }
+
+    /// Its description, without that of a process.
+    pub(super) fn record(&self) -> Record {
+        Record {
+            mesh: MeshName::default(),
+            name: self.name.clone(),
+            target: self.target.clone(),
+            labels: self.labels.clone(),
+            incarnation: Incarnation(0),
+            instance: Instance(0),
         }
     }
 
@@ -319,6 +331,7 @@ impl World {
             }
             Input::Trace { id, result } => core.handle_trace(id, result, now),
             Input::Burst { id, results } => core.handle_burst(id, &results, now),
+            Input::Connect { id, is_open } => core.handle_connect(id, Some(is_open), now),
             Input::Checked(checked) => core.handle_check(&checked.check, checked.report, now),
             // These were handled above.
             Input::ProbeRequest(_) | Input::V1(_) => {}
@@ -350,6 +363,7 @@ impl World {
                 }
                 Output::Reply { to, response } => self.reply(id, to, response),
                 Output::Check(check) => self.check(id, check),
+                Output::Connect { id: connect, target } => self.try_port(id, connect, &target),
                 Output::NameTaken(_) => host.refused_name = true,
                 Output::Left => host.left = true,
             }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    BothEnds, BurstId, CallError, CallId, CheckReport, Failure, FailureDetail, NodeName,
+    BothEnds, BurstId, CallError, CallId, CheckReport, ConnectId, Failure, FailureDetail, NodeName,
     PortResult, ProbeId, ProbeReport, Record, Request, Response, ServiceCheck, Target, Time, Trace,
     TraceId,
 };
@@ -66,6 +66,10 @@ pub(super) enum Input {
         id: TraceId,
         result: Result<Trace, String>,
     },
+    Connect {
+        id: ConnectId,
+        is_open: bool,
+    },
     Burst {
         id: BurstId,
         results: Vec<PortResult>,
@@ -80,6 +84,7 @@ impl Input {
             | Self::Thaw
             | Self::Checked(_)
             | Self::Trace { .. }
+            | Self::Connect { .. }
             | Self::Burst { .. } => None,
             Self::V1(v1) => v1.sender(),
             Self::ProbeRequest(request) => Some(request.prober),

@@ -51,7 +51,9 @@ impl World {
     pub(super) fn denied(&self, from: HostId, to: HostId) -> Option<Failure> {
         let (here, there) = (&self.hosts[from.0], &self.hosts[to.0]);
         let dead = || (!there.runs()).then_some(Failure::Refused);
+        let walled_off = || self.is_walled_off(from, to).then_some(Failure::Timeout);
         here.outbound
+            .or_else(walled_off)
             .or_else(dead)
             .or(there.inbound)
             .or_else(|| self.denials.get(&(from, to)).copied())
@@ -133,6 +135,7 @@ impl World {
         self.spend(from, cpu::PROBE);
         let timeout = self.config.probe_timeout;
         let to = self.listening.get(target).copied();
+        self.count_dropped(from, to);
         if packets == Packets::Largest {
             let found = to.and_then(|to| self.size_limit(from, to));
             let detail = found.map(|bytes_max| FailureDetail::LargeLost(Some(bytes_max)));
@@ -268,6 +271,7 @@ impl World {
         timeout: Duration,
     ) {
         let to = self.listening.get(target).copied();
+        self.count_dropped(from, to.filter(|_| !matches!(request, Request::Join(_))));
         let old_bot = to.filter(|to| self.hosts[to.0].old_bot.is_some());
         if let Request::Exchange(exchange) = &request {
             self.hosts[from.0].gossip_sent += exchange.packed_len() as u64;

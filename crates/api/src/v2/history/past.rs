@@ -367,6 +367,7 @@ impl Past {
             left: Some(Vec::new()),
             history_problem: None,
             checks: None,
+            reach: None,
             quoted_incident: self.open.first().map(|first| first.incident.id.clone()),
             quoted_silence: self.open.first().and_then(Episode::quoted_silence),
         }

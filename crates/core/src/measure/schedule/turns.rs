@@ -50,9 +50,11 @@ struct ScheduledPair {
 }
 
 impl Schedule {
-    /// Sets the next turn of a pair.
+    /// Sets the next turn of a pair, if it is required.
     pub(crate) fn give_turn(&mut self, slot: Slot, reason: TurnReason, cx: &mut Context) {
-        let Some(member) = cx.members.get(slot) else { return };
+        let Some(member) = cx.members.get(slot).filter(|member| member.is_dialled) else {
+            return self.unschedule(slot, cx);
+        };
         let pair = ScheduledPair {
             slot,
             interval: cx.probe_interval(member),

@@ -48,5 +48,7 @@ pub(crate) const ATTEMPTS: u32 = 274;
 pub(crate) const PEER_CERTIFICATES: u32 = 275;
 /// Which of the attempts that went wrong took over a second.
 pub(crate) const LONG_ATTEMPTS: u32 = 276;
+/// The outcome of the rules of the source.
+pub(crate) const REACH: u32 = 277;
 /// The first of the entries that other parts of a bot publish. Kinds of the core stay below it.
 pub(crate) const TOPICS: u32 = 512;

@@ -9,6 +9,7 @@ use fixedbitset::FixedBitSet;
 use super::Scene;
 use crate::diagnosis::classify::Classified;
 use crate::diagnosis::one_way;
+use crate::evidence::Evidence;
 use crate::evidence::block::Block;
 use crate::evidence::matrix::{Index, NodeState};
 use crate::facts::pairs::{
@@ -79,6 +80,7 @@ impl Scene<'_> {
         let evidence = self.evidence;
         let index = evidence.matrix.index(name)?;
         let node = evidence.matrix.node(index)?;
+        let dials_it = |other| other != index && evidence.matrix.required().has(other, index);
         let mut facts = NodeFacts {
             name: name.clone(),
             host: node.record.target.host().to_owned(),
@@ -94,8 +96,9 @@ impl Scene<'_> {
             refused_while_running: node.refused_while_running(since),
             is_rejected: evidence.rejected.contains(index),
             shortage: None,
-            others: evidence.all.count_ones(..).saturating_sub(1),
-            has_witness: evidence.witnesses.ones().any(|other| other != index),
+            others: evidence.all.ones().filter(|other| dials_it(*other)).count(),
+            peers: self.peers(index),
+            has_witness: evidence.witnesses.ones().any(dials_it),
             inbound: Reach::default(),
             outbound_failing: 0,
             outbound_working: None,
@@ -103,10 +106,23 @@ impl Scene<'_> {
         if self.is_layer(Layer::Failing) {
             facts.shortage = self.shortage(node, *kind);
             facts.inbound = self.inbound(index, since);
-            facts.outbound_failing = evidence.bad[index].len();
+            facts.outbound_failing =
+                evidence.bad[index].iter().filter(|bad| !bad.is_implied).count();
             facts.outbound_working = evidence.works(index, since).map(|works| works.count_ones(..));
         }
         Some(facts)
+    }
+
+    /// The expected nodes with which a node has required pairs. `None` if these are all others.
+    fn peers(&self, node: Index) -> Option<NamedSide> {
+        let Evidence { matrix, all, .. } = self.evidence;
+        let mut peers = matrix.required().peers(node)? & all;
+        peers.remove(node);
+        if peers.count_ones(..) + 1 >= all.count_ones(..) {
+            return None;
+        }
+        let nodes = self.names(&peers);
+        Some(NamedSide { labels: self.exact_labels(&nodes, 1..=1), nodes, is_rest: false })
     }
 
     fn shortage(&self, node: &NodeState, kind: Kind) -> Option<Shortage> {
@@ -123,8 +139,8 @@ impl Scene<'_> {
         let mut reach = Reach::default();
         for source in self.evidence.witnesses.ones().filter(|source| *source != target) {
             let bad = &self.evidence.bad[source];
-            reach.failing +=
-                usize::from(bad.binary_search_by_key(&target, |bad| bad.target).is_ok());
+            let found = bad.binary_search_by_key(&target, |bad| bad.target);
+            reach.failing += usize::from(found.is_ok_and(|position| !bad[position].is_implied));
             reach.working += usize::from(self.works(source, target, since));
         }
         reach
@@ -148,6 +164,7 @@ impl Scene<'_> {
             from: self.side(from),
             to: self.side(to),
             both_ways: block.both,
+            has_way_back: self.evidence.matrix.requires_any(&block.to, &block.from),
             bridges: Vec::new(),
             silent_nodes: None,
         };

@@ -108,7 +108,8 @@ impl Scene<'_> {
         let summary = summarize(&found.cause.block(self.evidence), self.evidence);
         let classified = self.classify(&found.cause, &summary)?;
         let score = classified.block.weigh(self.evidence, &[]);
-        let counts = PairCounts { bad: score.bad, good: score.good };
+        let counts =
+            PairCounts { bad: score.bad.saturating_sub(summary.unrequired), good: score.good };
         let mut finding = self.finding(&found.cause, &classified, &summary, counts)?;
         let cause = FailingCause { scene: self, background, found, classified, summary, score };
 

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use canary_core::{
-    Attempts, CellNews, FailingPorts, Failure, Flaw, Incarnation, Instance, Lost, Row, State, Time,
-    TraceEnd, Unmeasured, Version, unmeasured,
+    Attempts, CellNews, FailingPorts, Failure, FailureDetail, Flaw, Incarnation, Instance,
+    LatencyCode, Lost, ReachOutcome, Row, State, Time, TraceEnd, Unmeasured, Version, unmeasured,
 };
 use fixedbitset::FixedBitSet;
 
@@ -41,7 +41,11 @@ pub(crate) struct RowData {
     pub(crate) attempted_at: Time,
     /// Nodes for which it has a result.
     pub(crate) known: FixedBitSet,
-    /// Those of them that it reached, but had no time to measure in its latest turns.
+    /// Nodes that it has reached at any time, also in an earlier process.
+    pub(crate) has_worked: FixedBitSet,
+    /// The outcome of its rules. `None` if its release has no rules.
+    pub(crate) reach: Option<ReachOutcome>,
+    /// Those of the `known` ones that it reached, but had no time to measure in its latest turns.
     pub(crate) overdue: FixedBitSet,
     /// Nodes that it fails to reach, in ascending order.
     pub(crate) failing: Vec<FailingPair>,
@@ -80,14 +84,18 @@ pub(super) struct RowToRead<'a> {
     pub(super) positions: &'a [u32],
     /// The nodes that are present and are measured at the usual interval.
     pub(super) regular: &'a FixedBitSet,
+    /// The nodes that the source must reach. `None` stands for all.
+    pub(super) required: Option<&'a FixedBitSet>,
     pub(super) now: Time,
     pub(super) timing: SourceTiming,
 }
 
 impl RowToRead<'_> {
-    /// The node at a position of the roster, if it is known here.
+    /// The node at a position of the roster, if it is known here and its pair is required.
     fn target(&self, position: usize) -> Option<u32> {
-        self.positions.get(position).copied().filter(|target| *target != UNKNOWN_NODE)
+        let target =
+            self.positions.get(position).copied().filter(|target| *target != UNKNOWN_NODE)?;
+        self.required.is_none_or(|required| required.contains(target as usize)).then_some(target)
     }
 }
 
@@ -103,6 +111,7 @@ impl RowData {
     pub(super) fn grow(&mut self, nodes: usize) {
         self.known.grow(nodes);
         self.overdue.grow(nodes);
+        self.has_worked.grow(nodes);
     }
 
     /// Removes a node, because its index will be assigned to another one.
@@ -110,6 +119,7 @@ impl RowData {
         if index < self.known.len() {
             self.known.set(index, false);
             self.overdue.set(index, false);
+            self.has_worked.set(index, false);
         }
         self.failing.retain(|failing| failing.target as usize != index);
         self.large_lost.retain(|failing| failing.target as usize != index);
@@ -234,6 +244,9 @@ impl RowData {
         }
         let is_known = cell.state != State::Unknown;
         self.known.set(target as usize, is_known);
+        if matches!(cell.state, State::Ok { .. }) || detail.is_some_and(shows_answer) {
+            self.has_worked.insert(target as usize);
+        }
         let failure = match cell.state {
             State::Failed(kind) => Some(FailingPair {
                 target,
@@ -288,6 +301,10 @@ impl RowData {
         self.presented = row.peer_certificates().map(|all| {
             all.into_iter().map(|(name, expires)| PresentedCertificate { name, expires }).collect()
         });
+        self.reach = row.reach();
+        let worked = self.reach.iter().flat_map(|reach| &reach.worked);
+        self.has_worked
+            .extend(worked.filter_map(|position| Some(input.target(*position as usize)? as usize)));
         self.delays = Vec::new();
         for pair in row.frame().slower().into_iter().flatten() {
             if let Some(target) = input.target(pair.place as usize) {
@@ -379,6 +396,22 @@ impl RowData {
         if self.expires.is_some() { 3 } else { 2 }
     }
 
+    /// The round trip of one of its probes. A lost packet delays only one of the two times.
+    pub(crate) fn round_trip(&self, total: LatencyCode, request: Option<LatencyCode>) -> Duration {
+        let of_total = total.decode() / self.round_trips();
+        request.map_or(of_total, |request| request.decode().min(of_total))
+    }
+
+    /// Whether a frame of its present process was read.
+    pub(crate) fn has_frame(&self) -> bool {
+        self.version > 0
+    }
+
+    /// Whether it fails to reach a node.
+    pub(super) fn fails(&self, target: Index) -> bool {
+        self.latest_failure(target as u32).is_some()
+    }
+
     /// The pairs that are bad now in a layer.
     pub(crate) fn bad(&self, layer: Layer) -> &[FailingPair] {
         if layer == Layer::Large { &self.large_lost } else { &self.failing }
@@ -408,6 +441,11 @@ impl RowData {
         );
         all.filter(move |flicker| now.since(flicker.at) < interval * MODEL.flicker_turns)
     }
+}
+
+/// Whether a failure shows that some connections of its pair are answered.
+fn shows_answer(detail: FailureDetail) -> bool {
+    detail == FailureDetail::Intermittent || detail.is_large_lost()
 }
 
 /// Whether a cell is a success that its source had no time to repeat.

@@ -1,0 +1,64 @@
+//! The rules of a bot, and the tests of its never rules.
+
+use super::{Core, Snapshot};
+use crate::context::Timer;
+use crate::context::output::ConnectId;
+use crate::identity::Record;
+use crate::limits::WATCH_INTERVAL;
+use crate::reach::Rules;
+use crate::reach::shape::Shape;
+use crate::util::time::Now;
+
+static NO_RULES: Rules = Rules::NONE;
+
+impl Snapshot {
+    /// The rules of this bot.
+    #[doc(hidden)]
+    pub fn rules(&self) -> &Rules {
+        self.own_row.as_ref().and_then(|row| row.rules()).unwrap_or(&NO_RULES)
+    }
+
+    /// Whether this bot must reach a node. It connects to no other node.
+    #[doc(hidden)]
+    pub fn dials(&self, node: &Record) -> bool {
+        self.rules().requires(&self.me, node)
+    }
+
+    /// Returns a test for nodes that so many others dial that they must be spared.
+    #[doc(hidden)]
+    pub fn crowded(&self) -> impl Fn(&Record) -> bool {
+        let rules = self.rules();
+        let others = self.present().map(|member| &member.record);
+        let roles: Vec<_> = others.chain([&self.me]).map(|node| rules.role(node)).collect();
+        let shape = Shape::new(rules, roles.iter());
+        move |node| shape.is_crowded(&rules.role(node), rules)
+    }
+}
+
+impl Core {
+    /// Sets the rules. `has_credentials` says that peers need a mesh token or a certificate. Only
+    /// then does this bot admit a node without dialling it back.
+    #[must_use]
+    pub fn with_rules(mut self, rules: Rules, has_credentials: bool) -> Self {
+        if !rules.is_empty() {
+            let first_call = WATCH_INTERVAL.mul_f64(self.cx.rng.f64());
+            self.cx.deadlines.timers.set(Timer::Watch, self.cx.now.time + first_call);
+        }
+        self.cx.members.set_rules(rules);
+        self.membership.set_credentials_required(has_credentials);
+        self
+    }
+
+    /// Handles the result of a connection that [`Output::Connect`](crate::Output::Connect) ordered.
+    /// `is_open` is `None` if this host could not try it.
+    pub fn handle_connect(&mut self, id: ConnectId, is_open: Option<bool>, now: Now) {
+        self.take_input(None, now);
+        self.never_tests.connect_ended(id, is_open, now.time);
+    }
+
+    /// Orders the tests that are due, and publishes the latest outcomes.
+    pub(super) fn poll_never_tests(&mut self) {
+        let report = self.never_tests.poll(&mut self.cx);
+        self.publisher.publish_never(report.outcomes, report.is_urgent, &mut self.cx);
+    }
+}

@@ -1,0 +1,80 @@
+//! Forbidden connections that work, as their sources publish them.
+
+use std::collections::BTreeMap;
+
+use canary_core::limits::NEVER_INTERVAL;
+use canary_core::reach::RuleId;
+use canary_core::{NeverOutcome, Snapshot};
+
+use super::RuleState;
+use crate::evidence::matrix::{Matrix, NodeState};
+use crate::facts::Statement;
+use crate::facts::reach::{Breaches, ReachProblem};
+use crate::finding::{Finding, Key, wall};
+use crate::incident::{Culprit, Kind, NamedPair, Severity, Subkind};
+use crate::limits::PROPAGATION;
+
+/// One finding for each rule. It includes rules that only other bots have. The latest row of a dead
+/// source still counts: only a test can end a breach.
+pub(super) fn findings(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
+    let mut by_rule: BTreeMap<RuleId, Vec<(&NodeState, &NeverOutcome)>> = BTreeMap::new();
+    for (_, node) in matrix.nodes().filter(|(_, node)| node.expected) {
+        for outcome in outcomes(node) {
+            by_rule.entry(outcome.rule).or_default().push((node, outcome));
+        }
+    }
+    by_rule.iter().filter_map(|(rule, sources)| finding(*rule, sources, snapshot)).collect()
+}
+
+fn finding(
+    id: RuleId,
+    sources: &[(&NodeState, &NeverOutcome)],
+    snapshot: &Snapshot,
+) -> Option<Finding> {
+    let all = sources.iter().flat_map(|(_, outcome)| &outcome.breaches);
+    let since = all.map(|breach| breach.since).min()?;
+    let mut breaches = Breaches {
+        rule: snapshot.rules().all().iter().find(|rule| rule.id() == id).cloned(),
+        port: sources[0].1.port,
+        listed: Vec::new(),
+        open: 0,
+        closed: 0,
+    };
+    for (node, outcome) in sources {
+        breaches.open += outcome.open as usize;
+        breaches.closed += outcome.closed as usize;
+        for breach in &outcome.breaches {
+            let (source, target) = (node.name().clone(), breach.target.clone());
+            breaches.listed.push(NamedPair { source, target });
+        }
+    }
+    breaches.listed.sort_unstable();
+    let culprit = Culprit::from_pairs(&breaches.listed);
+    let statement = Statement::Reach(ReachProblem::Breaches(breaches));
+    Some(Finding {
+        key: Key::rule("never", id),
+        subkind: Some(Subkind::ForbiddenConnection),
+        severity: Severity::Critical,
+        since: Some(wall(since, snapshot.now)),
+        // The first message names all sources, once each has had its turn.
+        lasts_min: NEVER_INTERVAL + PROPAGATION,
+        ..Finding::new(Kind::TargetUnanswered, culprit, statement)
+    })
+}
+
+/// Adds the tests of a source that has so many `pairs` of the rule.
+pub(super) fn count(state: &mut RuleState, source: &NodeState, pairs: usize) {
+    let id = state.rule.id();
+    let Some(outcome) = outcomes(source).iter().find(|outcome| outcome.rule == id) else { return };
+    let open = pairs.min(outcome.open as usize);
+    let ambiguous = (pairs - open).min(outcome.ambiguous as usize);
+    state.broken += open;
+    state.untestable += ambiguous;
+    if source.is_heard {
+        state.holding += (pairs - open - ambiguous).min(outcome.closed as usize);
+    }
+}
+
+fn outcomes(node: &NodeState) -> &[NeverOutcome] {
+    node.row_data.reach.as_ref().map_or(&[], |reach| &reach.never)
+}

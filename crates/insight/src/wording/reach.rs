@@ -1,0 +1,167 @@
+//! The sentences about rules, and about failing pairs that no single cause fits.
+
+use std::time::Duration;
+
+use canary_core::Wall;
+use canary_core::reach::{Rule, Side};
+
+use super::pairs::how_they_fail;
+use super::phrase::{clock, count, inflect, list};
+use super::sentence::Draft;
+use crate::facts::reach::{Breaches, Exceeded, Excess, Pattern, ReachProblem, RuleProblem};
+use crate::incident::NamedPair;
+
+/// The most pairs that one line of evidence lists.
+const PAIRS_LISTED: usize = 12;
+
+/// The advice about pairs that have never worked, in a mesh without rules.
+const MAY_BE_DESIGN: &str = "open the firewall, or state a design by --reach or --never; \
+                             `canary-bot reach suggest` prints the rules";
+/// The same in a mesh with rules.
+const MAY_BE_WRONG_RULE: &str = "the rules require them; open the firewall, or correct the rules";
+
+pub(super) fn describe(problem: &ReachProblem, since: Wall, now: Wall) -> Draft {
+    match problem {
+        ReachProblem::Breaches(breaches) => describe_breaches(breaches, &clock(since, now)),
+        ReachProblem::Excess(excess) => describe_excess(excess),
+    }
+}
+
+fn describe_breaches(breaches: &Breaches, since: &str) -> Draft {
+    let Breaches { rule, port, listed, open, closed } = breaches;
+    let NamedPair { source, target } = &listed[0];
+    let rule = match rule {
+        Some(rule) => format!("the never rule '{rule}'"),
+        None => "a never rule of its own".to_owned(),
+    };
+    let mut draft = Draft::new(
+        format!("{source} can connect to {target}, and must not"),
+        format!("{rule} has been broken since {since}; look at the firewall between them"),
+    );
+    draft.has_since = false;
+    let more = (*open > 1).then(|| format!("{} in all", count(*open, "open pair")));
+    let details: Vec<_> = port.map(|port| format!("port {port}")).into_iter().chain(more).collect();
+    draft.detail = details.join(", ");
+    draft.evidence.push(format!("open: {}", pairs(listed, *open)));
+    draft.evidence.push(format!("{} of the rule {} closed", count(*closed, "pair"), are(*closed)));
+    draft
+}
+
+fn describe_excess(Excess { rule, exceeded, listed, all }: &Excess) -> Draft {
+    let way = match &listed[..] {
+        [NamedPair { source, target }] => format!("from {source} to {target}"),
+        _ => format!("of {} of {all} pairs", listed.len()),
+    };
+    let head = match exceeded {
+        Exceeded::Rtt(rtt) => format!("The round trip {way} has been about {}", exact_time(*rtt)),
+        Exceeded::Loss(share) => {
+            format!("About {} % of the packets {way} have been lost", two_digits(share * 100.0))
+        }
+    };
+    Draft::new(head, format!("that exceeds the limit of the rule '{rule}'"))
+        .with_evidence(format!("the pairs: {}", pairs(listed, listed.len())))
+}
+
+pub(super) fn describe_pattern(pattern: &Pattern) -> Draft {
+    let Pattern { failing, all, .. } = *pattern;
+    let mut parts: Vec<_> = pattern.parts.iter().map(way).collect();
+    if pattern.left_out > 0 {
+        parts.push(format!("and {}", count(pattern.left_out, "further pair")));
+    }
+    let have = inflect(failing, "has", "have");
+    let mut draft = match pattern.never_worked {
+        true => {
+            Draft::new(format!("{failing} of {all} pairs {have} never worked"), parts.join(", "))
+        }
+        false => Draft::new(format!("{failing} of {all} pairs {have} failed"), parts.join(", ")),
+    };
+    draft.has_since = !pattern.never_worked;
+    draft.append(match pattern.never_worked {
+        true => never_worked_advice(pattern.has_rules),
+        false => "no single cause fits; look for a new firewall rule or a changed route",
+    });
+    draft.with_evidence(how_they_fail(&pattern.failures))
+}
+
+/// Says that the pairs of one cause have never worked.
+pub(super) fn add_never_worked(has_rules: bool, draft: &mut Draft) {
+    draft.append("these connections have never worked since their bots started");
+    draft.evidence.push(never_worked_advice(has_rules).to_owned());
+}
+
+fn never_worked_advice(has_rules: bool) -> &'static str {
+    if has_rules { MAY_BE_WRONG_RULE } else { MAY_BE_DESIGN }
+}
+
+/// The pairs of a rule, such as `from tier=db to all nodes`.
+fn way(rule: &Rule) -> String {
+    let name =
+        |side: &Side| if *side == Side::All { "all nodes".to_owned() } else { side.to_string() };
+    match rule.sides() {
+        None => format!("within each {}", rule.same_key().unwrap_or_default()),
+        Some([one, other]) if one == other => format!("among {}", name(one)),
+        Some([one, other]) if rule.is_both_ways() => {
+            format!("between {} and {}", name(one), name(other))
+        }
+        Some([from, to]) => format!("from {} to {}", name(from), name(to)),
+    }
+}
+
+/// The first of so many pairs in `all`.
+fn pairs(listed: &[NamedPair], all: usize) -> String {
+    let shown = listed.iter().take(PAIRS_LISTED);
+    let shown: Vec<_> = shown.map(|pair| format!("{} → {}", pair.source, pair.target)).collect();
+    match all.saturating_sub(shown.len()) {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
+
+/// A limit may be below a millisecond.
+fn exact_time(time: Duration) -> String {
+    format!("{} ms", two_digits(time.as_secs_f64() * 1000.0))
+}
+
+fn two_digits(number: f64) -> String {
+    let decimals = (1.0 - number.log10().floor()).clamp(0.0, 4.0) as usize;
+    format!("{number:.decimals$}")
+}
+
+fn are(number: usize) -> &'static str {
+    inflect(number, "is", "are")
+}
+
+/// A mistake in the rules, and how to correct it.
+pub(crate) fn problem(problem: &RuleProblem) -> String {
+    match problem {
+        RuleProblem::Split { me, apart, left } if left.is_empty() => format!(
+            "The rules split the mesh: no required pairs lead from {me} to {}; add a rule, or \
+             correct their labels.",
+            list(apart)
+        ),
+        RuleProblem::Split { me, apart, left } => format!(
+            "{me} is cut off from {}, because {} left the mesh and the rules allow no other way.",
+            list(apart),
+            list(left)
+        ),
+        RuleProblem::Differ { me, has_rules, differing } => {
+            let have = inflect(differing.len(), "has", "have");
+            let difference = match has_rules {
+                true => format!("other rules than {me}"),
+                false => format!("rules, and {me} has none"),
+            };
+            format!("{} {have} {difference}; give all bots the same rules.", list(differing))
+        }
+        RuleProblem::TooOld(old) => format!(
+            "{} {} too old for rules, and {} all nodes; upgrade {}.",
+            list(old),
+            are(old.len()),
+            inflect(old.len(), "dials", "dial"),
+            inflect(old.len(), "it", "them")
+        ),
+        RuleProblem::Unmatched { rule, side } => format!(
+            "The {} rule '{rule}' has no effect: no node matches {side}.",
+            rule.kind().as_str()
+        ),
+    }
+}
