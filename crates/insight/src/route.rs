@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use canary_core::reach::Need;
 use canary_core::{DatedTrace, Failure, NodeName, Snapshot, Trace, TraceEnd};
 
 use crate::facts::route::{Agreement, FaultyRoute, NextHop, Onward, RouteEnd};
@@ -41,6 +42,7 @@ pub(crate) fn locate(finding: &Finding, snapshot: &Snapshot) -> Vec<FaultyRoute>
     }
     let mut routes = Vec::new();
     for [sources, targets] in directions {
+        let sources = &dialling(sources, targets, snapshot);
         let mut traces = DirectionTraces::read(sources, targets, snapshot);
         // Something answers the probes. If a trace gets no answer, that router only limits its
         // answers, and the packets do not end before it.
@@ -58,6 +60,19 @@ pub(crate) fn locate(finding: &Finding, snapshot: &Snapshot) -> Vec<FaultyRoute>
         });
     }
     routes
+}
+
+/// The sources that must reach any of the targets. No others trace them.
+fn dialling(sources: &[NodeName], targets: &[NodeName], snapshot: &Snapshot) -> Vec<NodeName> {
+    let rules = snapshot.rules();
+    let role =
+        |name: &NodeName| rules.role(snapshot.member(name).map_or(&snapshot.me, |of| &of.record));
+    let targets: BTreeSet<_> = targets.iter().map(role).collect();
+    let dials = |source: &&NodeName| {
+        let source = role(source);
+        targets.iter().any(|target| rules.need(&source, target) == Need::Required)
+    };
+    sources.iter().filter(dials).cloned().collect()
 }
 
 /// The label of the side of a culprit that has exactly these nodes.

@@ -10,6 +10,7 @@ mod parallel;
 mod past;
 mod play;
 mod script;
+mod shape;
 mod transcript;
 mod truth;
 
@@ -27,6 +28,7 @@ use self::parallel::for_each_played;
 use self::past::Past;
 pub use self::play::Detail;
 use self::play::{Life, Observer};
+use self::shape::Shape;
 use self::truth::{Expected, Truth};
 
 /// An incident that opens later than this after the repair is not merely late: all results of the
@@ -303,7 +305,9 @@ fn describe(case: &Case, missed: BTreeSet<&str>, script: Option<Vec<String>>) ->
         (false, _) => Vec::from_iter(missed).join(", "),
     };
     let healthy = if case.faults.is_empty() { " --healthy" } else { "" };
-    let replay = format!("replay: canary-sim --generate 1 --seed {}{healthy} --script", case.seed);
+    let shapes = if case.shape == Shape::Flat { "" } else { " --shapes" };
+    let replay =
+        format!("replay: canary-sim --generate 1 --seed {}{healthy}{shapes} --script", case.seed);
     let mut lines = vec![format!("missed: {missed}"), case.to_string(), replay];
     lines.extend(script.unwrap_or_default());
     lines.join("\n  ") + "\n"

@@ -64,6 +64,9 @@ struct Args {
     /// With --generate: leaves out the faults
     #[arg(long, requires = "generate")]
     healthy: bool,
+    /// With --generate: gives the networks hubs, NAT or tiers, and the bots the rules for them
+    #[arg(long, requires = "generate", conflicts_with = "brief")]
+    shapes: bool,
     /// With --generate: puts the hosts behind lines like real ones, and scores the messages that
     /// would be sent
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "script"])]
@@ -130,6 +133,7 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
             return Ok(generate::brief::run(cases.map(sized), args.length, &mut out)?);
         }
         let cases = cases.map(|case| if args.healthy { case.healthy() } else { case });
+        let cases = cases.map(|case| if args.shapes { case.shaped() } else { case });
         if args.messages {
             return Ok(generate::messages::run(cases.map(Case::realistic), &mut out)?.are_good());
         }

@@ -189,9 +189,11 @@ impl World {
         }
     }
 
-    /// The join targets of a host: those of the first three hosts that exist already.
+    /// The join targets of a host: those of the first three hosts that exist already, and to which
+    /// the firewall lets it connect.
     pub fn seeds_of(&self, of: HostId) -> Vec<HostId> {
-        self.ids().take(3).filter(|seed| *seed != of).collect()
+        let is_open = |seed: &HostId| *seed == of || !self.is_walled_off(of, *seed);
+        self.ids().filter(is_open).take(3).filter(|seed| *seed != of).collect()
     }
 
     /// The same on an island.
@@ -211,9 +213,15 @@ impl World {
 
     /// The same with labels.
     pub fn add_labelled(&mut self, name: &str, labels: Labels, seeds: &[HostId]) -> HostId {
+        let id = self.add_stopped(name, labels);
+        self.start(id, seeds);
+        id
+    }
+
+    /// Adds a host with labels, on which no bot runs yet.
+    pub fn add_stopped(&mut self, name: &str, labels: Labels) -> HostId {
         let id = self.add_host(name, target_of(HostId(self.hosts.len())));
         self.hosts[id.0].labels = labels;
-        self.start(id, seeds);
         id
     }
 

@@ -16,13 +16,12 @@ use crate::facts::reach::Pattern;
 use crate::facts::{Doubt, Hold, Statement};
 use crate::finding::{Finding, Key, wall};
 use crate::incident::{Culprit, Group, Kind, Pairs, Subkind};
-use crate::limits::LASTS_MIN;
+use crate::limits::{ATTEMPT, LASTS_MIN, PROPAGATION};
 use crate::model::MODEL;
 use crate::reach::LabelledNode;
 use crate::reach::cover::cover;
 
-/// A pair fails steadily after so many failures in a row. With the default interval, the third is
-/// known after 5 s.
+/// A pair fails steadily after so many failures in a row.
 const STREAK_MIN: u8 = 3;
 /// Fewer pairs are no pattern: each can be named as a path.
 const PAIRS_MIN: usize = 4;
@@ -72,12 +71,16 @@ impl PairSet {
         self.targets.get(source).is_some_and(|targets| targets.contains(pair.target as usize))
     }
 
-    /// Whether nearly all pairs have failed several times in a row.
+    /// Whether nearly all pairs have failed several times in a row, and for so long that a cause
+    /// which fits them would be an incident by now.
     fn is_steady(&self, matrix: &Matrix) -> bool {
+        let lasts_min = matrix.pair_interval() + ATTEMPT + 3 * PROPAGATION;
         let is_young = |(source, pair): &&(Index, FailingPair)| {
             let interval = matrix.interval_of(pair.target as usize);
             let streak = matrix.node(*source).map(|node| pair.streak(node.holds_at, interval));
-            pair.is_intermittent() || streak < Some(STREAK_MIN)
+            pair.is_intermittent()
+                || streak < Some(STREAK_MIN)
+                || matrix.now().since(pair.first) < lasts_min
         };
         self.pairs.iter().filter(is_young).count() * MODEL.nearly < self.len()
     }

@@ -97,6 +97,7 @@ impl Headline<'_> {
         let are = tense.verb("are", "were");
         let has = tense.verb("has", "had");
         let have = tense.verb("have", "had");
+        let among = if from == to { format!("among {from}") } else { way.clone() };
         match subkind {
             Subkind::NodeRefused => format!("{who} {is} refused"),
             Subkind::LargePacketsLost => format!("Large packets {way} {are} lost"),
@@ -121,16 +122,16 @@ impl Headline<'_> {
             }
             Subkind::AddressConflict => format!("Two machines {have} the address of {who}"),
             Subkind::CertificateExpired => format!("The certificate of {who} {has} expired"),
-            Subkind::NeverWorked => format!("Some connections {way} {have} never worked"),
+            Subkind::NeverWorked => format!("Some connections {among} {have} never worked"),
             Subkind::ManyPairsFail => {
-                format!("Many connections {way} {}", tense.verb("fail", "failed"))
+                format!("Many connections {among} {}", tense.verb("fail", "failed"))
             }
             Subkind::ForbiddenConnection => {
                 format!("{from} {} connect to {to}, and must not", tense.verb("can", "could"))
             }
             Subkind::LimitExceeded => {
                 format!(
-                    "Connections {way} {} the limit of their rule",
+                    "Connections {among} {} the limit of their rule",
                     tense.verb("exceed", "exceeded")
                 )
             }

@@ -31,7 +31,7 @@ fn describe_breaches(breaches: &Breaches, since: &str) -> Draft {
     let Breaches { rule, port, listed, open, closed } = breaches;
     let NamedPair { source, target } = &listed[0];
     let rule = match rule {
-        Some(rule) => format!("the never rule '{rule}'"),
+        Some(rule) => format!("the never rule {}", quoted(rule)),
         None => "a never rule of its own".to_owned(),
     };
     let mut draft = Draft::new(
@@ -58,7 +58,7 @@ fn describe_excess(Excess { rule, exceeded, listed, all }: &Excess) -> Draft {
             format!("About {} % of the packets {way} have been lost", two_digits(share * 100.0))
         }
     };
-    Draft::new(head, format!("that exceeds the limit of the rule '{rule}'"))
+    Draft::new(head, format!("that exceeds the limit of the rule {}", quoted(rule)))
         .with_evidence(format!("the pairs: {}", pairs(listed, listed.len())))
 }
 
@@ -105,6 +105,12 @@ fn way(rule: &Rule) -> String {
         }
         Some([from, to]) => format!("from {} to {}", name(from), name(to)),
     }
+}
+
+/// A rule in the text of an incident. Chat services take `<` and `>` for markup, and rules may have
+/// these arrows as well.
+fn quoted(rule: &Rule) -> String {
+    format!("'{rule}'").replace("<->", "↔").replace("->", "→")
 }
 
 /// The first of so many pairs in `all`.

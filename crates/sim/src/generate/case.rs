@@ -7,6 +7,7 @@ use canary_core::Failure;
 use fastrand::Rng;
 
 use super::lines::{Lines, Restart};
+use super::shape::Shape;
 use crate::world::{Effect, Link, PARALLEL_LINKS};
 
 /// How long a fault lasts, unless it happens once.
@@ -19,6 +20,7 @@ pub struct Case {
     /// The zone and the rack of each host. The last entry is for the services that hosts check.
     pub(super) sites: Vec<(usize, usize)>,
     pub(super) labelled: Labelled,
+    pub(super) shape: Shape,
     /// The number of core routers. `None` if the hosts are connected directly.
     pub(super) cores: Option<u8>,
     /// The link between all hosts.
@@ -111,6 +113,7 @@ impl Case {
             labelled: [Labelled::Nothing, Labelled::Zones, Labelled::ZonesAndRacks][rng.usize(..3)],
             cores: (rng.u8(..4) > 0).then(|| rng.u8(2..=4)),
             link: if is_wan { wan(rng) } else { Link::default() },
+            shape: Shape::Flat,
             lines: Lines::default(),
             restart: None,
             probe_interval: Duration::from_secs(spread(rng, 3.0, 21.0) as u64),
@@ -137,6 +140,18 @@ impl Case {
             restart = Some(Restart { at, is_orderly: rng.bool() });
         }
         Self { link: Link::default(), lines, restart, ..self }
+    }
+
+    /// The same hosts and faults with hubs, NAT or tiers, and with rules that state them.
+    #[must_use]
+    pub fn shaped(self) -> Self {
+        let rng = &mut Rng::with_seed(self.seed ^ 0x7368_6170);
+        Self { shape: Shape::draw(self.hosts(), rng), ..self }
+    }
+
+    /// Whether the rules require a pair. Every host checks the services.
+    pub(super) fn requires(&self, from: usize, to: usize) -> bool {
+        from.max(to) == self.hosts() || self.shape.requires(from, to, self.hosts())
     }
 
     /// The same mesh without its faults.
@@ -277,6 +292,9 @@ impl fmt::Display for Case {
             link.jitter,
             link.loss * 100.0
         )?;
+        if self.shape != Shape::Flat {
+            write!(f, ", {:?}", self.shape)?;
+        }
         write!(f, "{}", self.lines)?;
         if let Some(restart) = self.restart {
             write!(f, "; a restart at {:?}", restart.at)?;

@@ -103,6 +103,8 @@ pub(super) fn world(case: &Case, rng: &mut Rng) -> World {
     let config = Config { probe_interval: case.probe_interval, ..Config::default() };
     let mut world = World::new(case.seed, config, case.link);
     world.start_pulses(case.seed);
+    world.set_rules(case.shape.rules());
+    world.set_firewall(Some(case.shape.rules()).filter(|rules| !rules.is_empty()));
     if let Some(cores) = case.cores {
         let zones: Vec<_> = case.sites[..case.hosts()].iter().map(|(zone, _)| *zone).collect();
         world.add_routers(&zones, case.seed);
@@ -121,9 +123,11 @@ fn add(case: &Case, site: usize, world: &mut World, rng: &mut Rng) {
     let (zone, rack) = case.sites[site];
     let labels = [(Labelled::Zones, "zone", zone), (Labelled::ZonesAndRacks, "rack", rack)];
     let labels = labels.into_iter().filter(|(from, ..)| case.labelled >= *from);
-    let labels = Labels::new(labels.map(|(_, key, value)| (key.to_owned(), value.to_string())));
-    let seeds = world.seeds_of(HostId(world.len()));
-    let id = world.add_labelled(&name(world.len()), labels.expect("the labels are valid"), &seeds);
+    let labels = labels.map(|(_, key, value)| (key, value));
+    let labels = labels.chain(case.shape.role(site, case.hosts()).map(|role| ("role", role)));
+    let labels = Labels::new(labels.map(|(key, value)| (key.to_owned(), value.to_string())));
+    let id = world.add_stopped(&name(world.len()), labels.expect("the labels are valid"));
+    world.start(id, &world.seeds_of(id));
     world.set_clock(id, Clock { ahead_micros: rng.u32(..), drift_ppm: rng.i32(-100..=100) });
     if let Some(uplink) = case.lines.of_site.get(site) {
         world.set_uplink(id, *uplink);

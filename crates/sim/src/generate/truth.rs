@@ -86,7 +86,15 @@ impl Case {
     fn pairs(&self, has: impl Fn(usize, usize) -> bool) -> Pairs {
         let sites = self.hosts() + usize::from(self.has_checks);
         let all = (0..sites).flat_map(|a| (a + 1..sites).map(move |b| (a, b)));
-        all.filter(|(a, b)| has(*a, *b) || has(*b, *a)).collect()
+        let linked = all.filter(|(a, b)| self.requires(*a, *b) || self.requires(*b, *a));
+        linked.filter(|(a, b)| has(*a, *b) || has(*b, *a)).collect()
+    }
+
+    /// Whether a fault affects probes between two sites. A firewall stops only the connections that
+    /// the first one opens, all else affects the answers as well.
+    fn hits(&self, fault: &Planted, from: usize, to: usize) -> bool {
+        let is_firewall = matches!(fault.effect, Some(Effect::Block(_)));
+        self.covers(fault.location, from, to) && (!is_firewall || self.requires(from, to))
     }
 
     /// Whether every connection that a fault covers fails while it is active.
@@ -123,7 +131,7 @@ impl Case {
     }
 
     /// The evidence that the probes of these pairs are expected to give, in nats.
-    fn evidence(&self, fault: &Planted, pairs: usize) -> f64 {
+    fn evidence(&self, fault: &Planted, pairs: &Pairs) -> f64 {
         let is_one_way = matches!(fault.location, Location::FromHost(_) | Location::ToHost(_));
         let ways = if is_one_way { 1 } else { 2 };
         let lost = |loss: f64, packets: i32| 1.0 - (1.0 - loss).powi(packets);
@@ -150,7 +158,10 @@ impl Case {
             }
             _ => self.probe_interval.as_secs_f64(),
         };
-        let probes = 2.0 * pairs as f64 * (fault.ends - fault.begins).as_secs_f64() / interval;
+        let both_ways =
+            pairs.iter().filter(|(a, b)| self.requires(*a, *b) && self.requires(*b, *a));
+        let directions = pairs.len() + both_ways.count();
+        let probes = directions as f64 * (fault.ends - fault.begins).as_secs_f64() / interval;
         probes * divergence(shown * self.share(fault.location) * fault.duty(), by_chance)
     }
 
@@ -159,11 +170,12 @@ impl Case {
         let is_cut = |a: usize, b: usize| {
             let total = || self.faults.iter().filter(|fault| self.is_total(fault));
             let fails = |from, to| {
-                total().any(|fault| {
-                    self.covers(fault.location, from, to)
-                        || fault.effect == Some(Effect::Drop(1.0))
-                            && self.covers(fault.location, to, from)
-                })
+                !self.requires(from, to)
+                    || total().any(|fault| {
+                        self.covers(fault.location, from, to)
+                            || fault.effect == Some(Effect::Drop(1.0))
+                                && self.covers(fault.location, to, from)
+                    })
             };
             fails(a, b) && fails(b, a)
         };
@@ -191,7 +203,7 @@ impl<'a> Truth<'a> {
     /// For an observer that gets the results of these hosts.
     pub(super) fn seen_by(case: &'a Case, heard: Vec<usize>) -> Self {
         let service = case.hosts();
-        let of = |fault: &Planted| case.pairs(|a, b| case.covers(fault.location, a, b));
+        let of = |fault: &Planted| case.pairs(|a, b| case.hits(fault, a, b));
         let (mut pairs, mut expected) = (Vec::new(), Vec::new());
         for (number, fault) in case.faults.iter().enumerate() {
             let own = of(fault);
@@ -211,9 +223,9 @@ impl<'a> Truth<'a> {
             let masked: Pairs = masking.flat_map(|(_, strong)| of(strong)).chain(unseen).collect();
             let shared: Pairs =
                 others().flat_map(|(_, other)| of(other)).chain(masked.clone()).collect();
-            let shown = own.difference(&masked).count();
-            expected.push(match case.evidence(fault, shown) - 2.0 * (service as f64).ln() {
-                _ if shown == 0 => Expected::Hidden,
+            let shown = &own - &masked;
+            expected.push(match case.evidence(fault, &shown) - 2.0 * (service as f64).ln() {
+                _ if shown.is_empty() => Expected::Hidden,
                 EVIDENCE_MIN.. => Expected::Named,
                 _ => Expected::Faint,
             });
@@ -250,6 +262,10 @@ impl<'a> Truth<'a> {
                 Culprit::Groups { from, to, .. } if from == to => match from.label.as_deref() {
                     None => false,
                     Some("rack=*") => rack == other_rack,
+                    Some("role=*") => {
+                        let role = |host| self.case.shape.role(host, service);
+                        role(a) == role(b)
+                    }
                     Some(_) => zone == other_zone,
                 },
                 _ => false,

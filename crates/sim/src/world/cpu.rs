@@ -103,6 +103,17 @@ impl World {
         self.hosts.iter().map(|host| host.cpu.used).sum()
     }
 
+    /// The CPU time that one host has used so far.
+    pub fn cpu_used_by(&self, id: HostId) -> Duration {
+        self.hosts[id.0].cpu.used
+    }
+
+    /// How many probes and requests one host has sent or answered so far.
+    pub fn messages_sent_by(&self, id: HostId) -> u64 {
+        let host = &self.hosts[id.0];
+        host.probes_sent + host.requests_sent + host.probes_answered + host.next_request
+    }
+
     pub(super) fn spend(&mut self, id: HostId, cost: Duration) {
         let now = self.now;
         self.hosts[id.0].cpu.spend(cost, now);

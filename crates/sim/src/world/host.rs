@@ -84,6 +84,7 @@ pub(super) struct Host {
     pub(super) requests_sent: u64,
     /// Probes that it sent.
     pub(super) probes_sent: u64,
+    pub(super) probes_answered: u64,
     pub(super) next_request: u64,
     /// The callers that wait for the replies to requests.
     pub(super) waiting: BTreeMap<RequestId, Waiting>,
@@ -130,6 +131,7 @@ impl Host {
             gossip_sent: 0,
             requests_sent: 0,
             probes_sent: 0,
+            probes_answered: 0,
             next_request: 0,
             waiting: BTreeMap::new(),
             open_calls: BTreeMap::new(),
@@ -284,6 +286,7 @@ impl World {
                     Some(core) => std::sync::Arc::clone(core.record()),
                     None => self.old_bot_for(id, request.prober),
                 };
+                self.hosts[id.0].probes_answered += 1;
                 return self.answer_probe(id, request, &record);
             }
             input => input,
