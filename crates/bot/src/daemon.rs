@@ -14,6 +14,7 @@ use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use canary_core::reach::{RuleKind, Rules};
 use canary_net::tls::{ClientAuth, Mode};
 
 use crate::{Bot, End, serve_api};
@@ -120,6 +121,8 @@ async fn run_at(
         address = %me.target,
         targets = targets.join(","),
         mesh_name = me.mesh.as_str(),
+        reach = listed(&settings.rules, RuleKind::Reach),
+        never = listed(&settings.rules, RuleKind::Never),
         tls = %if again.shared.is_some() { "shared" } else { mode_name(mode) },
         mesh_token = if has_mesh_token { "yes" } else { "no" },
         mesh = %bot.address(),
@@ -222,6 +225,13 @@ pub(crate) fn described(settings: &Settings, guard: canary_net::Guard) -> crate:
         Join::Host(host) => builder.host(host),
     };
     settings.seeds.iter().fold(builder, |builder, seed| builder.seed(seed.clone()))
+}
+
+/// The rules of one kind as their variable has them. `None` if there are none.
+fn listed(rules: &Rules, kind: RuleKind) -> Option<String> {
+    let of_kind = rules.all().iter().filter(|rule| rule.kind() == kind);
+    let texts: Vec<_> = of_kind.map(ToString::to_string).collect();
+    (!texts.is_empty()).then(|| texts.join(","))
 }
 
 /// A mode as its flag spells it.

@@ -8,6 +8,7 @@ mod lint;
 mod output;
 pub(crate) mod own_address;
 mod parse;
+mod rules;
 pub(crate) mod secrets;
 mod security;
 pub(crate) mod sources;
@@ -20,7 +21,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 use std::time::Duration;
 
-use canary_core::reach::{Rule, RuleKind, Rules};
+use canary_core::reach::Rules;
 use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Value};
 use canary_net::IpNet;
 use canary_net::origin::Origin;
@@ -97,6 +98,7 @@ pub(crate) struct Settings {
     pub(crate) alerts: Option<(AlertReceiver, TokenSource)>,
     /// Services outside the mesh that this bot measures.
     pub(crate) checks: Vec<Check>,
+    /// Which nodes must reach each other, and which must not.
     pub(crate) rules: Rules,
     /// The authorities to trust at all of these; the system's authorities if empty.
     pub(crate) push_trust: Materials,
@@ -330,18 +332,6 @@ impl Parser<'_> {
                 None
             }
         }
-    }
-
-    /// The rules of `--reach` and `--never`.
-    fn rules(&mut self) -> Rules {
-        let mut all = Vec::new();
-        for kind in [RuleKind::Reach, RuleKind::Never] {
-            all.extend(self.each(kind.as_str(), "", |text| Rule::parse(kind, text)));
-        }
-        Rules::new(all).unwrap_or_else(|error| {
-            self.problem_of("reach", error);
-            Rules::NONE
-        })
     }
 
     fn each<T, E: Display>(

@@ -18,6 +18,9 @@ use crate::daemon::silences::Maintenance;
 
 /// A green report expires if the next one is this late.
 const LATE_MAX: Duration = Duration::from_secs(5);
+/// A problem of the rules is logged once it has lasted this long. Shorter ones are usual while bots
+/// start, or get new rules one after the other.
+const RULE_PROBLEM_LASTS_MIN: Duration = Duration::from_secs(30);
 
 /// The latest report about the mesh of one bot. Clones read the same report.
 #[derive(Clone, Debug)]
@@ -82,6 +85,7 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
     let former = Arc::clone(&explained.former);
     let task = tokio::spawn(async move {
         let mut said = 0;
+        let mut rule_problems = RuleProblems::default();
         let mut pause = Duration::ZERO;
         let mut alarm = Alarm::default();
         loop {
@@ -104,6 +108,9 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
             for event in report.events.iter().filter(|event| event.sequence > said) {
                 say(event);
             }
+            for problem in rule_problems.due(&report.reach.problems, snapshot.now.time) {
+                warn!("rules: {problem}");
+            }
             let logged = reports.borrow().pulse.breaks.last().map_or(0, |last| last.number);
             for found in insight.pulse().breaks.iter().filter(|found| {
                 found.number > logged && found.kind != pulse::BreakKind::ProcessPaused
@@ -120,6 +127,25 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
         }
     });
     (explained, task)
+}
+
+/// The current problems of the rules, each with its begin until it is logged.
+#[derive(Debug, Default)]
+struct RuleProblems(BTreeMap<String, Option<Time>>);
+
+impl RuleProblems {
+    /// The problems to log now. One that ends and comes back is logged again.
+    fn due<'a>(&mut self, current: &'a [String], now: Time) -> Vec<&'a String> {
+        self.0.retain(|problem, _| current.contains(problem));
+        let mut due = Vec::new();
+        for problem in current {
+            let since = self.0.entry(problem.clone()).or_insert(Some(now));
+            if since.take_if(|since| now.since(*since) >= RULE_PROBLEM_LASTS_MIN).is_some() {
+                due.push(problem);
+            }
+        }
+        due
+    }
 }
 
 /// Logs one line for each change of an incident, no matter how many pairs are affected.
@@ -145,6 +171,18 @@ fn say(event: &IncidentEvent) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_problem_of_the_rules_is_logged_once_after_it_has_lasted() {
+        let (start, mut problems) = (clock::now().time, RuleProblems::default());
+        let current = ["A rule matches no node.".to_owned()];
+        // The second, and how many problems exist and are logged then.
+        let steps = [(0, 1, 0), (20, 0, 0), (21, 1, 0), (50, 1, 0), (51, 1, 1), (99, 1, 0)];
+        for (second, existing, logged) in steps {
+            let due = problems.due(&current[..existing], start + Duration::from_secs(second));
+            assert_eq!(due.len(), logged, "after {second} s");
+        }
+    }
 
     #[test]
     fn a_green_verdict_expires_if_the_next_one_is_late() {

@@ -494,7 +494,8 @@ impl Flag {
 }
 
 /// Joins a switch and a value after it (`--debug true`) into one argument (`--debug=true`), as with
-/// flags that take a value.
+/// flags that take a value. Also joins a rule and the `-` that a shell leaves of an unquoted ` -> `,
+/// so that the error is about the rule.
 ///
 /// # Errors
 ///
@@ -505,6 +506,13 @@ pub(crate) fn joined(
 ) -> Result<Vec<OsString>, String> {
     let mut joined: Vec<OsString> = Vec::new();
     for argument in arguments {
+        if argument == "-"
+            && ends_with_rule(&joined)
+            && let Some(rule) = joined.last_mut()
+        {
+            rule.push(" -");
+            continue;
+        }
         let switch = joined.last().and_then(|last| last.to_str()).filter(|last| is_switch(last));
         let value = argument.to_str().filter(|value| !value.starts_with('-'));
         match (switch, value) {
@@ -524,6 +532,14 @@ pub(crate) fn joined(
         }
     }
     Ok(joined)
+}
+
+/// Whether the last argument is the value of `--reach` or `--never`.
+fn ends_with_rule(arguments: &[OsString]) -> bool {
+    let is_flag = |text: &str| matches!(text, "--reach" | "--never");
+    let mut texts = arguments.iter().rev().map(|argument| argument.to_str().unwrap_or_default());
+    let with_value = texts.next().and_then(|last| last.split_once('='));
+    with_value.is_some_and(|(flag, _)| is_flag(flag)) || texts.next().is_some_and(is_flag)
 }
 
 fn is_switch(argument: &str) -> bool {

@@ -92,6 +92,11 @@ impl Parser<'_> {
                     }
                     _ => None,
                 };
+                // In a rule, # begins the limits and not a comment.
+                let value = match value.split_once('#') {
+                    Some((pairs, _)) if flag.value_name == "RULE" => pairs,
+                    _ => value,
+                };
                 if let Some(what) = what.or_else(|| lint(value)) {
                     self.warnings.push(format!("{}: {what}", given.origin));
                 }

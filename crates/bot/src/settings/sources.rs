@@ -4,6 +4,7 @@
 mod file;
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -57,6 +58,8 @@ pub(crate) struct Given {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sources {
     given: BTreeMap<&'static str, Given>,
+    /// Where the settings that come from a file are written in it.
+    excerpts: BTreeMap<&'static str, file::Excerpt>,
     /// Variables that are set to an empty value. They count as unset.
     empty: Vec<String>,
     /// Warnings about values that are read differently from how they are written.
@@ -105,6 +108,7 @@ impl Sources {
 
     /// Sets a setting, and returns its former value.
     pub(crate) fn set(&mut self, name: &'static str, given: Given) -> Option<Given> {
+        self.excerpts.remove(name);
         self.given.insert(name, given)
     }
 
@@ -127,10 +131,17 @@ impl Sources {
     }
 
     fn add_text(&mut self, path: &Path, text: &str, problems: &mut Vec<SettingError>) {
-        for (flag, values) in file::settings(path, text, problems, &mut self.warnings) {
-            let given = Given { values, origin: Origin::File(path.to_owned(), flag.name) };
-            self.given.entry(flag.name).or_insert(given);
+        for (flag, values, excerpt) in file::settings(path, text, problems, &mut self.warnings) {
+            if let Entry::Vacant(unset) = self.given.entry(flag.name) {
+                unset.insert(Given { values, origin: Origin::File(path.to_owned(), flag.name) });
+                self.excerpts.insert(flag.name, excerpt);
+            }
         }
+    }
+
+    /// The line with one entry of a list, if the setting comes from a file.
+    pub(crate) fn line_of(&self, name: &str, entry: &str) -> Option<usize> {
+        self.excerpts.get(name).map(|excerpt| excerpt.line_of(entry))
     }
 
     /// The variables of these settings that are set to an empty value.

@@ -33,6 +33,7 @@ pub(crate) fn unquoted(text: &str) -> &str {
 ///
 /// Commas, semicolons, white space and line ends separate entries, but only if one entry is
 /// complete and another one begins: `zone=Frankfurt am Main` is one label.
+/// Rules are separated only by commas and line ends.
 pub(crate) fn entries(kind: &str, text: &str, source: SourceKind) -> Vec<String> {
     // Released bots also treat the brackets as a part of a token.
     if kind != "TOKEN"
@@ -58,6 +59,8 @@ pub(crate) fn entries(kind: &str, text: &str, source: SourceKind) -> Vec<String>
     let entries = parts.into_iter().flat_map(|part| match kind {
         // Any other character may belong to a token, see `TokenSource`.
         "TOKEN" => part.lines().map(trimmed).collect(),
+        // A rule may contain white space.
+        "RULE" => part.split([',', '\n', '\r']).collect(),
         _ if is_whole => vec![part],
         kind => separated(part, |entry, rest| is_next(kind, entry, rest)),
     });

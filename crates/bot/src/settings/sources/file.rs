@@ -8,7 +8,7 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue, Error};
 
 use super::{SettingError, did_you_mean, values};
-use crate::settings::flags::{FLAGS, Flag, FlagValues};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS};
 use crate::settings::text::{SourceKind, trimmed};
 
 /// Largest configuration file in bytes. A larger file is refused, because it is probably not a
@@ -18,6 +18,21 @@ const FILE_BYTES_MAX: u64 = 1024 * 1024;
 const MISTAKES_MAX: usize = 8;
 /// The most errors and keys that are looked at, so that another kind of file is refused quickly.
 const ERRORS_READ_MAX: usize = 2 * FLAGS.len();
+
+/// The value of a setting as the file has it.
+#[derive(Clone, Debug)]
+pub(super) struct Excerpt {
+    first_line: usize,
+    text: String,
+}
+
+impl Excerpt {
+    /// The line with this entry of a list. The first line if the entry is written with escapes.
+    pub(super) fn line_of(&self, entry: &str) -> usize {
+        let has_it = |line: &str| line.split([',', '"', '\'']).any(|part| trimmed(part) == entry);
+        self.first_line + self.text.lines().position(has_it).unwrap_or(0)
+    }
+}
 
 pub(super) fn read(path: &Path) -> Result<String, String> {
     let unreadable = |error: std::io::Error| format!("cannot be read: {error}");
@@ -38,7 +53,7 @@ pub(super) fn settings(
     text: &str,
     problems: &mut Vec<SettingError>,
     warnings: &mut Vec<String>,
-) -> Vec<(&'static Flag, Vec<String>)> {
+) -> Vec<(&'static Flag, Vec<String>, Excerpt)> {
     let mut problem = |what: String| {
         problems.push(SettingError(format!("the configuration file {} {what}", path.display())));
     };
@@ -93,7 +108,10 @@ pub(super) fn settings(
                         values[0]
                     ));
                 }
-                settings.push((flag, values));
+                // The excerpt of a secret would be one more copy of it.
+                let written = text.get(value.span()).filter(|_| !SECRETS.contains(&flag.name));
+                let text = written.unwrap_or_default().to_owned();
+                settings.push((flag, values, Excerpt { first_line: line, text }));
             }
             Err(what) => {
                 let (name, example) = (flag.name, flag.example());
