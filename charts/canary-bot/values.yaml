@@ -29,6 +29,10 @@ externalPeers: []
 # Services outside the mesh that all bots measure. host: cluster DNS, the API server, Services, kube-proxy and the gateway.
 # Others are dns:NAME, tcp:HOST:PORT, URLs and closed:HOST:PORT. An empty list turns this off.
 checks: [host]
+# Pairs that must work, such as "role=spoke->role=hub" or "same:zone". Other pairs are not dialled. If it is empty, all must work.
+reach: []
+# Pairs that must not work, such as "tier=web->tier=db" or "tier=web->tier=db:5432". It wins over reach.
+never: []
 # Address family to listen on: IPv4 or IPv6 (which listens on both where the node does).
 ipFamily: IPv4
 # Label every bot with the zone and the region of its node. It needs permission to read nodes. If it is off, the bots
@@ -254,6 +258,11 @@ test:
   image: ""
   # Seconds that `helm test` waits for a green verdict. With 0 it only tests that a bot answers.
   greenWithin: 60
+  # If it is set, such as 2m, `helm test` runs `canary-bot status --wait` instead, which names what is missing. This needs
+  # auth.token or auth.existingSecret.
+  wait: ""
+  # The fewest nodes with which that test passes. If only this is set, the test waits for greenWithin seconds.
+  nodes: 0
 
 # Not used; kept so that values of the original's chart are accepted.
 autoscaling: {}

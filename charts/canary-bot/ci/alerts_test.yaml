@@ -59,6 +59,8 @@ tests:
         values: "1x40"
       - series: 'canary_incident_info{job="canary", instance="a", id="10", kind="check_failed", severity="critical", culprit="name-server:10.0.0.2"}'
         values: "1x40"
+      - series: 'canary_incident_info{job="canary", instance="a", id="11", kind="forbidden_connection", severity="critical", culprit="web-1 -> db-2"}'
+        values: "1x40"
       - series: 'canary_mesh_row_age_seconds{job="canary", instance="a", source="swan"}'
         values: "100+30x40"
       - series: 'canary_mesh_node_up{job="canary", instance="a", node="swan"}'
@@ -123,12 +125,20 @@ tests:
               description: "`canary-bot checks` at any bot lists the hosts for which it fails, and how."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycheckfailed
       - eval_time: 10m
+        alertname: CanaryForbiddenConnection
+        exp_alerts:
+          - exp_labels: { job: canary, culprit: web-1 -> db-2, severity: critical }
+            exp_annotations:
+              summary: "A forbidden connection works: web-1 -> db-2"
+              description: "A never rule forbids it. `canary-bot status` at any bot names the rule and the pairs."
+              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryforbiddenconnection
+      - eval_time: 10m
         alertname: CanaryPathSlow
         exp_alerts:
           - exp_labels: { job: canary, kind: group_lossy, culprit: zone=a -> zone=c, severity: warning }
             exp_annotations:
               summary: zone=a -> zone=c is slow or loses packets (group_lossy)
-              description: Compared with what is usual for each of its pairs.
+              description: Compared with what is usual for each of its pairs, or with the limit of a rule.
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathslow
       - eval_time: 10m
         alertname: CanarySamplesStale
@@ -256,6 +266,7 @@ tests:
       - { eval_time: 8m, alertname: CanaryProberOverloaded, exp_alerts: [] }
       - { eval_time: 8m, alertname: CanaryCertificateExpiring, exp_alerts: [] }
       - { eval_time: 8m, alertname: CanaryCheckFailed, exp_alerts: [] }
+      - { eval_time: 8m, alertname: CanaryForbiddenConnection, exp_alerts: [] }
   # Bots of two meshes send to one Prometheus, and a node of one has the name of a node of the other.
   - interval: 30s
     input_series:

@@ -76,6 +76,15 @@ groups:
           summary: "A service outside the mesh fails: {{ $labels.culprit }}"
           description: "`canary-bot checks` at any bot lists the hosts for which it fails, and how."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycheckfailed
+      - alert: CanaryForbiddenConnection
+        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind="forbidden_connection"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "A forbidden connection works: {{ $labels.culprit }}"
+          description: "A never rule forbids it. `canary-bot status` at any bot names the rule and the pairs."
+          runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryforbiddenconnection
       - alert: CanaryPathSlow
         expr: count by (job, mesh, kind, culprit) (group by (job, mesh, kind, culprit, instance) (canary_incident_info{kind=~"(node|group|path)_(slow|lossy)", severity="warning"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 5m
@@ -83,7 +92,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.culprit }} is slow or loses packets ({{ $labels.kind }})"
-          description: "Compared with what is usual for each of its pairs."
+          description: "Compared with what is usual for each of its pairs, or with the limit of a rule."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathslow
       - alert: CanarySamplesStale
         expr: (min by (job, mesh, source) (canary_mesh_row_age_seconds) > 120) unless on (job, mesh, source) (min by (job, mesh, source) (canary_mesh_row_age_seconds) < on (job, mesh) group_left() 3 * max by (job, mesh) (canary_mesh_publish_interval_seconds)) unless on (job, mesh, source) label_replace(max by (job, mesh, node) (canary_mesh_node_up) == 0 or canary_node_silenced, "source", "$1", "node", "(.*)")

@@ -11,6 +11,13 @@
 {{- $checks := join "," .Values.checks }}
 {{- $_ := set $public (ternary "CANARY_CHECK" "MESH_CHECK" (and (eq $checks "host") (ne (include "canary-bot.mayBeFirstRelease" .) ""))) $checks }}
 {{- end }}
+{{- range $name, $rules := dict "MESH_REACH" .Values.reach "MESH_NEVER" .Values.never }}
+{{- if and $rules (hasKey $public $name) }}
+{{- fail (printf "%s and mesh.%s are both set: remove one of them" (trimPrefix "MESH_" $name | lower) $name) }}
+{{- else if $rules }}
+{{- $_ := set $public $name (join "," $rules) }}
+{{- end }}
+{{- end }}
 {{- /* Released bots refuse MESH_ variables that they do not know, so these have another prefix. */}}
 {{- if include "canary-bot.expectsNodes" . }}
 {{- $_ := set $public "CANARY_DAEMON_SET" (printf "%s/%s" .Release.Namespace (include "canary-bot.fullname" .)) }}

@@ -1,4 +1,10 @@
 {{- include "canary-bot.values" . }}
+{{- /* Only on request: status needs the token of the API, and released programs refuse its flags. */}}
+{{- $accepts := or .Values.test.wait .Values.test.nodes }}
+{{- $tls := include "canary-bot.tlsSecret" . }}
+{{- if and $accepts (not (include "canary-bot.tokenSecret" .)) }}
+{{- fail "test.wait and test.nodes need the token of the API: set auth.existingSecret.name or auth.token" }}
+{{- end }}
 apiVersion: v1
 kind: Pod
 metadata:
@@ -33,16 +39,28 @@ spec:
       image: {{ default (include "canary-bot.image" .) .Values.test.image }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args:
+        {{- if $accepts }}
+        - status
+        - --wait
+        - {{ default (printf "%ds" (int .Values.test.greenWithin)) .Values.test.wait | quote }}
+        {{- with .Values.test.nodes }}
+        - --nodes
+        - {{ int . | quote }}
+        {{- end }}
+        - --token-file
+        - /etc/canary-bot/api/token
+        {{- else }}
         - check
+        {{- end }}
         - --server
         {{- $scheme := ternary "https" "http" (ne (include "canary-bot.servesTls" .) "") }}
         - {{ printf "%s://%s-api:%d" $scheme (include "canary-bot.fullname" .) (int .Values.service.api.port) }}
-        {{- if include "canary-bot.tlsSecret" . }}
+        {{- if $tls }}
         - --ca-cert-path
         - /etc/canary-bot/tls/ca.crt
         {{- end }}
       {{- /* A single bot may still wait for other sites. */}}
-      {{- if and .Values.test.greenWithin (eq (include "canary-bot.kind" .) "DaemonSet") }}
+      {{- if and (not $accepts) .Values.test.greenWithin (eq (include "canary-bot.kind" .) "DaemonSet") }}
       env:
         - name: CANARY_GREEN_WITHIN
           value: {{ int .Values.test.greenWithin | quote }}
@@ -51,17 +69,35 @@ spec:
       securityContext:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- if include "canary-bot.tlsSecret" . }}
+      {{- if or $tls $accepts }}
       volumeMounts:
+        {{- if $tls }}
         - name: tls
           mountPath: /etc/canary-bot/tls
           readOnly: true
+        {{- end }}
+        {{- if $accepts }}
+        - name: api-token
+          mountPath: /etc/canary-bot/api
+          readOnly: true
+        {{- end }}
   volumes:
+    {{- if $tls }}
     - name: tls
       secret:
-        secretName: {{ include "canary-bot.tlsSecret" . | quote }}
+        secretName: {{ $tls | quote }}
         defaultMode: 0440
         items:
           - key: ca.crt
             path: ca.crt
+    {{- end }}
+    {{- if $accepts }}
+    - name: api-token
+      secret:
+        secretName: {{ include "canary-bot.tokenSecret" . | quote }}
+        defaultMode: 0440
+        items:
+          - key: {{ include "canary-bot.tokenKey" . | quote }}
+            path: token
+    {{- end }}
       {{- end }}

@@ -36,6 +36,35 @@ fn settings(manifests: &[Value]) -> BTreeMap<String, String> {
 }
 
 #[test]
+fn rules_reach_the_bot_and_helm_test_can_be_the_acceptance_test() {
+    if !tools_are_there() {
+        return;
+    }
+    let arguments =
+        |all: &[Value]| of_kind(all, "Pod")[0]["spec"]["containers"][0]["args"].to_string();
+    let all = manifests(&std::fs::read_to_string(format!("{CHART}/ci/rules.yaml")).unwrap());
+    let mut rules = settings(&all);
+    rules.retain(|name, _| ["MESH_REACH", "MESH_NEVER"].contains(&name.as_str()));
+    assert_eq!(rules["MESH_REACH"], "same:zone,zone=a <-> zone=b#rtt=5ms&loss=0.1%");
+    assert_eq!(rules["MESH_NEVER"], "zone=a->zone=c:5432");
+    let (works, why) = said(bot_command().arg("--dry-run").envs(rules));
+    assert!(works, "{why}");
+    assert!(
+        arguments(&all).starts_with(r#"["status","--wait","2m","--nodes","40","--token-file""#)
+    );
+
+    let all = manifests("reach: []");
+    assert!(!settings(&all).contains_key("MESH_REACH") && arguments(&all).contains("check"));
+    for (values, advice) in [
+        ("test: {nodes: 3}", "need the token of the API"),
+        ("{never: [a->b], mesh: {MESH_NEVER: a->c}}", "remove one of them"),
+    ] {
+        let (done, why) = render_values(values);
+        assert!(!done && why.contains(advice), "{values}: {why}");
+    }
+}
+
+#[test]
 fn settings_reach_the_bot_as_they_were_typed() {
     if !tools_are_there() {
         return;
