@@ -1,5 +1,6 @@
 //! The command line.
 
+mod acceptance;
 pub(crate) mod args;
 pub(crate) mod completion;
 mod help;
@@ -7,6 +8,7 @@ mod history;
 mod invocation;
 pub(crate) mod manual;
 mod pulse;
+mod reach;
 mod setup;
 mod shared_args;
 mod silences;
@@ -94,6 +96,7 @@ pub fn main() -> ExitCode {
         Some(("top", matches)) => show_top(matches),
         Some(("check", matches)) => check(matches),
         Some(("forget", matches)) => forget(matches),
+        Some(("reach", matches)) => reach::run(matches),
         Some(("pulse", matches)) => pulse::run(matches),
         Some(("silence", matches)) => silences::run(matches),
         Some(("probe", matches)) => probe(matches),
@@ -540,6 +543,9 @@ fn run_demo(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 }
 
 fn status(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    if matches.contains_id("wait") || matches.contains_id("nodes") {
+        return acceptance::run(matches);
+    }
     let server = server(matches, Access::Read)?;
     let status = request(Status::of(&server, chosen(matches, "at")))?;
     let code = match status.is_healthy() {

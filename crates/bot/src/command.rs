@@ -1,6 +1,7 @@
-//! The commands that people run, each in a file of its name. `error` and `inspect` are shared. The
-//! bot itself is in `daemon`.
+//! The commands that people run, each in a file of its name. `error`, `inspect` and `required` are
+//! shared. The bot itself is in `daemon`.
 
+pub(crate) mod acceptance;
 pub(crate) mod assets;
 pub(crate) mod config;
 pub(crate) mod credentials;
@@ -11,7 +12,9 @@ pub(crate) mod history;
 pub(crate) mod inspect;
 pub(crate) mod list;
 pub(crate) mod probe;
+pub(crate) mod reach;
 pub(crate) mod report;
+mod required;
 pub(crate) mod route;
 pub(crate) mod setup;
 pub(crate) mod status;

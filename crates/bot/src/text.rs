@@ -1,6 +1,7 @@
 //! Texts and times from a bot, as a terminal shows them.
 
 use canary_api::json::{Break, Incident, Verdict};
+use canary_core::reach::Rule;
 use canary_history::when;
 use canary_insight::released::sentences;
 
@@ -12,6 +13,16 @@ pub(crate) fn printable(text: &str) -> String {
 /// The same for a text that may be missing.
 pub(crate) fn or_unknown(text: Option<&str>) -> String {
     printable(text.unwrap_or("?"))
+}
+
+/// A text as one argument for a shell.
+pub(crate) fn shell_quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// A rule as a flag for a shell.
+pub(crate) fn rule_flag(rule: &Rule) -> String {
+    format!("--{} {}", rule.kind().as_str(), shell_quoted(&rule.to_string()))
 }
 
 /// JSON whose strings show invisible characters as escapes.

@@ -37,6 +37,12 @@ fn hosts_are_set_up_by_two_commands_each_as_the_readme_says() {
 }
 
 #[test]
+fn hosts_that_no_other_can_dial_join_by_the_command_that_init_prints() {
+    let _turn = beside_others();
+    run("rules", &[include_str!("guide/rules.sh")], "the rules hold");
+}
+
+#[test]
 fn hosts_with_shared_tls_change_their_mesh_token_as_the_manual_says() {
     let _turn = beside_others();
     let install = "for host in canary-{1,2,3}.example.net; do ssh $host dpkg; done

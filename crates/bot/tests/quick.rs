@@ -8,6 +8,7 @@ mod chart;
 mod cli;
 mod corpus;
 mod hostile;
+mod reach;
 mod released;
 mod screens;
 mod secrets;

@@ -5,7 +5,7 @@ use clap::{Arg, Command, value_parser};
 
 use crate::cli::history::{at, period};
 use crate::cli::shared_args::{form_args, group, option, pair, server_args, switch};
-use crate::cli::{history, pulse, setup, silences};
+use crate::cli::{history, pulse, reach, setup, silences};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
 use crate::render::matrix::METRICS;
@@ -38,7 +38,7 @@ pub(crate) fn command() -> Command {
         .subcommands([status(), routing()])
 .subcommands(history::commands())
         .subcommands(asking())
-        .subcommands([pulse::command(), silences::command(), forgetting()])
+        .subcommands([reach::command(), pulse::command(), silences::command(), forgetting()])
         .subcommands([probing(), doctor(), alerting(), config(), certificates()])
         .subcommands([tokens(), files(), completion(), manual()])
 }
@@ -65,14 +65,22 @@ fn demonstration() -> Command {
 }
 
 fn status() -> Command {
+    let wait = "Wait at most this long, such as 2m, until the bot answers and every rule holds";
+    let nodes =
+        "Require at least this many nodes that are alive and visible [default with --wait: 2]";
     Command::new("status")
         .about("Show the state of the mesh: the verdict, the counts and every open incident")
         .args(server_args())
-        .arg(at())
+        .arg(at().conflicts_with_all(["wait", "nodes"]))
+        .arg(option("wait", "TIME", wait).value_parser(time))
+        .arg(option("nodes", "NUMBER", nodes).value_parser(value_parser!(u32).range(1..)))
         .arg(switch("json", "Write JSON"))
         .after_help(
-            "Exit codes: 0 no critical incident is open, 1 the request to the bot failed, \
-             2 usage error, 3 a critical incident is open, 5 there is no record of the time of --at.",
+            "With --wait or --nodes, the command is an acceptance test. It succeeds as soon as the nodes \
+             are there and every rule was measured and holds. Without rules, all pairs must work.\n\n\
+             Exit codes: 0 no critical incident is open, 1 the request to the bot failed, \
+             2 usage error, 3 a critical incident is open, 5 there is no record of the time of --at, \
+             6 the acceptance test failed.",
         )
 }
 

@@ -14,7 +14,7 @@ const SHORT_MIN: usize = 24;
 /// A command that no group names is in the last one.
 const GROUPS: [(&str, &str); 5] = [
     ("Start", "demo init join run"),
-    ("See the present", "status top matrix nodes pairs checks events pulse"),
+    ("See the present", "status top matrix nodes pairs reach checks events pulse"),
     ("Find a cause", "route history report export probe doctor"),
     ("Operate", "silence mark forget alert check"),
     ("Files and help", "config tls token assets completion man"),

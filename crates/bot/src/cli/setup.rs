@@ -20,10 +20,13 @@ use crate::command::setup::{self, Done, MESH_TOKEN, SetupError, VARIABLE};
 use crate::daemon::log;
 use crate::settings::flags::{self, FLAGS, Flag};
 use crate::settings::sources::{Given, Origin, SettingError, of_command_line};
+use crate::text::{rule_flag, shell_quoted};
 
 /// The settings that differ between hosts, or that a host needs in order to join.
-const SETTINGS: [&str; 8] = [
+const SETTINGS: [&str; 10] = [
     "label",
+    "reach",
+    "never",
     "name",
     "mesh-name",
     "listen-address",
@@ -56,7 +59,7 @@ pub(super) fn commands() -> [Command; 2] {
             switch("print-invitation", "Write only the invitation to stdout, also if that is no terminal. It is a secret. On a host of a mesh, this changes nothing"),
         ),
         command("join", "Set up this host as a member of a mesh, with the invitation that init shows")
-            .arg(hosts.help("Hosts of the mesh. One of them must answer"))
+            .arg(hosts.help("Hosts of the mesh. One of them must answer, unless the rules let this host dial no other"))
             .arg(option(
                 "invitation-file",
                 "PATH",
@@ -77,13 +80,18 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     if done.written.iter().any(|path| path == MESH_TOKEN) {
         text += "\nThis is the first host of a new mesh.";
     }
-    let mesh = match done.settings.config.mesh_name.as_str() {
+    let mut mesh = match done.settings.config.mesh_name.as_str() {
         "" => String::new(),
-        name => format!(" --mesh-name '{}'", name.replace('\'', r"'\''")),
+        name => format!(" --mesh-name {}", shell_quoted(name)),
     };
+    let rules = done.settings.rules.all();
+    mesh.extend(rules.iter().map(|rule| format!(" {}", rule_flag(rule))));
     let own = own_target(&done.settings).to_string();
     let host = own.strip_suffix(&format!(":{}", flags::default("listen-port"))).unwrap_or(&own);
     let _ = write!(text, "\nOn every other host, run:\n\n  sudo canary-bot join {host}{mesh}\n\n");
+    if !rules.is_empty() {
+        text += "Add the labels by which the rules name that host, as --label KEY=VALUE.\n";
+    }
     let invitation = done.invitation.reveal();
     if matches.get_flag("print-invitation") {
         log::say(text.trim_end().to_owned());

@@ -4,6 +4,7 @@
 mod packets;
 mod pulse;
 mod route;
+mod rules;
 mod ways_back;
 
 use std::collections::BTreeSet;
@@ -11,7 +12,7 @@ use std::io::{self, ErrorKind, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use canary_api::json::{Mesh, Pair, Pairs};
+use canary_api::json::{Mesh, Node, Pair, Pairs, Reach};
 use canary_core::{Failure, FailureDetail, Target};
 use canary_net::Guard;
 use canary_net::tls::Mode;
@@ -24,6 +25,8 @@ use crate::command::inspect::{
     LARGE_LOST, LINES_MAX, Runs, TARGET_TIMEOUT, Way, is_own_target, joined, local, offsets,
     own_target, remedy, resolved,
 };
+use crate::command::reach;
+use crate::command::required::{Directions, Required};
 use crate::render::short_names::folded;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::SettingError;
@@ -36,6 +39,16 @@ const ADDRESSES_MAX: usize = 64;
 const DESCRIPTORS_LOW: u64 = 4096;
 /// If the clock differs by more than this from those of others, samples have wrong timestamps.
 const CLOCK_MILLIS_MAX: u64 = 5000;
+/// The finding about a direction in which no pair is required.
+const NOT_REQUIRED: &str = "the rules require none";
+
+/// Another node that answers at a join target.
+#[derive(Debug)]
+struct Answering {
+    name: String,
+    target: Target,
+    directions: Directions,
+}
 
 /// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -154,9 +167,11 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         self.about_settings(&settings, &guard).map_err(RunError::Stdout)?;
         self.about_host(&settings).await.map_err(RunError::Stdout)?;
         let runs = self.about_ports(&settings, &guard).await.map_err(RunError::Stdout)?;
-        let nodes = self.about_targets(&settings, &guard, runs).await.map_err(RunError::Stdout)?;
+        let known = rules::known_nodes(&settings, runs).await;
+        let nodes =
+            self.about_targets(&settings, &guard, runs, &known).await.map_err(RunError::Stdout)?;
         match runs {
-            Runs::Here => self.ask_running(&settings).await.map_err(RunError::Stdout),
+            Runs::Here => self.ask_running(&settings, &known).await.map_err(RunError::Stdout),
             Runs::Nothing if joins && nodes.is_empty() && !settings.seeds.is_empty() => {
                 let remedy = "correct the targets above; on the first host of a new mesh that is as it should be";
                 self.warn("ways back", "not looked at: no target answers", remedy)
@@ -403,7 +418,9 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         settings: &Settings,
         guard: &Guard,
         runs: Runs,
-    ) -> io::Result<Vec<(String, Target)>> {
+        known: &[Node],
+    ) -> io::Result<Vec<Answering>> {
+        let required = Required::of(settings);
         let prober = Arc::new(Prober::new(TARGET_TIMEOUT, guard.clone()));
         let mut targets = Vec::new();
         for seed in &settings.seeds {
@@ -427,8 +444,23 @@ impl<'a, W: Write> FindingWriter<'a, W> {
             self.note("target", found)?;
             targets.truncate(ADDRESSES_MAX);
         }
+        let (mut called, mut surely_required) = (Vec::new(), Vec::new());
+        for target in targets {
+            match rules::must_reach(&target, known, &required).await {
+                Some(false) => {
+                    self.note(
+                        "target",
+                        format!("{target} is not called: the rules do not require it"),
+                    )?;
+                    continue;
+                }
+                Some(true) => surely_required.push(target.clone()),
+                None => {}
+            }
+            called.push(target);
+        }
         let mut answers = Vec::new();
-        for targets in targets.chunks(16) {
+        for targets in called.chunks(16) {
             let measured = targets.iter().cloned().map(|target| {
                 let prober = Arc::clone(&prober);
                 tokio::spawn(async move { prober.measure(&target).await })
@@ -438,7 +470,11 @@ impl<'a, W: Write> FindingWriter<'a, W> {
             }
         }
         let reached = answers.iter().filter(|(_, answer)| matches!(answer, Ok(Ok(_))));
-        let reached: Vec<_> = reached.map(|(target, _)| target.clone()).collect();
+        let mut reached: Vec<_> = reached.map(|(target, _)| target.clone()).collect();
+        // Only its labels show whether a target is required, and a silent one reports none.
+        let is_other = |once: &Once| once.name != settings.name;
+        let has_way_in = answers.iter().any(|(_, of)| matches!(of, Ok(Ok(once)) if is_other(once)));
+        let may_be_silent = !settings.rules.is_empty() && has_way_in || required.dials_nobody();
         let mut nodes = Vec::new();
         for (target, answer) in answers {
             match answer {
@@ -448,12 +484,29 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                 Ok(Ok(Once { name, timing, .. })) => {
                     let took = duration(timing.total().as_secs_f64());
                     self.ok("target", format!("{target} answers as {name} in {took}"))?;
-                    nodes.push((name.to_string(), target));
+                    let Some(directions) = required.at(&target, &prober).await else {
+                        let found =
+                            format!("{name} does not report its labels, which the rules need");
+                        self.warn("target", found, "look again in some seconds")?;
+                        continue;
+                    };
+                    reached.retain(|other| directions.there || *other != target);
+                    nodes.push(Answering { name: name.to_string(), target, directions });
                 }
                 Ok(Err(Unmeasured { kind, .. }))
                     if kind == Failure::Refused && is_own_target(&target, settings).await =>
                 {
                     self.note("target", format!("{target} is this bot, which does not run"))?;
+                }
+                Ok(Err(Unmeasured {
+                    kind: kind @ (Failure::Refused | Failure::Timeout | Failure::Unreachable),
+                    detail,
+                    ..
+                })) if may_be_silent && !surely_required.contains(&target) => {
+                    let found = format!("{target}: {} ({detail})", kind.as_str());
+                    let remedy =
+                        "this is a fault only if the rules require this host to reach that node";
+                    self.warn("target", found, remedy)?;
                 }
                 Ok(Err(Unmeasured { kind, detail, failure_detail: note })) => {
                     let found = format!("{target}: {} ({detail})", kind.as_str());
@@ -485,13 +538,14 @@ impl<'a, W: Write> FindingWriter<'a, W> {
     }
 
     /// Reports the paths from and to the bot that runs here, as that bot's API shows them.
-    async fn ask_running(&mut self, settings: &Settings) -> io::Result<()> {
+    async fn ask_running(&mut self, settings: &Settings, known: &[Node]) -> io::Result<()> {
         let server = local_bot::described(settings);
         let name = settings.name.as_str();
-        let mut pairs_known = 0;
+        let required = Required::of(settings);
+        let mut pairs_known = known.len();
         for (check, key) in [("ways from here", "source"), ("ways back", "target")] {
             let asked = format!("/api/v2/pairs?{key}={}&limit=10000", crate::url::encoded(name));
-            let pairs = match server.get(&asked).await {
+            let mut pairs = match server.get(&asked).await {
                 Ok(Pairs { pairs, .. }) => pairs,
                 Err(error) => {
                     let remedy = "give the same settings as that bot has, with its --token-file";
@@ -499,6 +553,23 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                     return self.warn(check, found, remedy);
                 }
             };
+            pairs_known += pairs.len();
+            let is_needless = |node: &&Node| {
+                required
+                    .with(node)
+                    .is_some_and(|of| if key == "source" { !of.there } else { !of.back })
+            };
+            let needless: BTreeSet<_> =
+                known.iter().filter(is_needless).map(|of| &of.name).collect();
+            // The bot may have rules that this command was not given.
+            pairs.retain(|pair| !matches!(&*pair.measured.state, "not_required" | "forbidden"));
+            pairs.retain(|pair| {
+                !needless.contains(&pair.source) && !needless.contains(&pair.target)
+            });
+            if pairs.is_empty() && pairs_known > 0 {
+                self.note(check, NOT_REQUIRED)?;
+                continue;
+            }
             let reported = pairs.into_iter().map(|Pair { source, target, measured }| {
                 let large_lost = Some(FailureDetail::LargeLost(None).as_str());
                 let state = match measured.state.as_str() {
@@ -511,9 +582,7 @@ impl<'a, W: Write> FindingWriter<'a, W> {
                 };
                 (if key == "source" { target } else { source }, state)
             });
-            let reported: Vec<_> = reported.collect();
-            pairs_known += reported.len();
-            self.ways(check, reported)?;
+            self.ways(check, reported.collect())?;
         }
         let mut has_others = false;
         for seed in &settings.seeds {
@@ -536,7 +605,10 @@ impl<'a, W: Write> FindingWriter<'a, W> {
             let remedy = "give --target with another host, or name this bot as a target there";
             self.warn("join", found, remedy)?;
         }
-        // A bot of an earlier release has no pulse.
+        // A bot of an earlier release has no rules and no pulse.
+        if let Ok(Reach { state, .. }) = server.get(reach::PATH).await {
+            self.about_rules(&state)?;
+        }
         if let Ok(pulse) = server.get("/api/v2/pulse").await {
             self.about_pulse(&pulse)?;
         }

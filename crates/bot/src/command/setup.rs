@@ -27,6 +27,7 @@ pub(crate) use self::plan::{MESH_TOKEN, is_set_up};
 use self::service::Service;
 use crate::client::local_bot::{self, Access};
 use crate::command::inspect::{local, own_target, remedy, resolved};
+use crate::command::required::{Directions, Required};
 use crate::command::status::Status;
 use crate::daemon::error::DaemonError;
 use crate::daemon::{described, log};
@@ -158,8 +159,8 @@ fn check_ports(settings: &Settings, is_running: bool) -> Result<(), SetupError> 
 /// Why a host cannot be joined, and whether that may pass: hosts are often set up at the same time.
 struct Obstacle(String, bool);
 
-/// Checks that this host and one of `hosts` reach each other. Returns whether that is another host.
-/// `running` is the name of the bot that runs here.
+/// Checks that this host and one of `hosts` reach each other, as far as the rules require that.
+/// Returns whether this host has a required pair with it. `running` is the name of the bot that runs here.
 async fn check_hosts(
     settings: &Settings,
     guard: &Guard,
@@ -168,17 +169,17 @@ async fn check_hosts(
 ) -> Result<bool, SetupError> {
     let due = Instant::now() + RETRY_TIME;
     loop {
-        let (mut failed, mut is_among_them) = (Vec::new(), false);
+        let (mut failed, mut has_passed) = (Vec::new(), false);
         for host in hosts {
             match check_host(settings, guard, host, running).await {
                 Ok(true) => return Ok(true),
-                Ok(false) => is_among_them = true,
+                Ok(false) => has_passed = true,
                 Err(obstacle) => failed.push((host, obstacle)),
             }
         }
         // An obstacle that stays says most.
         match failed.into_iter().min_by_key(|(_, Obstacle(_, may_pass))| *may_pass) {
-            _ if is_among_them => return Ok(false),
+            _ if has_passed => return Ok(false),
             None => return Ok(false),
             Some((_, Obstacle(_, true))) if Instant::now() < due => sleep(RETRY_TIME / 8).await,
             Some((host, Obstacle(why, _))) => {
@@ -188,14 +189,27 @@ async fn check_hosts(
     }
 }
 
-/// Returns false if `host` is the bot that runs here.
+/// Returns false if `host` is the bot that runs here, or if no pair with it is required.
 async fn check_host(
     settings: &Settings,
     guard: &Guard,
     host: &Target,
     running: Option<&str>,
 ) -> Result<bool, Obstacle> {
-    let answer = Prober::new(ANSWER_TIMEOUT, guard.clone()).measure(host).await;
+    let (prober, required) = (Prober::new(ANSWER_TIMEOUT, guard.clone()), Required::of(settings));
+    let answer = prober.measure(host).await;
+    // A wrong invitation is a mistake with any rules.
+    if let Err(Unmeasured {
+        kind: Failure::Refused | Failure::Timeout | Failure::Unreachable, ..
+    }) = answer
+        && required.dials_nobody()
+    {
+        log::say(format!(
+            "canary-bot: warning: {host} does not answer, and the rules do not require that; give {} as a target to a host that must reach this one",
+            own_target(settings)
+        ));
+        return Ok(false);
+    }
     let answer = answer.map_err(|Unmeasured { kind, detail, failure_detail }| {
         let remedy = match kind {
             Failure::Tls => {
@@ -206,8 +220,14 @@ async fn check_host(
         let may_pass = matches!(kind, Failure::Refused | Failure::Reset | Failure::Timeout);
         Obstacle(format!("{detail}\n  -> {remedy}"), may_pass)
     })?;
+    if running == Some(answer.name.as_str()) {
+        return Ok(false);
+    }
+    let unknown = || Obstacle("it does not report its labels".to_owned(), true);
+    let Directions { there, back, refusal } =
+        required.at(host, &prober).await.ok_or_else(unknown)?;
     let way = match running {
-        Some(name) if answer.name.as_str() == name => return Ok(false),
+        _ if !back => refusal,
         Some(_) if answer.name == settings.name => Some(WayBack::NameTaken(host.clone())),
         // The test of the way back needs the mesh port. The restart takes its place.
         Some(_) => None,
@@ -218,7 +238,7 @@ async fn check_host(
         }
     };
     let why = match way {
-        Some(WayBack::Works) | None => return Ok(true),
+        Some(WayBack::Works) | None => return Ok(there || back),
         Some(WayBack::Refused(why)) => {
             return Err(Obstacle(format!("it does not admit this host: {why}"), true));
         }

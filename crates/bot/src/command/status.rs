@@ -5,7 +5,8 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_api::json::{
-    Break, CheckCounts, Gone, Incident, Incidents, NodeCounts, PairCounts, Pulse, Verdict,
+    Break, CheckCounts, Gone, Incident, Incidents, NodeCounts, PairCounts, Pulse, RuleState,
+    Verdict,
 };
 use ratatui::crossterm::style::{Color, Stylize as _};
 use serde_json::Value;
@@ -54,6 +55,15 @@ impl Status {
             if at.is_none() { server.get("/api/v2/pulse").await.ok() } else { None };
         let breaks = pulse.map(|pulse| pulse.breaks).unwrap_or_default();
         Ok(Self { verdict, incidents, breaks, is_past: at.is_some() })
+    }
+
+    pub(crate) fn verdict(&self) -> &Verdict {
+        &self.verdict.shape
+    }
+
+    /// The open incidents.
+    pub(crate) fn incidents(&self) -> &[Incident] {
+        &self.incidents.shape.incidents
     }
 
     /// Whether no critical incident is open.
@@ -146,6 +156,29 @@ impl Status {
         }
     }
 
+    /// Counts the rules by their state, and lists the problems that the verdict does not name.
+    fn write_rules(&self, out: &mut impl Write) -> io::Result<()> {
+        let Verdict { verdict, reach: Some(reach), .. } = self.verdict() else { return Ok(()) };
+        let (mut ok, mut broken, mut not_measured, mut unused) = (0, 0, 0, 0);
+        for rule in &reach.rules {
+            match rule {
+                RuleState { broken: 1.., .. } => broken += 1,
+                RuleState { not_measured: 1.., .. } => not_measured += 1,
+                RuleState { holding: 1.., .. } => ok += 1,
+                _ => unused += 1,
+            }
+        }
+        let mut counts = format!("{ok} ok, {broken} broken, {not_measured} not measured");
+        if unused > 0 {
+            counts += &format!(", {unused} without a pair to test");
+        }
+        writeln!(out, "rules      {}", if reach.rules.is_empty() { "none" } else { &counts })?;
+        for problem in reach.problems.iter().filter(|problem| !verdict.contains(*problem)) {
+            writeln!(out, "problem    {}", printable(problem))?;
+        }
+        Ok(())
+    }
+
     fn write_lines(&self, out: &mut impl Write) -> io::Result<()> {
         let (verdict, Incidents { incidents, gaps, .. }) =
             (&self.verdict.shape, &self.incidents.shape);
@@ -157,6 +190,7 @@ impl Status {
         if let Some(coverage) = &verdict.coverage {
             writeln!(out, "coverage   {}", printable(&coverage.summary))?;
         }
+        self.write_rules(out)?;
         if let Some(older) = Older::of_verdict(verdict) {
             writeln!(out, "unknown    {older}")?;
         }

@@ -3,11 +3,14 @@
 //! Before a node admits a bot, it connects to the target that the bot claims, and asks for a name.
 //! Here, a mesh port answers with another name than the bot has. So the node does not admit the
 //! bot, and everything that the mesh knows of this host stays as it is.
+//!
+//! A node whose rules do not require it to reach this host admits the bot without connecting to it.
+//! So callers with rules first [identify](Prober::identify) a node, and do not ask such a one.
 
 use std::sync::Arc;
 
 use canary_core::limits::{JOIN_TIMEOUT, WAY_BACK_NAME};
-use canary_core::{JoinAnswer, MeshName, Record, Request, Response, Target};
+use canary_core::{Config, Core, JoinAnswer, Labels, MeshName, Record, Request, Response, Target};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -15,12 +18,16 @@ use super::{Builder, StartError};
 use crate::channels::Identity;
 use crate::clock;
 use crate::connect::resolve::Resolver;
+use crate::prober::Prober;
 use crate::transport::traffic::{Direction, Kind, Traffic};
 use crate::transport::{Links, MeshService, serve};
 
 /// The answer of a node that reached the claimed target and found another name there. Bots of all
 /// releases send this text.
 const ANOTHER_ANSWERS: &str = "another answers there";
+/// Why a node admits this host without connecting to it.
+const OTHER_RULES: &str =
+    "its rules do not require that; give this host the same --reach and --never";
 
 /// The way from another node to this host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +42,23 @@ pub enum WayBack {
     OtherMesh(MeshName),
     /// Another living node, at this target, has the name of this bot.
     NameTaken(Target),
+}
+
+impl Prober {
+    /// Asks the node at a target for its record. `None` if it does not answer with one.
+    pub async fn identify(&self, target: &Target) -> Option<Arc<Record>> {
+        // Links belong to a bot. This one never runs, and the request says nothing about it.
+        let (name, now) = (WAY_BACK_NAME.parse().ok()?, clock::now());
+        let core = Core::new(Config::default(), name, target.clone(), Labels::default(), 0, now);
+        let snapshot = watch::channel(Arc::new(core.snapshot(now))).1;
+        let links =
+            Links::new(Resolver::for_operator(), self.guard.clone(), Arc::default(), snapshot);
+        let asked = async { links.ask_v2(target, Request::Identify).await.map_err(|of| of.call) };
+        match links.within(target, JOIN_TIMEOUT, asked).await {
+            Ok(Response::Identify(record)) => Some(record),
+            _ => None,
+        }
+    }
 }
 
 impl Builder {
@@ -93,6 +117,9 @@ impl Builder {
                 _ if identified() > before => WayBack::Works,
                 Ok(Response::Join(JoinAnswer::Unreachable(why))) => WayBack::Fails(why),
                 Ok(Response::Join(JoinAnswer::OtherMesh(mesh))) => WayBack::OtherMesh(mesh),
+                Ok(Response::Join(JoinAnswer::Admitted(_))) => {
+                    WayBack::Fails(OTHER_RULES.to_owned())
+                }
                 Ok(_) => WayBack::Refused("it has too much to do".to_owned()),
                 Err(error) => WayBack::Refused(error.detail),
             };

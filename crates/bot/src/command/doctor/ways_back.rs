@@ -2,28 +2,38 @@
 
 use std::io::Write;
 
-use canary_core::Target;
 use canary_net::Guard;
 use canary_node::WayBack;
 
-use super::{FindingWriter, LINES_MAX};
+use super::{Answering, FindingWriter, LINES_MAX, NOT_REQUIRED};
 use crate::command::error::RunError;
 use crate::command::inspect::Way;
 use crate::daemon::described;
 use crate::settings::Settings;
 
 impl<W: Write> FindingWriter<'_, W> {
-    /// Asks nodes that answer here to connect to this host. No bot runs on it.
+    /// Asks nodes that answer here to connect to this host, if they must reach it. No bot runs on it.
     pub(super) async fn about_ways_back(
         &mut self,
         settings: &Settings,
         guard: Guard,
-        nodes: Vec<(String, Target)>,
+        nodes: Vec<Answering>,
     ) -> Result<(), RunError> {
-        let (names, targets): (Vec<_>, Vec<_>) = nodes.into_iter().unzip();
+        let (mut names, mut targets, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
+        for Answering { name, target, directions } in nodes {
+            if directions.back {
+                names.push(name);
+                targets.push(target);
+            } else if let Some(refusal) = directions.refusal {
+                refusals.push((name, refusal));
+            }
+        }
+        if targets.is_empty() && refusals.is_empty() {
+            return self.note("ways back", NOT_REQUIRED).map_err(RunError::Stdout);
+        }
         let found = described(settings, guard).ways_back(&targets, LINES_MAX).await?;
         let mut ways = Vec::new();
-        for (name, way) in names.into_iter().zip(found) {
+        for (name, way) in refusals.into_iter().chain(names.into_iter().zip(found)) {
             match way {
                 WayBack::Works => ways.push((name, Way::Ok)),
                 WayBack::Fails(why) => ways.push((name, Way::Failed(why))),

@@ -1,0 +1,72 @@
+//! The acceptance test of a mesh: enough nodes are there, and every rule was measured and holds.
+
+use canary_api::json::{Incident, Nodes, Pairs, RuleState};
+use canary_insight::{Kind, Subkind};
+
+use crate::client::Server;
+use crate::client::older::Older;
+use crate::command::reach::some_of;
+use crate::command::status::Status;
+
+/// Describes everything that keeps the mesh from passing. Empty if it passes.
+///
+/// # Errors
+///
+/// If the bot does not report whether all pairs are measured.
+pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, Older> {
+    let verdict = status.verdict();
+    let coverage = verdict.coverage.as_ref().ok_or_else(|| Older::without("unmeasured pairs"))?;
+    let mut missing = Vec::new();
+    if verdict.nodes.visible < nodes_min {
+        missing.push(format!("nodes: only {} of {nodes_min} are there", verdict.nodes.visible));
+    }
+    if coverage.measured_pairs < coverage.expected_pairs {
+        missing.push(format!("results: {}", coverage.summary));
+    }
+    if verdict.pairs.failed > 0 {
+        missing
+            .push(format!("pairs: {} of {} failed", verdict.pairs.failed, coverage.expected_pairs));
+    }
+    if let Some(reach) = &verdict.reach {
+        for RuleState { kind, rule, pairs, broken, not_measured, .. } in &reach.rules {
+            if *broken > 0 || *not_measured > 0 {
+                missing.push(format!(
+                    "{kind} rule '{rule}': {broken} broken and {not_measured} not measured, of {pairs}"
+                ));
+            }
+        }
+        missing.extend(reach.problems.iter().map(|problem| format!("rules: {problem}")));
+    }
+    for incident in status.incidents().iter().filter(|incident| blocks(incident)) {
+        missing.push(format!("incident {} is open: {}", incident.id, incident.headline));
+    }
+    Ok(missing)
+}
+
+/// Whether an open incident contradicts the rules.
+fn blocks(incident: &Incident) -> bool {
+    let is = |name: &str| incident.kind == name || incident.subkind.as_deref() == Some(name);
+    let is_about_pairs =
+        !is(Subkind::CheckFailed.as_str()) && !is(Kind::CertificateExpiring.as_str());
+    is(Subkind::LimitExceeded.as_str()) || incident.severity == "critical" && is_about_pairs
+}
+
+/// Names the nodes and the pairs behind the counts of [`missing`], if the bot answers. These lists
+/// are too long to request every second.
+pub(crate) async fn details(server: &Server) -> Vec<String> {
+    let (mut absent, mut failed) = (Vec::new(), Vec::new());
+    if let Ok(Nodes { nodes, .. }) = server.get("/api/v2/nodes?limit=10000").await {
+        let nodes = nodes.into_iter().filter(|node| node.state != "left" && !node.visible);
+        absent.extend(nodes.map(|node| node.name));
+    }
+    if let Ok(Pairs { pairs, .. }) = server.get("/api/v2/pairs?state=failed&limit=10000").await {
+        failed.extend(pairs.iter().map(|pair| format!("{} → {}", pair.source, pair.target)));
+    }
+    let mut lines = Vec::new();
+    for (title, names) in [("nodes that are not visible", absent), ("failed pairs", failed)] {
+        if !names.is_empty() {
+            lines.push(format!("{title}: {}", some_of(&names)));
+        }
+    }
+    lines
+}

@@ -1,0 +1,82 @@
+//! What the rules require between this host and other nodes, for commands that test them.
+
+use canary_api::json::Node;
+use canary_core::reach::{Rule, RuleKind, Rules};
+use canary_core::{Incarnation, Instance, Labels, Record, Target};
+use canary_node::{Prober, WayBack};
+
+use crate::command::inspect::own_target;
+use crate::settings::Settings;
+
+/// The rules of the bot of this host, which may not run yet.
+#[derive(Debug)]
+pub(super) struct Required<'a> {
+    rules: &'a Rules,
+    me: Record,
+}
+
+/// The two directions between this host and a node.
+#[derive(Clone, Debug)]
+pub(super) struct Directions {
+    /// Whether this host must reach the node.
+    pub(super) there: bool,
+    /// Whether the node must reach this host. If not, no test may ask it to join: it would admit
+    /// this host without connecting to it.
+    pub(super) back: bool,
+    /// Why the node will refuse this host, as far as its record shows that.
+    pub(super) refusal: Option<WayBack>,
+}
+
+impl<'a> Required<'a> {
+    pub(super) fn of(settings: &'a Settings) -> Self {
+        let me = Record {
+            mesh: settings.config.mesh_name.clone(),
+            name: settings.name.clone(),
+            target: own_target(settings),
+            labels: settings.labels.clone(),
+            // Rules do not look at these.
+            incarnation: Incarnation(0),
+            instance: Instance(0),
+        };
+        Self { rules: &settings.rules, me }
+    }
+
+    /// Asks the node at a target for its labels. `None` if there are rules and it does not answer.
+    pub(super) async fn at(&self, target: &Target, prober: &Prober) -> Option<Directions> {
+        if self.rules.is_empty() {
+            return Some(Directions { there: true, back: true, refusal: None });
+        }
+        Some(self.between(&*prober.identify(target).await?))
+    }
+
+    /// The same for a node that a running bot lists.
+    pub(super) fn with(&self, node: &Node) -> Option<Directions> {
+        Some(self.between(&Record {
+            name: node.name.parse().ok()?,
+            target: node.target.parse().ok()?,
+            labels: Labels::new(node.labels.clone()).ok()?,
+            ..self.me.clone()
+        }))
+    }
+
+    fn between(&self, node: &Record) -> Directions {
+        let refusal = if node.mesh == self.me.mesh {
+            (node.name == self.me.name).then(|| WayBack::NameTaken(node.target.clone()))
+        } else {
+            Some(WayBack::OtherMesh(node.mesh.clone()))
+        };
+        let (there, back) =
+            (self.rules.requires(&self.me, node), self.rules.requires(node, &self.me));
+        Directions { there, back, refusal }
+    }
+
+    /// Whether there are reach rules, and none of them starts at this host.
+    pub(super) fn dials_nobody(&self) -> bool {
+        let starts_here = |rule: &Rule| match rule.sides() {
+            Some([from, to]) => from.has(&self.me) || rule.is_both_ways() && to.has(&self.me),
+            None => rule.same_key().is_some_and(|key| self.me.labels.value(key).is_some()),
+        };
+        let mut reach = self.rules.all().iter().filter(|rule| rule.kind() == RuleKind::Reach);
+        reach.clone().next().is_some() && !reach.any(starts_here)
+    }
+}
