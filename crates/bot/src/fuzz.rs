@@ -5,6 +5,7 @@
 use std::path::Path;
 use std::str::FromStr;
 
+use canary_core::reach::{Rule, RuleKind};
 use canary_core::{Config, Labels, NodeName, Target, Wall, stable_hash};
 use canary_history::{MAGIC, Minute, Wanted, packed, when};
 use canary_net::tls::{ClientAuth, Material, Materials, Mode};
@@ -61,8 +62,8 @@ pub fn history(bytes: &[u8]) {
     }
 }
 
-/// Parses addresses and names. A parsed value must stay the same if it is formatted and parsed
-/// again.
+/// Parses addresses, names and rules. An address or a name must stay the same if it is formatted
+/// and parsed again.
 pub fn target(bytes: &[u8]) {
     fn again<T: FromStr + ToString + PartialEq + std::fmt::Debug>(text: &str) {
         if let Ok(parsed) = text.parse::<T>() {
@@ -73,6 +74,9 @@ pub fn target(bytes: &[u8]) {
     again::<Target>(text);
     again::<Seed>(text);
     again::<NodeName>(text);
+    for kind in [RuleKind::Reach, RuleKind::Never] {
+        let _ = Rule::parse(kind, text).map(|rule| rule.id());
+    }
     if let Some((key, value)) = text.split_once('=') {
         let _ = Labels::new([(key.to_owned(), value.to_owned())]);
     }

@@ -182,13 +182,16 @@ fn a_forbidden_connection_and_a_rule_without_nodes_fail_the_acceptance_test() {
 
 #[test]
 fn doctor_tests_only_what_the_rules_require_and_joins_no_mesh() {
-    let mut plans = hub_and_spokes(&["--reach=role=hub<->role=hub"]);
+    let mut plans = hub_and_spokes(&[]);
     let hub = plans[0].start();
     assert_prints(&ask(&plans[0], "status --wait 1m --nodes 1"), 0, &[]);
     let closed = plans[2].more.last().unwrap().replace("--join-address=", "");
     plans[1].seeds.push(closed.clone());
     let none_back = "ways back      the rules require none";
     assert_prints(&doctor(&plans[1]), 0, &[none_back, "a fault only if the rules require"]);
+    let mut without_rules = plans[1].clone();
+    without_rules.more.retain(|flag| flag != "--reach" && flag != TO_HUB);
+    assert_prints(&doctor(&without_rules), 3, &["give this host the same --reach"]);
     assert!(hub.lists_count(0), "{:?}", hub.nodes());
     let namesake = Plan { name: plans[0].name.clone(), ..plans[1].clone() };
     assert_prints(&doctor(&namesake), 3, &["is the name of a living node"]);

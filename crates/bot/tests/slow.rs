@@ -25,6 +25,7 @@ mod push;
 mod refused;
 mod resources;
 mod routes;
+mod shapes;
 mod ship;
 mod stories;
 mod support;

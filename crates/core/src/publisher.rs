@@ -519,7 +519,8 @@ impl Publisher {
             for (index, slot) in slots.into_iter().enumerate() {
                 self.indices[slot.index()] = Some((slot, index as u32));
             }
-            if *names != *self.roster.names() {
+            // Peers can read a row only with a shared roster, even if that is empty.
+            if self.row.is_none() || *names != *self.roster.names() {
                 self.roster = share(Roster::new(names));
             }
             (self.roster_stale, self.roster_shrank) = (false, false);

@@ -20,6 +20,7 @@ mod outside_gossip;
 mod parallel;
 mod published;
 mod pulse;
+mod reach;
 mod refused;
 mod routes;
 mod rows;

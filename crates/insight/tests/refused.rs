@@ -58,6 +58,21 @@ fn a_host_that_left_and_is_refused_is_one_critical_incident_for_all_until_it_is_
 }
 
 #[test]
+fn a_refused_host_that_stops_asking_stays_an_incident_until_it_is_admitted() {
+    let (mut lab, mut insight) = (Lab::new(5, 0), Insight::new());
+    watch(&mut lab, &mut insight, 5);
+    (lab.status[3], lab.changed[3]) = (Status::Left, Some(5));
+    lab.refused[1] = vec![refused(&lab, "10.66.1.12", RefusedFor::TokenWrong, Some(3))];
+    let id = only(&watch(&mut lab, &mut insight, 10)).id;
+    lab.refused[1].clear();
+    let report = watch(&mut lab, &mut insight, 600);
+    assert_eq!(only(&report).id, id);
+    assert!(format!("{:?}", only(&report)).contains("stopped asking"), "{:?}", only(&report));
+    lab.status[3] = Status::Alive;
+    assert!(watch(&mut lab, &mut insight, 15).open.is_empty());
+}
+
+#[test]
 fn the_reason_says_what_to_do_and_a_stranger_is_a_warning() {
     let expired = RefusedFor::CertificateExpired(Wall::from_unix_millis(1_699_990_000_000));
     // A peer can send any time.

@@ -13,7 +13,7 @@ use crate::context::output::{CallError, RequestId};
 use crate::context::{CallPurpose, Context, CountedCall, IdentifyOutcome};
 use crate::identity::{Record, Target};
 use crate::limits::{
-    IDENTIFY_TIMEOUT, JOINS_PENDING_MAX, VERIFY_AFTER, WATCH_INTERVAL, WAY_BACK_NAME,
+    IDENTIFY_TIMEOUT, JOINS_PENDING_MAX, VERIFY_AFTER, WATCH_INTERVAL, WAY_BACK_INCARNATION, WAY_BACK_NAME,
 };
 use crate::message::{Heard, JoinAnswer, Request, Response};
 use crate::row::cell::Failure;
@@ -23,6 +23,10 @@ const ANOTHER_ANSWERS: &str = "another answers there";
 /// The answer to a joiner that this bot need not reach, in a mesh that anybody may join.
 const CREDENTIALS_MISSING: &str =
     "no connection; a host that only dials out needs a mesh with a mesh token or certificates";
+
+/// The answer to a host that tests its way back, if this bot need not reach it.
+const OTHER_RULES: &str =
+    "its rules do not require that; give this host the same --reach and --never";
 
 /// The answer to a joiner after a failed dial-back. It is enough to correct the joiner's set-up,
 /// and too little to scan other hosts through this bot.
@@ -72,7 +76,10 @@ impl Membership {
     fn verify_joiner(&mut self, request: RequestId, joiner: Arc<Record>, cx: &mut Context) {
         if self.needs_no_dial_back(&joiner, cx) {
             cx.dial_limiter.refund_joiner();
-            let answer = self.admit(&joiner, &joiner.target, cx);
+            let answer = match joiner.incarnation {
+                WAY_BACK_INCARNATION => JoinAnswer::Unreachable(OTHER_RULES.to_owned()),
+                _ => self.admit(&joiner, &joiner.target, cx),
+            };
             return cx.reply(request, Response::Join(answer));
         }
         let purpose = CallPurpose::DialBack { request, joiner: Arc::clone(&joiner) };

@@ -4,12 +4,12 @@
 //! Here, a mesh port answers with another name than the bot has. So the node does not admit the
 //! bot, and everything that the mesh knows of this host stays as it is.
 //!
-//! A node whose rules do not require it to reach this host admits the bot without connecting to it.
-//! So callers with rules first [identify](Prober::identify) a node, and do not ask such a one.
+//! A node whose rules do not require it to reach this host does not try, and says so. Callers with
+//! rules first [identify](Prober::identify) a node, and do not ask such a one.
 
 use std::sync::Arc;
 
-use canary_core::limits::{JOIN_TIMEOUT, WAY_BACK_NAME};
+use canary_core::limits::{JOIN_TIMEOUT, WAY_BACK_INCARNATION, WAY_BACK_NAME};
 use canary_core::{Config, Core, JoinAnswer, Labels, MeshName, Record, Request, Response, Target};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -25,9 +25,6 @@ use crate::transport::{Links, MeshService, serve};
 /// The answer of a node that reached the claimed target and found another name there. Bots of all
 /// releases send this text.
 const ANOTHER_ANSWERS: &str = "another answers there";
-/// Why a node admits this host without connecting to it.
-const OTHER_RULES: &str =
-    "its rules do not require that; give this host the same --reach and --never";
 
 /// The way from another node to this host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,6 +81,8 @@ impl Builder {
         );
         let name = WAY_BACK_NAME.parse().expect("the name is valid");
         let other = Arc::new(Record { name, ..Record::clone(core.record()) });
+        let joiner =
+            Arc::new(Record { incarnation: WAY_BACK_INCARNATION, ..Record::clone(core.record()) });
         let me = watch::channel(Identity { me: Arc::clone(&other), introduction: other }).1;
         let (requests_in, mut requests) = mpsc::channel(1);
         let port = Arc::<canary_net::Stats>::default();
@@ -102,7 +101,7 @@ impl Builder {
         for target in targets {
             let identified = || traffic.messages(Kind::Identify, Direction::In);
             let before = identified();
-            let asked = links.ask_v2(target, Request::Join(Arc::clone(core.record())));
+            let asked = links.ask_v2(target, Request::Join(Arc::clone(&joiner)));
             let asked = async { asked.await.map_err(|error| error.call) };
             let answer = links.within(target, JOIN_TIMEOUT, asked).await;
             let way = match answer {
@@ -117,9 +116,6 @@ impl Builder {
                 _ if identified() > before => WayBack::Works,
                 Ok(Response::Join(JoinAnswer::Unreachable(why))) => WayBack::Fails(why),
                 Ok(Response::Join(JoinAnswer::OtherMesh(mesh))) => WayBack::OtherMesh(mesh),
-                Ok(Response::Join(JoinAnswer::Admitted(_))) => {
-                    WayBack::Fails(OTHER_RULES.to_owned())
-                }
                 Ok(_) => WayBack::Refused("it has too much to do".to_owned()),
                 Err(error) => WayBack::Refused(error.detail),
             };

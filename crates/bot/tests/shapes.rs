@@ -1,0 +1,77 @@
+//! Tests meshes with rules behind real firewalls, between hosts in network namespaces.
+//!
+//! This needs root, iproute2 and iptables. Otherwise the tests are skipped.
+
+#![cfg(target_os = "linux")]
+
+use crate::support::lab::{Lab, inside};
+use crate::support::tools::skip;
+use crate::support::{Bot, beside_others, eventually, patience, secs};
+
+const MESH_TOKEN: &str = "--mesh-token=a-mesh-token-for-tests-that-is-long-enough";
+
+fn start(lab: &Lab, number: u8, flags: &[&str]) -> Bot {
+    lab.start_with(number, &flags.iter().map(ToString::to_string).collect::<Vec<_>>())
+}
+
+/// Changes the firewall of a host. Returns false, and reports a skipped test, without iptables.
+fn firewall(lab: &Lab, number: u8, rule: &str) -> bool {
+    let is_changed = inside(&lab.hosts[usize::from(number) - 1], &format!("iptables {rule}"));
+    if !is_changed {
+        skip("this needs iptables");
+    }
+    is_changed
+}
+
+/// Waits until the verdict of each bot has these words.
+#[track_caller]
+fn all_say(bots: &[Bot], words: &str, within: u64) {
+    let sentences = || bots.iter().map(Bot::sentence).collect::<Vec<_>>();
+    let is_said = || sentences().iter().all(|sentence| sentence.contains(words));
+    eventually!(patience(secs(within)), is_said, "{words}: {:#?}", sentences());
+}
+
+#[test]
+fn hosts_that_only_dial_out_are_never_dialled_and_their_death_is_named() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(5) else { return };
+    if !firewall(&lab, 3, "-A INPUT -p tcp --dport 8081 -j DROP") {
+        return;
+    }
+    let common = [MESH_TOKEN, "--tls=shared", "--reach=*->role=hub"];
+    let behind_nat: &[&str] = &["--join-address=192.168.1.10:8081"];
+    let own: [&[&str]; 5] =
+        [&["--label=role=hub"], &["--label=role=hub"], &[], behind_nat, behind_nat];
+    let mut bots: Vec<_> =
+        (1..).zip(own).map(|(number, own)| start(&lab, number, &[&common, own].concat())).collect();
+    all_say(&bots, "All 8 required pairs of 5 nodes work", 60);
+
+    lab.cut(5, true);
+    all_say(&bots[..4], "host-5 has been unreachable", 25);
+    lab.cut(5, false);
+    all_say(&bots, "All 8 required pairs of 5 nodes work", 90);
+
+    bots[..2].iter_mut().for_each(Bot::kill);
+    all_say(&bots[2..], "cut off from", 60);
+    assert_eq!(lab.dropped(3), 0);
+}
+
+#[test]
+fn a_flushed_firewall_is_critical_until_it_is_back() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    let wall = format!("-A INPUT -s {} -p tcp --syn -j DROP", lab.address(1));
+    if !firewall(&lab, 3, &wall) {
+        return;
+    }
+    let flags = [MESH_TOKEN, "--never=host-1->host-3"];
+    let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
+    let closed = "All 5 required pairs of 3 nodes work, and 1 forbidden pair is closed";
+    all_say(&bots, closed, 60);
+
+    assert!(firewall(&lab, 3, "-F INPUT"));
+    all_say(&bots, "host-1 can connect to host-3, and must not", 30);
+    assert!(bots.iter().all(|bot| bot.incidents()[0]["severity"] == "critical"));
+    assert!(firewall(&lab, 3, &wall));
+    all_say(&bots, closed, 60);
+}
