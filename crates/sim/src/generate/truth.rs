@@ -220,7 +220,11 @@ impl<'a> Truth<'a> {
                         || !case.masks(fault, strong)
                         || !of(strong).is_subset(&own))
             });
-            let masked: Pairs = masking.flat_map(|(_, strong)| of(strong)).chain(unseen).collect();
+            // A host behind a firewall is the right culprit, even if it also dials hosts that never
+            // dial it.
+            let spared = &case.pairs(|a, b| case.covers(fault.location, a, b)) - &own;
+            let masked = masking.flat_map(|(_, strong)| of(strong));
+            let masked: Pairs = masked.chain(unseen).chain(spared).collect();
             let shared: Pairs =
                 others().flat_map(|(_, other)| of(other)).chain(masked.clone()).collect();
             let shown = &own - &masked;
