@@ -176,6 +176,8 @@ impl Case<'_> {
             Degraded => is_degraded || fault.is_some() || is_unmeasured(incident),
             PathsFailing => fault.is_some() || is_unmeasured(incident),
             NodeFailing => fault.is_some(),
+            // No node probes a host that only dials out, so the gap is all that shows its silence.
+            NodeUnreachable if self.question.is_one_way && is_unmeasured(incident) => !was_cut_off,
             NodeUnreachable => fault.is_some() && !was_cut_off,
             BotDown | Host | Busy | HostCutOff | Check | Other => false,
             Break | PartialBreak | LowLoss | Paused => false,

@@ -2,11 +2,15 @@
 //!
 //! All bots that know the same nodes choose the same keepers, so a bot knows which others to ask
 //! about the past of a node that does not answer.
+//!
+//! In a large mesh with rules, the keepers of a node are among the nodes that it must reach. They
+//! receive its results first, and other bots can connect to them.
 
 use std::cmp::Reverse;
 
 use canary_core::pulse::ZONE;
-use canary_core::{Labels, MemberView, NodeName, Snapshot, rendezvous};
+use canary_core::reach::{Need, Role, Rules};
+use canary_core::{Labels, MemberView, NodeName, Record, Snapshot, rendezvous};
 
 /// The least number of keepers of each node. One of them is in another zone, if there is one.
 const KEEPERS_MIN: usize = 3;
@@ -15,17 +19,31 @@ const KEEPERS_MIN: usize = 3;
 /// each.
 const PAIRS: usize = 1_600;
 
-/// A bot that can store measurements of others.
+/// A node whose measurements are stored, or a bot that can store those of others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
     /// Its name.
     pub name: NodeName,
     zone: Option<String>,
+    role: Role,
 }
 
 impl Candidate {
-    pub(crate) fn new(name: &NodeName, labels: &Labels) -> Self {
-        Self { name: name.clone(), zone: labels.value(ZONE).map(str::to_owned) }
+    /// A node that the mesh knows.
+    pub fn new(node: &Record, rules: &Rules) -> Self {
+        let zone = zone(&node.labels).map(str::to_owned);
+        Self { name: node.name.clone(), zone, role: rules.role(node) }
+    }
+
+    /// The node with this name. If the mesh has forgotten its labels, it gets the role of this bot,
+    /// which can ask no other keepers.
+    pub fn named(name: &NodeName, snapshot: &Snapshot) -> Self {
+        let rules = snapshot.rules();
+        match snapshot.member(name) {
+            Some(member) => Self::new(&member.record, rules),
+            None if *name == snapshot.me.name => Self::new(&snapshot.me, rules),
+            None => Self { name: name.clone(), zone: None, role: rules.role(&snapshot.me) },
+        }
     }
 }
 
@@ -35,23 +53,40 @@ pub fn candidates(snapshot: &Snapshot) -> Vec<Candidate> {
     let others = snapshot.present().filter(takes_part).map(|member| &member.record);
     let mut all: Vec<_> = others
         .chain([&snapshot.me])
-        .map(|record| Candidate::new(&record.name, &record.labels))
+        .map(|record| Candidate::new(record, snapshot.rules()))
         .collect();
     all.sort_unstable_by(|a, b| a.name.cmp(&b.name));
     all
 }
 
+/// Returns a test for the candidates among which the keepers of `source` are chosen.
+fn eligible(
+    source: &Candidate,
+    candidates: &[Candidate],
+    rules: &Rules,
+) -> impl Fn(&&Candidate) -> bool + Copy {
+    let is_other = move |other: &Candidate| other.name != source.name;
+    let is_reached =
+        move |other: &Candidate| rules.need(&source.role, &other.role) == Need::Required;
+    let is_limited = !rules.is_empty()
+        && count(candidates) < candidates.len()
+        && candidates.iter().any(|other| is_reached(other) && is_other(other));
+    move |other: &&Candidate| (!is_limited || is_reached(other)) && is_other(other)
+}
+
 /// The bots that store the measurements of `source`, the best first.
 pub fn keepers<'a>(
-    source: &NodeName,
-    zone: Option<&str>,
+    source: &Candidate,
     candidates: &'a [Candidate],
+    rules: &Rules,
 ) -> Vec<&'a NodeName> {
-    let count = count(candidates);
+    let (count, zone) = (count(candidates), source.zone.as_deref());
     let mut weighed: Vec<_> = candidates
         .iter()
-        .filter(|candidate| candidate.name != *source)
-        .map(|Candidate { name, zone }| (Reverse(rendezvous(name, source)), name, zone.as_deref()))
+        .filter(eligible(source, candidates, rules))
+        .map(|Candidate { name, zone, .. }| {
+            (Reverse(rendezvous(name, &source.name)), name, zone.as_deref())
+        })
         .collect();
     let elsewhere = || weighed.iter().filter(|(.., other)| *other != zone);
     // If the whole zone fails, a copy remains elsewhere. But a few nodes elsewhere cannot store the
@@ -73,17 +108,22 @@ pub fn keepers<'a>(
 /// is not, so a bot finds its sources without weighing all pairs of the mesh.
 pub fn is_keeper(
     bot: &Candidate,
-    source: &NodeName,
-    zone: Option<&str>,
+    source: &Candidate,
     candidates: &[Candidate],
+    rules: &Rules,
 ) -> bool {
-    let weight = rendezvous(&bot.name, source);
-    let others = candidates.iter().filter(|candidate| candidate.name != *source);
-    let better = others.filter(|candidate| rendezvous(&candidate.name, source) > weight);
+    let is_eligible = eligible(source, candidates, rules);
+    if !is_eligible(&bot) {
+        return false;
+    }
+    let weight = rendezvous(&bot.name, &source.name);
+    let others = candidates.iter().filter(is_eligible);
+    let better = others.filter(|candidate| rendezvous(&candidate.name, &source.name) > weight);
     let is_among_best = better.clone().nth(count(candidates) - 1).is_none();
-    let is_there = |candidate: &Candidate| candidate.zone.as_deref() == zone;
+    let is_there = |candidate: &Candidate| candidate.zone == source.zone;
     let is_best_elsewhere = || !is_there(bot) && better.clone().all(is_there);
-    (is_among_best || is_best_elsewhere()) && keepers(source, zone, candidates).contains(&&bot.name)
+    (is_among_best || is_best_elsewhere())
+        && keepers(source, candidates, rules).contains(&&bot.name)
 }
 
 /// How many keepers each node has.
@@ -107,6 +147,7 @@ mod tests {
             .map(|number| Candidate {
                 name: format!("node-{number:03}").parse().unwrap(),
                 zone: zone(number),
+                role: Role::default(),
             })
             .collect()
     }
@@ -115,11 +156,10 @@ mod tests {
     fn a_bot_knows_whose_keeper_it_is() {
         for mesh in [2, 40, 150].map(mesh) {
             for source in &mesh {
-                let zone = source.zone.as_deref();
-                let keepers = keepers(&source.name, zone, &mesh);
+                let keepers = keepers(source, &mesh, &Rules::NONE);
                 for bot in &mesh {
                     let is_listed = keepers.contains(&&bot.name);
-                    assert_eq!(is_keeper(bot, &source.name, zone, &mesh), is_listed);
+                    assert_eq!(is_keeper(bot, source, &mesh, &Rules::NONE), is_listed);
                 }
             }
         }
@@ -131,7 +171,8 @@ mod tests {
             let mesh = mesh(nodes);
             let mut load = vec![0; nodes];
             for source in &mesh {
-                let keepers = keepers(&source.name, Some("a"), &mesh);
+                let source = Candidate { zone: Some("a".to_owned()), ..source.clone() };
+                let keepers = keepers(&source, &mesh, &Rules::NONE);
                 assert_eq!(keepers.len(), count, "{nodes}");
                 assert!(!keepers.contains(&&source.name));
                 for keeper in keepers {
@@ -147,10 +188,40 @@ mod tests {
     }
 
     #[test]
+    fn hubs_keep_their_spokes_unless_every_bot_stores_everything() {
+        use canary_core::reach::{Rule, RuleKind};
+        use canary_core::{Incarnation, Instance, MeshName, Target};
+
+        let rules = Rules::new(Rule::parse(RuleKind::Reach, "role=spoke->role=hub")).unwrap();
+        let node = |number: usize| {
+            let role = if number < 2 { "hub" } else { "spoke" };
+            let record = Record {
+                mesh: MeshName::default(),
+                name: format!("{role}-{number}").parse().unwrap(),
+                target: Target::new("192.0.2.1", 8081).unwrap(),
+                labels: Labels::new([("role".to_owned(), role.to_owned())]).unwrap(),
+                incarnation: Incarnation(1),
+                instance: Instance(1),
+            };
+            Candidate::new(&record, &rules)
+        };
+        for (nodes, of_spoke, of_hub) in [(40, 39, 39), (41, 2, 39), (1_002, 2, 3)] {
+            let mesh: Vec<_> = (0..nodes).map(node).collect();
+            let (hubs, spokes) = mesh.split_at(2);
+            assert_eq!(keepers(&hubs[0], &mesh, &rules).len(), of_hub, "{nodes}");
+            for spoke in spokes {
+                assert_eq!(keepers(spoke, &mesh, &rules).len(), of_spoke, "{nodes}");
+                assert!(hubs.iter().all(|hub| is_keeper(hub, spoke, &mesh, &rules)), "{nodes}");
+            }
+            assert_eq!(is_keeper(&spokes[0], &spokes[1], &mesh, &rules), nodes == 40);
+        }
+    }
+
+    #[test]
     fn one_keeper_is_in_another_zone() {
         let mesh = mesh(300);
         for source in mesh.iter().filter(|source| source.zone.as_deref() == Some("a")) {
-            let keepers = keepers(&source.name, Some("a"), &mesh);
+            let keepers = keepers(source, &mesh, &Rules::NONE);
             let of = |name: &NodeName| mesh.iter().find(|node| node.name == *name).unwrap();
             assert!(keepers.iter().any(|name| of(name).zone.as_deref() == Some("b")));
         }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use canary_core::{LatencyCode, NodeName, Wall};
 
 use crate::minute::Minute;
+use crate::needs::Needs;
 use crate::sample::lost_share;
 use crate::seconds::{Seconds, minutes};
 use crate::summary::{Counts, SUMMARY_MINUTES, States, Summary};
@@ -22,6 +23,7 @@ type Runs = Vec<(u32, States)>;
 pub struct Quality {
     sides: [BTreeSet<NodeName>; 2],
     period: Range<Wall>,
+    needs: Needs,
     /// Times of planned maintenance, each with the nodes that it covers.
     planned: Vec<(Range<Wall>, BTreeSet<NodeName>)>,
     /// The first minute of the present day.
@@ -79,13 +81,41 @@ impl Quality {
         let (day, any_down) =
             (Minute::of(period.start), vec![Seconds::NONE; SUMMARY_MINUTES as usize]);
         let (waiting, medians) = Default::default();
-        Self { sides, period, planned: Vec::new(), day, waiting, any_down, medians, figures }
+        let needs = Needs::default();
+        Self { sides, period, needs, planned: Vec::new(), day, waiting, any_down, medians, figures }
     }
 
     /// Counts a pair apart while it is down in one of these times, and has a node of that time.
     #[must_use]
     pub fn with_planned(self, planned: Vec<(Range<Wall>, BTreeSet<NodeName>)>) -> Self {
         Self { planned, ..self }
+    }
+
+    /// Leaves out the directions that are not required, and pairs that have no other.
+    #[must_use]
+    pub fn with_needs(mut self, needs: Needs) -> Self {
+        if !needs.has_rules() {
+            return self;
+        }
+        let [one, other] = &self.sides;
+        for a in one {
+            let is_shared = other.contains(a);
+            // A pair whose nodes are on both sides counts once.
+            let partners = other.iter().filter(|b| *b > a || !is_shared || !one.contains(*b));
+            let excluded = partners.filter(|b| needs.excludes(a, b) && needs.excludes(b, a));
+            self.figures.pairs -= excluded.count() as u64;
+        }
+        Self { needs, ..self }
+    }
+
+    /// Whether a node of this side, 0 or 1, must reach a node of the other one.
+    pub fn is_required_from(&self, side: usize) -> bool {
+        self.sides[side].iter().any(|source| self.targets(source, 1 - side).next().is_some())
+    }
+
+    /// The nodes of a side that `source` must reach.
+    fn targets(&self, source: &NodeName, side: usize) -> impl Iterator<Item = &NodeName> {
+        self.sides[side].iter().filter(move |to| *to != source && !self.needs.excludes(source, to))
     }
 
     /// The parts of the period that have one summary each.
@@ -99,12 +129,11 @@ impl Quality {
     pub fn sources(&self) -> Vec<(NodeName, Option<NodeName>)> {
         let with_target = |source: &NodeName| {
             let sides = (0..2).filter(|side| self.sides[*side].contains(source));
-            let mut targets =
-                sides.flat_map(|side| &self.sides[1 - side]).filter(|to| *to != source);
-            let first = targets.next().cloned();
-            (source.clone(), first.filter(|first| targets.all(|other| other == first)))
+            let mut targets = sides.flat_map(|side| self.targets(source, 1 - side));
+            let first = targets.next()?;
+            Some((source.clone(), targets.all(|other| other == first).then(|| first.clone())))
         };
-        self.sides[0].union(&self.sides[1]).map(with_target).collect()
+        self.sides[0].union(&self.sides[1]).filter_map(with_target).collect()
     }
 
     /// Adds the summary of a source for the present day.
@@ -115,6 +144,9 @@ impl Quality {
                 self.sides[*way].contains(source) && self.sides[1 - *way].contains(&target)
             };
             let Some(way) = (0..2).find(is_of).filter(|_| target != *source) else { continue };
+            if self.needs.excludes(source, &target) {
+                continue;
+            }
             self.figures.ways[way].add(pair.counts);
             self.figures.worst = self.figures.worst.max(pair.worst.map(LatencyCode::decode));
             pair.medians.iter().for_each(|median| *self.medians.entry(*median).or_default() += 1);

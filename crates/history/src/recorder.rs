@@ -10,7 +10,7 @@ use canary_core::{
     NodeName, Now, Pair, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
-use crate::keepers::{Candidate, candidates, is_keeper, zone};
+use crate::keepers::{Candidate, candidates, is_keeper};
 use crate::members::Members;
 use crate::minute::Minute;
 use crate::sample::{Latency, Sample};
@@ -329,7 +329,9 @@ impl Recorder {
             .chain(copies)
             .filter(|(source, _)| wanted.is_none_or(|wanted| wanted == *source))
             .map(|(source, pairs)| row(source, pairs))
-            .filter(|row| !row.samples.is_empty())
+            .filter(|row| {
+                !row.samples.is_empty() || row.source == snapshot.me.name && only_accepts(snapshot)
+            })
             .map(Record::Row);
         rows.chain(self.changes.iter().cloned().map(Record::Change)).collect()
     }
@@ -451,13 +453,15 @@ impl Recorder {
         let source = |member: &MemberView| (member.record.name.clone(), member.status.is_present());
         let sources: Vec<_> = others().map(source).collect();
         if candidates != self.candidates || sources != self.sources {
-            let me = Candidate::new(&snapshot.me.name, &snapshot.me.labels);
+            let rules = snapshot.rules();
+            let me = Candidate::new(&snapshot.me, rules);
             let is_mine = |member: &&MemberView| {
-                let (name, zone) = (&member.record.name, zone(&member.record.labels));
+                let name = &member.record.name;
                 // A bot that is cut off is the only candidate. It must not copy the rows of all nodes
                 // when they come back.
                 let may_copy = member.status.is_present() || self.copies.contains_key(name);
-                may_copy && is_keeper(&me, name, zone, &candidates)
+                may_copy
+                    && is_keeper(&me, &Candidate::new(&member.record, rules), &candidates, rules)
             };
             let mine: BTreeSet<_> =
                 others().filter(is_mine).map(|member| member.record.name.clone()).collect();
@@ -598,4 +602,11 @@ fn read_row(
 
 fn wall_of(now: Now, at: Time) -> Wall {
     now.wall.back(now.time.since(at))
+}
+
+/// Whether the rules give this bot no pair to measure. Its empty row then shows that it ran, and so
+/// that its record of incidents is complete.
+fn only_accepts(snapshot: &Snapshot) -> bool {
+    snapshot.present().next().is_some()
+        && !snapshot.nodes().any(|member| snapshot.dials(&member.record))
 }

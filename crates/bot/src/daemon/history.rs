@@ -16,8 +16,8 @@ use std::sync::{Arc, Mutex};
 use canary_api::{HistoryConfig, HistoryState, PeerMark};
 use canary_core::{MemberView, NodeName, Snapshot};
 use canary_history::{
-    Minute, Record, SUMMARY_MINUTES, StoredEvent, Summary, Tally, Wanted, add, candidates, keepers,
-    missing, zone,
+    Candidate, Minute, Record, SUMMARY_MINUTES, StoredEvent, Summary, Tally, Wanted, add,
+    candidates, keepers, missing,
 };
 use canary_node::{Reader, Recall, RecallError};
 use tokio::sync::oneshot;
@@ -37,6 +37,9 @@ const EVENTS_MAX: usize = 4_096;
 const CLOCKS_APART_MAX: u64 = 2_000;
 /// The most keepers that are asked for the rows of a node that does not answer.
 const KEEPERS_ASKED: usize = 4;
+/// With rules, a few hubs answer for all other nodes. A bot requests so many rows at the same time,
+/// so that it does not fill their queues.
+const ROWS_AT_ONCE: usize = WAITING_MAX / 4;
 /// With so few members, even a busy bot can afford to ask each of them.
 const SMALL_MESH: usize = 16;
 /// Bots of earlier releases answer with at most so many minutes of whole rows.
@@ -141,7 +144,8 @@ impl Archive {
         };
         if let Some(source) = wanted.source.as_ref().filter(is_of_events) {
             // Only a node itself has its events.
-            let Some(member) = snapshot.member(source) else { return Default::default() };
+            let member = snapshot.member(source).filter(|member| snapshot.dials(&member.record));
+            let Some(member) = member else { return Default::default() };
             return match self.request_once(member, source, &wanted, failed).await {
                 Ok(records) => (records, Vec::new()),
                 Err(error) => (Vec::new(), vec![(source.clone(), error.to_string())]),
@@ -160,7 +164,7 @@ impl Archive {
             Some(source) => vec![source],
             None => snapshot.nodes().map(|member| &member.record.name).chain([me]).collect(),
         };
-        let mut asking = JoinSet::new();
+        let (mut asking, mut answers) = (JoinSet::new(), Vec::new());
         for source in sources {
             let held = records.get(&Some(source.clone())).map_or(&[][..], Vec::as_slice);
             let is_held = missing(held, source, &wanted.minutes) == 0;
@@ -171,9 +175,15 @@ impl Archive {
             let (archive, source, wanted) = (Arc::clone(self), source.clone(), wanted.clone());
             let failed = failed.clone();
             asking.spawn(async move { archive.ask(source, is_held, wanted, failed).await });
+            if asking.len() >= ROWS_AT_ONCE && !snapshot.rules().is_empty() {
+                answers.extend(asking.join_next().await);
+            }
+        }
+        while let Some(asked) = asking.join_next().await {
+            answers.push(asked);
         }
         let mut unanswered = Vec::new();
-        while let Some(asked) = asking.join_next().await {
+        for asked in answers {
             let Ok((name, mut others, why)) = asked else { continue };
             let held = records.entry(Some(name.clone())).or_default();
             if name != *me {
@@ -202,13 +212,14 @@ impl Archive {
         let snapshot = self.reader.snapshot();
         let (is_me, member) = (name == snapshot.me.name, snapshot.member(&name));
         let present = member.filter(|member| member.status.is_present());
+        let dialled = present.filter(|member| snapshot.dials(&member.record));
         let (mut records, mut why) = (Vec::new(), None);
         let knows_better = |member: &MemberView| {
             let offset = member.row.as_ref().map_or(0, |row| row.clock_offset_millis(snapshot.now));
             has_history(member)
                 && (wanted.source.is_some() || offset.unsigned_abs() <= CLOCKS_APART_MAX)
         };
-        if let Some(member) = present.filter(|member| !is_held || knows_better(member)) {
+        if let Some(member) = dialled.filter(|member| !is_held || knows_better(member)) {
             match self.request_once(member, &name, &wanted, &failed).await {
                 Ok(others) => records = others,
                 Err(error) => why = Some(error.to_string()),
@@ -237,6 +248,9 @@ impl Archive {
         let of =
             wanted.target.map_or_else(String::new, |target| format!(" of its probes to {target}"));
         let why = why.unwrap_or_else(|| match is_me || present.is_some() {
+            true if !is_me && dialled.is_none() => format!(
+                "no rule lets this bot connect to {name}, and it finds no copy of its record{of} at this time"
+            ),
             true => format!("{name} has no record{of} at this time"),
             false => format!("{name} is down, and no other node has its record{of} at this time"),
         });
@@ -250,7 +264,7 @@ impl Archive {
         minutes: RangeInclusive<Minute>,
     ) -> Summary {
         let snapshot = self.reader.snapshot();
-        let origin = snapshot.member(&source).filter(|member| has_history(member));
+        let origin = snapshot.member(&source).filter(|member| can_ask(&snapshot, member));
         let others = copies(&snapshot, &source).into_iter().take(KEEPERS_ASKED / 2).map(Some);
         let count = minutes.end().0 - minutes.start().0 + 1;
         let mut best = Summary::default();
@@ -363,16 +377,18 @@ fn has_history(member: &MemberView) -> bool {
     member.status.is_present() && member.reports_missing
 }
 
-/// The other bots that store the measurements of a node, the best first.
+/// Whether a member has a history, and the rules let this bot connect to it.
+fn can_ask(snapshot: &Snapshot, member: &MemberView) -> bool {
+    has_history(member) && snapshot.dials(&member.record)
+}
+
+/// The other bots that store the measurements of a node and can be asked, the best first.
 fn copies<'a>(snapshot: &'a Snapshot, name: &NodeName) -> Vec<&'a MemberView> {
     let all = candidates(snapshot);
-    let source = snapshot.member(name).map(|member| &member.record);
-    let source = source.or(Some(&snapshot.me).filter(|me| me.name == *name));
-    let copies = keepers(name, source.and_then(|source| zone(&source.labels)), &all);
-    copies
+    keepers(&Candidate::named(name, snapshot), &all, snapshot.rules())
         .into_iter()
         .filter_map(|keeper| snapshot.member(keeper))
-        .filter(|of| has_history(of))
+        .filter(|of| can_ask(snapshot, of))
         .collect()
 }
 

@@ -263,6 +263,8 @@ pub struct Question<'a> {
     pub reached: Vec<(NodeName, Wall)>,
     /// For both nodes, the times in which the pulse would have found a short break.
     pub watched: [Vec<Range<Wall>>; 2],
+    /// Whether the rules leave out the opposite direction.
+    pub is_one_way: bool,
 }
 
 impl<'a> Question<'a> {
@@ -276,6 +278,7 @@ impl<'a> Question<'a> {
             port: None,
             reached: Vec::new(),
             watched: Default::default(),
+            is_one_way: false,
         }
     }
 

@@ -1,7 +1,7 @@
 //! Brings each mark to every bot.
 //!
 //! A bot sends its marks to the present bots, until they take them. A bot that did not run or was
-//! cut off asks for them later.
+//! cut off asks for them later. So does a bot to which the rules do not let all others connect.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -13,7 +13,7 @@ use canary_core::{Instance, MemberView, NodeName, Snapshot, Time, rendezvous};
 use canary_history::{Minute, Wanted};
 use canary_node::{Mark, RecallError};
 
-use super::{Archive, has_history, must_wait};
+use super::{Archive, can_ask, has_history, must_wait};
 
 /// How often to look for members that are back.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
@@ -28,6 +28,18 @@ const MARGIN: Duration = Duration::from_secs(60);
 /// A mark that a member did not take is sent again so often, each time after a longer pause. That
 /// takes about ten minutes.
 const REPEATS: u32 = 10;
+/// If some bots cannot send their marks to this one, it asks this often. In a large mesh it asks less
+/// often, so that a hub gets about one request in a second.
+const POLL_INTERVAL_MIN: Duration = Duration::from_secs(60);
+/// A mark may pass so many bots that poll before it can be fetched here.
+const POLLS_MAX: u32 = 4;
+
+/// How often this bot must ask for marks. `None` if every other bot sends them here.
+fn poll_interval(snapshot: &Snapshot) -> Option<Duration> {
+    let sends = |member: &MemberView| snapshot.rules().requires(&member.record, &snapshot.me);
+    let by_size = Duration::from_secs(snapshot.members.len() as u64);
+    (!snapshot.present().all(sends)).then(|| by_size.max(POLL_INTERVAL_MIN))
+}
 
 /// The members that this bot saw.
 #[derive(Debug, Default)]
@@ -58,7 +70,7 @@ impl Seen {
                 Some(before) => before.missed.max(before.away.map(|away| now.since(away))),
             };
             self.0.insert(name.clone(), Contact { instance, away: None, missed });
-            if let Some(missed) = missed.filter(|_| has_history(member)) {
+            if let Some(missed) = missed.filter(|_| can_ask(snapshot, member)) {
                 returned.push(member);
                 longest = longest.max(missed);
             }
@@ -70,6 +82,11 @@ impl Seen {
         }
         self.0.retain(|_, contact| contact.away.is_none_or(|away| now.since(away) < MISSED_MAX));
         (returned, longest)
+    }
+
+    /// Notes that any member may have marks of this past time which this bot lacks.
+    fn miss(&mut self, time: Duration) {
+        self.0.values_mut().for_each(|contact| contact.missed = contact.missed.max(Some(time)));
     }
 
     /// Notes that a member has no marks.
@@ -89,10 +106,15 @@ impl Archive {
     pub(crate) async fn follow_marks(self: Arc<Self>) {
         let mut seen = Seen::default();
         let mut alarm = canary_net::Alarm::default();
-        let mut looked_at = Instant::now();
+        let (mut looked_at, mut polled_at) = (Instant::now(), Instant::now());
         loop {
             alarm.tick(LOOK_INTERVAL).await;
             let snapshot = self.reader.snapshot();
+            if let Some(interval) = poll_interval(&snapshot).filter(|of| polled_at.elapsed() >= *of)
+            {
+                polled_at = Instant::now();
+                seen.miss(interval * POLLS_MAX);
+            }
             let (mut returned, missed) = seen.returned(&snapshot);
             if must_wait(&snapshot) {
                 continue;
@@ -139,14 +161,14 @@ impl Archive {
         Ok(())
     }
 
-    /// Sends a mark to all present bots.
+    /// Sends a mark to all present bots to which this one may connect.
     pub(crate) fn spread(&self, text: &str) {
         let (snapshot, set) = (self.reader.snapshot(), Instant::now());
         let (node, text) = (snapshot.me.name.clone(), text.to_owned());
         let own = PeerMark { at: snapshot.now.wall, node: node.clone(), text: text.clone() };
         canary_net::lock(&self.marks).remember(own, false);
         let mark = Mark { node, text, age: Duration::ZERO };
-        for member in snapshot.present().filter(|member| member.takes_part) {
+        for member in snapshot.present().filter(|of| of.takes_part && snapshot.dials(&of.record)) {
             let (reader, mut member, mut mark) =
                 (self.reader.clone(), member.clone(), mark.clone());
             canary_net::spawn(async move {

@@ -7,13 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{MemberView, NodeName, Snapshot, Wall, rendezvous};
-use canary_history::{Minute, Record, Wanted, add, candidates, is_keeper, minutes, missing, zone};
+use canary_history::{
+    Candidate, Minute, Record, Wanted, add, candidates, is_keeper, minutes, missing,
+};
 use canary_node::RecallError;
 use tracing::{info, warn};
 
 use super::answerer::{REQUEST_MINUTES_MAX, ROW_MINUTES_MAX};
 use super::keeper::{Order, RECORD_INTERVAL};
-use super::{Archive, KEEPERS_ASKED, copies, has_history, must_wait};
+use super::{Archive, KEEPERS_ASKED, can_ask, copies, must_wait};
 
 /// How often to look for lost records: until the bot is ready, and later.
 const LOOK_INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
@@ -92,7 +94,8 @@ impl Archive {
     async fn fetch_lost(&self, lost: &mut Vec<(Range<Wall>, usize)>) {
         self.give_way().await;
         let snapshot = self.reader.snapshot();
-        let mut witnesses: Vec<_> = snapshot.present().filter(|of| has_history(of)).collect();
+        let mut witnesses: Vec<_> =
+            snapshot.present().filter(|of| can_ask(&snapshot, of)).collect();
         if witnesses.is_empty() {
             return;
         }
@@ -191,7 +194,11 @@ impl Archive {
         // The row of the witness names the nodes of that time.
         let wanted = Wanted { events: false, nodes: false, ..Wanted::all(hour.clone()) };
         let mut of_witness = Some(fetched.of(self.request(witness, first, &wanted).await));
-        let sources = first_minutes(of_witness.as_deref().unwrap_or_default());
+        let mut sources = first_minutes(of_witness.as_deref().unwrap_or_default());
+        if !snapshot.rules().requires(&witness.record, &snapshot.me) {
+            // The witness does not measure this bot, and may still have its row.
+            sources.entry(me.clone()).or_insert(*hour.start());
+        }
         let last_over = Minute::of(snapshot.now.wall).plus(-1).min(*hour.end());
         // The bot may know more nodes by now, and so be the keeper of fewer.
         self.give_way().await;
@@ -208,9 +215,10 @@ impl Archive {
             }
             let member = snapshot.member(&source);
             let is_kept = || {
-                let zone = member.and_then(|member| zone(&member.record.labels));
+                let kept = Candidate::named(&source, snapshot);
                 let own = all.iter().find(|candidate| candidate.name == *me);
-                source == *me || own.is_some_and(|own| is_keeper(own, &source, zone, &all))
+                source == *me
+                    || own.is_some_and(|own| is_keeper(own, &kept, &all, snapshot.rules()))
             };
             if !*fetched.is_kept.entry(source.clone()).or_insert_with(is_kept) {
                 continue;
@@ -218,7 +226,7 @@ impl Archive {
             let mut records = held.remove(&Some(source.clone())).unwrap_or_default();
             let known = records.len();
             self.give_way().await;
-            let origin = member.filter(|member| has_history(member));
+            let origin = member.filter(|member| can_ask(snapshot, member));
             for holder in origin.into_iter().chain(copies(snapshot, &source)).take(KEEPERS_ASKED) {
                 if missing(&records, &source, &hour) == 0 {
                     break;
