@@ -244,7 +244,8 @@ const PARTS: &[(Range, Wanted, Write)] = &[
     }),
     (Range::Whole, always, |scrape, _, out| of_mesh::mesh(scrape, out)),
     (Range::Whole, always, |scrape, _, out| of_mesh::coverage(&scrape.report.coverage, out)),
-    (Range::Whole, always, |scrape, _, out| of_mesh::incidents(&scrape.report, out)),
+    (Range::Whole, always, |scrape, _, out| of_mesh::incidents(scrape, out)),
+    (Range::Whole, always, |scrape, _, out| of_mesh::rules(scrape, out)),
     (Range::Whole, always, |scrape, _, out| of_mesh::planned(scrape, out)),
     (Range::Whole, always, |scrape, _, out| of_bot::bot(scrape, out)),
 ];
@@ -332,18 +333,26 @@ fn is_known(member: &MemberView) -> bool {
     member.known && member.status != Status::Left
 }
 
-/// Returns those of `nodes` that are alive or suspected. As in old (Go) bots, the series of a node
-/// end when it dies.
+/// Returns the dialled `nodes` that are alive or suspected. As in old (Go) bots, the series of a
+/// node end when it dies.
 fn present<'a>(
     snapshot: &'a Snapshot,
     nodes: &Nodes,
 ) -> impl Iterator<Item = &'a MemberView> + use<'a> {
-    known(snapshot, nodes).filter(|member| member.status.is_present())
+    dialled(snapshot, nodes).filter(|member| member.status.is_present())
+}
+
+/// Returns those of `nodes` that are known, and that this bot must reach.
+fn dialled<'a>(
+    snapshot: &'a Snapshot,
+    nodes: &Nodes,
+) -> impl Iterator<Item = &'a MemberView> + use<'a> {
+    known(snapshot, nodes).filter(|member| snapshot.dials(&member.record))
 }
 
 fn pairs<'a>(
     snapshot: &'a Snapshot,
     nodes: &Nodes,
 ) -> impl Iterator<Item = (&'a str, &'a Pair)> + use<'a> {
-    known(snapshot, nodes).map(|member| (member.record.name.as_str(), &*member.pair))
+    dialled(snapshot, nodes).map(|member| (member.record.name.as_str(), &*member.pair))
 }

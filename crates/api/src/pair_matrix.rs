@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_core::reach::{Need, Role};
 use canary_core::{
     Attempt, CellView, Delay, Failure, FailureDetail, JitterCode, LatencyCode, Lost, MemberView,
-    NodeName, Outcome, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time, Unmeasured,
-    Wall, is_slow, unmeasured,
+    NodeName, Outcome, Record, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time,
+    Unmeasured, Wall, is_slow, unmeasured,
 };
 
 /// The evidence from which a pair is shown as slower than usual, in tenths of a nat. Three slow
@@ -22,6 +23,8 @@ pub(crate) struct PairMatrix {
     nodes: Vec<Node>,
     /// For each roster, the indexes of its names in `nodes`.
     indices: BTreeMap<RosterId, Vec<Option<u32>>>,
+    /// The role of each of `nodes`. Empty without rules.
+    roles: Vec<Role>,
 }
 
 /// How often this bot measures each pair. A pair skips its turn while its previous probe is still
@@ -82,6 +85,8 @@ impl MeasuredTime {
 /// The latest probe of a pair, and statistics of recent probes.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Cell {
+    /// What the rules state, if they do not require the pair. It then has no result.
+    pub(crate) excluded: Option<Need>,
     pub(crate) latest: Outcome,
     /// More about the failure, if it is known.
     pub(crate) detail: Option<FailureDetail>,
@@ -113,8 +118,17 @@ impl Cell {
         Self { unmeasured: Some(why), ..Self::default() }
     }
 
-    /// The state of the pair, as filters name it: `ok`, `failed`, `unknown` or `stale`.
+    /// The cell of a pair that is not required. `None` if it is required.
+    pub(crate) fn excluded(need: Need) -> Option<Self> {
+        (need != Need::Required).then(|| Self { excluded: Some(need), ..Self::default() })
+    }
+
+    /// The state of the pair, as filters name it: `ok`, `failed`, `unknown`, `stale`,
+    /// `not_required` or `forbidden`.
     pub(crate) fn word(&self) -> &'static str {
+        if let Some(need) = self.excluded {
+            return need.as_str();
+        }
         match self.latest {
             Outcome::Unknown => "unknown",
             _ if self.is_stale() => "stale",
@@ -159,9 +173,24 @@ impl PairMatrix {
             nodes.push(Node { member: None, row: RowState::Current });
         }
 
-        let mut matrix = Self { snapshot, nodes, indices: BTreeMap::new() };
+        let mut matrix = Self { snapshot, nodes, indices: BTreeMap::new(), roles: Vec::new() };
         matrix.indices = matrix.index_rosters();
+        let rules = matrix.snapshot.rules();
+        if !rules.is_empty() {
+            let roles = (0..matrix.nodes.len()).map(|index| rules.role(matrix.record(index)));
+            matrix.roles = roles.collect();
+        }
         matrix
+    }
+
+    fn record(&self, index: usize) -> &Record {
+        self.member(index).map_or(&self.snapshot.me, |member| &member.record)
+    }
+
+    /// The cell of a pair that is not required. It hides the result of a bot with other rules.
+    fn excluded(&self, source: usize, target: usize) -> Option<Cell> {
+        let (source, target) = (self.roles.get(source)?, self.roles.get(target)?);
+        Cell::excluded(self.snapshot.rules().need(source, target))
     }
 
     fn index_rosters(&self) -> BTreeMap<RosterId, Vec<Option<u32>>> {
@@ -196,8 +225,7 @@ impl PairMatrix {
 
     /// Returns the value of a label of a node.
     pub(crate) fn label(&self, index: usize, key: &str) -> Option<&str> {
-        let record = self.member(index).map_or(&self.snapshot.me, |member| &member.record);
-        record.labels.value(key)
+        self.record(index).labels.value(key)
     }
 
     /// Returns the index of the node with this name.
@@ -235,6 +263,11 @@ impl PairMatrix {
                         }
                     }
                 }
+            }
+        }
+        for (target, cell) in cells.iter_mut().enumerate().take(self.roles.len()) {
+            if let Some(excluded) = self.excluded(source, target) {
+                *cell = excluded;
             }
         }
         if let Some(own) = cells.get_mut(source) {
@@ -286,6 +319,9 @@ impl PairMatrix {
         let Some(node) = self.nodes.get(source).filter(|_| source != target) else {
             return Cell::default();
         };
+        if let Some(excluded) = self.excluded(source, target) {
+            return excluded;
+        }
         let Some(member) = self.member(source) else {
             return self.member(target).map_or_else(Cell::default, |target| self.own_cell(target));
         };
@@ -307,8 +343,15 @@ impl PairMatrix {
         }
     }
 
+    /// Returns the pair from this bot to another node, which may have left.
+    pub(crate) fn reached(&self, member: &MemberView) -> Cell {
+        let rules = self.snapshot.rules();
+        let need = rules.need(&rules.role(&self.snapshot.me), &rules.role(&member.record));
+        Cell::excluded(need).unwrap_or_else(|| self.own_cell(member))
+    }
+
     /// Returns the results of this bot for another node.
-    pub(crate) fn own_cell(&self, member: &MemberView) -> Cell {
+    fn own_cell(&self, member: &MemberView) -> Cell {
         let series = member.pair.main();
         let Some((attempt, wall)) = member.pair.latest() else {
             return Cell { unmeasured: Some(Unmeasured::Never), ..Cell::default() };
@@ -321,6 +364,7 @@ impl PairMatrix {
         };
         let within = self.snapshot.success_valid_for(None, Some(member));
         Cell {
+            excluded: None,
             latest,
             detail: member.pair.note(),
             unmeasured: unmeasured(latest, age, within, member.status.is_present()),
@@ -360,6 +404,7 @@ impl PairMatrix {
         let (label, frame_age) = (row.frame().wall(), row.frame_age(self.snapshot.now.time));
         let age = (frame_age + label.since(view.wall)).saturating_sub(view.wall.since(label));
         Cell {
+            excluded: None,
             latest,
             detail: view.note.filter(|_| matches!(latest, Outcome::Failed(_))),
             unmeasured: source.row.unmeasured().or_else(of_cell),

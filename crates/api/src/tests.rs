@@ -5,6 +5,7 @@ mod calls;
 mod history;
 mod known;
 mod metrics;
+mod reach;
 mod refusals;
 mod reports;
 mod route;

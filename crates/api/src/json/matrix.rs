@@ -52,8 +52,8 @@ pub struct Row {
     pub source: String,
     /// Time since the source published this row. Null if it has not published any.
     pub age_seconds: Option<f64>,
-    /// One state for every node: `ok`, `unknown`, `stale`, `self`, or how the latest probe failed,
-    /// such as `timeout`.
+    /// One state for every node: `ok`, `unknown`, `stale`, `self`, `not_required`, `forbidden`, or
+    /// how the latest probe failed, such as `timeout`.
     pub states: Vec<Cow<'static, str>>,
     /// One value for every node: the metric in its unit. Null if the state is not `ok`, but `loss`
     /// has a value for failed pairs, too.

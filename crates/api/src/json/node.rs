@@ -73,4 +73,7 @@ pub struct Counts {
     pub failed: usize,
     pub unknown: usize,
     pub stale: usize,
+    /// Pairs that no rule requires, or that one forbids. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_required: Option<usize>,
 }

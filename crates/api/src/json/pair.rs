@@ -29,7 +29,8 @@ pub struct Pair {
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Measured {
-    /// `ok`, `failed`, `unknown`, or `stale` if the latest result is too old.
+    /// `ok`, `failed`, `unknown`, or `stale` if the latest result is too old. With rules also
+    /// `not_required` or `forbidden`: such a pair is not measured, and has no values.
     pub state: String,
     /// Why the current state of the pair is unknown: `source_dead`, `source_silent` (the results of
     /// the source do not arrive), `source_busy` (the source had no time to measure), `never` (the

@@ -130,6 +130,9 @@ impl Mesh {
             for (target, cell) in
                 matrix.row(source).iter().enumerate().filter(|(target, _)| *target != source)
             {
+                if cell.excluded.is_some() {
+                    continue;
+                }
                 zones
                     .entry((names[source].clone(), names[target].clone()))
                     .or_default()

@@ -1,8 +1,9 @@
 //! Metric families of the mesh, as this bot sees it.
 
+use canary_core::reach::RuleKind;
 use canary_core::{BUCKETS_SECONDS, Record, Snapshot, Status, Unmeasured};
 use canary_insight::silences::covers_node;
-use canary_insight::{Assessment, Coverage, IncidentState, Kind, Severity, Subkind};
+use canary_insight::{Coverage, IncidentState, Kind, Severity, Subkind};
 
 use super::{Nodes, Scrape, counters, gauges, histograms};
 use crate::Messages;
@@ -78,11 +79,41 @@ pub(super) fn coverage(coverage: &Coverage, out: &mut Exposition) {
     );
 }
 
+/// How far the rules hold. A bot without rules does not have these families.
+pub(super) fn rules(scrape: &Scrape, out: &mut Exposition) {
+    if scrape.snapshot.rules().is_empty() {
+        return;
+    }
+    let reach = &scrape.report.reach;
+    let texts: Vec<_> = reach.rules.iter().map(|of| of.rule.to_string()).collect();
+    let pairs = reach.rules.iter().zip(&texts).flat_map(|(of, text)| {
+        let counts = [
+            ("holding", of.holding),
+            ("broken", of.broken),
+            ("not_measured", of.not_measured()),
+            ("untestable", of.untestable),
+        ];
+        counts.map(|(state, count)| {
+            let kind = of.rule.kind().as_str();
+            (vec![("kind", kind), ("rule", text.as_str()), ("state", state)], count as f64)
+        })
+    });
+    let help = "Pairs of each reach or never rule, by state: holding, broken, not_measured or untestable; only with rules.";
+    gauges(out, "canary_rule_pairs", help, None, pairs);
+    let help = "Problems of the rules, such as a rule that matches no node; only with rules.";
+    gauges(out, "canary_rule_problems", help, None, [(vec![], reach.problems.len() as f64)]);
+}
+
 /// The open incidents: one series for every kind, so that alerts also have a history of zeros, and
 /// one series for every open incident.
-pub(super) fn incidents(report: &Assessment, out: &mut Exposition) {
+pub(super) fn incidents(scrape: &Scrape, out: &mut Exposition) {
+    let Scrape { snapshot, report, .. } = scrape;
+    let forbids = snapshot.rules().all().iter().any(|rule| rule.kind() == RuleKind::Never);
     let kinds = Kind::all().map(|kind| (kind.as_str(), kind.severity()));
-    let subkinds = Subkind::KINDS.iter().map(|kind| (kind.as_str(), Severity::Warning));
+    let subkinds = Subkind::KINDS.iter().filter_map(|kind| match kind {
+        Subkind::ForbiddenConnection => forbids.then_some((kind.as_str(), Severity::Critical)),
+        _ => Some((kind.as_str(), Severity::Warning)),
+    });
     let mut counts: Vec<(&str, Severity, f64)> =
         kinds.chain(subkinds).map(|(kind, severity)| (kind, severity, 0.0)).collect();
     for incident in &report.open {

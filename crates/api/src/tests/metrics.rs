@@ -1,5 +1,6 @@
 //! Tests of `/metrics`, `/metrics/mesh` and their reference page.
 
+use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{BothEnds, KernelTiming, Secured};
 
 use super::*;
@@ -187,7 +188,9 @@ async fn the_reference_of_metrics_is_what_is_served() {
         let checks = service_check::of_one_bot(mesh.now);
         let frame = frame.with_secured(Some(secured)).with_checks(&checks, mesh.now.time);
         let frame = Arc::new(frame);
-        mesh.own_row = Some(Arc::new(Row::new(frame, None, Duration::ZERO, mesh.now.time)));
+        let rules = Arc::new(Rules::new(Rule::parse(RuleKind::Reach, "*<->*")).unwrap());
+        let row = Row::new(frame, None, Duration::ZERO, mesh.now.time).with_rules(&rules);
+        mesh.own_row = Some(Arc::new(row));
         let attempts = slow_to_target().chain([Attempt::Ok(lossy)]);
         duck(&mut mesh).pair = Arc::new(Pair::measured(attempts.map(|one| (one, mesh.now))));
         api.mesh.show(mesh);

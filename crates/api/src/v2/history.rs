@@ -18,8 +18,8 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use canary_core::{CheckKind, LatencyCode, NodeName, ServiceCheck, Snapshot, Wall};
 use canary_history::{
-    Answer, Finding, History, Incident as Known, IncidentKind, Minute, Question, Record, Sample,
-    USUAL_MINUTES, Wanted, first_record, when,
+    Answer, Finding, History, Incident as Known, IncidentKind, Minute, Needs, Question, Record,
+    Sample, USUAL_MINUTES, Wanted, first_record, when,
 };
 use canary_insight::Subkind;
 use http::HeaderMap;
@@ -79,7 +79,8 @@ pub(super) struct Filter {
 ///
 /// The bot combines its own records with those of the source, and with copies of other bots if the
 /// source does not answer. `answer` begins with "Not the network", "It was the network" or
-/// "Unknown".
+/// "Unknown". If the rules require only the opposite direction, the response is about that one, and
+/// has `source` and `target` swapped.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/history",
@@ -131,8 +132,14 @@ pub(super) struct Asked {
 impl Asked {
     /// Returns the answer, and the events that both nodes and this bot have recorded.
     pub(super) async fn answer(self, api: &Api) -> Result<(PairHistory, Vec<Record>), Problem> {
-        let Self { source, target, period, step, is_whole } = self;
+        let Self { mut source, mut target, period, step, is_whole } = self;
         let snapshot = api.source.snapshot();
+        let needs = Needs::of(&snapshot);
+        if needs.excludes(&source, &target) && !needs.excludes(&target, &source) {
+            std::mem::swap(&mut source, &mut target);
+        }
+        let is_required = !needs.excludes(&source, &target);
+        let is_one_way = is_required && needs.excludes(&target, &source);
         let (now, span) = (snapshot.now.wall, minutes(period));
         let last = span.end().plus(FOLLOWED_FOR).min(Minute::of(now));
         let wanted = |source: &NodeName, target: &NodeName, events| Wanted {
@@ -148,8 +155,11 @@ impl Asked {
         );
         let mut records = std::mem::take(&mut there.records);
         records.append(&mut back.records);
-        let mut histories =
-            (History::of(&records, &source, &target), History::of(&records, &target, &source));
+        let history = |from, to| match needs.excludes(from, to) {
+            true => History::default(),
+            false => History::of(&records, from, to),
+        };
+        let mut histories = (history(&source, &target), history(&target, &source));
         let has_record = |of: &History| of.samples.range(..=span.end()).next().is_some();
         if let Some(name) =
             [&source, &target].into_iter().find(|name| node(&snapshot, name).is_none())
@@ -171,7 +181,20 @@ impl Asked {
                 &mut api.source.recall(Wanted::events_of(&snapshot.me.name, earlier)).await.records,
             );
         }
-        let kind = |episode: &Episode| kind_for(episode, [&source, &target], &snapshot);
+        let has_failed = [&histories.0, &histories.1].iter().any(|of| {
+            let mut samples = of.samples.range(minutes(period));
+            samples.any(|(_, sample)| sample.failures > 0 || sample.failure.is_some())
+        });
+        let kind = |episode: &Episode| {
+            let kind = kind_for(episode, [&source, &target], is_one_way, &snapshot);
+            match episode.scattered() {
+                _ if !is_required => None,
+                // It may be about other pairs, so it neither blames nor acquits this one.
+                Some(Subkind::LimitExceeded) => kind.and(Some(IncidentKind::LowLoss)),
+                Some(_) => kind.filter(|_| has_failed),
+                None => kind,
+            }
+        };
         let is_wanted = |episode: &Episode| episode.overlaps(period) && kind(episode).is_some();
         let view = View::Of([source.as_str(), target.as_str()]);
         let incidents = followed(api, &mut records, period.1, view, is_wanted).await;
@@ -203,6 +226,7 @@ impl Asked {
             watched: [&source, &target].map(|name| pulse.watched(name)),
             usual: histories.0.usual(&span),
             port: node(&snapshot, &target).map(|node| node.target.port()),
+            is_one_way,
             ..Question::new(&source, &target, asked)
         };
         let mut finding = canary_history::answer(&question, &histories.0, &histories.1, &known);
@@ -220,6 +244,15 @@ impl Asked {
             (others, reverse_others) = (Some(to_target), Some(to_source));
         }
         pulse.remark(&mut finding.sentence);
+        if !is_required {
+            (finding.cause, finding.gaps) = (Answer::Unknown, Vec::new());
+            finding.sentence = format!(
+                "Unknown: the pair of {source} and {target} is not required in either direction, so it is not measured."
+            );
+        } else if is_one_way {
+            finding.sentence +=
+                &format!(" Only connections from {source} to {target} are required and measured.");
+        }
         let step = step.unwrap_or_else(|| count(period).div_ceil(POINTS));
         let begins = first.map(|first| when::clock(first, Minute::of(first).start() != first));
         let view = PairHistory {
@@ -323,7 +356,12 @@ fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
 }
 
 /// The meaning of an incident for a pair. `None` if it does not concern the pair.
-fn kind_for(episode: &Episode, pair: [&NodeName; 2], snapshot: &Snapshot) -> Option<IncidentKind> {
+fn kind_for(
+    episode: &Episode,
+    pair: [&NodeName; 2],
+    is_one_way: bool,
+    snapshot: &Snapshot,
+) -> Option<IncidentKind> {
     let incident = &episode.incident;
     let subkind = incident.known_subkind();
     let is_of_pair = |name: &String| pair.iter().any(|own| own.as_str() == name);
@@ -342,7 +380,10 @@ fn kind_for(episode: &Episode, pair: [&NodeName; 2], snapshot: &Snapshot) -> Opt
         let [one, other] = pair.map(|name| node(snapshot, name)?.labels.value(key));
         one.is_some() && one == other
     }));
-    let is_of_host = is_blamed && matches!(kind, IncidentKind::Host | IncidentKind::Busy);
+    // The incident of a host that only dials out has no failing pairs.
+    let is_silent = is_one_way && kind == IncidentKind::NodeUnreachable;
+    let is_of_host =
+        is_blamed && (is_silent || matches!(kind, IncidentKind::Host | IncidentKind::Busy));
     (is_of_host || episode.concerns(pair[0].as_str(), pair[1].as_str()) && !is_spared)
         .then_some(kind)
 }

@@ -159,8 +159,9 @@ impl Shown {
                 (snapshot.now.wall, None, nodes.collect())
             }
             Self::Past(past) => {
-                let nodes = past.nodes.iter().zip(&past.rows);
-                let nodes = nodes.map(|((name, status), row)| column(name, *status, row.is_some()));
+                let nodes = past.nodes.iter().enumerate();
+                let nodes = nodes
+                    .map(|(index, (name, status))| column(name, *status, !past.lacks_row(index)));
                 (past.at, past.away(snapshot), nodes.collect())
             }
         };
@@ -190,10 +191,14 @@ impl Shown {
                     loss: if metric == Metric::Packets { of.lost } else { of.loss },
                     ..Cell::default()
                 };
-                match &past.rows[source] {
+                let (age, mut cells) = match &past.rows[source] {
                     Some(row) => (Some(Duration::ZERO), row.iter().map(cell).collect()),
                     None => (None, vec![Cell::default(); past.nodes.len()]),
+                };
+                for (cell, excluded) in cells.iter_mut().zip(past.excluded_from(source)) {
+                    cell.excluded = *excluded;
                 }
+                (age, cells)
             }
         }
     }
@@ -245,8 +250,9 @@ impl Shown {
 ///   target in `nodes` (32 bits each), and the usual duration of a probe (16 bits, as a value).
 ///
 /// A state is 0 (unknown), 1 (ok), 2 + the number of the failure (0 dns, 1 refused, 2 unreachable,
-/// 3 timeout, 4 tls, 5 reset, 6 protocol, 7 auth, 8 identity, 9 local, 13 other), or 0x40 (the node
-/// itself). If the result is too old, 0x80 is added. A value of 0 means that there is no value.
+/// 3 timeout, 4 tls, 5 reset, 6 protocol, 7 auth, 8 identity, 9 local, 13 other), 0x40 (the node
+/// itself), 0x41 (not required) or 0x42 (forbidden). If the result is too old, 0x80 is added. A
+/// value of 0 means that there is no value.
 /// Otherwise a latency is `1 ns · exp((value − 1) · 27.631021 / 16383)`, within 0.8 %, and a ratio
 /// is `(value − 1) / 10000`.
 #[cfg_attr(test, utoipa::path(

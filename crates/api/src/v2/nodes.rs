@@ -69,6 +69,7 @@ impl Counts {
             "ok" => self.ok += 1,
             "failed" => self.failed += 1,
             "stale" => self.stale += 1,
+            _ if cell.excluded.is_some() => *self.not_required.get_or_insert(0) += 1,
             _ => self.unknown += 1,
         }
     }
@@ -105,7 +106,7 @@ impl Node {
             stuck: member.status.is_present() && stuck.contains(&member.record.target),
             version: release(member.row.as_deref()),
             certificate_expires_at: expiry(member.row.as_deref()),
-            reached: Some(Measured::of(&matrix.own_cell(member))),
+            reached: Some(Measured::of(&matrix.reached(member))),
             ..Self::of(&member.record)
         }
     }

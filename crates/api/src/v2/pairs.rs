@@ -23,7 +23,7 @@ use crate::state::Api;
 /// The state of a pair.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
 #[cfg_attr(test, derive(ToSchema))]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "snake_case")]
 enum Wanted {
     /// The latest probe succeeded.
     Ok,
@@ -34,6 +34,10 @@ enum Wanted {
     /// The latest result is too old: the source publishes nothing, or has not measured the pair for
     /// a long time.
     Stale,
+    /// No rule requires the pair, so it is not measured.
+    NotRequired,
+    /// A never rule forbids the pair.
+    Forbidden,
 }
 
 impl Wanted {
@@ -43,6 +47,8 @@ impl Wanted {
             Self::Failed => "failed",
             Self::Unknown => "unknown",
             Self::Stale => "stale",
+            Self::NotRequired => "not_required",
+            Self::Forbidden => "forbidden",
         }
     }
 }
@@ -176,12 +182,14 @@ pub(super) async fn pair(
         Problem::not_found("there is no such pair; /api/v2/nodes lists all names")
     })?;
     let now = matrix.snapshot().now;
+    let cell = matrix.cell(source, target);
     let details = match (matrix.member(source), matrix.member(target)) {
+        _ if cell.excluded.is_some() => Err("the pair is not required".to_owned()),
         (Some(other), _) => api.source.describe(other.clone(), matrix.name(target).clone()).await,
         (None, Some(member)) => Ok((member.pair.detail(now.time), Duration::ZERO)),
         (None, None) => Err("there is no such pair".to_owned()),
     };
-    let pair = Pair::of(&matrix, source, target, &matrix.cell(source, target));
+    let pair = Pair::of(&matrix, source, target, &cell);
     let reverse = Measured::of(&matrix.cell(target, source));
     let (detail, detail_age_seconds, detail_problem) = match details {
         Ok((detail, age)) => {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
+use canary_core::reach::Need;
 use canary_core::{
     EventKind, Failure, FailureDetail, MemberView, NodeName, Outcome, Snapshot, Status, Unmeasured,
     Wall,
@@ -375,10 +376,15 @@ pub(super) fn word(failure: Failure) -> String {
 
 /// The bit that marks a stale state.
 const STALE: u8 = 0x80;
+/// The states of pairs that are not required. They follow that of a node with itself.
+const NOT_REQUIRED: u8 = 0x41;
+const FORBIDDEN: u8 = 0x42;
 
 /// Encodes the state of a pair as a byte.
 pub(super) fn state_code(cell: &Cell) -> u8 {
     let state = match cell.latest {
+        _ if cell.excluded == Some(Need::Forbidden) => FORBIDDEN,
+        _ if cell.excluded.is_some() => NOT_REQUIRED,
         Outcome::Unknown => 0,
         Outcome::Ok => 1,
         Outcome::Failed(kind) => 2 + kind.code(),

@@ -12,7 +12,7 @@ pub struct NetworkReport {
     pub source: String,
     /// The other side.
     pub target: String,
-    /// The number of pairs with one node on each side. Both directions are one pair.
+    /// The number of required pairs with one node on each side. Both directions are one pair.
     pub pairs: u64,
     /// The begin of the period.
     pub from: String,
@@ -56,6 +56,10 @@ pub struct NetworkReport {
 pub struct ReportDirection {
     pub source: String,
     pub target: String,
+    /// True if the rules require no pair in this direction. It then has no probes, and its packets
+    /// are the answers to the probes of the other side. Absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub not_required: bool,
     /// Probes of the source.
     pub attempts: u64,
     /// Probes that failed.

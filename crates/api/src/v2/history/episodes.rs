@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::Wall;
 use canary_history::{Minute, Record, Seconds, StoredEvent, when};
-use canary_insight::Assessment;
+use canary_insight::{Assessment, Subkind};
 use serde::{Deserialize, Serialize};
 
 use crate::json::{Event, Incident, NodeRoute};
@@ -111,6 +111,18 @@ impl Episode {
     /// Whether it was open during a part of a period.
     pub(crate) fn overlaps(&self, (from, to): (Wall, Wall)) -> bool {
         self.since <= to && self.until.is_none_or(|until| until >= from)
+    }
+
+    /// Its subkind, if its sources and targets also enclose pairs that it is not about.
+    pub(crate) fn scattered(&self) -> Option<Subkind> {
+        use Subkind::{LimitExceeded, ManyPairsFail, NeverWorked};
+        let subkind = self.incident.known_subkind();
+        let subkind =
+            subkind.filter(|of| [NeverWorked, ManyPairsFail, LimitExceeded].contains(of))?;
+        let pairs = &self.incident.pairs;
+        let targets: BTreeSet<_> = pairs.targets.iter().collect();
+        let shared = pairs.sources.iter().filter(|source| targets.contains(source)).count();
+        (pairs.explained + shared < pairs.sources.len() * targets.len()).then_some(subkind)
     }
 
     /// Whether it explains the pair of these nodes, in any direction.

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use canary_core::reach::Need;
 use canary_core::{Failure, LatencyCode, NodeName, Record as Node, Snapshot, Status, Wall};
 use canary_history::{
-    Change, Minute, NODES_EVERY, Record, Sample, Seconds, USUAL_MINUTES, Wanted, lost_share,
+    Change, Minute, NODES_EVERY, Needs, Record, Sample, Seconds, USUAL_MINUTES, Wanted, lost_share,
     state_at, when,
 };
 use canary_insight::{Kind, Severity};
@@ -134,6 +135,8 @@ pub(crate) struct Past {
     pub(crate) nodes: Vec<(NodeName, Status)>,
     /// A row for every node with a cell for every node. `None` if there is no record of the row.
     pub(crate) rows: Vec<Option<Vec<PastCell>>>,
+    /// For each pair that the rules do not require, what they state. Empty without rules.
+    excluded: Vec<Vec<Option<Need>>>,
     /// The incidents that were open.
     pub(crate) open: Vec<Episode>,
     /// Whether a bot that answers has a record of the incidents.
@@ -166,6 +169,7 @@ impl Past {
         };
         let (mut found, nodes) =
             tokio::join!(api.source.recall(rows.clone()), api.source.recall(nodes));
+        let needs = Needs::of(&snapshot);
         let past = Self::of(at, &found.records, &nodes.records);
         // The rows so far are those of present members. Other bots have copies of former ones.
         let is_gone = |name: &&NodeName| {
@@ -176,12 +180,52 @@ impl Past {
         let gone: Vec<_> =
             gone.map(|name| Wanted { source: Some(name.clone()), ..rows.clone() }).collect();
         if gone.is_empty() {
-            return past;
+            return past.with_needs(&needs);
         }
         let copies = stream::iter(gone).map(|row| api.source.recall(row));
         let copies: Vec<_> = copies.buffer_unordered(GONE_AT_ONCE).collect().await;
         found.records.extend(copies.into_iter().flat_map(|copy| copy.records));
-        Self::of(at, &found.records, &nodes.records)
+        Self::of(at, &found.records, &nodes.records).with_needs(&needs)
+    }
+
+    /// Removes the records of pairs that are not required.
+    fn with_needs(mut self, needs: &Needs) -> Self {
+        if !needs.has_rules() {
+            return self;
+        }
+        for ((source, _), row) in self.nodes.iter().zip(&mut self.rows) {
+            let mut excluded = vec![None; self.nodes.len()];
+            for (index, (target, _)) in self.nodes.iter().enumerate() {
+                let cell = row.as_mut().map(|row| &mut row[index]);
+                // The labels of a forgotten node are lost, so only a record shows its pairs.
+                let is_recorded = cell.as_ref().is_some_and(|cell| cell.state.is_some());
+                let by_record = if is_recorded { Need::Required } else { Need::NotRequired };
+                let need = needs.between(source, target).unwrap_or(by_record);
+                if need != Need::Required && source != target {
+                    excluded[index] = Some(need);
+                    if let Some(cell) = cell {
+                        *cell = PastCell::default();
+                    }
+                }
+            }
+            self.excluded.push(excluded);
+        }
+        self
+    }
+
+    /// What the rules state about the pairs of a source that they do not require.
+    pub(crate) fn excluded_from(&self, source: usize) -> &[Option<Need>] {
+        self.excluded.get(source).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a node had pairs to measure, and there is no record of them.
+    pub(crate) fn lacks_row(&self, source: usize) -> bool {
+        let excluded = self.excluded_from(source).iter().flatten().count();
+        self.rows[source].is_none() && (excluded == 0 || excluded + 1 < self.nodes.len())
+    }
+
+    fn count_excluded(&self) -> usize {
+        self.excluded.iter().flatten().flatten().count()
     }
 
     fn of(at: Wall, rows: &[Record], events: &[Record]) -> Self {
@@ -272,7 +316,7 @@ impl Past {
             is_known.then(|| nodes.iter().map(|(target, _)| cell(source, target)).collect())
         };
         let rows = nodes.iter().map(row).collect();
-        Self { at, nodes, rows, open: Vec::new(), has_incidents: false }
+        Self { at, nodes, rows, excluded: Vec::new(), open: Vec::new(), has_incidents: false }
     }
 
     /// The incidents that the measurements do not contradict. A bot estimates when an incident
@@ -309,9 +353,9 @@ impl Past {
         states.peek().is_some() && states.all(|failure| failure.is_none())
     }
 
-    /// The numbers of pairs that worked, that failed, and without a record.
+    /// The numbers of required pairs that worked, that failed, and without a record.
     fn counts(&self) -> (usize, usize, usize) {
-        let pairs = self.nodes.len() * self.nodes.len().saturating_sub(1);
+        let pairs = self.nodes.len() * self.nodes.len().saturating_sub(1) - self.count_excluded();
         let states = self.rows.iter().flatten().flatten().filter_map(|cell| cell.state);
         let (mut ok, mut failed) = (0, 0);
         states.for_each(|state| *(if state.is_none() { &mut ok } else { &mut failed }) += 1);
@@ -337,8 +381,9 @@ impl Past {
 
     /// The verdict of the node that answers.
     pub(crate) fn verdict(&self, snapshot: &Snapshot) -> Verdict {
-        let rows = self.nodes.iter().zip(&self.rows).filter(|(_, row)| row.is_none());
-        let unrecorded: Vec<_> = rows.map(|((name, _), _)| name.to_string()).collect();
+        let rows = self.nodes.iter().enumerate().filter(|(index, _)| self.lacks_row(*index));
+        let unrecorded: Vec<_> = rows.map(|(_, (name, _))| name.to_string()).collect();
+        let visible = self.nodes.len() - unrecorded.len();
         let unrecorded = Some(list(&unrecorded)).filter(|names| !names.is_empty());
         let notes = unrecorded.map(|names| format!("none of {names}")).into_iter();
         let notes: String = notes.chain(self.away(snapshot)).map(|of| format!("; {of}")).collect();
@@ -354,7 +399,7 @@ impl Past {
             as_of: time(self.at),
             node: snapshot.me.name.to_string(),
             isolated: false,
-            nodes: NodeCounts { known, visible: self.rows.iter().flatten().count() },
+            nodes: NodeCounts { known, visible },
             pairs: PairCounts { ok, failed, unknown },
             coverage: Some(Coverage {
                 expected_nodes: known,
@@ -384,15 +429,19 @@ impl Past {
                 many => format!("{summary} {many} other failed pairs have no incident."),
             };
         }
+        let worked = match (self.count_excluded(), self.nodes.len()) {
+            (0, nodes) => format!("All {nodes} nodes reached each other"),
+            (_, nodes) if pairs == 1 => format!("The one required pair of {nodes} nodes worked"),
+            (_, nodes) => format!("All {pairs} required pairs of {nodes} nodes worked"),
+        };
         match (failed, unknown) {
             _ if pairs == 0 || unknown == pairs => "There is no record of this time.".to_owned(),
             (0, 0) if self.has_incidents => {
-                format!("All {} nodes reached each other.", self.nodes.len())
+                format!("{worked}.")
             }
-            (0, 0) => format!(
-                "All {} nodes reached each other, but there is no record of incidents, such as lost packets.",
-                self.nodes.len()
-            ),
+            (0, 0) => {
+                format!("{worked}, but there is no record of incidents, such as lost packets.")
+            }
             (0, unknown) => {
                 let incidents = if self.has_incidents { "" } else { ", and none of incidents" };
                 format!(
@@ -513,7 +562,8 @@ async fn reported_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
     let second = Wall::from_unix_millis(at.unix_millis() / 1_000 * 1_000);
     let second = (second, Wall::from_unix_millis(second.unix_millis() + 1_000));
     let mut missing = gaps(&records, second, now);
-    let others = snapshot.present().filter(|member| member.takes_part);
+    let others =
+        snapshot.present().filter(|member| member.takes_part && snapshot.dials(&member.record));
     let mut others: Vec<_> = others.map(|member| &member.record).collect();
     // The bots that have run for the longest time most probably have the record.
     others.sort_by_key(|other| other.incarnation);

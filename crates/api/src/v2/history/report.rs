@@ -11,7 +11,8 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::{NodeName, Snapshot, Wall};
-use canary_history::{Figures, Quality, Summary, Wanted};
+use canary_history::{Figures, Needs, Quality, Summary, Wanted};
+use canary_insight::Subkind;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, header};
 use serde::Deserialize;
@@ -102,10 +103,18 @@ pub(crate) async fn report(
     if sides[0].nodes.union(&sides[1].nodes).count() < 2 {
         return Err(Problem::bad_request("there is no pair: both sides have only the same node"));
     }
+    let quality = Quality::new(sides.each_ref().map(|side| side.nodes.clone()), period.0..period.1)
+        .with_needs(Needs::of(&api.source.snapshot()));
+    if quality.figures().pairs == 0 {
+        let (one, other) = (&sides[0].name, &sides[1].name);
+        return Err(Problem::bad_request(format!(
+            "no pair between {one} and {other} is required, so none is measured; canary-bot reach shows the rules"
+        )));
+    }
     let (progress, latest) = watch::channel(String::new());
     let kind = preferred(&headers, &[CSV, EVENT_STREAM]);
     if kind != EVENT_STREAM {
-        let report = make(&api, sides, period, &progress).await;
+        let report = make(&api, quality, sides, period, &progress).await;
         return Ok(match kind {
             CSV => {
                 ([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], report.csv()).into_response()
@@ -115,7 +124,7 @@ pub(crate) async fn report(
     }
     let making = apart(async move {
         let _permit = permit;
-        let report = make(&api, sides, period, &progress).await;
+        let report = make(&api, quality, sides, period, &progress).await;
         spell("report", None, &report) + &spell("csv", None, &report.csv())
     });
     let steps = stream::unfold(latest, |mut latest| async move {
@@ -170,13 +179,13 @@ async fn has_record(api: &Api, gone: &NodeName, (from, to): (Wall, Wall)) -> boo
 
 async fn make(
     api: &Api,
+    quality: Quality,
     sides: [Side; 2],
     period: (Wall, Wall),
     progress: &watch::Sender<String>,
 ) -> NetworkReport {
     let mut quality =
-        Quality::new(sides.each_ref().map(|side| side.nodes.clone()), period.0..period.1)
-            .with_planned(crate::v2::history::silences::planned_of(api, period).await);
+        quality.with_planned(crate::v2::history::silences::planned_of(api, period).await);
     let (days, sources) = (quality.days(), quality.sources());
     let (mut done, all) = (0, days.len() * sources.len());
     for day in days {
@@ -207,9 +216,12 @@ async fn make(
     let (mut incidents, incident_gaps) =
         incidents_of(api, period, &witnesses(&sides, period)).await;
     incidents.retain(|episode| concerns(episode, &sides));
+    if up > 0 && down == 0 && figures.ways.iter().all(|way| way.failures == 0) {
+        incidents.retain(|of| of.scattered().is_none_or(|kind| kind == Subkind::LimitExceeded));
+    }
     let seconds = period.1.unix_millis().div_ceil(1_000) - period.0.unix_millis() / 1_000;
     NetworkReport {
-        directions: directions(&figures, &sides),
+        directions: directions(&quality, &sides),
         source: sides[0].name.clone(),
         target: sides[1].name.clone(),
         pairs,
@@ -250,12 +262,14 @@ async fn past_pulse(api: &Api, sides: &[Side; 2], period: (Wall, Wall)) -> PastP
     PastPulse::of((&records, &api.source.pulse()), sides, &(period.0..period.1), &snapshot)
 }
 
-fn directions(figures: &Figures, sides: &[Side; 2]) -> Vec<ReportDirection> {
+fn directions(quality: &Quality, sides: &[Side; 2]) -> Vec<ReportDirection> {
+    let figures = quality.figures();
     let direction = |way: usize| {
         let (counts, (lost_packets, loss_ratio)) = (figures.ways[way], figures.lost(way));
         ReportDirection {
             source: sides[way].name.clone(),
             target: sides[1 - way].name.clone(),
+            not_required: !quality.is_required_from(way),
             attempts: counts.attempts,
             failures: counts.failures,
             retransmissions: counts.losses,
