@@ -403,7 +403,7 @@ fn state(pair: &Measured) -> String {
             };
             format!("failed: {failure}{more}")
         }
-        None => pair.state.clone(),
+        None => pair.state.replace('_', " "),
     }
 }
 

@@ -130,10 +130,14 @@ impl Report {
             let lost =
                 way.loss_ratio.map(|ratio| format!("{lost_packets} lost ({:.3} %)", ratio * 100.0));
             let lost = lost.as_deref().unwrap_or("loss not known");
-            lines.push(format!(
-                "packets     {source} → {target}: {lost}; {} probes, {} failed, {} retransmitted",
-                way.attempts, way.failures, way.retransmissions
-            ));
+            let probes = match way.not_required {
+                true => "only answers, because this direction is not required".to_owned(),
+                false => format!(
+                    "{} probes, {} failed, {} retransmitted",
+                    way.attempts, way.failures, way.retransmissions
+                ),
+            };
+            lines.push(format!("packets     {source} → {target}: {lost}; {probes}"));
         }
         lines.extend(break_lines(&report.breaks));
         for notice in report.notices.iter().rev().take(INCIDENTS_MAX).rev() {

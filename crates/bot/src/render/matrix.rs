@@ -24,10 +24,24 @@ pub(crate) enum Cell {
     Unknown,
     /// The latest result is too old.
     Stale,
+    /// No rule requires the pair.
+    NotRequired,
+    /// A never rule forbids the pair.
+    Forbidden,
     Failed(String),
     /// The latest attempt was answered. The value is in the unit of the metric, if there is a
     /// value.
     Ok(Option<f64>),
+}
+
+impl Cell {
+    fn is_excluded(&self) -> bool {
+        matches!(self, Self::NotRequired | Self::Forbidden)
+    }
+
+    fn is_required(&self) -> bool {
+        !self.is_excluded() && *self != Self::Itself
+    }
 }
 
 /// All pairs of the expected nodes.
@@ -60,6 +74,8 @@ impl Grid {
             "ok" => Cell::Ok(value),
             "stale" => Cell::Stale,
             "unknown" => Cell::Unknown,
+            "not_required" => Cell::NotRequired,
+            "forbidden" => Cell::Forbidden,
             failure => Cell::Failed(printable(failure)),
         };
         let index = |name: &String| head.nodes.binary_search_by(|node| node.name.cmp(name)).ok();
@@ -110,8 +126,29 @@ impl Grid {
         cells.fold((0, 0), |(known, failing), cell| match cell {
             Cell::Ok(_) => (known + 1, failing),
             Cell::Failed(_) => (known + 1, failing + 1),
-            Cell::Itself | Cell::Unknown | Cell::Stale => (known, failing),
+            _ => (known, failing),
         })
+    }
+
+    /// Whether the rules leave out some pairs.
+    fn is_sparse(&self) -> bool {
+        self.rows.iter().flatten().any(Cell::is_excluded)
+    }
+
+    /// How many nodes must reach a node.
+    fn count_sources(&self, target: usize) -> usize {
+        (0..self.names.len()).filter(|source| self.cell(*source, target).is_required()).count()
+    }
+
+    /// The nodes that get a column: with rules, only those that others must reach.
+    fn targets(&self) -> Vec<usize> {
+        let all = 0..self.names.len();
+        let reached = all.clone().filter(|node| self.count_sources(*node) > 0);
+        if self.is_sparse() && reached.clone().next().is_some() {
+            reached.collect()
+        } else {
+            all.collect()
+        }
     }
 
     /// How many pairs of each node fail, in either direction.
@@ -130,14 +167,16 @@ impl Grid {
 
     /// The indexes of all nodes, those with the most failures first, then the slowest.
     pub(crate) fn worst_first(&self) -> Vec<usize> {
-        let failures = self.failures();
+        let (failures, is_sparse) = (self.failures(), self.is_sparse());
         let slowest: Vec<f64> = self
             .rows
             .iter()
             .map(|row| {
                 let values = row.iter().filter_map(|cell| match cell {
                     Cell::Ok(value) => *value,
-                    Cell::Itself | Cell::Unknown | Cell::Stale | Cell::Failed(_) => None,
+                    // No pair fails if a host dies that only dials out.
+                    Cell::Stale if is_sparse => Some(f64::INFINITY),
+                    _ => None,
                 });
                 values.fold(0.0, f64::max)
             })
@@ -178,6 +217,7 @@ impl Grid {
             Cell::Failed(_) => f64::INFINITY,
             Cell::Ok(value) => value.unwrap_or_default(),
             Cell::Itself | Cell::Unknown | Cell::Stale => 0.0,
+            Cell::NotRequired | Cell::Forbidden => -1.0,
         };
         let mut ends = BTreeSet::new();
         for node in self.worst_first() {
@@ -185,17 +225,21 @@ impl Grid {
                 let weight = |other: &usize| weight(node, *other).max(weight(*other, node));
                 let others = (0..self.names.len()).rev().filter(|other| !ends.contains(other));
                 let worst = others.max_by(|a, b| weight(a).total_cmp(&weight(b)));
-                ends.extend(worst);
+                ends.extend(worst.filter(|other| weight(other) >= 0.0));
             }
         }
         ends
     }
 
-    /// The indexes of all nodes by zone, after `worst_count` ends of the worst pairs.
+    /// The indexes of all nodes by zone, after `worst_count` ends of the worst pairs, and after hubs.
     pub(crate) fn by_zone(&self, worst_count: usize) -> Vec<usize> {
         let worst = self.worst_ends(worst_count);
         let mut order: Vec<_> = (0..self.names.len()).collect();
-        order.sort_by_key(|node| (!worst.contains(node), self.zones.get(*node)));
+        let is_sparse = self.is_sparse();
+        let is_hub = |node: usize| is_sparse && self.count_sources(node) > self.names.len() / 2;
+        order.sort_by_cached_key(|node| {
+            (!worst.contains(node), !is_hub(*node), self.zones.get(*node))
+        });
         order
     }
 
@@ -224,6 +268,8 @@ impl Grid {
             Cell::Itself => "-".to_owned(),
             Cell::Unknown => "?".to_owned(),
             Cell::Stale => "~".to_owned(),
+            Cell::NotRequired => ".".to_owned(),
+            Cell::Forbidden => "x".to_owned(),
             Cell::Failed(kind) => kind.chars().take(7).collect(),
             Cell::Ok(None) => "ok".to_owned(),
             Cell::Ok(Some(loss)) if self.is_ratio() => format!("{:.1}%", loss * 100.0),
@@ -238,6 +284,8 @@ impl Grid {
             Cell::Itself => "itself".to_owned(),
             Cell::Unknown => "unknown".to_owned(),
             Cell::Stale => "stale".to_owned(),
+            Cell::NotRequired => "not required".to_owned(),
+            Cell::Forbidden => "forbidden".to_owned(),
             Cell::Failed(kind) => format!("failed ({kind})"),
             Cell::Ok(None) => "ok".to_owned(),
             Cell::Ok(Some(loss)) if self.is_ratio() => format!("{:.1} %", loss * 100.0),
@@ -295,7 +343,11 @@ impl Grid {
     /// the others. If that takes too many blocks, only the worst nodes are shown.
     pub(crate) fn table(&self, room: Option<usize>) -> String {
         let side_by_side = room.map(|room| (room.saturating_sub(NAME_MAX) / (CELL + 1)).max(1));
-        match side_by_side.filter(|fitting| self.names.len() > fitting * BLOCKS_MAX) {
+        let columns = self.targets().len();
+        let is_large = |fitting: &usize| {
+            columns > fitting * BLOCKS_MAX || self.names.len() > ROWS_MAX.max(fitting * BLOCKS_MAX)
+        };
+        match side_by_side.filter(is_large) {
             Some(fitting) => {
                 let mut worst = self.by_zone(fitting);
                 worst.truncate(fitting);
@@ -312,19 +364,20 @@ impl Grid {
         let heads = Names::fitted(names(), CELL);
         let rows = Names::fitted(names(), if room.is_some() { NAME_MAX } else { usize::MAX });
         let width = rows.width().max(CORNER.len());
-        let all = self.names.len().max(1);
+        let targets = self.targets();
+        let all = targets.len().max(1);
         let fitting = room.map_or(all, |room| (room.saturating_sub(width) / (CELL + 1)).max(1));
         let mut blocks = Vec::new();
         for first in (0..all).step_by(fitting) {
-            let columns = first..(first + fitting).min(self.names.len());
+            let columns = &targets[first..(first + fitting).min(targets.len())];
             let head = |name: &String| format!(" {}", at_right(heads.of_node(name), CELL));
             let mut block = format!("{CORNER:<width$}");
-            block.extend(self.names[columns.clone()].iter().map(head));
+            block.extend(columns.iter().map(|target| head(&self.names[*target])));
             block.push('\n');
             for (name, row) in self.names.iter().zip(&self.rows) {
                 block += &at_left(rows.of_node(name), width);
-                for cell in &row[columns.clone()] {
-                    block += &format!(" {:>CELL$}", self.short(cell));
+                for target in columns {
+                    block += &format!(" {:>CELL$}", self.short(&row[*target]));
                 }
                 block.push('\n');
             }
@@ -339,7 +392,8 @@ impl Grid {
             format!("states at {at}; numbers are {values} of that whole minute\n")
         });
         let past = past.unwrap_or_default();
-        format!("{}{}\n{past}{left_out}", blocks.join("\n"), self.legend())
+        let rules = if self.is_sparse() { RULES_LEGEND } else { "" };
+        format!("{}{}\n{rules}{past}{left_out}", blocks.join("\n"), self.legend())
     }
 }
 
@@ -349,6 +403,11 @@ const ZONE_PAIRS_MAX: usize = 6;
 const CELL: usize = 8;
 /// The most blocks into which a terminal splits the columns of a matrix.
 const BLOCKS_MAX: usize = 3;
+/// The most rows on a terminal if rules leave few columns.
+const ROWS_MAX: usize = 60;
+/// Explains the cells of a mesh with rules.
+const RULES_LEGEND: &str =
+    ". not required, x forbidden; a node that none must reach has no column\n";
 /// The longest name on a terminal. A longer one would leave little room for the cells.
 const NAME_MAX: usize = 24;
 
@@ -391,6 +450,28 @@ owl              ~
         assert!(table.contains("node-017") && table.contains(" refused"), "{table}");
         assert!(table.ends_with("the 6 worst of 200 nodes; canary-bot top has all\n"), "{table}");
         assert_eq!(grid.table(None).lines().count(), 202);
+    }
+
+    #[test]
+    fn a_large_mesh_of_spokes_shows_its_hubs_and_a_dead_spoke() {
+        let name = |node| format!("{}-{node}", if node < 2 { "hub" } else { "spoke" });
+        let cell = |source, target| match (source, target) {
+            _ if source == target => Cell::Itself,
+            (417, 0..2) => Cell::Stale,
+            (2.., 0..2) => Cell::Ok(Some(0.001)),
+            _ => Cell::NotRequired,
+        };
+        let row = |source| (0..500).map(|target| cell(source, target)).collect();
+        let (names, rows) = ((0..500).map(name).collect(), (0..500).map(row).collect());
+        let table = Grid { names, rows, ..Grid::default() }.table(Some(80));
+        assert!(
+            table.starts_with("from \\ to    hub-0    hub-1\nhub-0            -        .\n"),
+            "{table}"
+        );
+        assert!(
+            table.contains("spoke-417        ~        ~\n") && table.contains(RULES_LEGEND),
+            "{table}"
+        );
     }
 
     #[test]

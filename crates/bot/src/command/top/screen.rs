@@ -226,7 +226,7 @@ impl Screen {
         if let Some((source, target)) = self.selected() {
             let value = match self.loaded.grid.cell(source, target) {
                 Cell::Ok(value) => *value,
-                Cell::Itself | Cell::Unknown | Cell::Stale | Cell::Failed(_) => None,
+                _ => None,
             };
             self.history.push_back(value);
             while self.history.len() > HISTORY_MAX {
@@ -481,9 +481,11 @@ impl Screen {
                         self.style(Color::Yellow, Modifier::BOLD)
                     }
                     Cell::Ok(_) => Style::new(),
-                    Cell::Itself | Cell::Unknown | Cell::Stale => {
-                        self.style(Color::DarkGray, Modifier::empty())
-                    }
+                    Cell::Itself
+                    | Cell::Unknown
+                    | Cell::Stale
+                    | Cell::NotRequired
+                    | Cell::Forbidden => self.style(Color::DarkGray, Modifier::empty()),
                 };
                 if selected == Some((*source, *target)) {
                     style = style.add_modifier(Modifier::REVERSED);
