@@ -19,6 +19,7 @@ import { PlacesView } from "./places.js";
 import { PulseView } from "./pulse.js";
 import { ReportView } from "./report.js";
 import { FaultView } from "./route.js";
+import { RulesView } from "./rules.js";
 import { SignIn } from "./signin.js";
 import { StripView } from "./strip.js";
 import { VerdictView } from "./verdict.js";
@@ -51,6 +52,7 @@ class Page {
     new PairPanel(this),
     new NodePanel(this),
     new IncidentsView(this),
+    new RulesView(this),
     new MissingView(this),
     new ChecksView(this),
     new PlacesView(this),

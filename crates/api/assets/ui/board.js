@@ -87,7 +87,8 @@ export class Board {
     const { label, about, past = about } = METRICS[isShown ? address.metric : metric];
     byId("matrix-title").textContent = `${label}, ${count(n, "node")}`;
     const unit = ["loss", "packets"].includes(metric) ? "" : "ms, ";
-    byId("matrix-about").textContent = `from row to column, ${unit}${at ? past : about}`;
+    const way = this.#view.pair ? "a cell is a required pair, " : `from row to column, ${unit}`;
+    byId("matrix-about").textContent = `${way}${at ? past : about}`;
   }
 
   #crumb() {
@@ -136,12 +137,20 @@ export class Board {
     say(byId("cell"), ...(at && this.#view ? this.#words(at) : []));
   }
 
+  /** The source and the target at a place. Beside the names, there is only one of them. */
+  #ends(row, column) {
+    const { rows, columns, pair } = this.#view;
+    return pair ? (pair(row, column) ?? []) : [rows[row], columns[column]];
+  }
+
   #words([row, column]) {
-    const { rows, columns, kind, matrix } = this.#view;
-    const [source, target] = [rows[row], columns[column]];
+    const { kind, matrix } = this.#view;
+    const [source, target] = this.#ends(row, column);
     if (!source || !target) return [(source ?? target)?.label ?? ""];
     if (kind === "groups") {
       const { counts, value, total } = this.#view.cell(row, column);
+      if (!total && counts.excluded)
+        return [name(source.label), " → ", name(target.label), ": not required"];
       const slow = `${counts.slower + counts.slowest} slower, ${counts.lossy} lossy`;
       const states = `${counts.failed} failed, ${slow}, ${counts.unmeasured} not measured`;
       const words = `: ${total} pairs, ${states}, median ${spelled(value, matrix.unit)}`;
@@ -160,7 +169,7 @@ export class Board {
 
   #choose([row, column]) {
     const { address } = this.#page;
-    const [source, target] = [this.#view.rows[row], this.#view.columns[column]];
+    const [source, target] = this.#ends(row, column);
     const first = source ?? target;
     if (!first) return;
     if (this.#view.kind === "groups") {

@@ -12,11 +12,14 @@ const parts = (hex) => [1, 3, 5].map((at) => parseInt(hex.slice(at, at + 2), 16)
 const isLight = ([red, green, blue]) => 0.3 * red + 0.59 * green + 0.11 * blue > 130;
 
 export class Colours {
-  constructor() {
+  /** Between empty or tiny cells, the usual colour of working pairs is too pale. */
+  constructor(hasRules) {
     const style = getComputedStyle(document.documentElement);
     const read = (name) => style.getPropertyValue(name).trim();
     const tones = ["self", "calm", "slower", "slowest", "lossy", "failed", "unmeasured"];
     this.tones = Object.fromEntries(tones.map((tone) => [tone, read(`--${tone}`)]));
+    this.tones.excluded = read("--excluded");
+    if (hasRules) this.tones.calm = read("--working");
     this.scale = STEPS.map((step) => parts(read(step)));
     for (const name of ["ink", "dim", "bad", "focus", "calm-ink"]) this[name] = read(`--${name}`);
   }

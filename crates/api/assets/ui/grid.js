@@ -29,6 +29,7 @@ const PAST = {
 
 /** Failures whose name says too little. */
 const FAILURES = { dns: "DNS", tls: "TLS", identity: "other node", local: "source cannot try" };
+const OPEN = "open, but forbidden";
 
 export class Grid {
   cursor = null;
@@ -75,7 +76,7 @@ export class Grid {
   draw(view) {
     this.#keep(view);
     this.#view = view;
-    const colours = (this.#colours = new Colours());
+    const colours = (this.#colours = new Colours(view.matrix.hasRules));
     const context = this.#base.getContext("2d");
     const { rows, columns } = view;
     this.#shortened = shorten([...rows, ...columns].map((entry) => entry.label));
@@ -88,7 +89,7 @@ export class Grid {
       high: Math.max(HIGH_MIN, innerHeight - above - BELOW),
     };
     const ratio = devicePixelRatio || 1;
-    const place = (this.#place = layout(view, room, ratio, widest));
+    const place = (this.#place = view.layout?.(room) ?? layout(view, room, ratio, widest));
     for (const canvas of [this.#base, this.canvas]) {
       canvas.width = Math.round((place.right + 2) * ratio);
       canvas.height = Math.round((place.bottom + 2) * ratio);
@@ -131,7 +132,8 @@ export class Grid {
     context.drawImage(this.#base, 0, 0);
     context.scale(ratio, ratio);
     const cursor = this.cursor ?? [-1, -1];
-    names(context, view, place, colours, cursor, (entry) => this.#name(entry));
+    if (view.annotate) view.annotate(context, place, colours);
+    else names(context, view, place, colours, cursor, (entry) => this.#name(entry));
     const frame = ([row, column], colour, thick) => {
       if (row < 0 || column < 0) return;
       context.strokeStyle = colour;
@@ -206,23 +208,28 @@ export class Grid {
 
   /** What the colours and letters mean. `failures` are the kinds that are shown. */
   legend(failures) {
-    const { isChange, isPast, unit } = this.#view;
+    const { isChange, isPast, unit, kind, matrix } = this.#view;
     const swatch = (type, text = "") =>
       element("i", { class: `swatch ${type}`, "aria-hidden": "true", text });
     const entry = (...parts) => element("span", {}, ...parts);
     const words = isPast ? { ...TONES, ...PAST } : TONES;
-    const tone = (tone) => entry(swatch(tone), words[tone]);
+    const type = (tone) => (tone === "calm" && matrix.hasRules ? "working" : tone);
+    const tone = (tone) => entry(swatch(type(tone)), words[tone]);
     const [low, high] = this.#ends.map((end) => spelled(end, unit));
     const entries = isChange
       ? ["calm", "slower", "slowest", "lossy"].map(tone)
       : [entry(low, swatch("scale"), high)];
     for (const failure of failures) {
       const letter = letterOf({ tone: "failed", failure });
-      const words = `failed: ${FAILURES[failure] ?? failure}`;
+      const words = failure === "open" ? OPEN : `failed: ${FAILURES[failure] ?? failure}`;
       entries.push(entry(swatch("failed", letter), words));
     }
     if (!failures.length) entries.push(tone("failed"));
-    entries.push(tone("unmeasured"), entry("† does not answer, ! unreliable"));
+    entries.push(tone("unmeasured"));
+    if (kind === "wrapped") return entries;
+    if (matrix.hasRules) entries.push(entry(swatch("excluded", "·"), "not required"));
+    if (matrix.hasRules) entries.push(entry(swatch("excluded", "×"), "forbidden"));
+    entries.push(entry("† does not answer, ! unreliable"));
     const { before, after } = this.#shortened;
     const left = [before && `“${before}” at the start`, after && `“${after}” at the end`];
     if (before || after) entries.push(entry(`Names without ${left.filter(Boolean).join(" and ")}`));

@@ -38,6 +38,9 @@ const [SLOWER, LOSSY] = [1, 2];
 /** Incidents whose pairs may have good probes, and still lose packets or connections. */
 const LOSING = /lossy|connections_(fail|cut)|short_breaks|beats_lost|machine_paused/;
 const SELF = 0x40;
+const [NOT_REQUIRED, FORBIDDEN] = [0x41, 0x42];
+/** The page gives this state to a forbidden pair that an incident reports as open. */
+const OPEN = 0x43;
 const STALE = 0x80;
 /** From so many times the usual latency on, a pair is much slower. */
 export const MUCH = 4;
@@ -86,6 +89,7 @@ export class Matrix {
     }
     this.names = head.nodes.map((node) => node.name).join("\n");
     this.places = new Map(head.nodes.map((node, place) => [node.name, place]));
+    this.hasRules = this.states.includes(NOT_REQUIRED) || this.states.includes(FORBIDDEN);
     this.isDead = head.nodes.map((node) => node.state === "dead");
     /** The tones that incidents give to pairs that neither fail nor are slow, or `null`. */
     this.troubled = null;
@@ -99,6 +103,7 @@ export class Matrix {
     this.packets = packets?.names === this.names ? packets : null;
     for (const { kind, subkind, state, pairs, culprit } of incidents) {
       const exact = subkind ?? kind;
+      if (state === "open" && exact === "forbidden_connection") this.#open(pairs);
       const isSlow = exact === "transfers_slow" || (isPast && exact.endsWith("slow"));
       if (state !== "open" || !(isSlow || LOSING.test(exact))) continue;
       const lost = exact.endsWith("lossy") ? this.packets?.values : null;
@@ -121,10 +126,29 @@ export class Matrix {
     }
   }
 
+  /** Marks the forbidden pairs of an incident, unless its nodes also have some that are closed. */
+  #open({ sources, targets, explained }) {
+    const [from, to] = [sources, targets].map((all) => all.map((name) => this.places.get(name)));
+    const pairs = from.flatMap((source) => to.map((target) => source * this.n + target));
+    const forbidden = pairs.filter((at) => this.states[at] >= FORBIDDEN && this.states[at] <= OPEN);
+    if (forbidden.length === explained) for (const at of forbidden) this.states[at] = OPEN;
+  }
+
+  /** Whether the rules require a pair, so that it is measured. */
+  isRequired(source, target) {
+    const byte = this.states[source * this.n + target];
+    return byte < SELF || byte >= STALE;
+  }
+
   /** The state of a pair in words, its value, and how it differs from usual. */
   cell(source, target) {
     const at = source * this.n + target;
     const byte = this.states[at];
+    if (byte > SELF && byte < STALE) {
+      const word = { [NOT_REQUIRED]: "not required", [FORBIDDEN]: "forbidden" }[byte] ?? "failed";
+      const failure = byte === OPEN ? "open" : null;
+      return { word, failure, value: null, lost: null, usual: null, tone: this.tone(at) };
+    }
     const low = byte & ~STALE;
     const failure = low >= 2 && low !== SELF ? (FAILURES[low - 2] ?? "other") : null;
     const known = low === SELF ? "self" : low === 0 ? "unknown" : failure ? "failed" : "ok";
@@ -142,21 +166,27 @@ export class Matrix {
   /** How many pairs of a node fail, lose packets or are slow. */
   troubles(node) {
     const pairs = this.nodes.flatMap((_, other) => [node * this.n + other, other * this.n + node]);
-    return pairs.filter((at) => !["calm", "self", "unmeasured"].includes(this.tone(at))).length;
+    const quiet = ["calm", "self", "unmeasured", "excluded"];
+    return pairs.filter((at) => !quiet.includes(this.tone(at))).length;
   }
 
   /** The kinds of the present failures. */
   failures() {
     const found = new Set(this.states.filter((byte) => byte >= 2 && byte < SELF));
-    return [...found].map((byte) => FAILURES[byte - 2] ?? "other");
+    const open = this.hasRules && this.states.includes(OPEN) ? ["open"] : [];
+    return [...found].map((byte) => FAILURES[byte - 2] ?? "other").concat(open);
   }
 
   /** How a pair differs from usual. Each tone has a colour. */
   tone(at) {
     const byte = this.states[at];
     if (byte === SELF) return "self";
+    if (byte > SELF && byte < STALE) return byte === OPEN ? "failed" : "excluded";
+    // No pair to a host that only dials out can fail, so its own pairs show its death.
+    const source = Math.floor(at / this.n);
+    if (this.isDead[source] && !this.isRequired(at % this.n, source)) return "failed";
     // All pairs of a dead node look alike, whether they still failed or are no longer measured.
-    if (this.isDead[Math.floor(at / this.n)]) return "unmeasured";
+    if (this.isDead[source]) return "unmeasured";
     if (this.isDead[at % this.n]) return "failed";
     if (byte & STALE || byte === 0) return "unmeasured";
     if (byte !== 1) return "failed";
@@ -178,6 +208,7 @@ export class Matrix {
 
   #sum(sources, targets) {
     const counts = { self: 0, calm: 0, slower: 0, slowest: 0, lossy: 0, failed: 0, unmeasured: 0 };
+    counts.excluded = 0;
     const codes = new Uint16Array(sources.length * targets.length);
     const usual = [];
     // Most meshes are calm, and then a million pairs need no look-ups.
@@ -194,7 +225,7 @@ export class Matrix {
       }
     }
     counts.calm += calm;
-    const total = codes.length - counts.self;
+    const total = codes.length - counts.self - counts.excluded;
     const middle = codes.subarray(0, known).sort()[known >> 1];
     // Most pairs of a lossy group have lost no packet yet, so a ratio is the mean.
     const mean = () => codes.reduce((sum, code) => sum + code, 0) / known;
@@ -203,6 +234,8 @@ export class Matrix {
     const working = counts.lossy ? "lossy" : "calm";
     const rest = counts.unmeasured > total / 2 ? "unmeasured" : working;
     const slow = counts.slowest >= counts.slower ? "slowest" : "slower";
+    if (total === 0 && counts.excluded)
+      return { word: "not required", tone: "excluded", value: null, usual: null, counts, total };
     const tone = total === 0 ? "self" : isSlow ? slow : rest;
     const word = tone === "self" || tone === "unmeasured" ? tone : "ok";
     const lost = tone === "lossy" ? this.packets?.group(sources, targets).value : null;

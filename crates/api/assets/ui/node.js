@@ -11,8 +11,9 @@ const ROWS_MAX = 200;
 const RANKS = { failed: 4e9, slowest: 3e9, slower: 2e9, unmeasured: 1e9 };
 const rank = ({ tone, value }) => (RANKS[tone] ?? 0) + (value ?? 0);
 
-const counts = ({ ok, failed, unknown, stale }) =>
-  `${ok} ok, ${failed} failed, ${unknown} unknown, ${stale} stale`;
+const counts = ({ ok, failed, unknown, stale, not_required: excluded }) =>
+  `${ok} ok, ${failed} failed, ${unknown} unknown, ${stale} stale` +
+  (excluded ? `, ${excluded} not required` : "");
 
 export class NodePanel extends Panel {
   constructor(page) {
@@ -45,6 +46,7 @@ export class NodePanel extends Panel {
         back: matrix.cell(place, me),
       }))
       .filter((row) => row.name !== node)
+      .filter(({ out, back }) => out.word !== "not required" || back.word !== "not required")
       .sort((a, b) => Math.max(rank(b.out), rank(b.back)) - Math.max(rank(a.out), rank(a.back)));
     const cell = (source, target, { word, failure, value }) => {
       const text = word === "ok" ? spelled(value, matrix.unit) : word === "failed" ? failure : word;

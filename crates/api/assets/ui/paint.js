@@ -21,6 +21,7 @@ const LETTERS = {
   identity: "I",
   local: "L",
   other: "O",
+  open: "!",
 };
 
 export const letterOf = (cell) => {
@@ -44,12 +45,21 @@ export function cells(context, view, place, colours) {
       const [x, y] = [place.x[column], place.y[row]];
       const isLit = !view.lit || view.lit(row, column);
       context.globalAlpha = isLit ? 1 : 0.25;
+      if (cell.tone === "excluded") return excluded(context, cell, x, y, place, colours);
       box(context, colours.of(cell, isChange), x, y, place);
       if (cell.counts?.failed) share(context, cell, x, y, place, colours);
       else content(context, view, cell, [row, column], place, colours);
     }),
   );
   context.globalAlpha = 1;
+}
+
+/** A pair that is not required has only a dot, and a forbidden one a small cross. */
+function excluded(context, cell, x, y, { wide, high }, colours) {
+  if (Math.min(wide, high) < 8) return;
+  context.fillStyle = colours.dim;
+  context.font = font(Math.min(14, high));
+  write(context, cell.word === "forbidden" ? "×" : "·", x + wide / 2 - 1, y + high / 2, wide);
 }
 
 function box(context, colour, x, y, { wide, high }) {

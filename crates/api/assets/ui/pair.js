@@ -7,6 +7,7 @@ import { Panel } from "./panel.js";
 import { folded, pulseList } from "./pulse.js";
 import { PairRecord } from "./record.js";
 import { PairRoute } from "./route.js";
+import { PairRules } from "./rules.js";
 import { explains } from "./selection.js";
 import { clock, date, duration, lasted, moment, percent, state, time, value } from "./words.js";
 
@@ -28,12 +29,15 @@ const brief = (seconds) => (seconds < 1 ? `${seconds.toFixed(1)} s` : lasted(sec
 
 const isFailing = ({ state, reverse }) => [state, reverse.state].includes("failed");
 
+const isExcluded = ({ state }) => ["not_required", "forbidden"].includes(state);
+
 const age = ({ age_seconds: age }) => (age === null ? "never" : `${lasted(age)} ago`);
 
 export class PairPanel extends Panel {
   #chart = null;
   #record = null;
   #route = null;
+  #rules = new PairRules();
 
   constructor(page) {
     super(page, "pair");
@@ -63,12 +67,8 @@ export class PairPanel extends Panel {
     if (!isPast)
       this.ask(path, "reverse", title, (pair) => [
         ...this.#open(source, target),
-        both(pair, source, target),
-        delay(pair, source, target),
-        ...this.#routes(source, target).parts(isFailing(pair)),
-        this.#answer(),
-        this.#drawn(source, target),
-        ...phases(pair, source),
+        ...this.#rules.lines(this.page, source, target),
+        ...this.#measured(pair, source, target),
       ]);
     // Another pair has cleared the panel.
     this.#look(source, target);
@@ -78,10 +78,23 @@ export class PairPanel extends Panel {
     this.tell(title, then, this.#answer(), chart, this.#changes());
   }
 
+  #measured(pair, source, target) {
+    if (isExcluded(pair) && isExcluded(pair.reverse))
+      return [element("p", { text: "Neither direction is required, so the pair is not measured." })];
+    return [
+      both(pair, source, target),
+      delay(pair, source, target),
+      ...this.#routes(source, target).parts(isFailing(pair)),
+      this.#answer(),
+      this.#drawn(source, target),
+      ...(isExcluded(pair) ? [] : phases(pair, source)),
+    ];
+  }
+
   /** The open incidents that explain the pair. */
   #open(source, target) {
     const isOfPair = (incident) => {
-      const has = explains(incident);
+      const has = explains(incident, this.page.shown.matrix);
       return incident.state === "open" && (has(source, target) || has(target, source));
     };
     const open = this.page.shown.incidents.filter(isOfPair);
@@ -119,7 +132,8 @@ export class PairPanel extends Panel {
       if (places.includes(undefined)) return fact(`${from} → ${to}`, "no record");
       const { word, failure, value: seconds } = matrix.cell(...places);
       const states = { ok: value(seconds, matrix.unit), failed: `failed (${failure})` };
-      return fact([name(from), " → ", name(to)], states[word] ?? "no record");
+      const rest = matrix.isRequired(...places) ? "no record" : word;
+      return fact([name(from), " → ", name(to)], states[word] ?? rest);
     };
     return element("dl", {}, ...way(source, target), ...way(target, source));
   }

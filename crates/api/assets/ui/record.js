@@ -76,8 +76,10 @@ export class PairRecord {
         found.get(at)[way] = { value, isFailed: point.state !== "ok" };
       }
     };
-    add("there", points);
-    add("back", reverse);
+    // The bot answers about the opposite direction if only that one is required.
+    const isSwapped = this.answer.source !== this.#query.source;
+    add("there", isSwapped ? reverse : points);
+    add("back", isSwapped ? points : reverse);
     // The last minute is not over. The present shows it in more detail.
     const end = this.#at === null ? Date.parse(to) / 1000 - step : Infinity;
     const sorted = [...found.values()].filter(({ at }) => at <= end).sort((a, b) => a.at - b.at);

@@ -1,5 +1,11 @@
 // Which rows and columns the matrix shows: all nodes, some of them, or groups of a large mesh.
 
+import { blocksOf, wrapped } from "./wrapped.js";
+
+/** With more nodes, the picture leaves out what has no required pair. */
+const NODES_WHOLE = 30;
+/** More groups are too small to be read. */
+const GROUPS_MAX = 40;
 /** With more nodes, groups come first. */
 const NODES_SHOWN = 150;
 /** A phone has room for so many columns. */
@@ -43,9 +49,18 @@ export function ordered({ nodes }, chosen, incidents) {
 }
 
 /** Whether an incident explains the pair of two names. */
-export function explains({ pairs }) {
+export function explains({ kind, subkind, pairs }, matrix) {
   const [sources, targets] = [new Set(pairs.sources), new Set(pairs.targets)];
-  const isOf = (source, target) => sources.has(source) && targets.has(target);
+  // The sources and targets of an incident also enclose pairs that it is not about.
+  const fits = (source, target) => {
+    const [from, to] = [source, target].map((name) => matrix?.places.get(name));
+    if (from === undefined || to === undefined || kind === "forbidden_connection") return true;
+    const isScattered = subkind === "never_worked" || subkind === "many_pairs_fail";
+    if (isScattered) return matrix.tone(from * matrix.n + to) === "failed";
+    return from === to || matrix.isRequired(from, to);
+  };
+  const isOf = (source, target) =>
+    sources.has(source) && targets.has(target) && fits(source, target);
   return (source, target) => isOf(source, target) || (pairs.both_ways && isOf(target, source));
 }
 
@@ -63,7 +78,7 @@ export function select({ matrix, incidents, recent, at }, address) {
   const has = (group) => groups.some(({ label }) => label === group);
   const isPart = address.from !== null && !address.find && has(address.from) && has(address.to);
   const incident = incidents.find(({ id }) => id === address.incident);
-  const isExplained = incident && explains(incident);
+  const isExplained = incident && explains(incident, matrix);
   const name = (node) => matrix.nodes[node].name;
   const shared = {
     matrix,
@@ -72,13 +87,26 @@ export function select({ matrix, incidents, recent, at }, address) {
     isPast: at !== null,
   };
   const isNarrow = innerWidth < 640 && all.length > NODES_NARROW;
+  const isSparse = matrix.hasRules && all.length > NODES_WHOLE;
+  if (isSparse && !isPart && !address.find) {
+    const hasGroups = groups.length > 1 && groups.length <= GROUPS_MAX;
+    const blocks = blocksOf(matrix, all, all.length <= NODES_SHOWN || hasGroups);
+    const isLit = isExplained && ((source, target) => isExplained(source.label, target.label));
+    if (blocks.length) return { ...shared, ...wrapped(matrix, blocks, isLit, address) };
+  }
   if ((isNarrow || all.length > NODES_SHOWN) && groups.length > 1 && !isPart && !address.find)
     return ofGroups(shared, groups, isExplained, name);
   const wanted = address.find.toLowerCase();
   const found = all.filter(({ label }) => label.toLowerCase().includes(wanted));
   const within = (group) => all.filter((entry) => entry.group === group);
-  const rows = isPart ? within(address.from) : found;
-  const columns = isPart ? within(address.to) : all;
+  let rows = isPart ? within(address.from) : found;
+  let columns = isPart ? within(address.to) : all;
+  if (isSparse) {
+    const isShown = (from, to) => !["self", "excluded"].includes(matrix.tone(from * matrix.n + to));
+    const sources = rows.filter((from) => columns.some((to) => isShown(from.node, to.node)));
+    const targets = columns.filter((to) => sources.some((from) => isShown(from.node, to.node)));
+    if (sources.length) [rows, columns] = [sources, targets];
+  }
   if (isNarrow) {
     // The other columns are out of sight.
     const troubles = new Map(all.map(({ node }) => [node, matrix.troubles(node)]));

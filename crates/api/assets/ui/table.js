@@ -13,7 +13,7 @@ function rowsOf(matrix, sources, targets) {
   const rows = [];
   for (const source of sources) {
     for (const target of targets) {
-      if (source.node === target.node) continue;
+      if (!matrix.isRequired(source.node, target.node)) continue;
       const { word, failure, value } = matrix.cell(source.node, target.node);
       const hasValue = word === "ok" || matrix.metric === "loss";
       const names = { source: source.label, target: target.label };

@@ -142,7 +142,7 @@ export class VerdictView {
     const failed = pairs.failed ? `${count(pairs.failed, "pair")} failed. ` : "";
     const rest = at || all - measured
       ? sentence(coverage.summary)
-      : `All ${count(all, "pair")} measured`;
+      : `All ${count(all, verdict.reach ? "required pair" : "pair")} measured`;
     return [seen, failed, rest, "."];
   }
 

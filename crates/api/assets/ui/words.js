@@ -49,7 +49,7 @@ export function state(measured) {
   const { packet_bytes_max: bytes, failure, not_measured: why } = measured;
   const lost = bytes ? `, packets above ${bytes} bytes` : "";
   if (measured.state === "failed") return `failed (${failure}${lost})`;
-  return why ? `${measured.state}: ${NOT_MEASURED[why] ?? why}` : measured.state;
+  return why ? `${measured.state}: ${NOT_MEASURED[why] ?? why}` : measured.state.replace("_", " ");
 }
 
 /** How long something took or has lasted, in the largest unit that is exact enough. */
