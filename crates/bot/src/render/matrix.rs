@@ -140,15 +140,13 @@ impl Grid {
         (0..self.names.len()).filter(|source| self.cell(*source, target).is_required()).count()
     }
 
-    /// The nodes that get a column: with rules, only those that others must reach.
+    /// The nodes that get a column. With rules, a column without a stated pair is left out.
     fn targets(&self) -> Vec<usize> {
         let all = 0..self.names.len();
-        let reached = all.clone().filter(|node| self.count_sources(*node) > 0);
-        if self.is_sparse() && reached.clone().next().is_some() {
-            reached.collect()
-        } else {
-            all.collect()
-        }
+        let is_stated = |cell: &Cell| !matches!(cell, Cell::NotRequired | Cell::Itself);
+        let has_pair = |node: &usize| all.clone().any(|source| is_stated(self.cell(source, *node)));
+        let stated: Vec<_> = all.clone().filter(has_pair).collect();
+        if stated.is_empty() { all.collect() } else { stated }
     }
 
     /// How many pairs of each node fail, in either direction.
@@ -231,7 +229,7 @@ impl Grid {
         ends
     }
 
-    /// The indexes of all nodes by zone, after `worst_count` ends of the worst pairs, and after hubs.
+    /// The indexes of all nodes: `worst_count` ends of the worst pairs, hubs, and the rest by zone.
     pub(crate) fn by_zone(&self, worst_count: usize) -> Vec<usize> {
         let worst = self.worst_ends(worst_count);
         let mut order: Vec<_> = (0..self.names.len()).collect();
@@ -406,8 +404,7 @@ const BLOCKS_MAX: usize = 3;
 /// The most rows on a terminal if rules leave few columns.
 const ROWS_MAX: usize = 60;
 /// Explains the cells of a mesh with rules.
-const RULES_LEGEND: &str =
-    ". not required, x forbidden; a node that none must reach has no column\n";
+const RULES_LEGEND: &str = ". not required, x forbidden; columns with only dots are left out\n";
 /// The longest name on a terminal. A longer one would leave little room for the cells.
 const NAME_MAX: usize = 24;
 

@@ -28,8 +28,8 @@ const MARGIN: Duration = Duration::from_secs(60);
 /// A mark that a member did not take is sent again so often, each time after a longer pause. That
 /// takes about ten minutes.
 const REPEATS: u32 = 10;
-/// If some bots cannot send their marks to this one, it asks this often. In a large mesh it asks less
-/// often, so that a hub gets about one request in a second.
+/// If some bots cannot send their marks to this one, it asks this often. In a large mesh it asks
+/// less often, so that a hub gets about one request in a second.
 const POLL_INTERVAL_MIN: Duration = Duration::from_secs(60);
 /// A mark may pass so many bots that poll before it can be fetched here.
 const POLLS_MAX: u32 = 4;
