@@ -380,7 +380,7 @@ fn kind_for(
         let [one, other] = pair.map(|name| node(snapshot, name)?.labels.value(key));
         one.is_some() && one == other
     }));
-    // The incident of a host that only dials out has no failing pairs.
+    // The incident of a host that only dials out may list none of its pairs.
     let is_silent = is_one_way && kind == IncidentKind::NodeUnreachable;
     let is_of_host =
         is_blamed && (is_silent || matches!(kind, IncidentKind::Host | IncidentKind::Busy));
