@@ -61,6 +61,7 @@ export class Earlier {
       const incidents = answer.incidents.map((incident) => ({ ...incident, state: "open" }));
       const asking = incidents.some(isLossy) ? bot.matrix("packets", mine.signal, at) : null;
       matrix.blame(incidents, await asking?.catch(() => null), true);
+      matrix.markOpen(incidents);
       if (mine !== this.#asking) return;
       const mesh = { targets: [] };
       const recent = new Recent();

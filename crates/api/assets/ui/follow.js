@@ -211,6 +211,7 @@ export class Follower {
     // If the data of the bot does not change, its age grows.
     if (matrix.asOf !== known.matrix?.asOf) this.#loadedAt = Date.now();
     matrix.blame(incidents, packets);
+    matrix.markOpen(incidents, mesh.verdict.reach?.rules);
     known.matrix = matrix;
     known.recent.add(matrix);
   }

@@ -103,7 +103,6 @@ export class Matrix {
     this.packets = packets?.names === this.names ? packets : null;
     for (const { kind, subkind, state, pairs, culprit } of incidents) {
       const exact = subkind ?? kind;
-      if (state === "open" && exact === "forbidden_connection") this.#open(pairs);
       const isSlow = exact === "transfers_slow" || (isPast && exact.endsWith("slow"));
       if (state !== "open" || !(isSlow || LOSING.test(exact))) continue;
       const lost = exact.endsWith("lossy") ? this.packets?.values : null;
@@ -126,12 +125,23 @@ export class Matrix {
     }
   }
 
-  /** Marks the forbidden pairs of an incident, unless its nodes also have some that are closed. */
-  #open({ sources, targets, explained }) {
-    const [from, to] = [sources, targets].map((all) => all.map((name) => this.places.get(name)));
-    const pairs = from.flatMap((source) => to.map((target) => source * this.n + target));
-    const forbidden = pairs.filter((at) => this.states[at] >= FORBIDDEN && this.states[at] <= OPEN);
-    if (forbidden.length === explained) for (const at of forbidden) this.states[at] = OPEN;
+  /**
+   * Marks the forbidden pairs that incidents report as open. Between two groups, some may still be
+   * closed, so the number of open pairs of a rule must confirm them.
+   */
+  markOpen(incidents, rules = []) {
+    const counts = rules.filter(({ kind }) => kind === "never").map(({ broken }) => broken);
+    for (const { kind, state, culprit } of incidents) {
+      if (state !== "open" || kind !== "forbidden_connection") continue;
+      const sides = culprit.from
+        ? [culprit.from.nodes, culprit.to.nodes]
+        : [[culprit.source], [culprit.target]];
+      const [from, to] = sides.map((all) => all.flatMap((name) => this.places.get(name) ?? []));
+      const pairs = from.flatMap((source) => to.map((target) => source * this.n + target));
+      const forbidden = pairs.filter((at) => this.states[at] === FORBIDDEN);
+      if (from.length === 1 || to.length === 1 || counts.includes(forbidden.length))
+        for (const at of forbidden) this.states[at] = OPEN;
+    }
   }
 
   /** Whether the rules require a pair, so that it is measured. */

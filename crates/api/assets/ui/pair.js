@@ -80,7 +80,7 @@ export class PairPanel extends Panel {
 
   #measured(pair, source, target) {
     if (isExcluded(pair) && isExcluded(pair.reverse))
-      return [element("p", { text: "Neither direction is required, so the pair is not measured." })];
+      return [element("p", { text: "No direction is required, so there is no latency." })];
     return [
       both(pair, source, target),
       delay(pair, source, target),

@@ -49,12 +49,12 @@ export function ordered({ nodes }, chosen, incidents) {
 }
 
 /** Whether an incident explains the pair of two names. */
-export function explains({ kind, subkind, pairs }, matrix) {
+export function explains({ subkind, pairs }, matrix) {
   const [sources, targets] = [new Set(pairs.sources), new Set(pairs.targets)];
   // The sources and targets of an incident also enclose pairs that it is not about.
   const fits = (source, target) => {
     const [from, to] = [source, target].map((name) => matrix?.places.get(name));
-    if (from === undefined || to === undefined || kind === "forbidden_connection") return true;
+    if (from === undefined || to === undefined) return true;
     const isScattered = subkind === "never_worked" || subkind === "many_pairs_fail";
     if (isScattered) return matrix.tone(from * matrix.n + to) === "failed";
     return from === to || matrix.isRequired(from, to);

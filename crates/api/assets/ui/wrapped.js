@@ -118,7 +118,7 @@ export function wrapped(matrix, blocks, isLit, chosen) {
   const find = (isWanted) =>
     rows.flatMap(({ pairs }, row) => pairs.flatMap((of, at) => (isWanted(of) ? [[row, at]] : [])));
   const unusual = find((of) => cellOf(of).tone !== "calm");
-  const ringed = [unusual, find(isFailed)].find(({ length }) => length <= RINGS_MAX) ?? [];
+  const ringed = [unusual, find(isFailed)].find((some) => some.length <= RINGS_MAX) ?? [];
   /** @type {(row: number, column: number) => Pair | undefined} */
   const pair = (row, column) => rows[row]?.pairs[column];
   /** @type {(row: number, column: number) => Cell} */
