@@ -3,8 +3,6 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::identity::Incarnation;
-
 /// A rate limit (token bucket).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Rate {
@@ -347,7 +345,7 @@ pub const IDENTIFY_TIMEOUT: Duration = Duration::from_millis(1500);
 /// The name with which a host answers if it only tests whether it is reached, and does not join.
 pub const WAY_BACK_NAME: &str = "canary-bot-doctor";
 /// The incarnation with which such a host asks to join, so that no node admits it without a call.
-pub const WAY_BACK_INCARNATION: Incarnation = Incarnation(0);
+pub const WAY_BACK_INCARNATION: u64 = 0;
 /// Timeout of a join. In that time the other side identifies up to two nodes, one after the other.
 pub const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a join after one that timed out, and the longest pause after a target answered that

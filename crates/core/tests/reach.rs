@@ -7,7 +7,9 @@ use crate::support::{at, core, orders, record};
 use canary_core::limits::WAY_BACK_INCARNATION;
 use canary_core::reach::RuleKind::{self, Never, Reach};
 use canary_core::reach::{Need, Rule, Rules};
-use canary_core::{Config, JoinAnswer, Labels, Output, Record, Request, RequestId, Response};
+use canary_core::{
+    Config, Incarnation, JoinAnswer, Labels, Output, Record, Request, RequestId, Response,
+};
 
 fn rules(given: &[(RuleKind, &str)]) -> Rules {
     Rules::new(given.iter().map(|(kind, text)| Rule::parse(*kind, text).unwrap())).unwrap()
@@ -104,6 +106,6 @@ fn only_credentials_admit_a_host_without_a_call_to_it() {
     let spoke = node("spoke", "web");
     assert!(matches!(answer_of_hub(spoke.clone(), true), Some(JoinAnswer::Admitted(_))));
     assert!(answer_of_hub(spoke.clone(), false).is_none());
-    let tester = Record { incarnation: WAY_BACK_INCARNATION, ..spoke };
+    let tester = Record { incarnation: Incarnation(WAY_BACK_INCARNATION), ..spoke };
     assert!(matches!(answer_of_hub(tester, true), Some(JoinAnswer::Unreachable(_))));
 }

@@ -7,8 +7,8 @@ use canary_core::{Now, Wall};
 
 use crate::facts::Hold;
 use crate::facts::coverage::{Coverage, Sight};
+use crate::facts::reach::ReachState;
 use crate::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Subkind};
-use crate::reach::ReachState;
 use crate::wording;
 
 /// The problems that one observation found.

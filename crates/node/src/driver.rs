@@ -25,7 +25,8 @@ use crate::discovery::Discovery;
 use crate::impostor::Impostor;
 use crate::old_bots;
 use crate::prober::{Probed, Prober};
-use crate::service_check::{Checker, is_open};
+use crate::service_check::Checker;
+use crate::service_check::closed::is_open;
 use crate::transport::traffic::Traffic;
 use crate::transport::{IncomingRequest, Links, MeshService, Refused};
 

@@ -5,6 +5,7 @@
 //! of this bot or in the configuration of its host. [`address_policy`] limits the addresses.
 
 pub(crate) mod address_policy;
+pub(crate) mod closed;
 mod cluster;
 mod dns;
 mod host;
@@ -33,10 +34,10 @@ use tokio::sync::{mpsc, watch};
 use crate::channels::Command;
 use crate::cluster::{Part, Platform};
 use crate::connect::connect_any;
-use crate::connect::failure::{ErrorSource, connect_error_source};
 use crate::connect::resolve::Resolver;
 use crate::netlink;
 use address_policy::{Forbidden, Purpose, allow};
+use closed::is_closed;
 use host::{Gateway, HostConfig, NAME_SERVERS_MAX, ResolverConfig};
 use problem::{MeasureError, addresses, allowed, works};
 use url::Request;
@@ -521,44 +522,6 @@ async fn is_mysql(mut stream: TcpStream) -> bool {
     let mut head = [0; 5];
     let read = tokio::time::timeout(GREETING_TIMEOUT, stream.read_exact(&mut head)).await;
     matches!((read, head), (Ok(Ok(_)), [_, 0, 0, 0, 10]))
-}
-
-/// Checks that a port accepts no connection. Most firewalls do not answer.
-async fn is_closed(addresses: &[SocketAddr], host: &str) -> Result<CheckReport, MeasureError> {
-    match try_port(addresses, host).await? {
-        Port::Open => Err(MeasureError::Failed(Failure::Other)),
-        Port::Closed => Ok(works(None)),
-        // Without a route, nothing was tried.
-        Port::NoRoute => Err(MeasureError::NotTried),
-    }
-}
-
-/// Whether a port of a node accepts a connection. `None` if this host could not try it. The caller
-/// knows whether the node is alive, so a missing route counts as closed.
-pub(crate) async fn is_open(resolver: &Resolver, target: &Target) -> Option<bool> {
-    let addresses = addresses(resolver, target, LOOK_UP_TIMEOUT).await.ok()?;
-    Some(try_port(&addresses, target.host()).await.ok()? == Port::Open)
-}
-
-/// The result of a bare connection.
-#[derive(PartialEq, Eq)]
-enum Port {
-    Open,
-    Closed,
-    NoRoute,
-}
-
-async fn try_port(addresses: &[SocketAddr], host: &str) -> Result<Port, MeasureError> {
-    let addresses = allowed(addresses, host)?;
-    let Ok(connected) = tokio::time::timeout(TIMEOUT, connect_any(&addresses)).await else {
-        return Ok(Port::Closed);
-    };
-    let Err(error) = connected else { return Ok(Port::Open) };
-    match (connect_error_source(&error), error.kind()) {
-        (_, io::ErrorKind::NetworkUnreachable | io::ErrorKind::NetworkDown) => Ok(Port::NoRoute),
-        (ErrorSource::Network(_), _) => Ok(Port::Closed),
-        (ErrorSource::ThisHost, _) => Err(MeasureError::NotTried),
-    }
 }
 
 #[cfg(test)]

@@ -227,7 +227,7 @@ fn asking() -> [Command; 7] {
             .arg(one_of(
                 "state",
                 "Only pairs in this state",
-                &["ok", "failed", "unknown", "stale"],
+                &["ok", "failed", "unknown", "stale", "not_required", "forbidden"],
             )),
         command("matrix", "Print the matrix: each row is a source, each column a target")
             .arg(metric())

@@ -1,6 +1,7 @@
 //! `canary-bot doctor`: checks everything that a bot with these settings needs, and explains how to
 //! correct problems.
 
+mod findings;
 mod packets;
 mod pulse;
 mod route;
@@ -17,8 +18,9 @@ use canary_core::{Failure, FailureDetail, Target};
 use canary_net::Guard;
 use canary_net::tls::Mode;
 use canary_node::{Once, Prober, Protocol, Seed, Unmeasured};
-use serde_json::json;
 
+pub(crate) use self::findings::FindingWriter;
+use self::findings::Severity;
 use crate::client::{AskError, local_bot};
 use crate::command::error::RunError;
 use crate::command::inspect::{
@@ -27,11 +29,10 @@ use crate::command::inspect::{
 };
 use crate::command::reach;
 use crate::command::required::{Directions, Required};
-use crate::render::short_names::folded;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::SettingError;
 use crate::settings::{Join, Settings, own_address};
-use crate::text::{duration, escaped};
+use crate::text::duration;
 
 /// The most addresses of targets that are probed: a headless Service may have thousands.
 const ADDRESSES_MAX: usize = 64;
@@ -50,98 +51,7 @@ struct Answering {
     directions: Directions,
 }
 
-/// The severity of a finding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Severity {
-    Ok,
-    /// Information that requires no action.
-    Note,
-    /// It works, but should be changed.
-    Warning,
-    /// It does not work.
-    Problem,
-}
-
-impl Severity {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Ok => "ok",
-            Self::Note => "note",
-            Self::Warning => "warning",
-            Self::Problem => "problem",
-        }
-    }
-}
-
-/// Writes each finding at once, and counts the findings.
-#[derive(Debug)]
-pub(crate) struct FindingWriter<'a, W> {
-    out: &'a mut W,
-    /// Write one JSON object for each finding, instead of text.
-    json: bool,
-    /// The width of the terminal in columns, if the output goes to one.
-    room: Option<usize>,
-    warnings: usize,
-    problems: usize,
-    /// The kinds of failures that were reported.
-    failures: BTreeSet<String>,
-}
-
-impl<'a, W: Write> FindingWriter<'a, W> {
-    pub(crate) fn new(out: &'a mut W, json: bool, room: Option<usize>) -> Self {
-        Self { out, json, room, warnings: 0, problems: 0, failures: BTreeSet::new() }
-    }
-
-    fn add(
-        &mut self,
-        severity: Severity,
-        check: &str,
-        found: impl Into<String>,
-        remedy: Option<&str>,
-    ) -> io::Result<()> {
-        self.warnings += usize::from(severity == Severity::Warning);
-        self.problems += usize::from(severity == Severity::Problem);
-        let found: String = found.into();
-        if self.json {
-            let finding = json!({ "check": check, "result": severity.as_str(), "finding": found, "remedy": remedy });
-            writeln!(self.out, "{}", escaped(&finding.to_string()))?;
-        } else {
-            let visible = |text: &str| {
-                text.chars().filter(|c| !canary_core::is_invisible(*c)).collect::<String>()
-            };
-            let mut lines = format!("{:8} {check:14} {}\n", severity.as_str(), visible(&found));
-            if let Some(remedy) = remedy {
-                lines += &format!("{:24}-> {}\n", "", visible(remedy));
-            }
-            self.out.write_all(folded(&lines, self.room).as_bytes())?;
-        }
-        self.out.flush()
-    }
-
-    fn ok(&mut self, check: &str, found: impl Into<String>) -> io::Result<()> {
-        self.add(Severity::Ok, check, found, None)
-    }
-
-    fn note(&mut self, check: &str, found: impl Into<String>) -> io::Result<()> {
-        self.add(Severity::Note, check, found, None)
-    }
-
-    fn warn(&mut self, check: &str, found: impl Into<String>, remedy: &str) -> io::Result<()> {
-        self.add(Severity::Warning, check, found, Some(remedy))
-    }
-
-    fn problem(&mut self, check: &str, found: impl Into<String>, remedy: &str) -> io::Result<()> {
-        self.add(Severity::Problem, check, found, Some(remedy))
-    }
-
-    /// Reports a failure. Only the first one of a kind is a problem, because the others mostly have
-    /// the same cause. Returns whether it was the first.
-    fn failed(&mut self, check: &str, kind: &str, found: String, remedy: &str) -> io::Result<bool> {
-        let is_first = self.failures.insert(kind.to_owned());
-        if is_first { self.problem(check, found, remedy) } else { self.note(check, found) }?;
-        Ok(is_first)
-    }
-
+impl<W: Write> FindingWriter<'_, W> {
     /// Reports mistakes in the configuration. They prevent all other checks, and each one contains
     /// its own advice.
     pub(crate) fn refuse(mut self, problems: &[SettingError]) -> Result<bool, RunError> {
@@ -595,7 +505,7 @@ impl<'a, W: Write> FindingWriter<'a, W> {
             let remedy = "its log and canary-bot events say why, in `why=` and as join_refused; docs/troubleshoot.md, \"The mesh does not form\", says what to do";
             let found = "the bot that runs here is alone, though it has targets";
             // A target that fails is the cause.
-            if self.failures.is_empty() {
+            if !self.has_failure() {
                 self.problem("join", found, remedy)
             } else {
                 self.note("join", found)
@@ -685,17 +595,5 @@ impl<'a, W: Write> FindingWriter<'a, W> {
         } else {
             self.ok("clock", found)
         }
-    }
-
-    fn conclude(self) -> io::Result<bool> {
-        let Self { out, json, warnings, problems, .. } = self;
-        let counted = |number: usize, what: &str| {
-            format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-        };
-        if !json {
-            writeln!(out, "\n{}, {}", counted(problems, "problem"), counted(warnings, "warning"))?;
-        }
-        out.flush()?;
-        Ok(problems == 0)
     }
 }

@@ -13,7 +13,8 @@ use crate::context::output::{CallError, RequestId};
 use crate::context::{CallPurpose, Context, CountedCall, IdentifyOutcome};
 use crate::identity::{Record, Target};
 use crate::limits::{
-    IDENTIFY_TIMEOUT, JOINS_PENDING_MAX, VERIFY_AFTER, WATCH_INTERVAL, WAY_BACK_INCARNATION, WAY_BACK_NAME,
+    IDENTIFY_TIMEOUT, JOINS_PENDING_MAX, VERIFY_AFTER, WATCH_INTERVAL, WAY_BACK_INCARNATION,
+    WAY_BACK_NAME,
 };
 use crate::message::{Heard, JoinAnswer, Request, Response};
 use crate::row::cell::Failure;
@@ -76,7 +77,7 @@ impl Membership {
     fn verify_joiner(&mut self, request: RequestId, joiner: Arc<Record>, cx: &mut Context) {
         if self.needs_no_dial_back(&joiner, cx) {
             cx.dial_limiter.refund_joiner();
-            let answer = match joiner.incarnation {
+            let answer = match joiner.incarnation.0 {
                 WAY_BACK_INCARNATION => JoinAnswer::Unreachable(OTHER_RULES.to_owned()),
                 _ => self.admit(&joiner, &joiner.target, cx),
             };

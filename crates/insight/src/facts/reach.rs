@@ -8,6 +8,37 @@ use canary_core::reach::Rule;
 use super::pairs::FailureCount;
 use crate::incident::NamedPair;
 
+/// The state of the rules of one bot.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReachState {
+    /// Each rule, in the order in which they were given.
+    pub rules: Vec<RuleState>,
+    /// Mistakes in the rules, and bots that do not apply the same ones. One sentence each.
+    pub problems: Vec<String>,
+}
+
+/// The pairs of one rule, by their state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RuleState {
+    /// The rule.
+    pub rule: Rule,
+    /// All pairs to which it applies.
+    pub pairs: usize,
+    /// Pairs that work within their limits, or that are closed as they must be.
+    pub holding: usize,
+    /// Pairs that fail or exceed a limit, or that are open and must not be.
+    pub broken: usize,
+    /// Pairs of a never rule that cannot be tested, because several nodes have the same address.
+    pub untestable: usize,
+}
+
+impl RuleState {
+    /// Pairs without a recent result. A forbidden pair has none while its target is dead.
+    pub fn not_measured(&self) -> usize {
+        self.pairs.saturating_sub(self.holding + self.broken + self.untestable)
+    }
+}
+
 /// The network does not do what a rule states.
 #[derive(Clone, Debug)]
 pub(crate) enum ReachProblem {

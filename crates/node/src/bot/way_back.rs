@@ -10,7 +10,9 @@
 use std::sync::Arc;
 
 use canary_core::limits::{JOIN_TIMEOUT, WAY_BACK_INCARNATION, WAY_BACK_NAME};
-use canary_core::{Config, Core, JoinAnswer, Labels, MeshName, Record, Request, Response, Target};
+use canary_core::{
+    Config, Core, Incarnation, JoinAnswer, Labels, MeshName, Record, Request, Response, Target,
+};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -81,8 +83,8 @@ impl Builder {
         );
         let name = WAY_BACK_NAME.parse().expect("the name is valid");
         let other = Arc::new(Record { name, ..Record::clone(core.record()) });
-        let joiner =
-            Arc::new(Record { incarnation: WAY_BACK_INCARNATION, ..Record::clone(core.record()) });
+        let incarnation = Incarnation(WAY_BACK_INCARNATION);
+        let joiner = Arc::new(Record { incarnation, ..Record::clone(core.record()) });
         let me = watch::channel(Identity { me: Arc::clone(&other), introduction: other }).1;
         let (requests_in, mut requests) = mpsc::channel(1);
         let port = Arc::<canary_net::Stats>::default();
