@@ -33,6 +33,7 @@ use crate::gossip::Gossip;
 use crate::identity::{Incarnation, Instance, Labels, NodeName, Record, Target};
 use crate::limits::{
     HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, INCARNATION_MAX, LEAVE_PEERS, LEAVE_TIME,
+    WATCH_INTERVAL,
 };
 use crate::measure::dead_dials::dial_dead;
 use crate::measure::schedule::{Schedule, TurnReason};
@@ -257,8 +258,8 @@ impl Core {
         self.follow();
     }
 
-    /// Sends goodbyes to some peers. [`Output::Left`] follows within a second. The bot does nothing
-    /// else from here on.
+    /// Sends goodbyes to some peers. [`Output::Left`] follows within a second, or within five if
+    /// the bot dials no peer and must wait for their calls. It does nothing else from here on.
     pub fn leave(&mut self, now: Now) {
         if std::mem::replace(&mut self.leaving, true) {
             return;
@@ -271,7 +272,8 @@ impl Core {
         let mut partners: Vec<_> = partners.map(|(_, member)| Arc::clone(&member.record)).collect();
         cx.rng.shuffle(&mut partners);
         partners.truncate(LEAVE_PEERS);
-        cx.deadlines.timers.set(Timer::Leave, now.time + LEAVE_TIME);
+        let next_calls = if partners.is_empty() { WATCH_INTERVAL } else { Duration::ZERO };
+        cx.deadlines.timers.set(Timer::Leave, now.time + next_calls + LEAVE_TIME);
         for peer in &partners {
             let exchange = Exchange {
                 from: Some(entry.instance),

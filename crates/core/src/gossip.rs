@@ -41,6 +41,7 @@ use crate::util::time::Time;
 use crate::util::token_bucket::Bucket;
 
 pub(crate) use self::anti_entropy::is_accepted_by_peers;
+pub(crate) use self::uneven::rows_for;
 
 /// The rows of all nodes, the peers to exchange them with, and how many bytes gossip may send.
 #[derive(Debug)]
@@ -69,6 +70,9 @@ pub(crate) struct Gossip {
     row_pushes: Bucket,
     /// Where the next digest of a large mesh begins.
     cursor: Instance,
+    /// The same for digests to other roles. They alternate with the regular ones, so with one
+    /// cursor each kind would always cover the same half.
+    other_role_cursor: Instance,
     /// When the next digest to a crowded partner is due.
     hub_digest_at: Time,
 }
@@ -93,6 +97,7 @@ impl Gossip {
             pushed_at: Time::ZERO,
             row_pushes: Bucket::new(ROW_PUSHES, now),
             cursor: InstanceRange::ALL.low(),
+            other_role_cursor: InstanceRange::ALL.low(),
             hub_digest_at: now,
         }
     }
@@ -129,6 +134,7 @@ impl Gossip {
             return cx.refuse(Refusal::GossipRate);
         }
         self.exchange_with_hub(cx);
+        self.exchange_with_other_role(cx);
         let Some(partner) = self.next_partner(cx) else { return };
         self.begin_exchange(partner, cx);
         // This partner cannot pass news on. Start a second exchange with one that can, so that such

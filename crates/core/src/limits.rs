@@ -535,7 +535,7 @@ pub const RULE_BYTES_MAX: usize = 2 * NAME_BYTES_MAX + 64;
 pub const BREACHES_MAX: usize = 32;
 /// How often each target of a never rule is tested, if the rate allows it.
 pub const NEVER_INTERVAL: Duration = Duration::from_secs(10);
-/// The rate of those tests. Their addresses are unproven, so it is that of [`UNPROVEN_DIALS`].
+/// The rate of those tests. Their addresses are unproven, so they share [`UNPROVEN_DIALS`].
 pub const NEVER_TESTS_PER_SECOND: usize = UNPROVEN_DIALS.per_second as usize;
 /// How many partners a bot with rules calls regularly. One of them may be down.
 pub const WATCHERS: usize = 2;

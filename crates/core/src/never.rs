@@ -114,7 +114,9 @@ impl NeverTests {
             for rule in matching.filter(|rule| rules.all()[*rule].kind() == RuleKind::Never) {
                 let subject = Subject { rule, target };
                 let mut test = before.remove(&subject).unwrap_or_default();
-                if holders[&member.record.target] > 1 {
+                // Only a test ends a breach.
+                let is_open = matches!(test.state, State::Open { .. });
+                if holders[&member.record.target] > 1 && !is_open {
                     test = Test { state: State::Ambiguous, ..Test::default() };
                 } else if test.state == State::Ambiguous {
                     test.state = State::NotTested;
@@ -153,6 +155,9 @@ impl NeverTests {
             let mesh = &member.record.target;
             let port = cx.members.rules().all()[subject.rule].port().unwrap_or(mesh.port());
             let Ok(target) = Target::new(mesh.host(), port) else { continue };
+            if !cx.dial_limiter.charge_spare(now) {
+                return;
+            }
             let id = ConnectId(cx.outbox.number());
             cx.outbox.push(Output::Connect { id, target });
             self.under_way.insert(id, *subject);

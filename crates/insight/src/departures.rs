@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use canary_core::{NodeName, Snapshot, Status, Time};
 
+use crate::evidence::matrix::Matrix;
 use crate::facts::Remark;
 use crate::finding::{Finding, Key};
 use crate::incident::{Culprit, Kind, Subkind};
@@ -25,10 +26,12 @@ struct LatestFinding {
 }
 
 impl Departures {
-    /// The findings of open incidents whose node has left, until it is back or removed.
+    /// The findings of open incidents whose node has left, until it is back or removed. The same
+    /// holds for a node that cannot be seen, because the only way to it led over one that has left.
     pub(crate) fn findings(
         &mut self,
         present: &[Finding],
+        matrix: &Matrix,
         tracker: &Tracker,
         snapshot: &Snapshot,
     ) -> Vec<Finding> {
@@ -39,9 +42,12 @@ impl Departures {
             if !tracker.is_open(key) || present.iter().any(|found| found.key == *key) {
                 continue;
             }
-            let Some(node) = departed_node(&latest.finding, snapshot) else { continue };
+            let departed = departed_node(&latest.finding, snapshot);
+            if departed.is_none() && !blames_node_apart(&latest.finding, matrix) {
+                continue;
+            }
             let mut finding = Finding { cause: None, ..latest.finding.clone() };
-            finding.remarks.push(Remark::NodeLeft(node.clone()));
+            finding.remarks.extend(departed.cloned().map(Remark::NodeLeft));
             carried_over.push(finding);
             latest.at = now;
         }
@@ -68,6 +74,11 @@ fn blamed(finding: &Finding) -> Vec<&NodeName> {
 
 fn departed_node<'a>(finding: &'a Finding, snapshot: &Snapshot) -> Option<&'a NodeName> {
     blamed(finding).into_iter().find(|node| has_said_goodbye(node, snapshot))
+}
+
+fn blames_node_apart(finding: &Finding, matrix: &Matrix) -> bool {
+    let mut nodes = blamed(finding).into_iter().filter_map(|name| matrix.node(matrix.index(name)?));
+    nodes.any(|node| node.is_apart)
 }
 
 /// Whether a node has left, and no bot has published that it was removed.

@@ -183,7 +183,7 @@ impl Diagnosis {
         tracker: &Tracker,
         snapshot: &Snapshot,
     ) -> Option<Finding> {
-        if let Some(evidence) = evidence.filter(|_| self.without_cause.len() == 0) {
+        if let Some(evidence) = evidence {
             let fits = |finding: &Finding| {
                 let Pairs { explained, contradicting, .. } = finding.pairs;
                 let is_exact = explained >= contradicting * MODEL.nearly;
@@ -194,7 +194,10 @@ impl Diagnosis {
                 found.filter(|(one, _)| fits(one)).map(|(_, of)| &of.block).collect();
             let unexplained = PairSet::outside(&fitting, evidence);
             if unexplained.is_pattern(matrix) {
-                self.without_cause = unexplained;
+                let before = &self.without_cause;
+                let has =
+                    |source, pair: &_| before.has(source, pair) || unexplained.has(source, pair);
+                self.without_cause = PairSet::new(matrix, has);
                 for finding in failing.findings.iter_mut().filter(|finding| !fits(finding)) {
                     finding.hold(Hold::CulpritUnclear);
                 }
@@ -266,7 +269,11 @@ impl Diagnosis {
             let Some(MatrixCause { cause, .. }) = finding.cause.clone() else { continue };
             let lasting = finding.since.map(|since| snapshot.now.wall.since(since));
             let since = snapshot.now.time.back(lasting.unwrap_or_default());
-            result.outages.push(FoundOutage { block: cause.block(evidence), cause, since });
+            let block = cause.block(evidence);
+            if is_behind_dead_nodes(&block, evidence) && !tracker.is_open(&finding.key) {
+                continue;
+            }
+            result.outages.push(FoundOutage { block, cause, since });
             result.findings.push(finding);
         }
         result
@@ -373,8 +380,7 @@ impl Diagnosis {
 
     /// Takes the pairs that have never worked, and those of the pattern, out of all searches.
     fn set_aside(&mut self, matrix: &mut Matrix) {
-        let before = &self.without_cause;
-        self.without_cause = PairSet::new(matrix, |source, pair| before.has(source, pair));
+        self.without_cause = self.without_cause.remainder(matrix);
         matrix.set_aside(|matrix, source, pair| {
             self.without_cause.has(source, pair)
                 || matrix.has_never_worked(source, pair.target as usize)
@@ -403,6 +409,18 @@ impl Diagnosis {
                 || cuts.hid(source, at) && cuts.hid(target, at)
         });
     }
+}
+
+/// Whether a cause explains only the silence of nodes whose news would pass dead nodes.
+fn is_behind_dead_nodes(block: &Block, evidence: &Evidence<'_>) -> bool {
+    if evidence.matrix.required().rules().is_empty() {
+        return false;
+    }
+    let is_hidden = |target| evidence.matrix.node(target).is_some_and(|node| node.is_hidden);
+    let mut sources = evidence.bad.iter().enumerate();
+    sources.all(|(source, pairs)| {
+        pairs.iter().all(|pair| is_hidden(pair.target) || !block.covers(source, pair.target))
+    })
 }
 
 /// When nodes were behind a cut, seen from this bot.

@@ -124,7 +124,8 @@ impl Insight {
         self.clusters.refine(findings.all_mut(), snapshot);
         self.pulses.refine(findings.all_mut(), snapshot.now);
         // Last, because it remembers the findings as they are in the end.
-        findings.carry_over(self.departures.findings(findings.all(), &self.tracker, snapshot));
+        let Self { departures, matrix, tracker, .. } = self;
+        findings.carry_over(departures.findings(findings.all(), matrix, tracker, snapshot));
     }
 
     /// Step 4: opens, changes and closes incidents. Their sentences are made now.

@@ -14,6 +14,7 @@ use fixedbitset::FixedBitSet;
 
 pub use self::cover::{Cover, LabelledNode, suggest};
 use self::limits::Excesses;
+use self::never::OpenBreaches;
 use crate::evidence::empty;
 use crate::evidence::matrix::{Index, Matrix, NodeState};
 pub use crate::facts::reach::{ReachState, RuleState};
@@ -25,6 +26,7 @@ use crate::wording;
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
     excesses: Excesses,
+    breaches: OpenBreaches,
 }
 
 /// The pairs of one rule from one expected node.
@@ -44,7 +46,7 @@ impl Reach {
         snapshot: &Snapshot,
     ) -> Vec<Finding> {
         self.excesses.read(matrix, snapshot);
-        let mut findings = never::findings(matrix, snapshot);
+        let mut findings = self.breaches.findings(matrix, tracker, snapshot);
         for finding in self.excesses.findings(matrix, tracker, snapshot) {
             let is_explained =
                 |other: &Finding| other.has_no_hold() && other.pairs.cover(&finding.pairs);

@@ -42,7 +42,7 @@ impl Mesh {
         world.set_rules(rules(stated));
         world.set_firewall(design.map(rules));
         let mut mesh = Self { world, insights: Vec::new(), latest: Vec::new() };
-        names.split(' ').for_each(|name| mesh.add(name));
+        names.split_whitespace().for_each(|name| mesh.add(name));
         mesh
     }
 
@@ -55,10 +55,14 @@ impl Mesh {
     }
 
     fn add(&mut self, name: &str) {
-        let id = self.world.add_stopped(name, labels(name));
+        let id = self.add_stopped(name, labels(name));
         self.world.start(id, &self.world.seeds_of(id));
+    }
+
+    fn add_stopped(&mut self, name: &str, labels: Labels) -> HostId {
         self.insights.push(Insight::new());
         self.latest.push(None);
+        self.world.add_stopped(name, labels)
     }
 
     fn id(&self, name: &str) -> HostId {
@@ -186,6 +190,83 @@ fn each_spoke_says_that_it_is_cut_off_from_the_hubs_if_both_die() {
 }
 
 #[test]
+fn large_zones_that_only_their_gateways_connect_stay_green() {
+    let stated = "same:zone, gateway-a<->gateway-b";
+    let mut mesh = Mesh::new("", stated, Some(stated));
+    for zone in ["a", "b"] {
+        let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();
+        let gateway = mesh.add_stopped(&format!("gateway-{zone}"), labels.clone());
+        mesh.world.start(gateway, &[HostId(0)]);
+        for number in 1..70 {
+            let id = mesh.add_stopped(&format!("{zone}{number}"), labels.clone());
+            mesh.world.start(id, &[gateway]);
+        }
+    }
+    mesh.world.run(Duration::from_secs(60));
+    let (observer, mut insight) = (mesh.id("a1"), Insight::new());
+    for _ in 0..120 {
+        mesh.world.run(Duration::from_secs(1));
+        let report = assess(&mut insight, &mesh.world.snapshot(observer).unwrap());
+        assert!(report.is_green, "{}", report.verdict);
+    }
+}
+
+#[test]
+fn nodes_behind_a_dead_one_have_no_incident_of_their_own() {
+    let stated = "n2->n1, n3->n2, n4->n3, n5->n4, n6->n5, n7->n6, n8->n7";
+    let mut mesh = Mesh::new("n1", stated, Some(stated));
+    for number in 1..8 {
+        let id = mesh.add_stopped(&format!("n{}", number + 1), Labels::default());
+        mesh.world.start(id, &[HostId(number - 1)]);
+    }
+    mesh.run(60);
+    mesh.world.crash(mesh.id("n3"));
+    mesh.run(90);
+    assert_eq!(mesh.open("n8"), ["bot_down n3"]);
+    assert_eq!(mesh.opened("n8"), 1);
+}
+
+#[test]
+fn the_goodbye_of_the_only_hub_reaches_all_spokes_and_resolves_no_incident() {
+    let spokes: Vec<_> = (1..=40).map(|number| format!("spoke{number}")).collect();
+    let mut mesh = Mesh::settled(&format!("hub1 {}", spokes.join(" ")), "*->role=hub");
+    mesh.world.crash(mesh.id("spoke40"));
+    mesh.run(30);
+    mesh.world.leave(mesh.id("hub1"));
+    mesh.run(60);
+    for spoke in &spokes[..39] {
+        assert_eq!(mesh.open(spoke), ["node_unreachable spoke40"], "{spoke}");
+        assert_eq!(mesh.opened(spoke), 1, "{spoke}");
+    }
+}
+
+#[test]
+fn a_namesake_of_a_host_that_only_dials_out_does_not_dial_it() {
+    let mut mesh = Mesh::settled(HUBS, "*->role=hub");
+    let namesake = mesh.add_stopped("spoke1", labels("spoke1"));
+    mesh.world.start(namesake, &[mesh.id("hub1")]);
+    mesh.run(60);
+    assert_eq!(mesh.world.dropped_by_firewall(), 0);
+    let verdict = &mesh.latest[namesake.0].as_ref().unwrap().verdict;
+    assert!(verdict.contains("the name spoke1 is held by a living node"), "{verdict}");
+}
+
+#[test]
+fn a_hub_that_returns_as_a_spoke_leaves_no_failing_pair() {
+    let mut mesh = Mesh::new(HUBS, "role=hub<->*", None);
+    mesh.run(60);
+    let hub = mesh.id("hub2");
+    mesh.world.crash(hub);
+    mesh.run(1);
+    let spoke = mesh.add_stopped("hub2", labels("spoke"));
+    mesh.world.move_to(spoke, mesh.world.target(hub).clone());
+    mesh.world.start(spoke, &[mesh.id("hub1")]);
+    mesh.run(120);
+    mesh.assert_green();
+    assert_eq!(mesh.opened("hub1"), 0);
+}
+
+#[test]
 fn spokes_say_why_they_see_no_other_node_after_the_only_hub_left() {
     let mut mesh = Mesh::settled("hub1 spoke1 spoke2", "*->role=hub");
     mesh.world.leave(mesh.id("hub1"));
@@ -287,6 +368,34 @@ fn a_forbidden_connection_is_critical_until_a_living_target_is_closed_again() {
 }
 
 #[test]
+fn a_forbidden_connection_stays_open_while_its_nodes_restart() {
+    let mut mesh = Mesh::settled(SIX, &format!("{TIERS}, !tier=web->tier=db"));
+    mesh.world.set_firewall(Some(rules(&format!("{TIERS}, web1->db2"))));
+    mesh.run(40);
+    for name in ["db2", "web1"] {
+        mesh.world.leave(mesh.id(name));
+        mesh.run(90);
+        mesh.restart(name);
+        mesh.run(60);
+    }
+    let changes: Vec<_> = mesh.on("app1").events.iter().map(|event| event.change).collect();
+    assert!(!changes.contains(&Change::Closed), "{changes:?}");
+    assert_eq!(mesh.open("app1"), ["forbidden_connection web1 -> db2"]);
+}
+
+#[test]
+fn a_second_node_at_the_address_of_a_target_ends_no_breach() {
+    let mut mesh = Mesh::settled(HUBS, "*->role=hub, !role=hub->role=spoke");
+    mesh.world.set_firewall(Some(rules("*->role=hub, hub1->spoke1, hub1->spoke9")));
+    mesh.run(60);
+    let twin = mesh.add_stopped("spoke9", labels("spoke9"));
+    mesh.world.move_to(twin, mesh.world.target(mesh.id("spoke1")).clone());
+    mesh.world.start(twin, &[mesh.id("hub1")]);
+    mesh.run(120);
+    assert_eq!(mesh.open("hub2"), ["forbidden_connection hub1 -> spoke1"]);
+}
+
+#[test]
 fn a_never_rule_alone_leaves_all_other_pairs_required() {
     let mesh = Mesh::settled(SIX, "!tier=web->tier=db");
     mesh.assert_says("web1", "All 26 required pairs of 6 nodes work, and 4 forbidden pairs");
@@ -343,6 +452,29 @@ fn many_failing_pairs_without_a_cause_are_one_incident_that_hides_no_death() {
     mesh.run(90);
     mesh.assert_green();
     assert_eq!(mesh.opened("db1"), 2);
+}
+
+#[test]
+fn a_pattern_outlasts_the_outage_of_a_source_and_ends_when_few_pairs_are_left() {
+    let mut mesh = Mesh::new(SIX, "", None);
+    mesh.run(60);
+    mesh.world.set_firewall(Some(rules(TIERS)));
+    mesh.run(100);
+    let is_pattern = |open: Vec<String>| open.len() == 1 && open[0].starts_with("many_pairs_fail");
+    mesh.world.silence(mesh.id("web1"), true);
+    mesh.run(40);
+    mesh.world.silence(mesh.id("web1"), false);
+    mesh.run(200);
+    for name in ["db1", "web1"] {
+        assert!(is_pattern(mesh.open(name)), "{name}: {:?}", mesh.open(name));
+    }
+    mesh.world.set_firewall(None);
+    mesh.deny("web1", "db1", Some(Failure::Timeout));
+    mesh.run(120);
+    assert_eq!(mesh.open("db1"), ["path_failing web1 -> db1"]);
+    mesh.world.set_firewall(Some(rules(TIERS)));
+    mesh.run(30);
+    assert!(mesh.open("db1")[0].starts_with("many_pairs_fail"), "{:?}", mesh.open("db1"));
 }
 
 #[test]

@@ -67,6 +67,11 @@ impl DialLimiter {
         self.unproven.take(1.0, now)
     }
 
+    /// The same for a dial that can wait. It leaves half of the budget to new members.
+    pub(crate) fn charge_spare(&mut self, now: Time) -> bool {
+        self.unproven.level(now) > UNPROVEN_DIALS.burst / 2.0 && self.charge_unproven(now)
+    }
+
     /// Refunds the dial of an unproven address that answered.
     pub(crate) fn refund_unproven(&mut self) {
         self.unproven.refund(1.0);

@@ -11,8 +11,8 @@ use crate::context::output::{CallError, CallId, RequestId};
 use crate::context::reaction::Reaction;
 use crate::context::request_budget::Priority;
 use crate::context::{Leg, SentExchange};
-use crate::gossip::is_accepted_by_peers;
 use crate::gossip::replication::{Outdated, Received};
+use crate::gossip::{is_accepted_by_peers, rows_for};
 use crate::limits::{
     BUSY_RECORDS, ENTRIES_ACCEPTED_MAX, NEIGHBOURS_MAX, NEW_RECORDS_MAX, RECORDS_PER_EXCHANGE_MAX,
     SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
@@ -88,7 +88,7 @@ impl Core {
                 let reaction = self.merge(slot, *answer, range, false);
                 let Self { cx, gossip, .. } = self;
                 let credit = gossip.own_credit(cx.now.time);
-                let next = gossip.fill_answer(reaction, credit, credit, cx);
+                let next = gossip.fill_answer(reaction, credit, rows_for(slot, credit, cx), cx);
                 if leg == Leg::Inquiry {
                     gossip.spread_liveness(slot, cx);
                 }

@@ -30,7 +30,11 @@ impl Gossip {
         // Without credit, the answer contains only our own heartbeat, which refutes a suspicion.
         let mut answer = Exchange::default();
         if credit > 0.0 {
-            let mut for_rows = credit.min(self.rate.level(now)).min(self.answers.level(now));
+            let mut for_rows = credit.min(self.rate.level(now));
+            // Nearly all messages of a crowded node are answers, so they may take the whole rate.
+            if !cx.members.me().is_crowded {
+                for_rows = for_rows.min(self.answers.level(now));
+            }
             if cx.local_health.is_behind(now) {
                 for_rows = for_rows.min(BUSY_ROW_BYTES as f64);
                 reaction.records = reaction.records.into_iter().take(BUSY_RECORDS).collect();

@@ -1,12 +1,16 @@
-//! The pace of gossip where the rules spread it unevenly: at crowded nodes and at mute ones.
+//! The pace of gossip where the rules spread it unevenly: at crowded nodes, at mute ones, and at the
+//! few nodes that connect large groups.
 //!
 //! A crowded node gets no pushes, and a limited number of digests from all its callers together. A
 //! mute node gets its digests more often than the usual pace would bring them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Gossip;
+use super::replication::NEWS_RESERVE;
 use crate::context::Context;
+use crate::context::members::Slot;
 use crate::limits::{
     ANSWERS_RATE_SHARE, HUB_DIGESTS_PER_SECOND, MUTE_VISIT_INTERVAL, WATCH_INTERVAL,
 };
@@ -27,6 +31,30 @@ impl Gossip {
         let pause = if cx.members.me().is_crowded { cx.config.gossip_interval } else { round };
         self.hub_digest_at = cx.now.time + pause.mul_f64(0.5 + cx.rng.f64());
         self.begin_exchange(hub, cx);
+    }
+
+    /// Sends a digest to a partner of another role, so often that all bots of this role together
+    /// send one to each role at every other tick. A gateway has few partners outside its zone, and
+    /// would rarely choose them among the many inside.
+    pub(super) fn exchange_with_other_role(&mut self, cx: &mut Context) {
+        if cx.members.rules().is_empty() {
+            return;
+        }
+        let mine = &cx.members.me().role;
+        let alike = cx.members.all().filter(|(_, of)| of.is_present() && of.role == *mine).count();
+        let mut by_role: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for slot in cx.members.partners(|member| member.can_gossip && !member.is_crowded) {
+            if let Some(member) = cx.members.get(slot).filter(|member| member.role != *mine) {
+                by_role.entry(&member.role).or_default().push(slot);
+            }
+        }
+        let turn = cx.rng.usize(..by_role.len().max(2 * alike));
+        let Some(partners) = by_role.into_values().nth(turn) else { return };
+        if let Some(partner) = cx.rng.choice(partners) {
+            std::mem::swap(&mut self.cursor, &mut self.other_role_cursor);
+            self.begin_exchange(partner, cx);
+            std::mem::swap(&mut self.cursor, &mut self.other_role_cursor);
+        }
     }
 
     /// How much longer than without rules this bot may wait for a message from any other one.
@@ -53,6 +81,13 @@ impl Gossip {
         let rate = cx.config.gossip_rate_max as f64 * ANSWERS_RATE_SHARE;
         Duration::from_secs_f64(bytes / rate).max(cx.members.heartbeat_delay())
     }
+}
+
+/// How much of its `credit` this bot spends on rows for a peer that it has called. A hub brings a
+/// spoke only news. The other rows go with its answers, of which all spokes get the same number.
+pub(crate) fn rows_for(peer: Slot, credit: f64, cx: &Context) -> f64 {
+    let is_spoke = cx.members.get(peer).is_some_and(|peer| peer.is_caller && !peer.is_crowded);
+    if is_spoke && cx.members.me().is_crowded { credit.min(NEWS_RESERVE as f64) } else { credit }
 }
 
 /// The pause between two regular digests. It is shorter than `usual` if this bot must visit many

@@ -63,6 +63,20 @@ impl PairSet {
         })
     }
 
+    /// The pairs that still fail, unless they are too few for a pattern. Those of a source that is
+    /// silent are kept for its return.
+    pub(super) fn remainder(&self, matrix: &Matrix) -> Self {
+        let mut rest = Self::new(matrix, |source, pair| self.has(source, pair));
+        for (source, targets) in self.targets.iter().enumerate() {
+            if matrix.node(source).is_some_and(|node| node.expected && !node.is_witness) {
+                rest.targets.resize_with(matrix.len(), || empty(matrix));
+                rest.targets[source].clone_from(targets);
+            }
+        }
+        let count: usize = rest.targets.iter().map(|targets| targets.count_ones(..)).sum();
+        if count < PAIRS_MIN { Self::default() } else { rest }
+    }
+
     pub(super) fn len(&self) -> usize {
         self.pairs.len()
     }

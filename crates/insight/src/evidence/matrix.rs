@@ -87,6 +87,8 @@ pub(crate) struct NodeState {
     pub(crate) expected: bool,
     /// Whether it would be expected, but no chain of required pairs leads to it from this bot.
     pub(crate) is_apart: bool,
+    /// Whether it would be expected, but no such chain is free of dead nodes.
+    pub(crate) is_hidden: bool,
     /// The nodes that it fails to reach, and that the search for causes leaves out.
     pub(crate) set_aside: FixedBitSet,
     /// The time of the latest evidence that it is alive.
@@ -196,7 +198,8 @@ impl Matrix {
         for (index, node) in self.nodes.iter_mut().enumerate() {
             let Some(node) = node else { continue };
             node.is_apart = node.expected && !connected.contains(index);
-            if node.expected && !visible.contains(index) {
+            node.is_hidden = node.expected && !visible.contains(index);
+            if node.is_hidden {
                 (node.status, node.row_state) = (Status::Dead, RowState::Dead);
                 (node.is_heard, node.is_witness, node.is_behind) = (false, false, false);
                 node.expected = !node.is_apart;
@@ -223,6 +226,9 @@ impl Matrix {
             let positions = observed.row.and_then(|row| self.indices_of(row));
             let Some(Some(node)) = self.nodes.get_mut(index) else { continue };
             node.row_data.grow(index_count);
+            if let Some(required) = self.required.targets(index) {
+                node.row_data.keep_only(required);
+            }
             if let Some(row) = observed.row
                 && let Some(positions) = &positions
             {
@@ -522,6 +528,7 @@ impl NodeState {
             is_heard: false,
             expected: false,
             is_apart: false,
+            is_hidden: false,
             set_aside: FixedBitSet::new(),
             evidence_at: Time::ZERO,
             silence: Range::default(),

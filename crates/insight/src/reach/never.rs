@@ -1,10 +1,11 @@
 //! Forbidden connections that work, as their sources publish them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use canary_core::limits::NEVER_INTERVAL;
+use canary_core::limits::{NEVER_INTERVAL, NEVER_TESTS_PER_SECOND};
 use canary_core::reach::RuleId;
-use canary_core::{NeverOutcome, Snapshot};
+use canary_core::{NeverOutcome, Snapshot, Status};
 
 use super::RuleState;
 use crate::evidence::matrix::{Matrix, NodeState};
@@ -13,10 +14,58 @@ use crate::facts::reach::{Breaches, ReachProblem};
 use crate::finding::{Finding, Key, wall};
 use crate::incident::{Culprit, Kind, NamedPair, Severity, Subkind};
 use crate::limits::PROPAGATION;
+use crate::reported::silent_joiners::is_removed;
+use crate::tracker::Tracker;
 
-/// One finding for each rule. It includes rules that only other bots have. The latest row of a dead
-/// source still counts: only a test can end a breach.
-pub(super) fn findings(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
+/// A breach stays open for this long after one of its nodes has left. That covers a reboot.
+const LEFT_KEPT: Duration = Duration::from_secs(3600);
+
+/// The latest finding about each rule. A source loses its tests when it restarts, or when the target
+/// leaves. That is no repair.
+#[derive(Debug, Default)]
+pub(super) struct OpenBreaches {
+    latest: Vec<Finding>,
+}
+
+impl OpenBreaches {
+    /// One finding for each rule that is broken, or that was and could not be tested since.
+    pub(super) fn findings(
+        &mut self,
+        matrix: &Matrix,
+        tracker: &Tracker,
+        snapshot: &Snapshot,
+    ) -> Vec<Finding> {
+        let present = published(matrix, snapshot);
+        self.latest.retain(|old| {
+            tracker.is_open(&old.key)
+                && !present.iter().any(|new| new.key == old.key)
+                && awaits_test(old, matrix, snapshot)
+        });
+        self.latest.extend(present);
+        self.latest.clone()
+    }
+}
+
+/// Whether a node of a breach is away, or has not been back for a whole round of tests.
+fn awaits_test(finding: &Finding, matrix: &Matrix, snapshot: &Snapshot) -> bool {
+    let Statement::Reach(ReachProblem::Breaches(breaches)) = &finding.statement else {
+        return false;
+    };
+    let all_tests = Duration::from_secs((matrix.len() / NEVER_TESTS_PER_SECOND) as u64);
+    let round = 2 * NEVER_INTERVAL.max(all_tests) + PROPAGATION;
+    let ends = breaches.listed.iter().flat_map(|pair| [&pair.source, &pair.target]);
+    ends.filter_map(|name| snapshot.member(name)).any(|member| {
+        let lasting = snapshot.now.time.since(member.since);
+        match member.status {
+            Status::Left => lasting < LEFT_KEPT && !is_removed(member, snapshot),
+            Status::Alive => lasting < round,
+            Status::Suspect | Status::Dead => member.expected,
+        }
+    })
+}
+
+/// One finding for each rule whose breach a row reports. It includes rules that only other bots have.
+fn published(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
     let mut by_rule: BTreeMap<RuleId, Vec<(&NodeState, &NeverOutcome)>> = BTreeMap::new();
     for (_, node) in matrix.nodes().filter(|(_, node)| node.expected) {
         for outcome in outcomes(node) {

@@ -1,6 +1,6 @@
 //! Mistakes in the rules, and bots that do not apply the same ones.
 
-use canary_core::{NodeName, Snapshot, Status};
+use canary_core::{NodeName, Record, Snapshot, Status};
 
 use super::RuleState;
 use crate::evidence::matrix::{Matrix, NodeState};
@@ -43,7 +43,8 @@ fn split(matrix: &Matrix, snapshot: &Snapshot) -> Option<RuleProblem> {
     let mut left = Vec::new();
     for member in snapshot.nodes().filter(|member| member.status == Status::Left) {
         let record = &member.record;
-        if rules.requires(&snapshot.me, record) || rules.requires(record, &snapshot.me) {
+        let is_peer = |node: &Record| rules.requires(node, record) || rules.requires(record, node);
+        if matrix.nodes().any(|(_, node)| node.is_apart && is_peer(&node.record)) {
             left.push(record.name.clone());
         }
     }

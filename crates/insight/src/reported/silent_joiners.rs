@@ -1,9 +1,10 @@
 //! Keeps the incident about a refused host open when the host stops asking. Its link may have died.
 //! Only its admission is a repair.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use canary_core::{MemberView, Snapshot, Status, Time};
+use canary_core::{MemberView, NodeName, Snapshot, Status, Time};
 
 use crate::facts::Remark;
 use crate::finding::Finding;
@@ -22,6 +23,8 @@ struct Refusal {
     finding: Finding,
     /// When a node reported it last.
     reported_at: Time,
+    /// The nodes that were known at that time, once the host has stopped asking.
+    known: Option<BTreeSet<NodeName>>,
 }
 
 impl SilentJoiners {
@@ -39,10 +42,18 @@ impl SilentJoiners {
                 && now.since(old.reported_at) < SILENT_JOINER_KEPT
                 && !old.is_settled(snapshot)
         });
+        let names = || snapshot.nodes().map(|member| member.record.name.clone()).collect();
+        for old in &mut self.latest {
+            old.known.get_or_insert_with(names);
+        }
         let mut silent: Vec<_> = self.latest.iter().map(|old| old.finding.clone()).collect();
         silent.iter_mut().for_each(|finding| finding.remarks.push(Remark::StoppedAsking));
         let refused = present.iter().filter(|new| new.subkind == Some(Subkind::NodeRefused));
-        self.latest.extend(refused.map(|new| Refusal { finding: new.clone(), reported_at: now }));
+        self.latest.extend(refused.map(|new| Refusal {
+            finding: new.clone(),
+            reported_at: now,
+            known: None,
+        }));
         silent
     }
 }
@@ -68,7 +79,9 @@ impl Refusal {
         let is_new = member.since + REFUSALS_END_WITHIN > self.reported_at;
         let is_comparable = host.parse::<IpAddr>().is_ok() && snapshot.dials(&member.record);
         let ended_refusals = member.since <= self.reported_at + REFUSALS_END_WITHIN;
-        is_new && (host == address || !is_comparable || ended_refusals)
+        let has_new_name =
+            self.known.as_ref().is_some_and(|all| !all.contains(&member.record.name));
+        is_new && (host == address || ended_refusals || has_new_name && !is_comparable)
     }
 }
 

@@ -141,8 +141,8 @@ fn are(number: usize) -> &'static str {
 pub(crate) fn problem(problem: &RuleProblem) -> String {
     match problem {
         RuleProblem::Split { me, apart, left } if left.is_empty() => format!(
-            "The rules split the mesh: no required pairs lead from {me} to {}; add a rule, or \
-             correct their labels.",
+            "The rules split the mesh: no required pairs lead from {me} to {}; add a rule, \
+             correct their labels, or `forget` them.",
             list(apart)
         ),
         RuleProblem::Split { me, apart, left } => format!(

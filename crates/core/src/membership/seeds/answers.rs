@@ -61,7 +61,9 @@ impl Membership {
                     holder.name, holder.target
                 );
                 self.not_admitted(index, reason, cx);
-                if self.naming.starts() {
+                if !cx.members.dials(&holder) {
+                    // This bot cannot check the claim. It asks again, until the name is free.
+                } else if self.naming.starts() {
                     self.ask_holder(target, holder, cx);
                 } else {
                     self.identify_claimant(holder, cx);

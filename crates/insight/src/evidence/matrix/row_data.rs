@@ -173,6 +173,14 @@ impl RowData {
         self.add_failures_of_same_ports(timing.pair_interval);
     }
 
+    /// Drops the results of pairs that are no longer required, because a node has other labels.
+    pub(super) fn keep_only(&mut self, required: &FixedBitSet) {
+        self.failing.retain(|pair| required.contains(pair.target as usize));
+        self.large_lost.retain(|pair| required.contains(pair.target as usize));
+        self.known.intersect_with(required);
+        self.overdue.intersect_with(required);
+    }
+
     /// Begins to read the rows of a new process. The failures of the previous one may be over.
     fn start_process(&mut self, succession: (Incarnation, Instance)) {
         self.succession = Some(succession);
