@@ -258,7 +258,7 @@ impl Core {
         self.follow();
     }
 
-    /// Sends goodbyes to some peers. [`Output::Left`] follows within a second, or within five if
+    /// Sends goodbyes to some peers. [`Output::Left`] follows within a second, or within seven if
     /// the bot dials no peer and must wait for their calls. It does nothing else from here on.
     pub fn leave(&mut self, now: Now) {
         if std::mem::replace(&mut self.leaving, true) {

@@ -539,9 +539,9 @@ pub const NEVER_INTERVAL: Duration = Duration::from_secs(10);
 pub const NEVER_TESTS_PER_SECOND: usize = UNPROVEN_DIALS.per_second as usize;
 /// How many partners a bot with rules calls regularly. One of them may be down.
 pub const WATCHERS: usize = 2;
-/// The longest pause between those calls. Each of two hubs gets 250 a second from 1,000 spokes.
-pub const WATCH_INTERVAL: Duration = Duration::from_secs(4);
-/// A watcher verifies a node after this silence. One call may be lost.
+/// The longest pause between those calls. Each of two hubs gets 175 a second from 1,000 spokes.
+pub const WATCH_INTERVAL: Duration = Duration::from_secs(6);
+/// A watcher verifies a node after this silence. TCP has time to repeat a call three times.
 pub const WATCHED_SILENCE_MAX: Duration = Duration::from_secs(9);
 /// A bot is no longer the watcher of a node that has not called it for this long.
 pub const WATCHED_FOR: Duration = Duration::from_secs(20);
@@ -549,7 +549,7 @@ pub const WATCHED_FOR: Duration = Duration::from_secs(20);
 /// here, it also has room for the pulse of all its callers.
 pub const CROWDED_LOAD: f64 = 20.0;
 /// The digests that a hub exchanges with all its spokes together in one second.
-pub const HUB_DIGESTS_PER_SECOND: f64 = 2.0 * CROWDED_LOAD;
+pub const HUB_DIGESTS_PER_SECOND: f64 = CROWDED_LOAD;
 /// A heartbeat passes a hub within so many of its rounds. A digest covers only a part of a large
 /// mesh, and the hub may get the heartbeat as late as it passes it on.
 pub const HUB_ROUNDS_PER_HEARTBEAT: u32 = 8;

@@ -685,7 +685,7 @@ impl Bot {
         (&mut self.driving).await.unwrap_or(End::Failed)
     }
 
-    /// Leaves the mesh and stops the bot. This takes about a second at most, or five if its rules
+    /// Leaves the mesh and stops the bot. This takes about a second at most, or seven if its rules
     /// let it dial no other node.
     pub async fn leave(mut self) -> End {
         // If the driver has ended, there is nothing to leave.
