@@ -47,7 +47,7 @@ fn hosts_that_only_dial_out_are_never_dialled_and_their_death_is_named() {
     all_say(&bots, "All 8 required pairs of 5 nodes work", 60);
 
     lab.cut(5, true);
-    all_say(&bots[..4], "host-5 has been unreachable", 25);
+    all_say(&bots[..4], "host-5 has been silent", 25);
     lab.cut(5, false);
     all_say(&bots, "All 8 required pairs of 5 nodes work", 90);
 

@@ -542,7 +542,7 @@ pub const WATCHERS: usize = 2;
 /// The longest pause between those calls. Each of two hubs gets 175 a second from 1,000 spokes.
 pub const WATCH_INTERVAL: Duration = Duration::from_secs(6);
 /// A watcher verifies a node after this silence. TCP has time to repeat a call three times.
-pub const WATCHED_SILENCE_MAX: Duration = Duration::from_secs(9);
+pub const WATCHED_SILENCE_MAX: Duration = Duration::from_secs(8);
 /// A bot is no longer the watcher of a node that has not called it for this long.
 pub const WATCHED_FOR: Duration = Duration::from_secs(20);
 /// A node is crowded if it would get this many times the gossip of a mesh without rules. Up to

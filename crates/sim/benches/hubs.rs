@@ -21,7 +21,7 @@ const SETTLED: Duration = Duration::from_secs(180);
 /// The spokes that die, each with its time.
 const DEATHS: [(usize, u64); 3] = [(100, 300), (400, 341), (700, 382)];
 /// The run ends at this time, or earlier if all observers have been green.
-const END: (Duration, Duration) = (Duration::from_secs(430), Duration::from_secs(1_800));
+const END: (Duration, Duration) = (Duration::from_secs(430), Duration::from_secs(900));
 
 const SPOKE_BYTES_MAX: f64 = 10_000.0;
 const HUB_PERCENT_MAX: f64 = 10.0;
