@@ -194,6 +194,12 @@ fn targets(matches: &ArgMatches) -> Result<(Vec<Target>, bool), RunError> {
         let name = list::meant(&names, text.clone()).ok();
         let address =
             known.iter().find(|(of, _)| Some(of) == name.as_ref()).map_or(text, |of| &of.1);
+        let shares = |of: &&(String, String)| of.1 == *address && Some(&of.0) != name.as_ref();
+        if let Some((other, _)) = known.iter().find(shares).filter(|_| address != text) {
+            log::say(format!(
+                "canary-bot: warning: {other} also has the address {address}; each line names the node that answers"
+            ));
+        }
         crate::settings::target(address).map_err(|why| RunError::Target(text.clone(), why))
     };
     let given = matches.get_many("target").into_iter().flatten();

@@ -23,7 +23,8 @@ use tracing::warn;
 use crate::config::Config;
 use crate::context::counters::{EventKind, Events};
 use crate::context::liveness::StatusChange;
-use crate::context::members::ME;
+use crate::context::member::Member;
+use crate::context::members::{ME, Slot};
 use crate::context::output::{CallError, CallId, Order, Output, ProbeId, ProbeReport, RequestId};
 use crate::context::outside_gossip::OutsideGossip;
 use crate::context::{CallPurpose, Context, CountedCall, Due, Fact, Leg, PeerDeadline, Timer};
@@ -88,6 +89,8 @@ pub struct Core {
     never_tests: NeverTests,
     /// Whether this bot is leaving. It does nothing else then.
     leaving: bool,
+    /// The nodes that this bot does not dial, and that have not fetched its goodbye yet.
+    callers_left: Vec<Slot>,
 }
 
 /// Construction.
@@ -131,6 +134,7 @@ impl Core {
             service_checks: ServiceChecks::default(),
             never_tests: NeverTests::default(),
             leaving: false,
+            callers_left: Vec::new(),
         }
     }
 
@@ -272,6 +276,9 @@ impl Core {
         let mut partners: Vec<_> = partners.map(|(_, member)| Arc::clone(&member.record)).collect();
         cx.rng.shuffle(&mut partners);
         partners.truncate(LEAVE_PEERS);
+        let only_calls = |of: &Member| of.is_present() && of.is_caller && !of.is_dialled;
+        let callers = cx.members.others().filter(|(_, member)| only_calls(member));
+        self.callers_left = callers.map(|(slot, _)| slot).collect();
         let next_calls = if partners.is_empty() { WATCH_INTERVAL } else { Duration::ZERO };
         cx.deadlines.timers.set(Timer::Leave, now.time + next_calls + LEAVE_TIME);
         for peer in &partners {
@@ -547,12 +554,9 @@ impl Core {
         }
     }
 
-    /// Ends the wait for goodbyes if all are answered. A bot that gets calls from nodes which it
-    /// does not dial waits for the whole time, because its answers are their only goodbye.
+    /// Ends the wait for goodbyes if all are answered, and all callers have fetched theirs.
     fn finish_leaving(&mut self) {
-        let mut others = self.cx.members.others();
-        let has_callers = others.any(|(_, of)| of.is_present() && of.is_caller && !of.is_dialled);
-        if has_callers || self.cx.calls.in_flight(CountedCall::Leave) > 0 {
+        if !self.callers_left.is_empty() || self.cx.calls.in_flight(CountedCall::Leave) > 0 {
             return;
         }
         let timers = &mut self.cx.deadlines.timers;

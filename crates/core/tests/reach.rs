@@ -54,6 +54,9 @@ fn a_malformed_rule_is_refused_with_its_cause_and_an_example() {
         (Never, "a->b#rtt=5ms", "only a reach rule"),
         (Never, "a->b:0", "is not a port"),
         (Never, "a->b:65536", "is not a port"),
+        (Never, "a->b:5432-5440", "a rule of its own"),
+        (Never, "a->b:53/udp", "a rule of its own"),
+        (Never, "3306", "a rule of its own"),
         (Never, "a\u{200b}->b", "invisible"),
     ];
     for (kind, written, cause) in table {

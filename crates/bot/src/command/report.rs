@@ -90,12 +90,18 @@ impl Report {
             when::length(Duration::try_from_secs_f64(seconds.round()).unwrap_or_default())
         };
         let measured = percent(report.measured_ratio, 1);
-        let first = match report.availability_ratio.map(|ratio| percent(ratio, 3)) {
+        let mut first = match report.availability_ratio.map(|ratio| percent(ratio, 3)) {
             Some(share) => format!(
                 "The network {between} was available for {share} of the measured time. {measured} of the period was measured."
             ),
             None => format!("Unknown: there is no record of the network {between} in this period."),
         };
+        // No probe fails towards a host that only dials out, and its own results stop with it.
+        let is_one_way = report.directions.iter().any(|way| way.not_required);
+        if is_one_way && !incidents.is_empty() && !self.is_unknown() && report.measured_ratio < 1.0
+        {
+            first += " The rest may be an outage of a host that only dials out: see the incidents.";
+        }
         let mut lines = vec![
             first,
             String::new(),

@@ -218,7 +218,11 @@ async fn check_host(
             _ => remedy(kind, failure_detail),
         };
         let may_pass = matches!(kind, Failure::Refused | Failure::Reset | Failure::Timeout);
-        Obstacle(format!("{detail}\n  -> {remedy}"), may_pass)
+        let hint = match may_pass && !settings.rules.is_empty() {
+            true => "; if the rules let this host dial only others, join one of those",
+            false => "",
+        };
+        Obstacle(format!("{detail}\n  -> {remedy}{hint}"), may_pass)
     })?;
     if running == Some(answer.name.as_str()) {
         return Ok(false);

@@ -10,12 +10,12 @@ use crate::context::members::{ME, Slot};
 use crate::context::output::{CallError, CallId, RequestId};
 use crate::context::reaction::Reaction;
 use crate::context::request_budget::Priority;
-use crate::context::{Leg, SentExchange};
+use crate::context::{Leg, SentExchange, Timer};
 use crate::gossip::replication::{Outdated, Received};
 use crate::gossip::{is_accepted_by_peers, rows_for};
 use crate::limits::{
-    BUSY_RECORDS, ENTRIES_ACCEPTED_MAX, NEIGHBOURS_MAX, NEW_RECORDS_MAX, RECORDS_PER_EXCHANGE_MAX,
-    SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
+    BUSY_RECORDS, ENTRIES_ACCEPTED_MAX, LEAVE_TIME, NEIGHBOURS_MAX, NEW_RECORDS_MAX,
+    RECORDS_PER_EXCHANGE_MAX, SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
 };
 use crate::measure::schedule::TurnReason;
 use crate::membership::RecordSource;
@@ -47,6 +47,11 @@ impl Core {
             if self.leaving && !member.is_dialled {
                 let mut goodbye = cx.members.me().entry(0, cx.now.time);
                 goodbye.line.left = true;
+                self.callers_left.retain(|caller| *caller != from);
+                if self.callers_left.is_empty() && cx.deadlines.timers.at(Timer::Leave).is_some() {
+                    // This answer must still be sent.
+                    cx.deadlines.timers.set_earlier(Timer::Leave, cx.now.time + LEAVE_TIME);
+                }
                 let answer = Exchange { entries: vec![goodbye], ..Exchange::default() };
                 return cx.reply(id, Response::Exchange(Box::new(answer)));
             }

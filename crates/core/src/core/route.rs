@@ -113,11 +113,15 @@ impl Core {
 
 /// Asks the next node to pass a request on to the source.
 fn relay(id: RequestId, mut relayed: RelayedRoute, cx: &mut Context) {
+    let source = cx.members.member_of_instance(relayed.source);
+    let why = match source.is_none_or(|source| source.is_dialled) {
+        true => "this bot does not reach its bot, and no other one can pass the request on",
+        false => "the rules give this bot no way to ask its bot; run the command there",
+    };
     let relays = std::iter::from_fn(|| relayed.relays.pop());
     let mut relays = relays.filter_map(|slot| cx.members.get(slot));
     let relay = relays.find(|member| member.is_gossip_partner());
     let Some(peer) = relay.map(|member| Arc::clone(&member.record)) else {
-        let why = "this bot does not reach its bot, and no other one can pass the request on";
         return cx.reply(id, Response::Route(Err(NoTrace::Failed(why.to_owned()))));
     };
     let request = Request::Route { source: relayed.source, target: relayed.target.clone() };

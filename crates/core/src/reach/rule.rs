@@ -126,8 +126,10 @@ enum Problem {
     Side(String),
     #[error("{0:?} after 'same:' is not the key of a label")]
     Key(String),
-    #[error("{0:?} is not a port from 1 to 65535")]
+    #[error("{0:?} is not a port from 1 to 65535; give each TCP port a rule of its own")]
     Port(String),
+    #[error("a number is no rule; give each port a rule of its own")]
+    PortAlone,
     #[error("only a never rule can have a port; bots measure the mesh port")]
     PortOfReach,
     #[error("only a reach rule can have limits after '#'")]
@@ -168,7 +170,7 @@ impl Rule {
             Some((text, limits)) => (text.trim(), Limits::read(limits)?),
             None => (text, Limits::default()),
         };
-        let (text, port) = split_port(text)?;
+        let (text, port) = split_port(kind, text)?;
         if port.is_some() && kind == RuleKind::Reach {
             return Err(Problem::PortOfReach);
         }
@@ -227,10 +229,19 @@ impl Rule {
 }
 
 /// Splits a final `:PORT` from a rule.
-fn split_port(text: &str) -> Result<(&str, Option<u16>), Problem> {
+fn split_port(kind: RuleKind, text: &str) -> Result<(&str, Option<u16>), Problem> {
+    let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+    if !text.is_empty() && is_number(text) {
+        // The rest of a list such as `:80,443`.
+        return Err(Problem::PortAlone);
+    }
     let Some((rest, digits)) = text.rsplit_once(':') else { return Ok((text, None)) };
     let digits = digits.trim();
-    if rest.trim() == "same" || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+    // A range, or a port with a protocol.
+    let is_like_port = kind == RuleKind::Never
+        && digits.starts_with(|first: char| first.is_ascii_digit())
+        && split_arrow(digits).is_none();
+    if rest.trim() == "same" || !(is_number(digits) || is_like_port) {
         return Ok((text, None));
     }
     match digits.parse() {

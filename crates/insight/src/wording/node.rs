@@ -137,9 +137,13 @@ fn cut_off(node: &NodeFacts, summary: &FailureSummary) -> Draft {
     if let Some(peers) = &node.peers {
         let label = peers.labels.first().map(|label| format!(" ({label})")).unwrap_or_default();
         let are = inflect(peers.nodes.len(), "that node is", "those nodes are");
+        let otherwise = match summary.main_failure() {
+            Some(Failure::Refused) => "a firewall refuses its connections",
+            _ => "its own network is",
+        };
         return Draft::new(
             format!("{name} has been cut off from {}{label}", list(&peers.nodes)),
-            format!("{are} down, or its own network is; nothing is known of the others"),
+            format!("{are} down, or {otherwise}; nothing is known of the others"),
         );
     }
     if summary.main_failure() == Some(Failure::Refused) {

@@ -171,6 +171,9 @@ impl Coverage {
         if pairs == 0 {
             return "no other node is known".to_owned();
         }
+        if self.not_measured() == 0 && pairs == 1 {
+            return format!("the one {noun} is measured");
+        }
         if self.not_measured() == 0 {
             return format!("all {} are measured", count(pairs, noun));
         }

@@ -43,7 +43,9 @@ impl Past {
         let rng = &mut fastrand::Rng::with_seed(case.seed ^ 0x7061_7374);
         let all = || (0..case.hosts()).flat_map(|a| (0..case.hosts()).map(move |b| [a, b]));
         let mut pair = |location| {
-            rng.choice(all().filter(|[a, b]| case.covers(location, *a, *b)).collect::<Vec<_>>())
+            let is_hit =
+                |[a, b]: &[usize; 2]| case.covers(location, *a, *b) && case.requires(*a, *b);
+            rng.choice(all().filter(is_hit).collect::<Vec<_>>())
         };
         let faults = case.faults.iter().map(|fault| (fault.location, Some(*fault)));
         let healthy = [(Location::Everywhere, None); HEALTHY_PAIRS].into_iter();
