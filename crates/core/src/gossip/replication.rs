@@ -36,9 +36,10 @@ const LARGE_LOST_IS_NEWS: Duration = Duration::from_secs(10);
 /// A message counts as full after this many rows did not fit.
 const LEFT_OUT_MAX: usize = 16;
 
-/// Rows that can wait leave so many bytes of the credit of a hub. Otherwise small rows would use it
-/// up all the time, and neither news nor a large row would ever fit.
-pub(super) const NEWS_RESERVE: usize = EXCHANGE_CONTENT_BYTES_MAX / 2;
+/// The first copy of a row leaves so many bytes of the credit of a hub, and a newer copy without news
+/// twice as many. Otherwise these would use it up all the time, and neither news nor a large row
+/// would ever fit.
+pub(super) const NEWS_RESERVE: usize = EXCHANGE_CONTENT_BYTES_MAX / 3;
 
 /// Which side has an older version of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -366,20 +367,21 @@ impl Replication {
     ) -> bool {
         let has_hubs = members.shape().nodes_per_hub() > 0.0;
         // A hub has the whole rows of all others waiting for each of its spokes.
-        let can_wait = |slot: Slot, version: Version| {
-            let has_changed =
-                || members.get(slot).is_some_and(|of| of.liveness.changed() > version);
-            has_hubs && (version == 0 || !has_changed())
+        let reserve = |slot: Slot, version: Version| match members.get(slot) {
+            _ if !has_hubs => 0,
+            _ if version == 0 => NEWS_RESERVE,
+            Some(source) if source.liveness.changed() > version => 0,
+            _ => 2 * NEWS_RESERVE,
         };
         let mut lacking: Vec<_> = lacking.into_iter().collect();
         lacking.sort_by_cached_key(|&(slot, version)| {
             let lag = self.version(slot).saturating_sub(version);
             let is_whole = self.row(slot).is_none_or(|row| version < row.frame().version());
-            (can_wait(slot, version), is_whole, Reverse(lag))
+            (reserve(slot, version), is_whole, Reverse(lag))
         });
         let mut left_out = 0;
         for (slot, version) in lacking {
-            if left_out == LEFT_OUT_MAX || room <= NEWS_RESERVE && can_wait(slot, version) {
+            if left_out == LEFT_OUT_MAX || has_hubs && room <= reserve(slot, version) {
                 break;
             }
             let row = self.row(slot).filter(|row| row.age(now) <= self.age_sent_max);
