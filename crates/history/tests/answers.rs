@@ -427,6 +427,17 @@ fn a_firewall_that_refuses_connections_is_the_network() {
 }
 
 #[test]
+fn refusals_of_a_one_way_pair_acquit_the_network_only_if_the_target_started_again() {
+    let (source, target) = (&name("payments-7"), &name("db-1"));
+    let question = Question { is_one_way: true, ..Question::new(source, target, at(0)..at(900)) };
+    for (starts, cause) in [(vec![], Answer::Unknown), (vec![at(361)], Answer::NotNetwork)] {
+        let there = History { starts, ..broken(Failure::Refused) };
+        let finding = canary_history::answer(&question, &there, &History::default(), &[]);
+        assert_eq!(finding.cause, cause, "{}", finding.sentence);
+    }
+}
+
+#[test]
 fn a_restart_does_not_explain_refusals_that_last_much_longer() {
     let mut there = History { starts: vec![at(400)], ..good() };
     there.changes = vec![change(100, Some(Failure::Refused)), change(800, None)];

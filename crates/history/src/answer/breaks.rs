@@ -255,6 +255,15 @@ impl<'a> Witnesses<'a> {
         near.map(|_| unmeasured.is_zero())
     }
 
+    /// Whether a pair without an opposite direction works again, although no new start of its target
+    /// is known.
+    fn ended_without_start(&self, span: &Range<Wall>) -> bool {
+        let mut later = self.history.changes.iter().filter(|change| change.at > span.start);
+        self.question.is_one_way
+            && later.any(|change| How::of_change(change).is_none())
+            && self.history.starts.iter().all(|at| *at < span.start)
+    }
+
     /// The cause of one way of failing, and the words that stand before its time.
     fn judge(&self, known: &Break, way: usize) -> (Answer, String) {
         let Question { source, target, reached, .. } = self.question;
@@ -308,7 +317,10 @@ impl<'a> Witnesses<'a> {
             // A bot that runs refuses no connection. A firewall does.
             (Some(Failure::Refused), _) => match has_run.unwrap_or(is_reached || is_of_node) {
                 true => network(" (refused, although its bot ran)"),
-                false if is_of_node && span.end.since(span.start) >= OTHERS_WITHIN => {
+                false
+                    if is_of_node && span.end.since(span.start) >= OTHERS_WITHIN
+                        || has_run.is_none() && self.ended_without_start(span) =>
+                {
                     of_target(Answer::Unknown, "refused connections, and its bot may have run")
                 }
                 false => {

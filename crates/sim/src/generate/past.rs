@@ -100,7 +100,8 @@ impl Past {
                 summary: incident.summary.clone(),
             });
             let usual = there.usual(&minutes(&period));
-            let question = Question { usual, ..Question::new(source, target, period) };
+            let is_one_way = !case.requires(pair[1], pair[0]);
+            let question = Question { usual, is_one_way, ..Question::new(source, target, period) };
             let finding = answer(&question, &there, &back, &known.collect::<Vec<_>>());
             let is_noticeable = fault.is_some_and(|fault| is_noticeable(case, &fault, &finding));
             Asked { finding, is_noticeable }
