@@ -4,6 +4,15 @@
 
 scene_helm_test() { helm test canary -n canary >/dev/null; }
 
+# With rules, `helm test` is the acceptance test. It fails if a node is missing.
+scene_rules() {
+    local rules='reach={n1<->*}' status=0
+    release --set "$rules,test.wait=2m,test.nodes=4" && rolled_out && scene_helm_test &&
+        says 60 n1 '^All 6 required pairs of 4 nodes' &&
+        release --set "$rules,test.wait=5s,test.nodes=5" && ! scene_helm_test 2>/dev/null || status=1
+    upgrade && return "$status"
+}
+
 scene_upgrades() { without_incident upgrades; }
 upgrades() {
     upgrade --set-string podAnnotations.step=1 && upgrade --set-string podAnnotations.step=2 &&
