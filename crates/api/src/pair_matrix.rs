@@ -85,7 +85,7 @@ impl MeasuredTime {
 /// The latest probe of a pair, and statistics of recent probes.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Cell {
-    /// What the rules state, if they do not require the pair. It then has no result.
+    /// Set if the pair is forbidden or not required. It then has no result.
     pub(crate) excluded: Option<Need>,
     pub(crate) latest: Outcome,
     /// More about the failure, if it is known.

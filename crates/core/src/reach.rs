@@ -44,7 +44,7 @@ pub struct Role {
     same: Vec<u64>,
 }
 
-/// What the rules state about one pair.
+/// Whether a pair must work, may work, or must not work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
     /// It must work, and is measured.

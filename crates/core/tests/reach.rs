@@ -94,7 +94,7 @@ fn the_order_of_rules_does_not_change_their_digest() {
     assert_ne!(rules(&[one]).digest(), rules(&[(Never, "a->b")]).digest());
 }
 
-/// What a hub does when a spoke asks to join. `None` if it dials the spoke first.
+/// The answer of a hub to a spoke that asks to join. `None` if it dials the spoke first.
 fn answer_of_hub(spoke: Record, has_credentials: bool) -> Option<JoinAnswer> {
     let mut hub = core(Config::default()).with_rules(rules(&[(Reach, "*->me")]), has_credentials);
     hub.handle_request(RequestId(1), Request::Join(Arc::new(spoke)), at(0));

@@ -45,7 +45,7 @@ pub struct RuleState {
     pub untestable: usize,
 }
 
-/// What the rules state about one pair.
+/// The rules that apply to one pair.
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct PairRules {

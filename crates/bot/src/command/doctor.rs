@@ -384,7 +384,7 @@ impl<W: Write> FindingWriter<'_, W> {
         // Only its labels show whether a target is required, and a silent one reports none.
         let is_other = |once: &Once| once.name != settings.name;
         let has_way_in = answers.iter().any(|(_, of)| matches!(of, Ok(Ok(once)) if is_other(once)));
-        let may_be_silent = !settings.rules.is_empty() && has_way_in || required.dials_nobody();
+        let may_be_silent = !settings.rules.is_empty() && has_way_in || required.dials_no_node();
         let mut nodes = Vec::new();
         for (target, answer) in answers {
             match answer {

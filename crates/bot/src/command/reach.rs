@@ -51,7 +51,7 @@ pub(crate) fn write_rules(
     out.write_all(folded(&text, room).as_bytes())
 }
 
-/// What the rules state about both directions between two nodes.
+/// The rules for both directions between two nodes.
 #[derive(Debug)]
 pub(crate) struct Decision {
     pub(crate) text: String,

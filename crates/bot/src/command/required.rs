@@ -1,4 +1,4 @@
-//! What the rules require between this host and other nodes, for commands that test them.
+//! The required directions between this host and other nodes, for commands that test them.
 
 use canary_api::json::Node;
 use canary_core::reach::{Rule, RuleKind, Rules};
@@ -20,8 +20,7 @@ pub(super) struct Required<'a> {
 pub(super) struct Directions {
     /// Whether this host must reach the node.
     pub(super) there: bool,
-    /// Whether the node must reach this host. If not, no test may ask it to join: it would admit
-    /// this host without connecting to it.
+    /// Whether the node must reach this host. If not, it refuses to test that direction.
     pub(super) back: bool,
     /// Why the node will refuse this host, as far as its record shows that.
     pub(super) refusal: Option<WayBack>,
@@ -71,7 +70,7 @@ impl<'a> Required<'a> {
     }
 
     /// Whether there are reach rules, and none of them starts at this host.
-    pub(super) fn dials_nobody(&self) -> bool {
+    pub(super) fn dials_no_node(&self) -> bool {
         let starts_here = |rule: &Rule| match rule.sides() {
             Some([from, to]) => from.has(&self.me) || rule.is_both_ways() && to.has(&self.me),
             None => rule.same_key().is_some_and(|key| self.me.labels.value(key).is_some()),

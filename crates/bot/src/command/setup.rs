@@ -202,7 +202,7 @@ async fn check_host(
     if let Err(Unmeasured {
         kind: Failure::Refused | Failure::Timeout | Failure::Unreachable, ..
     }) = answer
-        && required.dials_nobody()
+        && required.dials_no_node()
     {
         log::say(format!(
             "canary-bot: warning: {host} does not answer, and the rules do not require that; give {} as a target to a host that must reach this one",

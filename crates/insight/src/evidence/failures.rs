@@ -15,7 +15,7 @@ use crate::model::{Layer, MODEL};
 /// A death counts as so many failures in a row. A verification has failed at least as often.
 const IMPLIED_STREAK: u8 = 3;
 
-/// What the failure of a pair shows.
+/// How the failure of a pair counts as evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Treat {
     /// A fault since its first failure.
@@ -28,7 +28,7 @@ pub(crate) enum Treat {
 
 impl<'a> Evidence<'a> {
     /// The evidence of a layer of pairs that fail each time; `None` if no pair does. `treat` says
-    /// what the failure of each pair shows.
+    /// how the failure of each pair counts.
     pub(crate) fn from_failures(
         matrix: &'a Matrix,
         layer: Layer,

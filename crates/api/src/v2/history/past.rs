@@ -213,7 +213,7 @@ impl Past {
         self
     }
 
-    /// What the rules state about the pairs of a source that they do not require.
+    /// The pairs of a source that are forbidden or not required.
     pub(crate) fn excluded_from(&self, source: usize) -> &[Option<Need>] {
         self.excluded.get(source).map_or(&[], Vec::as_slice)
     }

@@ -1,4 +1,4 @@
-//! Keeps the checks to what the rules require, and reports the problems of the rules.
+//! Limits the checks to the required pairs, and reports the problems of the rules.
 
 use std::io::{self, Write};
 
