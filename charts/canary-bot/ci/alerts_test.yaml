@@ -208,6 +208,34 @@ tests:
               summary: web-2 cannot reach any other host
               description: "Bots of canary that say so: 1. Its outgoing connections, resolver or ports are broken, the host is cut off, or no target admits it."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodecannotreachothers
+  # A host did not come back, and deliveries fail. A mesh without receivers raises no alert.
+  - interval: 30s
+    input_series:
+      - series: 'canary_incident_info{job="canary", instance="a", id="8", kind="node_not_back", severity="warning", culprit="swan"}'
+        values: "1x80"
+      - series: 'canary_setup_problem_nodes{job="canary", instance="a", problem="delivery_fails"}'
+        values: "2x80"
+      - series: 'canary_setup_problem_nodes{job="canary", instance="a", problem="no_receiver"}'
+        values: "3x80"
+    alert_rule_test:
+      - { eval_time: 30s, alertname: CanaryNodeNotBack, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: CanaryNodeNotBack
+        exp_alerts:
+          - exp_labels: { job: canary, culprit: swan, severity: warning }
+            exp_annotations:
+              summary: swan did not come back from a restart
+              description: See whether the host is up, and why its bot does not start.
+              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodenotback
+      - { eval_time: 20m, alertname: CanaryCannotAlert, exp_alerts: [] }
+      - eval_time: 35m
+        alertname: CanaryCannotAlert
+        exp_alerts:
+          - exp_labels: { job: canary, problem: delivery_fails, severity: warning }
+            exp_annotations:
+              summary: "The set-up of the bots has a problem: delivery_fails"
+              description: "`canary-bot status` at any bot names the hosts and the remedy."
+              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycannotalert
   # No bot can be scraped any more: a wrong token, a network policy, or all are down.
   - interval: 30s
     input_series:

@@ -31,6 +31,15 @@ groups:
           summary: "{{ $labels.culprit }} is not admitted to the mesh"
           description: "Bots of {{ $labels.job }} that say so: {{ $value }}. `canary-bot status` at any of them says why: its mesh token, its certificate or its mesh name."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynoderefused
+      - alert: CanaryNodeNotBack
+        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind="node_not_back"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.culprit }} did not come back from a restart"
+          description: "See whether the host is up, and why its bot does not start."
+          runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodenotback
       - alert: CanaryMeshPartitioned
         expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind=~"partition|one_way|names_not_resolved", severity="critical"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 30s
@@ -131,6 +140,15 @@ groups:
           summary: "The certificate of {{ $labels.node }} ends in {{ $value | humanizeDuration }}"
           description: "Renew it now: after that, no new connection from or to the node works."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
+      - alert: CanaryCannotAlert
+        expr: max by (job, mesh, problem) (canary_setup_problem_nodes{problem=~"delivery_fails|one_receiver|would_not_start|needs_restart"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The set-up of the bots has a problem: {{ $labels.problem }}"
+          description: "`canary-bot status` at any bot names the hosts and the remedy."
+          runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycannotalert
       - alert: CanaryBotDown
         expr: up == 0 and on (job) group by (job) (last_over_time(canary_build_info[1d])) unless on (job, instance) (last_over_time(canary_node_info[7d]) and on (job, node) canary_node_silenced)
         for: 5m

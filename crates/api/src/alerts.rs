@@ -9,35 +9,41 @@
 
 mod chat;
 pub(crate) mod counts;
+pub(crate) mod deliveries;
 mod delivery;
 mod message;
 pub(crate) mod receiver;
 mod share;
 #[cfg(test)]
 mod tests;
+pub(crate) mod trial;
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use canary_core::{SentAlerts, Snapshot, Status};
+use canary_insight::setup::{DeliveryFailure, awaited_by_others};
 use canary_insight::{Assessment, DueAlert, Id, IncidentState, MessageKind};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::outbound::{FailureThrottle, Link};
+use crate::outbound::{FailureThrottle, Link, PostError};
 use crate::state::Api;
 use counts::AlertCounts;
+use deliveries::Deliveries;
 use message::{Place, Reporter};
-pub use receiver::{AlertProtocol, AlertReceiver};
+pub use receiver::{AlertProtocol, AlertReceiver, receivers_digest};
 use share::Share;
 
 /// How often to look for messages. Incidents change once a second at most. It is not a whole second,
 /// so that an end does not arrive just when a timer of Alertmanager fires.
 const POLL_INTERVAL: Duration = Duration::from_millis(997);
-/// After this time, the bot publishes which messages it has sent before it sends more.
+/// After this time, the bot publishes which messages it has sent before it sends more, or that it
+/// waits for an answer.
 const SENDING_MAX: Duration = Duration::from_secs(4);
 /// The first and the longest pause after a failure.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
@@ -55,21 +61,22 @@ const REJOIN_PAUSE: Duration = Duration::from_secs(30);
 /// Sends alerts until `stop`. Then the other bots take over. `port` is the address of the API port.
 pub(crate) async fn run(
     api: Arc<Api>,
-    receivers: AlertReceiver,
+    deliveries: Arc<Deliveries>,
     counts: Arc<AlertCounts>,
     port: Option<SocketAddr>,
     stop: CancellationToken,
 ) {
     let lists = Mutex::default();
-    let senders = Share::all(&receivers).into_iter().map(|(receiver, share)| {
+    let senders = deliveries.receivers.iter().flat_map(Share::all).map(|(receiver, share)| {
         let sender = Sender {
             api: &api,
+            deliveries: &deliveries,
             receiver,
+            share,
             counts: &counts,
             port,
             link: Link::default(),
             throttle: FailureThrottle::default(),
-            is_failing: false,
             is_cut_off: false,
             pause: PAUSES.0,
             next: Instant::now(),
@@ -77,7 +84,7 @@ pub(crate) async fn run(
             ends: Vec::new(),
             clock_behind_millis: 0,
         };
-        sender.run(share, &lists)
+        sender.run(&lists)
     });
     stop.run_until_cancelled(futures_util::future::join_all(senders)).await;
 }
@@ -98,12 +105,13 @@ enum Sent {
 /// Sends the messages of one receiver.
 struct Sender<'a> {
     api: &'a Api,
+    deliveries: &'a Deliveries,
     receiver: &'a AlertReceiver,
+    share: Share,
     counts: &'a AlertCounts,
     port: Option<SocketAddr>,
     link: Link,
     throttle: FailureThrottle,
-    is_failing: bool,
     /// Whether this bot reaches neither the receiver nor most nodes.
     is_cut_off: bool,
     pause: Duration,
@@ -117,8 +125,8 @@ struct Sender<'a> {
 }
 
 impl Sender<'_> {
-    async fn run(mut self, share: Share, lists: &Lists) {
-        let (source, counts) = (&self.api.source, self.counts);
+    async fn run(mut self, lists: &Lists) {
+        let (source, counts, share) = (&self.api.source, self.counts, self.share);
         let forgets = self.receiver.protocol == AlertProtocol::Alertmanager;
         // A program that embeds the bot may not have reviewed the options. Then the defaults apply.
         let filter = self.receiver.filter().unwrap_or_default();
@@ -160,6 +168,9 @@ impl Sender<'_> {
             // All receivers count together.
             let before = std::mem::replace(&mut waiting, planner.waiting() as u64);
             counts.waiting.fetch_add(waiting.wrapping_sub(before), Relaxed);
+            if before > 0 && waiting == 0 && dropped == planner.dropped() {
+                self.forget_outage();
+            }
             let before = std::mem::replace(&mut dropped, planner.dropped());
             counts.dropped.fetch_add(dropped - before, Relaxed);
             while let Some(index) = self.ends.iter().position(|(at, _)| *at <= begun)
@@ -172,10 +183,56 @@ impl Sender<'_> {
             self.link.close();
             if begun >= look_up {
                 self.link.prepare(&self.receiver.url).await;
+                self.review().await;
                 look_up = begun + LOOK_UP_INTERVAL;
             }
+            self.deliveries.set_waiting(share.number(), false);
+            self.deliveries.publish(&**source);
             alarm.tick(POLL_INTERVAL).await;
         }
+    }
+
+    fn failure(&self) -> Option<DeliveryFailure> {
+        self.deliveries.failure(self.share.number())
+    }
+
+    fn set_failure(&self, failure: Option<DeliveryFailure>) {
+        self.deliveries.set_failure(self.share.number(), failure);
+    }
+
+    /// Call this when no message waits any more. If the receiver itself was down, another bot has
+    /// shown that it is back.
+    fn forget_outage(&self) {
+        if let Some(DeliveryFailure::Refused(429 | 500..)) = self.failure() {
+            self.set_failure(None);
+        }
+    }
+
+    /// Finds the failures and the repairs that show without a message. Alerts may be months apart.
+    async fn review(&mut self) {
+        let credentials = self.receiver.tokens(&mut self.link).await;
+        match self.failure() {
+            _ if credentials.is_err() => self.set_failure(Some(DeliveryFailure::Credentials)),
+            Some(DeliveryFailure::Credentials) => self.set_failure(None),
+            Some(DeliveryFailure::NoConnection) => {
+                let connects = self.connects().await;
+                self.set_failure((!connects).then_some(DeliveryFailure::NoConnection));
+            }
+            _ => {}
+        }
+    }
+
+    async fn connects(&mut self) -> bool {
+        self.link.connects(&self.receiver.url, &self.receiver.tls).await
+    }
+
+    /// Tells the other bots that a message takes long, so that they do not send it, too. A bot whose
+    /// deliveries fail must not hold them up. Never returns.
+    async fn announce_wait(api: &Api, deliveries: &Deliveries, share: Share) -> Infallible {
+        tokio::time::sleep(SENDING_MAX).await;
+        deliveries.set_waiting(share.number(), deliveries.failure(share.number()).is_none());
+        deliveries.publish(&*api.source);
+        std::future::pending().await
     }
 
     /// Keeps only what belongs to the present incidents.
@@ -214,9 +271,13 @@ impl Sender<'_> {
         if Instant::now() < self.next {
             return Sent::Paused(self.next - Instant::now());
         }
-        let Self { receiver, counts, .. } = *self;
+        let Self { api, deliveries, receiver, share, counts, .. } = *self;
+        let is_awaited = awaited_by_others(snapshot, share.group) >> share.number() & 1 == 1;
+        if is_awaited && receiver.protocol != AlertProtocol::Alertmanager {
+            return Sent::Paused(POLL_INTERVAL);
+        }
         if self.is_cut_off {
-            self.is_cut_off = !self.link.connects(&receiver.url).await;
+            self.is_cut_off = !self.connects().await;
             let pause = if self.is_cut_off { self.pause } else { REJOIN_PAUSE };
             self.next = Instant::now() + pause;
             return Sent::Paused(pause);
@@ -228,11 +289,17 @@ impl Sender<'_> {
             clock_behind_millis: self.clock_behind_millis,
             ..Reporter::new(&snapshot.me.mesh, &snapshot.me.name, page)
         };
-        let problem = match receiver.send(message, &from, self.api.version, &mut self.link).await {
+        let answer = tokio::select! {
+            answer = receiver.send(message, &from, api.version, &mut self.link) => answer,
+            never = Self::announce_wait(api, deliveries, share) => match never {},
+        };
+        let was_failing = self.failure().is_some();
+        self.set_failure(answer.as_ref().err().map(failure_of));
+        let problem = match answer {
             Ok(answer) => {
                 counts.sent.fetch_add(1, Relaxed);
                 self.pause = PAUSES.0;
-                if std::mem::take(&mut self.is_failing) {
+                if was_failing {
                     tracing::info!(receiver = %receiver.url, "the receiver of alerts accepts them again");
                 }
                 if !answer.missed.is_empty() && self.throttle.allows("replica").is_some() {
@@ -243,7 +310,6 @@ impl Sender<'_> {
             }
             Err(problem) => problem,
         };
-        self.is_failing = true;
         let dead = snapshot.nodes().filter(|node| node.status == Status::Dead).count();
         self.is_cut_off = problem.kind == "dial" && dead > snapshot.present().count();
         counts.failed.fetch_add(1, Relaxed);
@@ -263,5 +329,14 @@ impl Sender<'_> {
         let pause = self.pause.mul_f64(0.5 + fastrand::f64()).max(asked);
         (self.next, self.pause) = (Instant::now() + pause, (self.pause * 2).min(PAUSES.1));
         Sent::Paused(pause)
+    }
+}
+
+fn failure_of(problem: &PostError) -> DeliveryFailure {
+    match (problem.status, problem.kind.as_str()) {
+        (Some(status), _) => DeliveryFailure::Refused(status.as_u16()),
+        (None, "dial") => DeliveryFailure::NoConnection,
+        (None, "token") => DeliveryFailure::Credentials,
+        (None, _) => DeliveryFailure::NoAnswer,
     }
 }

@@ -20,9 +20,13 @@ mod pulse;
 mod reach;
 mod route;
 mod service_check;
+mod setup;
 mod silences;
 mod verdict;
 
+use std::time::{Duration, UNIX_EPOCH};
+
+use canary_core::Wall;
 use serde::{Deserialize, Serialize};
 
 pub use event::*;
@@ -35,6 +39,7 @@ pub use pulse::*;
 pub use reach::*;
 pub use route::*;
 pub use service_check::*;
+pub use setup::*;
 pub use silences::*;
 pub use verdict::*;
 
@@ -56,4 +61,14 @@ pub struct Problem {
 pub enum OrNewer<T> {
     Known(T),
     Newer(serde_json::Value),
+}
+
+/// Formats a time as RFC 3339 in UTC, in milliseconds. A time after the year 9999 comes from a
+/// broken clock and is shown as the end of that year.
+pub(crate) fn time(at: Wall) -> String {
+    const YEAR_9999_END: u64 = 253_402_300_799_999;
+    humantime::format_rfc3339_millis(
+        UNIX_EPOCH + Duration::from_millis(at.unix_millis().min(YEAR_9999_END)),
+    )
+    .to_string()
 }

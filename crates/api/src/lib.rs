@@ -22,13 +22,14 @@ mod token;
 mod v1;
 mod v2;
 
-pub use alerts::{AlertProtocol, AlertReceiver};
+pub use alerts::trial::TEST_TIMEOUT;
+pub use alerts::{AlertProtocol, AlertReceiver, receivers_digest};
 pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig};
 pub use metrics::config::{Metrics, MetricsLevel};
 pub use metrics::push::{Push, PushProtocol};
 pub use server::serve::serve;
 pub use source::{
-    DetailFuture, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing, Routing, Source,
-    Summarizing, Transport,
+    DetailFuture, FileReview, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing,
+    Routing, Source, Summarizing, Transport,
 };
 pub use v2::{OPENAPI, marks, missing_events, open_at_end};

@@ -246,6 +246,7 @@ const PARTS: &[(Range, Wanted, Write)] = &[
     (Range::Whole, always, |scrape, _, out| of_mesh::coverage(&scrape.report.coverage, out)),
     (Range::Whole, always, |scrape, _, out| of_mesh::incidents(scrape, out)),
     (Range::Whole, always, |scrape, _, out| of_mesh::rules(scrape, out)),
+    (Range::Whole, always, |scrape, _, out| of_mesh::setup(&scrape.snapshot, out)),
     (Range::Whole, always, |scrape, _, out| of_mesh::planned(scrape, out)),
     (Range::Whole, always, |scrape, _, out| of_bot::bot(scrape, out)),
 ];

@@ -10,15 +10,22 @@ use canary_net::connect::{ADDRESSES_MAX, connect_first};
 use canary_net::origin::{DialError, Origin};
 use canary_net::outbound::{self, Proxy};
 use canary_net::tls::Set;
-use canary_net::{Live, LogThrottle, Tokens};
+use canary_net::{Live, LogThrottle, Token, Tokens};
 use http::{HeaderMap, HeaderValue, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, Limited};
-use tokio::time::timeout_at;
+use tokio::task::JoinHandle;
+use tokio::time::{timeout, timeout_at};
 
 /// The maximum number of bytes to read from a response body, and the time to wait for the body
 /// after the status was received.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// The time to resolve a name, to connect, and to open a tunnel and TLS.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time to read a file with credentials.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// A proxy that has not answered after this time may not reach the receiver.
+const PROXY_PATIENCE: Duration = Duration::from_secs(15);
 /// How long to wait for DNS if earlier addresses are known, and if no request waits for them.
 const LOOK_UP_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(6));
 
@@ -45,6 +52,8 @@ pub(crate) struct PostError {
     /// The kind of failure, which stays the same when the text changes.
     pub(crate) kind: String,
     pub(crate) why: String,
+    /// The status of the answer, if there was one.
+    pub(crate) status: Option<StatusCode>,
     /// Whether a retry can succeed.
     pub(crate) is_temporary: bool,
     /// The delay that the receiver requested.
@@ -55,7 +64,19 @@ pub(crate) struct PostError {
 
 impl PostError {
     pub(crate) fn later(kind: &str, why: String) -> Self {
-        Self { kind: kind.to_owned(), why, is_temporary: true, wait: None, may_be_the_way: true }
+        let kind = kind.to_owned();
+        Self { kind, why, status: None, is_temporary: true, wait: None, may_be_the_way: true }
+    }
+
+    pub(crate) fn late(timeout: Duration) -> Self {
+        Self::later("late", format!("no answer within {} s", timeout.as_secs()))
+    }
+
+    /// The error for an answer whose status says that the request succeeded, and whose body does not.
+    pub(crate) fn in_body(receiver: &Origin, answer: &Delivered) -> Self {
+        let text = without_secret(receiver, String::from_utf8_lossy(&answer.body).into_owned());
+        let why = format!("{}, with an error: {}", answer.status, words(&text));
+        Self { status: Some(answer.status), is_temporary: false, ..Self::later("body", why) }
     }
 }
 
@@ -63,6 +84,10 @@ impl From<DialError> for PostError {
     fn from(error: DialError) -> Self {
         Self::later("dial", canary_net::with_causes(&error))
     }
+}
+
+fn not_connected(receiver: &Origin, source: io::Error) -> PostError {
+    DialError::Connect { origin: receiver.to_string(), source }.into()
 }
 
 type Connection = hyper::client::conn::http1::SendRequest<Full<Bytes>>;
@@ -75,6 +100,9 @@ pub(crate) struct Link {
     avoids_proxy: bool,
     /// The last known addresses of the receiver and of its proxy.
     addresses: BTreeMap<String, Vec<SocketAddr>>,
+    /// The addresses at which a connection was made and the request failed, the latest last.
+    failed_at: Vec<SocketAddr>,
+    reading: Option<JoinHandle<Result<Option<Token>, String>>>,
     /// The `Date` of the latest answer, and when it came.
     pub(crate) date: Option<(SystemTime, Instant)>,
 }
@@ -89,17 +117,65 @@ impl Link {
         let proxy = Proxy::of(receiver).filter(|_| !self.avoids_proxy);
         let server = proxy.as_ref().map_or(receiver, Proxy::server);
         // The request reports a failure.
-        let _ = tokio::time::timeout(LOOK_UP_TIMEOUTS.1, self.look_up(server)).await;
+        let _ = timeout(LOOK_UP_TIMEOUTS.1, self.look_up(server)).await;
     }
 
-    /// Whether the receiver or its proxy accepts a connection.
-    pub(crate) async fn connects(&mut self, receiver: &Origin) -> bool {
-        for server in Proxy::of(receiver).iter().map(Proxy::server).chain([receiver]) {
-            if connect_first(&self.look_up(server).await.unwrap_or_default()).await.is_ok() {
+    /// Whether a connection to the receiver can be made, with TLS if it needs that.
+    pub(crate) async fn connects(&mut self, receiver: &Origin, tls: &Live<Set>) -> bool {
+        for proxy in Proxy::of(receiver).iter().map(Some).chain([None]) {
+            let connecting = async {
+                let server = proxy.map_or(receiver, Proxy::server);
+                let addresses = self.look_up(server).await.unwrap_or_default();
+                Self::default().connect(receiver, tls, &addresses, proxy).await
+            };
+            if matches!(timeout(CONNECT_TIMEOUT, connecting).await, Ok(Ok(_))) {
                 return true;
             }
         }
         false
+    }
+
+    /// Reuses the previous connection if it is still open. It notes the address of a new one, in case
+    /// the request fails there.
+    async fn connect(
+        &mut self,
+        receiver: &Origin,
+        tls: &Live<Set>,
+        addresses: &[SocketAddr],
+        proxy: Option<&Proxy>,
+    ) -> Result<Connection, PostError> {
+        if let Some(mut warm) = self.connection.take()
+            && warm.ready().await.is_ok()
+        {
+            return Ok(warm);
+        }
+        let failed = |error| not_connected(receiver, error);
+        let mut stream = connect_first(addresses).await.map_err(failed)?;
+        self.failed_at.extend(stream.peer_addr());
+        if let Some(proxy) = proxy {
+            proxy.tunnel(&mut stream, receiver).await.map_err(failed)?;
+        }
+        Ok(receiver.speak_over(stream, tls.get().client.clone()).await?.0)
+    }
+
+    fn note_failure(&mut self, addresses: &[SocketAddr]) {
+        self.failed_at.retain(|failed| !addresses.contains(failed));
+        self.failed_at.extend(addresses);
+        self.failed_at.drain(..self.failed_at.len().saturating_sub(ADDRESSES_MAX));
+    }
+
+    /// Reads the credentials that a URL names, on another thread. A read that hangs, as on a lost
+    /// mount, is awaited again by the next call, so that such threads do not pile up.
+    pub(crate) async fn read_token(&mut self, url: &Origin) -> Result<Option<Token>, String> {
+        if url.option("token-file").is_none() {
+            return Ok(None);
+        }
+        let owned = url.clone();
+        let read = || tokio::task::spawn_blocking(move || outbound::token(&owned));
+        let reading = timeout(READ_TIMEOUT, self.reading.get_or_insert_with(read)).await;
+        let token = reading.map_err(|_| format!("{url}: reading the file of token-file hangs"))?;
+        self.reading = None;
+        token.map_err(|error| error.to_string())?
     }
 
     /// The addresses of a server. If DNS fails or hangs, these are the last known ones.
@@ -110,7 +186,7 @@ impl Link {
         let known = self.addresses.entry(server.authority().to_owned()).or_default();
         let wait = if known.is_empty() { Duration::MAX } else { LOOK_UP_TIMEOUTS.0 };
         let looking = tokio::net::lookup_host((server.host(), server.port()));
-        match tokio::time::timeout(wait, looking).await {
+        match timeout(wait, looking).await {
             Ok(Ok(found)) => *known = found.take(ADDRESSES_MAX).collect(),
             Ok(Err(error)) if known.is_empty() => return Err(error),
             _ => {}
@@ -129,6 +205,7 @@ pub(crate) struct Post<'a> {
     pub(crate) version: &'a str,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
+    /// The time for the answer, once there is a connection.
     pub(crate) timeout: Duration,
     /// Whether a request that got this status may be retried.
     pub(crate) is_temporary: &'a (dyn Fn(StatusCode) -> bool + Sync),
@@ -150,12 +227,18 @@ impl Post<'_> {
     /// worked last is tried first.
     pub(crate) async fn send(&self, link: &mut Link) -> Result<Delivered, PostError> {
         let Some(proxy) = Proxy::of(self.receiver) else {
-            return self.send_by(None, self.timeout, link).await;
+            return self.send_by(None, link).await;
         };
+        let ways = if link.avoids_proxy { [None, Some(&proxy)] } else { [Some(&proxy), None] };
         let mut problems = Vec::new();
-        for _ in 0..2 {
-            let way = (!link.avoids_proxy).then_some(&proxy);
-            match self.send_by(way, self.timeout / 2, link).await {
+        for way in ways {
+            let may_stall = way.is_some() && problems.is_empty() && !self.receiver.is_secure();
+            let answer = tokio::select! {
+                answer = self.send_by(way, link) => answer,
+                () = self.proxy_stalls(), if may_stall => Err(PostError::late(PROXY_PATIENCE)),
+            };
+            link.avoids_proxy = way.is_none() && answer.is_ok();
+            match answer {
                 Err(mut problem) if problem.may_be_the_way => {
                     let way =
                         way.map(|proxy| format!("by the proxy {}", proxy.server().authority()));
@@ -165,41 +248,62 @@ impl Post<'_> {
                 }
                 answered => return answered,
             }
-            link.avoids_proxy = !link.avoids_proxy;
         }
         let why = format!("{}; {}", problems[0].why, problems[1].why);
-        Err(PostError { why, ..problems.swap_remove(0) })
+        // An answer says more than a failed connection.
+        let answered = problems.iter().position(|problem| problem.status.is_some());
+        Err(PostError { why, ..problems.swap_remove(answered.unwrap_or(0)) })
     }
 
-    /// Reuses the previous connection if it is still open.
+    /// Returns if the proxy is slow, and the receiver accepts a direct connection. Without a tunnel,
+    /// a proxy that cannot connect looks the same as a receiver that is slow.
+    async fn proxy_stalls(&self) {
+        tokio::time::sleep(PROXY_PATIENCE).await;
+        let addresses = Link::default().look_up(self.receiver).await.unwrap_or_default();
+        if connect_first(&addresses).await.is_err() {
+            std::future::pending().await
+        }
+    }
+
+    /// Sends the request once: to the first address that connects, or to each replica.
     async fn send_by(
         &self,
         proxy: Option<&Proxy>,
-        timeout: Duration,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
-        let deadline = tokio::time::Instant::now() + timeout;
-        let late = || PostError::later("late", format!("no answer within {} s", timeout.as_secs()));
+        let deadline = tokio::time::Instant::now() + CONNECT_TIMEOUT;
         let server = proxy.map_or(self.receiver, Proxy::server);
         let mut warm = link.connection.take().filter(|sender| !sender.is_closed());
-        let addresses = timeout_at(deadline, link.look_up(server)).await.map_err(|_| late())?;
-        let addresses = addresses.map_err(|source| self.not_connected(source))?;
+        let found = timeout_at(deadline, link.look_up(server))
+            .await
+            .unwrap_or_else(|late| Err(late.into()));
+        let mut addresses = found.map_err(|source| not_connected(self.receiver, source))?;
+        // An address may accept connections and serve nothing.
+        addresses.sort_by_key(|address| link.failed_at.iter().position(|failed| failed == address));
         let is_for_all = self.is_for_all && proxy.is_none() && addresses.len() > 1;
         let replicas = addresses.chunks(if is_for_all { 1 } else { ADDRESSES_MAX });
         let attempts = replicas.map(|addresses| {
             let mut own =
                 Link { connection: warm.take().filter(|_| !is_for_all), ..Link::default() };
             async move {
-                let answer = timeout_at(deadline, self.exchange(addresses, proxy, &mut own)).await;
-                (addresses[0], answer.unwrap_or_else(|_| Err(late())), own)
+                let connecting = own.connect(self.receiver, self.tls, addresses, proxy);
+                let answer = match timeout_at(deadline, connecting).await {
+                    Ok(Ok(sender)) => timeout(self.timeout, self.exchange(sender, proxy, &mut own))
+                        .await
+                        .unwrap_or_else(|_| Err(PostError::late(self.timeout))),
+                    Ok(Err(problem)) => Err(problem),
+                    Err(_) => Err(not_connected(self.receiver, io::ErrorKind::TimedOut.into())),
+                };
+                (addresses[0], answer, own)
             }
         });
         let (mut best, mut missed) =
             (Err(PostError::later("dial", "no address".to_owned())), Vec::new());
         for (address, answer, own) in futures_util::future::join_all(attempts).await {
-            missed.extend(
-                answer.as_ref().err().map(|problem| format!("at {address}: {}", problem.why)),
-            );
+            if let Err(problem) = &answer {
+                missed.push(format!("at {address}: {}", problem.why));
+                link.note_failure(&own.failed_at);
+            }
             link.date = own.date.or(link.date);
             if best.is_err() {
                 link.connection = own.connection.filter(|_| answer.is_ok());
@@ -209,35 +313,13 @@ impl Post<'_> {
         best.map(|delivered| Delivered { missed, ..delivered })
     }
 
-    fn not_connected(&self, source: io::Error) -> PostError {
-        DialError::Connect { origin: self.receiver.to_string(), source }.into()
-    }
-
     async fn exchange(
         &self,
-        addresses: &[SocketAddr],
+        mut sender: Connection,
         proxy: Option<&Proxy>,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
         let receiver = self.receiver;
-        let mut warm = link.connection.take();
-        if let Some(sender) = &mut warm
-            && sender.ready().await.is_err()
-        {
-            warm = None;
-        }
-        let mut sender = match warm {
-            Some(sender) => sender,
-            None => {
-                let connected = connect_first(addresses).await;
-                let mut stream = connected.map_err(|error| self.not_connected(error))?;
-                if let Some(proxy) = proxy {
-                    let opened = proxy.tunnel(&mut stream, receiver).await;
-                    opened.map_err(|error| self.not_connected(error))?;
-                }
-                receiver.speak_over(stream, self.tls.get().client.clone()).await?.0
-            }
-        };
         let (target, login) = outbound::request_target(receiver, proxy);
         let mut request = Request::post(target).header(header::HOST, receiver.authority());
         if let Some(headers) = request.headers_mut() {
@@ -259,7 +341,7 @@ impl Post<'_> {
         let moved = moved_to(receiver, response.headers()).filter(|_| status.is_redirection());
         // The status decides the result, even if the body cannot be read.
         let reading = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect();
-        let body = match tokio::time::timeout(ANSWER_TIMEOUT, reading).await {
+        let body = match timeout(ANSWER_TIMEOUT, reading).await {
             Ok(Ok(body)) => {
                 link.connection = Some(sender);
                 body.to_bytes()
@@ -279,12 +361,12 @@ impl Post<'_> {
             }
             _ => status.to_string(),
         };
-        // Without a tunnel, the proxy itself may have answered.
-        let may_be_the_way = proxy.is_some()
-            && !receiver.is_secure()
-            && (status.is_server_error() || matches!(status.as_u16(), 403 | 407));
-        let is_temporary = (self.is_temporary)(status);
-        Err(PostError { kind: status.to_string(), why, is_temporary, wait, may_be_the_way })
+        // Without a tunnel, the proxy itself may have answered, with any status. A server that asks
+        // for a pause gets it.
+        let may_be_the_way =
+            proxy.is_some() && !receiver.is_secure() && status != StatusCode::TOO_MANY_REQUESTS;
+        let (kind, is_temporary) = (status.to_string(), (self.is_temporary)(status));
+        Err(PostError { kind, why, status: Some(status), is_temporary, wait, may_be_the_way })
     }
 }
 

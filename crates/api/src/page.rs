@@ -37,7 +37,7 @@ const PARTS: &[(&str, &str)] = parts![
     "headline.js" "icon.svg" "incidents.js" "layout.js" "matrix.js" "missing.js" "names.js"
     "node.js" "others.js" "paint.js" "pair.js" "panel.js" "places.js" "recent.js" "record.js"
     "picture.js" "report.js" "route.js" "selection.js" "signin.js" "strip.js" "table.js" "timeline.js"
-    "pulse.js" "uplot.css" "uplot.js" "rules.js" "verdict.js" "words.js" "wrapped.js"
+    "pulse.js" "uplot.css" "uplot.js" "rules.js" "setup.js" "verdict.js" "words.js" "wrapped.js"
 ];
 
 /// A part of the path of each file, which changes with the files. So browsers can keep them, and

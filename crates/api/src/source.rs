@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, SentAlerts, Snapshot, Wall,
+    Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, RowEntry, SentAlerts, Snapshot, Wall,
 };
 use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
 use canary_insight::Assessment;
 use canary_insight::silences::Silence;
+use canary_net::Boxed;
 
 /// The source of the data that the API serves.
 pub trait Source: Send + Sync + 'static {
@@ -59,6 +60,15 @@ pub trait Source: Send + Sync + 'static {
         drop(alerts);
         true
     }
+    /// Publishes an entry in the row of this bot at once. Returns false if the bot is too busy.
+    fn publish(&self, entry: RowEntry) -> bool {
+        drop(entry);
+        true
+    }
+    /// Compares the files of this bot with the settings in force.
+    fn review_files(&self) -> Boxed<FileReview> {
+        Box::pin(async { FileReview::default() })
+    }
     /// The silences that this bot knows.
     fn silences(&self) -> Vec<Silence> {
         Vec::new()
@@ -77,6 +87,17 @@ pub trait Source: Send + Sync + 'static {
     fn peer_marks(&self) -> Vec<PeerMark> {
         Vec::new()
     }
+}
+
+/// The configuration files of a bot, compared with the settings in force.
+#[derive(Clone, Debug, Default)]
+pub struct FileReview {
+    /// The configuration file. `None` if the bot has none.
+    pub path: Option<String>,
+    /// Whether the files have other settings.
+    pub needs_restart: bool,
+    /// Why the bot would not start with them.
+    pub errors: Vec<String>,
 }
 
 /// The result of a request for a route.

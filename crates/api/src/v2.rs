@@ -26,6 +26,7 @@ mod removal;
 mod response;
 mod route;
 mod service_check;
+mod setup;
 pub(crate) mod silences;
 mod stream;
 mod views;
@@ -46,7 +47,6 @@ pub use history::stored_events::{marks, missing_events, open_at_end};
 use history::{questions, report};
 use live::Live;
 pub(crate) use response::{BODY_BYTES_MAX, refuse};
-pub(crate) use views::time;
 
 /// The OpenAPI document of API v2.
 pub const OPENAPI: &str = include_str!("../../../docs/openapi.json");
@@ -71,7 +71,7 @@ impl FromRef<HandlerState> for Arc<Live> {
 }
 
 /// Every endpoint.
-fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 22] {
+fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 24] {
     [
         ("/api/v2/verdict", get(incidents::verdict)),
         ("/api/v2/incidents", get(incidents::incidents)),
@@ -94,6 +94,8 @@ fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 22] {
         ("/api/v2/marks", post(events::mark)),
         ("/api/v2/silences", get(silences::silences).post(silences::set)),
         ("/api/v2/silences/{id}", delete(silences::end)),
+        ("/api/v2/setup", get(setup::setup)),
+        ("/api/v2/alerts/test", post(setup::test_alert)),
         ("/api/v2/stream", get(stream::stream)),
     ]
 }

@@ -9,6 +9,7 @@ mod invocation;
 pub(crate) mod manual;
 mod pulse;
 mod reach;
+mod self_test;
 mod setup;
 mod shared_args;
 mod silences;
@@ -26,7 +27,7 @@ use clap::ArgMatches;
 use crate::cli::args::command;
 use crate::cli::invocation::{
     FAILED, NAME_TAKEN, UNHEALTHY, UNKNOWN, USAGE, author, chosen, columns, drive, form, node_name,
-    print, request, room, server,
+    print, refuse, request, room, server,
 };
 use crate::client::local_bot::Access;
 use crate::client::older::Older;
@@ -45,8 +46,9 @@ use crate::daemon::{self, Ended, log};
 use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
 use crate::render::short_names::folded;
-use crate::settings::secrets::{Secrets, SecretsError};
-use crate::settings::sources::{SettingError, Sources};
+use crate::settings::changes::ConfigFiles;
+use crate::settings::secrets::SecretsError;
+use crate::settings::sources::Sources;
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::settings::{Settings, flags};
 use crate::text::escaped;
@@ -101,7 +103,7 @@ pub fn main() -> ExitCode {
         Some(("silence", matches)) => silences::run(matches),
         Some(("probe", matches)) => probe(matches),
         Some(("doctor", matches)) => doctor(matches),
-        Some(("alert", matches)) => alert_test(only_subcommand(matches)),
+        Some(("alert", matches)) => self_test::alert(only_subcommand(matches)),
         Some(("config", matches)) => config(matches),
         Some(("tls", matches)) => tls_dev(only_subcommand(matches)),
         Some(("token", matches)) => token_new(only_subcommand(matches)),
@@ -415,12 +417,6 @@ fn forget(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn refuse(problems: &[SettingError]) -> ExitCode {
-    let lines: Vec<_> = problems.iter().map(|problem| format!("canary-bot: {problem}")).collect();
-    log::say(lines.join("\n"));
-    ExitCode::from(USAGE)
-}
-
 fn config(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     match matches.subcommand() {
         Some(("init", _)) => print(|out| out.write_all(config::sample().as_bytes()))?,
@@ -458,18 +454,12 @@ fn start(matches: &ArgMatches, checks: bool) -> Result<ExitCode, RunError> {
         Err(problems) => return Ok(refuse(&problems)),
     };
     if checks || settings.dry_run {
-        let settings = settings.with_tested_directory();
-        let warnings =
-            settings.warnings.iter().map(|warning| format!("canary-bot: warning: {warning}"));
-        let lines: Vec<_> =
-            warnings.chain(["canary-bot: the configuration works".to_owned()]).collect();
-        log::say(lines.join("\n"));
-        return Ok(ExitCode::SUCCESS);
+        return Ok(self_test::conclude_check(&sources, settings.with_tested_directory(), checks));
     }
     let json = settings.log.json;
     let ended = {
         let _logs = log::start(settings.log).map_err(DaemonError::Thread)?;
-        drive(async { Ok(daemon::run(settings).await?) })
+        drive(async { Ok(daemon::run(settings, ConfigFiles::of(&sources)).await?) })
     };
     match ended {
         Ok(Ended::Well) => Ok(ExitCode::SUCCESS),
@@ -501,38 +491,6 @@ fn doctor(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         Err(problems) => findings.refuse(&problems)?,
     };
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::from(UNHEALTHY) })
-}
-
-fn alert_test(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let mut problems = Vec::new();
-    let sources = local_bot::sources(matches, &mut problems);
-    let settings = match Settings::parse(&sources, problems) {
-        Ok(settings) => settings,
-        Err(problems) => return Ok(refuse(&problems)),
-    };
-    let (.., receivers) = Secrets::load(&settings)?;
-    let Some(receiver) = receivers.alerts else {
-        let words = "no receiver of alerts is set in the configuration file or the environment; give --alert-url, also if the bot runs with this flag";
-        return Ok(refuse(&[SettingError(words.to_owned())]));
-    };
-    let (mesh, name) = (&settings.config.mesh_name, &settings.name);
-    let mut code = ExitCode::SUCCESS;
-    for receiver in receiver.all() {
-        let url = receiver.url();
-        match drive(async { Ok(receiver.test(mesh, name, crate::VERSION).await) })? {
-            Ok(answers) => {
-                for (message, answer) in ["the test alert", "its end"].iter().zip(answers) {
-                    writeln!(io::stdout(), "{url} accepted {message}: {answer}")
-                        .map_err(RunError::Stdout)?;
-                }
-            }
-            Err(why) => {
-                log::say(format!("canary-bot: {url} did not accept the test alert: {why}"));
-                code = ExitCode::from(FAILED);
-            }
-        }
-    }
-    Ok(code)
 }
 
 fn run_demo(matches: &ArgMatches) -> Result<ExitCode, RunError> {

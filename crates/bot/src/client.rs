@@ -28,7 +28,7 @@ use crate::settings::tokens::{TOKEN_FILE_BYTES_MAX, TokenSource};
 use crate::text::printable;
 use crate::url::{encoded, query};
 
-/// The longest time until a response is complete, and its largest size.
+/// The usual time until a response must be complete, and its largest size.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const ANSWER_BYTES_MAX: usize = 256 << 20;
 
@@ -48,6 +48,8 @@ pub(crate) struct Server {
     ca: Vec<Material>,
     /// Other possible reasons why no bot was found.
     warnings: Vec<String>,
+    /// The longest time until a response is complete.
+    timeout: Duration,
 }
 
 /// An address at which a bot may listen.
@@ -140,6 +142,7 @@ impl Server {
             advice: WANTS_TOKEN.to_owned(),
             ca: Vec::new(),
             warnings: Vec::new(),
+            timeout: TIMEOUT,
         }
     }
 
@@ -208,6 +211,12 @@ impl Server {
         Self { warnings, ..self }
     }
 
+    /// Waits longer for responses.
+    #[must_use]
+    pub(crate) fn with_timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
     /// Reads the first token of a file, or of the pipe that a shell creates for `<(COMMAND)`.
     pub(crate) fn token_from(path: &str) -> Result<Token, AskError> {
         let first = match std::fs::metadata(path) {
@@ -252,6 +261,12 @@ impl Server {
     /// Sends a GET request for `path`, and parses the response as JSON.
     pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, AskError> {
         let answer = self.in_time(self.fetch(path)).await?;
+        serde_json::from_slice(&answer).map_err(|why| self.unreadable(why))
+    }
+
+    /// Sends a POST request without a body, and parses the response as JSON.
+    pub(crate) async fn post<T: DeserializeOwned>(&self, path: &str) -> Result<T, AskError> {
+        let answer = self.change(Method::POST, path, None, StatusCode::OK).await?;
         serde_json::from_slice(&answer).map_err(|why| self.unreadable(why))
     }
 
@@ -338,7 +353,7 @@ impl Server {
         request: impl Future<Output = Result<T, AskError>>,
     ) -> Result<T, AskError> {
         let late = |_| AskError::Late { url: self.url() };
-        tokio::time::timeout(TIMEOUT, request).await.map_err(late)?
+        tokio::time::timeout(self.timeout, request).await.map_err(late)?
     }
 
     /// Returns the body of a response if it has the expected status.

@@ -7,17 +7,21 @@ pub(crate) mod error;
 pub(crate) mod history;
 pub(crate) mod kept;
 pub(crate) mod log;
+pub(crate) mod restarts;
+pub(crate) mod setup;
 pub(crate) mod silences;
 pub(crate) mod systemd;
 
 use std::io::{self, Write as _};
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::reach::{RuleKind, Rules};
+use canary_core::{RowEntry, Topic};
 use canary_net::tls::{ClientAuth, Mode};
 
-use crate::{Bot, End, serve_api};
+use crate::{Bot, End};
 use canary_net::{Alarm, LogThrottle, Token};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
@@ -27,6 +31,7 @@ use tracing::{error, info, warn};
 use self::cluster::Kubernetes;
 use self::error::DaemonError;
 use crate::Content;
+use crate::settings::changes::ConfigFiles;
 use crate::settings::secrets::{Receivers, Secrets, SecretsError};
 use crate::settings::{Join, Settings, own_address};
 
@@ -58,7 +63,11 @@ struct Signals {
 
 /// Runs the bot until a signal arrives, or until it ends by itself. If no address is configured,
 /// the bot starts again when the address of this host changes.
-pub(crate) async fn run(mut settings: Settings) -> Result<Ended, DaemonError> {
+pub(crate) async fn run(
+    mut settings: Settings,
+    files: Option<ConfigFiles>,
+) -> Result<Ended, DaemonError> {
+    let files = files.map(Arc::new);
     raise_file_limit();
     let mut signals = Signals {
         terminate: signal(SignalKind::terminate()).map_err(DaemonError::Signal)?,
@@ -86,7 +95,7 @@ pub(crate) async fn run(mut settings: Settings) -> Result<Ended, DaemonError> {
         _ = signals.interrupt.recv() => return Ok(Ended::Well),
     };
     loop {
-        match run_at(settings.clone(), &cluster, &mut signals).await? {
+        match run_at(settings.clone(), files.clone(), &cluster, &mut signals).await? {
             Stop::Ended(ended) => return Ok(ended),
             Stop::Moved(address) => settings = settings.moved_to(address),
         }
@@ -96,6 +105,7 @@ pub(crate) async fn run(mut settings: Settings) -> Result<Ended, DaemonError> {
 /// Runs the bot at one address of this host.
 async fn run_at(
     settings: Settings,
+    files: Option<Arc<ConfigFiles>>,
     cluster: &Kubernetes,
     signals: &mut Signals,
 ) -> Result<Stop, DaemonError> {
@@ -145,11 +155,16 @@ async fn run_at(
         );
     }
     let stop = CancellationToken::new();
-    let serving = serve_api(
+    let (reviews, reviewing) = setup::follow(bot.reader(), &again, files);
+    run_apart("settings", stop.clone().run_until_cancelled_owned(reviewing))
+        .map(drop)
+        .map_err(DaemonError::Thread)?;
+    let serving = api_source::serve_with_reviews(
         bot.reader(),
         api,
         guards.api,
         Content { pushes, alerts, operators: guards.operators, ..settings.content },
+        Some(reviews),
         stop.clone(),
     );
     let mut serving = run_apart("api", serving).map_err(DaemonError::Thread)?;
@@ -166,9 +181,10 @@ async fn run_at(
     let mut moving =
         run_apart("address", own_address(again, stop.clone())).map_err(DaemonError::Thread)?;
     let leave = async |bot: Bot| {
-        info!("leaving the mesh");
+        let will_return = systemd::will_return();
+        info!(will_return, "leaving the mesh");
         systemd::stopping();
-        bot.leave().await
+        say_goodbye(bot, will_return).await
     };
     let end = tokio::select! {
         _ = signals.terminate.recv() => leave(bot).await,
@@ -181,7 +197,7 @@ async fn run_at(
             warn!(from = %me.target, to = %address, "this host has another address: the bot starts again there");
             // Peers that are still reachable learn that the bot leaves. The others find the new
             // incarnation by themselves.
-            bot.leave().await;
+            say_goodbye(bot, true).await;
             stop.cancel();
             let _ = serving.await;
             return Ok(Stop::Moved(address));
@@ -206,6 +222,14 @@ async fn run_at(
         }
         End::Failed => Err(DaemonError::Failed),
     }
+}
+
+/// Leaves the mesh. The others miss a bot that `will_return` if it does not.
+async fn say_goodbye(bot: Bot, will_return: bool) -> End {
+    if let Some(entry) = RowEntry::new(Topic::Returning, vec![1]).filter(|_| will_return) {
+        bot.reader().publish_entry(entry, false);
+    }
+    bot.leave().await
 }
 
 /// A builder for the bot with these settings.

@@ -2,6 +2,7 @@
 
 pub(crate) mod api_address;
 pub(crate) mod certificate_expiry;
+pub(crate) mod changes;
 pub(crate) mod directory;
 pub(crate) mod flags;
 mod lint;

@@ -1,17 +1,17 @@
 //! Tests alerts with a real Alertmanager and with a webhook.
 
 use std::collections::BTreeSet;
-use std::io::{BufRead as _, BufReader, Read, Write};
-use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr};
 use std::process::Command;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::support::lab::{Lab, NameServer, ResolverFile, inside, ip};
 use crate::support::pki::{Authority, Directory, GOOD};
 use crate::support::tools::{Running, program, said, skip};
 use crate::support::web::secured;
+use crate::support::webhook::{Answer, Webhook};
 use crate::support::{
     Bot, beside_others, bot_command, counted, eventually, free_port_at, get_with, mesh_of,
     own_address, patience, plans_with, secs, wait, wait_at_rest,
@@ -19,80 +19,6 @@ use crate::support::{
 use serde_json::Value;
 
 const MINUTE: Duration = secs(60);
-
-/// A webhook that stores what it gets.
-struct Webhook {
-    address: SocketAddr,
-    got: Arc<Mutex<Vec<Value>>>,
-}
-
-impl Webhook {
-    fn start() -> Self {
-        Self::start_at(own_address(), None)
-    }
-
-    fn start_at(address: IpAddr, tls: Option<Arc<rustls::ServerConfig>>) -> Self {
-        Self::listen(SocketAddr::new(address, 0), tls)
-    }
-
-    fn listen(address: SocketAddr, tls: Option<Arc<rustls::ServerConfig>>) -> Self {
-        let listener = TcpListener::bind(address).unwrap();
-        let address = listener.local_addr().unwrap();
-        let got = Arc::<Mutex<Vec<Value>>>::default();
-        let store = Arc::clone(&got);
-        std::thread::spawn(move || {
-            for mut stream in listener.incoming().map_while(Result::ok) {
-                let (store, tls) = (Arc::clone(&store), tls.clone());
-                std::thread::spawn(move || match tls {
-                    None => while receive(&mut stream, &store).is_some() {},
-                    Some(config) => {
-                        let session = rustls::ServerConnection::new(config).unwrap();
-                        let mut stream = rustls::StreamOwned::new(session, stream);
-                        while receive(&mut stream, &store).is_some() {}
-                    }
-                });
-            }
-        });
-        Self { address, got }
-    }
-
-    fn texts(&self) -> Vec<String> {
-        let got = self.got.lock().unwrap();
-        got.iter().map(|message| message["text"].as_str().unwrap_or_default().to_owned()).collect()
-    }
-}
-
-/// Reads one request and accepts it. Its credentials are stored with it. Returns `None` at the end
-/// of the connection.
-fn receive(stream: &mut (impl Read + Write), store: &Mutex<Vec<Value>>) -> Option<()> {
-    let mut reader = BufReader::new(stream);
-    let (mut length, mut credentials, mut first) = (0, None, String::new());
-    reader.read_line(&mut first).ok()?;
-    loop {
-        let mut line = String::new();
-        if reader.read_line(&mut line).ok()? == 0 {
-            return None;
-        }
-        if let Some(value) = line.to_lowercase().strip_prefix("content-length:") {
-            length = value.trim().parse().ok()?;
-        }
-        if let Some(value) = line.to_lowercase().strip_prefix("authorization:") {
-            credentials = Some(value.trim().to_owned());
-        }
-        if line.trim().is_empty() {
-            break;
-        }
-    }
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body).ok()?;
-    let mut message: Value = serde_json::from_slice(&body).ok()?;
-    if message.is_object() {
-        message["credentials"] = credentials.into();
-        message["request"] = first.trim().into();
-    }
-    store.lock().unwrap().push(message);
-    reader.get_mut().write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").ok()
-}
 
 /// Starts a mesh that sends alerts to this URL.
 fn alerting(count: usize, url: &str) -> Vec<Bot> {
@@ -232,7 +158,9 @@ fn a_test_alert_tells_what_the_receiver_answers() {
     let address = webhook.address;
     let accepted = format!(
         "http://{address} accepted the test alert: 200 OK\n\
-         http://{address} accepted its end: 200 OK\n"
+         http://{address} accepted its end: 200 OK\n\
+         canary-bot: --alert-url is given, so this command has sent the test itself; \
+         a bot may have another user, other files or another proxy\n"
     );
     assert_eq!(test(&format!("http://{address}/hooks/a-secret")), (true, accepted));
     assert_eq!(
@@ -295,6 +223,30 @@ fn an_alert_goes_through_the_proxy_or_directly_if_that_fails() {
     assert_eq!(counts(), (2, 2));
     test(dead, "example.net");
     assert_eq!(counts(), (2, 4));
+    // A proxy may say with any status that it does not know the receiver, or not answer at all.
+    let unknown = Answer { status: "404 Not Found", ..Answer::OK };
+    for (answer, count) in [(unknown, 6), (Answer { delay: MINUTE * 2, ..Answer::OK }, 8)] {
+        test(
+            Webhook::answering(free_port_at(lab.address(254)), None, answer).address,
+            "example.net",
+        );
+        assert_eq!(counts(), (2, count));
+    }
+}
+
+#[test]
+fn a_receiver_that_answers_after_the_turn_of_the_next_bot_gets_one_message() {
+    let _turn = beside_others();
+    let slow = Answer { delay: secs(25), ..Answer::OK };
+    let webhook = Webhook::answering(free_port_at(own_address()), None, slow);
+    let mut bots = alerting(3, &format!("http://{}/hook", webhook.address));
+    bots.pop().unwrap().kill();
+    let count =
+        || webhook.texts().iter().filter(|text| text.starts_with("Critical: bot-02")).count();
+    eventually!(patience(MINUTE), || count() > 0, "{}", bots[0].logged());
+    assert!(wait(secs(45), || count() > 1).is_none(), "{:?}", webhook.texts());
+    let failed = |bot| counted(bot, "canary_alert_messages_total{result=\"failed\"}");
+    assert_eq!(bots.iter().map(failed).sum::<f64>(), 0.0);
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod reach;
 mod released;
 mod screens;
 mod secrets;
+mod setup;
 mod shared;
 mod support;
 mod terminal;

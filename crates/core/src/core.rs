@@ -269,9 +269,11 @@ impl Core {
             return;
         }
         self.take_input(None, now);
+        if self.publisher.is_returning() && !self.membership.yields() {
+            self.publish();
+        }
+        let goodbye = self.goodbye();
         let cx = &mut self.cx;
-        let mut entry = cx.members.me().entry(0, now.time);
-        entry.line.left = true;
         let partners = cx.members.others().filter(|(_, member)| member.is_gossip_partner());
         let mut partners: Vec<_> = partners.map(|(_, member)| Arc::clone(&member.record)).collect();
         cx.rng.shuffle(&mut partners);
@@ -282,12 +284,8 @@ impl Core {
         let next_calls = if partners.is_empty() { WATCH_INTERVAL } else { Duration::ZERO };
         cx.deadlines.timers.set(Timer::Leave, now.time + next_calls + LEAVE_TIME);
         for peer in &partners {
-            let exchange = Exchange {
-                from: Some(entry.instance),
-                to: Some(peer.instance),
-                entries: vec![entry],
-                ..Exchange::default()
-            };
+            let from = Some(cx.record().instance);
+            let exchange = Exchange { from, to: Some(peer.instance), ..goodbye.clone() };
             cx.call(peer, CallPurpose::Leave, Request::Exchange(Box::new(exchange)), LEAVE_TIME);
         }
         self.finish_leaving();

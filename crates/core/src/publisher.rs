@@ -22,7 +22,7 @@ use crate::limits::{
 use crate::pair::Urgency;
 use crate::pair::series::Attempt;
 use crate::row::cell::{Failure, TICK};
-use crate::row::entries::{Entries, RowEntry};
+use crate::row::entries::{Entries, RowEntry, Topic};
 use crate::row::roster::{Roster, RosterId};
 use crate::row::route::ecmp_ports::PortShare;
 use crate::row::route::trace::Trace;
@@ -383,6 +383,11 @@ impl Publisher {
         }
     }
 
+    /// Whether this bot has announced that it will return after its goodbye.
+    pub(crate) fn is_returning(&self) -> bool {
+        self.entries.has(Topic::Returning)
+    }
+
     /// Applies a shorter publish interval.
     pub(crate) fn publish_sooner(&self, cx: &mut Context) {
         let due = self.frame_due(cx).max(cx.now.time);
@@ -458,6 +463,7 @@ impl Publisher {
         let in_turn = self.row.is_some() && now.time >= self.frame_due(cx);
         let whole = self.row.as_ref().is_some_and(|row| row.patches().len() >= PATCHES_MAX)
             || in_turn
+            || self.is_returning()
             || self.roster_stale && now.time >= self.roster_due(cx);
         let push_since = if whole {
             // After a pause or an overload, the frames of many bots are late together.
@@ -495,7 +501,9 @@ impl Publisher {
         let now = cx.now;
         let all = self.lists_all(cx);
         let is_stale = self.roster_stale || self.roster_shrank;
-        if is_stale || self.lists_all != all {
+        // After a goodbye, no peer can ask for a new roster.
+        let is_last = self.is_returning() && self.row.is_some();
+        if (is_stale || self.lists_all != all) && !is_last {
             let listed = |slot| {
                 cx.members.get(slot).is_some_and(|member| {
                     // This includes the bot itself, so that bots with equal roles share a roster.

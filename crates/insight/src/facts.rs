@@ -14,6 +14,7 @@ pub(crate) mod reach;
 pub(crate) mod reported;
 pub(crate) mod route;
 pub(crate) mod service_check;
+pub(crate) mod setup;
 pub(crate) mod verdict;
 
 use std::sync::Arc;

@@ -24,7 +24,7 @@ use crate::reported::unheard::Unheard;
 use crate::service_check::ServiceFaults;
 use crate::tracker::{Fate, Tracker};
 use crate::verdict::PairTally;
-use crate::{agreement, reported, verdict, wording};
+use crate::{agreement, reported, restarts, verdict, wording};
 
 /// Explains the snapshots of one bot. It stores which pairs lost packets, and which incidents are
 /// open.
@@ -111,6 +111,7 @@ impl Insight {
         findings.add(of_pairs);
         findings.add(self.unheard.findings(findings.all(), &self.tracker, &self.clocks, snapshot));
         findings.add(self.silent_joiners.findings(findings.all(), &self.tracker, snapshot));
+        findings.add(restarts::findings(findings.all(), snapshot));
         findings.add(self.reach.findings(findings.all(), &self.matrix, &self.tracker, snapshot));
         findings.add(self.services.findings(findings.all(), snapshot));
         findings.add(self.clusters.findings(findings.all(), snapshot));

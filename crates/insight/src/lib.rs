@@ -36,11 +36,12 @@
 //! | step | folders |
 //! |---|---|
 //! | read the rows | `evidence` |
-//! | find problems | the *sources*: `diagnosis` with `search` and `route`, `reported`, `reach`, `service_check`, `cluster`, `pulse` |
+//! | find problems | the *sources*: `diagnosis` with `search` and `route`, `reported`, `restarts`, `reach`, `service_check`, `cluster`, `pulse` |
 //! | keep one finding for each cause | `finding`, with the table in `finding/absorb.rs` |
 //! | open and close incidents | `tracker`, `same_fault.rs` |
 //! | make sentences from the types in `facts` | `wording` |
 //! | act on the [`Assessment`] | `silences`, `alerts` |
+//! | compare the settings of the bots | `setup` |
 //! | convert it to the frozen types of the library | `released` |
 
 mod agreement;
@@ -64,10 +65,12 @@ pub mod reach;
 pub mod recorded;
 pub mod released;
 mod reported;
+pub mod restarts;
 mod route;
 mod same_fault;
 mod search;
 mod service_check;
+pub mod setup;
 pub mod silences;
 mod tracker;
 mod verdict;

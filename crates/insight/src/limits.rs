@@ -142,6 +142,8 @@ pub(crate) const ALONE_LASTS_MIN: Duration = Duration::from_secs(30);
 pub(crate) const CLOCK_WRONG: Duration = Duration::from_secs(5);
 /// The fewest clocks among which a wrong one can be found.
 pub(crate) const CLOCKS_MIN: usize = 3;
+/// How long a node may be away for a restart or a reboot. Large servers need ten minutes.
+pub(crate) const RESTART_WAIT: Duration = Duration::from_secs(15 * 60);
 /// How long a target may not answer, or two nodes may have one name, before it is an incident.
 pub(crate) const SETUP_LASTS_MIN: Duration = Duration::from_secs(60);
 

@@ -18,6 +18,7 @@ mod reported;
 mod route;
 mod sentence;
 mod service_check;
+mod setup;
 pub(crate) mod silences;
 mod trace;
 pub(crate) mod verdict;

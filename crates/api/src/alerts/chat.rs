@@ -63,7 +63,14 @@ impl<'a> Notice<'a> {
     }
 
     fn text(&self, bold: &str, links: &str) -> String {
-        format!("{bold}{}{bold}\n{}\n{links}", self.title, self.summary)
+        let (title, summary) = self.without_markdown();
+        format!("{bold}{title}{bold}\n{summary}\n{links}")
+    }
+
+    /// The title and the summary for a tool that reads Markdown.
+    fn without_markdown(&self) -> (String, String) {
+        let title = cut(without_markdown(&self.title), TITLE_BYTES_MAX);
+        (title, cut(without_markdown(&self.summary), SUMMARY_BYTES_MAX))
     }
 
     /// Slack shows the blocks, in which names cannot become links. Notifications show `text`.
@@ -101,13 +108,14 @@ impl<'a> Notice<'a> {
     pub(super) fn for_teams(&self) -> Value {
         let open =
             |(text, url): &(_, _)| json!({ "type": "Action.OpenUrl", "title": text, "url": url });
+        let (title, summary) = self.without_markdown();
         let card = json!({
             "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
             "type": "AdaptiveCard",
             "version": "1.2",
             "body": [
-                { "type": "TextBlock", "text": self.title, "weight": "bolder", "wrap": true },
-                { "type": "TextBlock", "text": self.summary, "wrap": true },
+                { "type": "TextBlock", "text": title, "weight": "bolder", "wrap": true },
+                { "type": "TextBlock", "text": summary, "wrap": true },
             ],
             "actions": self.links.iter().map(open).collect::<Vec<_>>(),
         });
@@ -178,4 +186,32 @@ impl<'a> Notice<'a> {
             "runbook_url": RUNBOOK,
         })
     }
+}
+
+/// Replaces the characters of emphasis and code by similar ones. Not all tools know escapes. The URLs
+/// of checks, and an underscore inside a name, have no such meaning and stay.
+fn without_markdown(text: &str) -> String {
+    let mut plain = String::new();
+    for word in text.split_inclusive(' ') {
+        if word.contains("://") {
+            plain += word;
+            continue;
+        }
+        for (at, sign) in word.char_indices() {
+            let is_inside = || {
+                word[..at].ends_with(char::is_alphanumeric)
+                    && word[at + 1..].starts_with(char::is_alphanumeric)
+            };
+            plain.push(match sign {
+                '_' if !is_inside() => '＿',
+                '#' if at == 0 => '＃',
+                '*' => '∗',
+                '`' => 'ˋ',
+                '|' => '｜',
+                '\\' => '＼',
+                sign => sign,
+            });
+        }
+    }
+    plain
 }

@@ -3,18 +3,20 @@
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use canary_core::{MeshName, NodeName};
-use canary_insight::{DueAlert, MessageKind};
+use canary_insight::DueAlert;
+use canary_net::origin::Origin;
 use http::{HeaderMap, HeaderValue, StatusCode};
+use serde_json::Value;
 
 use super::chat::Notice;
 use super::message::{self, Reporter};
 use super::receiver::{AlertProtocol, AlertReceiver};
 use crate::outbound::{Delivered, Link, Post, PostError};
 
-/// The timeout of one message. It is shorter than the turn of the next bot, which would otherwise
-/// send the same message.
-const TIMEOUT: Duration = Duration::from_secs(10);
+/// The time for an answer. A receiver that is slow has the message, and would show a second one, too.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// An Alertmanager merges copies, and a replica that hangs must not delay the others.
+const ALERTMANAGER_TIMEOUT: Duration = Duration::from_secs(10);
 /// A smaller difference between two clocks may come from the `Date` header, which has whole seconds,
 /// or from the time of the request.
 const CLOCK_ERROR_MILLIS: u64 = 5000;
@@ -44,11 +46,10 @@ impl AlertReceiver {
         version: &str,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
-        let mut tokens = self.tokens().map_err(|why| PostError::later("token", why))?;
+        let mut tokens = self.tokens(link).await.map_err(|why| PostError::later("token", why))?;
         let notice = Notice::of(message, from);
-        let json = |body: serde_json::Value| {
-            (vec![("content-type", "application/json".to_owned())], body.to_string())
-        };
+        let json =
+            |body: Value| (vec![("content-type", "application/json".to_owned())], body.to_string());
         let (texts, body) = match self.protocol {
             AlertProtocol::Alertmanager => {
                 let now = from.now();
@@ -74,56 +75,53 @@ impl AlertReceiver {
                 headers.insert(name, value);
             }
         }
+        let is_alertmanager = self.protocol == AlertProtocol::Alertmanager;
         let post = Post {
-            receiver: &self.url,
+            receiver: &self.request_url(),
             credentials: &tokens,
             tls: &self.tls,
             version,
             headers,
             body: Bytes::from(body),
-            timeout: TIMEOUT,
+            timeout: if is_alertmanager { ALERTMANAGER_TIMEOUT } else { TIMEOUT },
             is_temporary: &|status| {
                 status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS
             },
-            is_for_all: self.protocol == AlertProtocol::Alertmanager,
+            is_for_all: is_alertmanager,
         };
-        post.send(link).await
+        let answer = post.send(link).await?;
+        if reports_error(&answer.body) {
+            return Err(PostError::in_body(&self.url, &answer));
+        }
+        Ok(answer)
     }
 
-    /// Sends a test alert and its end to this one receiver in the name of a node, and returns what it
-    /// answered to each message. The alert of an Alertmanager ends by itself after some minutes:
-    /// if it ended at once, no person would be notified.
-    ///
-    /// # Errors
-    ///
-    /// If the receiver does not accept a message. The text says why.
-    pub async fn test(
-        &self,
-        mesh: &MeshName,
-        node: &NodeName,
-        version: &str,
-    ) -> Result<Vec<String>, String> {
-        let kinds = match self.protocol {
-            AlertProtocol::Alertmanager => &[MessageKind::Opened][..],
-            _ => &[MessageKind::Opened, MessageKind::Ended],
-        };
-        let from = Reporter::new(mesh, node, self.page());
-        let mut answers = Vec::new();
-        for kind in kinds {
-            let message = message::test(*kind, node, canary_net::clock::wall());
-            let answer = self.send(&message, &from, version, &mut Link::default()).await;
-            let answer = answer.map_err(|problem| match self.protocol {
-                AlertProtocol::Alertmanager if problem.kind.starts_with("404") => {
-                    let why = problem.why;
-                    format!("{why}; if it is no Alertmanager, write the URL with its path")
-                }
-                _ => problem.why,
-            })?;
-            let missed = answer.missed.iter().map(|why| format!(", but {why}"));
-            answers.push(format!("{}{}", answer.status, missed.collect::<String>()));
+    /// The URL for a request. Discord confirms a message only if it is asked to wait.
+    fn request_url(&self) -> Origin {
+        let (url, path) = (&self.url, self.url.path());
+        if self.protocol != AlertProtocol::Discord || path.contains("wait=") {
+            return url.clone();
         }
-        Ok(answers)
+        let scheme = if url.is_secure() { "https" } else { "http" };
+        let separator = if path.contains('?') { '&' } else { '?' };
+        let waiting = format!("{scheme}://{}{path}{separator}wait=true", url.authority()).parse();
+        waiting.map_or_else(|_| url.clone(), Origin::with_secret_path)
     }
+}
+
+/// Whether the body of an answer with a status 2xx reports an error. Several chat tools answer so.
+fn reports_error(body: &[u8]) -> bool {
+    let Ok(Value::Object(fields)) = serde_json::from_slice(body) else {
+        // A connector of Teams
+        return body.starts_with(b"Webhook message delivery failed");
+    };
+    fields.iter().any(|(name, value)| match name.as_str() {
+        "ok" | "success" => *value == false,
+        "errcode" => value.as_i64().is_some_and(|code| code != 0),
+        "error" => value.as_str().is_some_and(|text| !text.is_empty()),
+        "status" | "result" => *value == "error",
+        _ => false,
+    })
 }
 
 /// How far the clock of the receiver is ahead of that of the mesh. 0 if that is unknown or little.

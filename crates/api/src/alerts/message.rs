@@ -10,7 +10,7 @@ use canary_insight::{
 };
 use serde_json::{Value, json};
 
-use crate::v2::time;
+use crate::json::time;
 
 pub(super) const RUNBOOK: &str =
     "https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#kinds-of-incidents";

@@ -8,6 +8,8 @@ use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
 use canary_net::{Live, Tokens, outbound};
 
+use crate::outbound::Link;
+
 /// The path of the API that accepts alerts.
 const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
 /// Most receivers of one bot. They share the entries of its row.
@@ -221,8 +223,8 @@ impl AlertReceiver {
     }
 
     /// The credentials as they are now.
-    pub(super) fn tokens(&self) -> Result<Tokens, String> {
-        let own = outbound::token(&self.url)?.map(|token| Tokens::new([token]));
+    pub(super) async fn tokens(&self, link: &mut Link) -> Result<Tokens, String> {
+        let own = link.read_token(&self.url).await?.map(|token| Tokens::new([token]));
         Ok(own.unwrap_or_else(|| Tokens::clone(&self.credentials.get())))
     }
 
@@ -230,4 +232,18 @@ impl AlertReceiver {
     pub(super) fn id(&self) -> u64 {
         stable_hash(self.url.authority().bytes().chain(self.url.path().bytes()))
     }
+}
+
+/// A digest of all receivers, with the options that decide which messages they get. It is 0 only
+/// without receivers. It is no method, because the library exports those of [`AlertReceiver`].
+pub fn receivers_digest(receivers: Option<&AlertReceiver>) -> u32 {
+    let Some(receivers) = receivers else { return 0 };
+    let text = |receiver: &AlertReceiver| {
+        let AlertFilter { severity_min, wait, .. } = receiver.filter().unwrap_or_default();
+        let (id, format) = (receiver.id(), receiver.protocol as u8);
+        format!("{id} {format} {} {}", severity_min.as_str(), wait.as_millis())
+    };
+    let mut texts: Vec<_> = receivers.all().map(text).collect();
+    texts.sort_unstable();
+    (stable_hash(texts.join("\n").bytes()) as u32).max(1)
 }

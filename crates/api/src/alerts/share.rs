@@ -36,6 +36,11 @@ impl Share {
         all.into_iter().zip((0..).map(|number| Self { group, number: Some(number) })).collect()
     }
 
+    /// The position of this receiver among all.
+    pub(super) fn number(self) -> u8 {
+        self.number.unwrap_or(0) as u8
+    }
+
     /// The planner of this receiver.
     pub(super) fn planner(self, forgets: bool) -> AlertScheduler {
         AlertScheduler::new(self.group, forgets).with_receiver_bits(self.number.map_or(0, |_| BITS))

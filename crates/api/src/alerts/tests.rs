@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use canary_core::{MeshName, NodeName, SentAlert, Time, Wall};
+use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
@@ -140,6 +141,8 @@ fn options_that_cannot_work_are_refused_and_unknown_ones_are_warned_of() {
 /// A request that a mock has got.
 #[derive(Debug)]
 struct Got {
+    /// The first line.
+    request: String,
     headers: BTreeMap<String, String>,
     body: String,
 }
@@ -151,7 +154,8 @@ impl Got {
     }
 }
 
-/// Starts a server. `answer` returns the status and further headers.
+/// Starts a server. `answer` returns the status and further headers, and perhaps an empty line
+/// and a body.
 async fn mock(
     answer: impl Fn(&Got) -> String + Send + 'static,
 ) -> (SocketAddr, Arc<Mutex<Vec<Got>>>) {
@@ -161,6 +165,7 @@ async fn mock(
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let (mut lines, mut headers) = (BufReader::new(stream).lines(), BTreeMap::new());
+            let request = lines.next_line().await.unwrap().unwrap();
             while let Some(line) = lines.next_line().await.unwrap().filter(|line| !line.is_empty())
             {
                 headers.extend(
@@ -170,13 +175,12 @@ async fn mock(
             let mut stream = lines.into_inner();
             let mut body = vec![0; headers["content-length"].parse().unwrap()];
             stream.read_exact(&mut body).await.unwrap();
-            let got = Got { headers, body: String::from_utf8(body).unwrap() };
-            let head = format!(
-                "HTTP/1.1 {}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
-                answer(&got)
-            );
+            let got = Got { request, headers, body: String::from_utf8(body).unwrap() };
+            let answer = answer(&got);
+            let (head, body) = answer.split_once("\n\n").unwrap_or((&answer, ""));
+            let response = format!("HTTP/1.1 {head}\r\nConnection: close\r\n\r\n{body}");
             store.lock().unwrap().push(got);
-            stream.write_all(head.as_bytes()).await.unwrap();
+            stream.write_all(response.as_bytes()).await.unwrap();
         }
     });
     (address, all)
@@ -289,6 +293,53 @@ async fn each_tool_gets_its_format_with_the_state_first_and_without_the_markup_o
     }
 }
 
+#[tokio::test]
+async fn emphasis_in_a_name_stays_text_in_tools_that_read_markdown() {
+    let (mesh, node) = (MeshName::default(), "**db** _x_ `y` ||z|| web_1".parse().unwrap());
+    for format in ["mattermost", "teams", "discord", "google-chat"] {
+        let (address, got) = mock(|_| "200 OK".to_owned()).await;
+        let receiver = with_token(&format!("http://{address}/x#format={format}"));
+        receiver.test(&mesh, &node, "1").await.unwrap();
+        let got = &got.lock().unwrap()[0];
+        let text = shown(format, got);
+        assert!(text.contains("∗∗db∗∗ ＿x＿ ˋyˋ ｜｜z｜｜ web_1"), "{format}: {text}");
+        assert_eq!(got.request == "POST /x?wait=true HTTP/1.1", format == "discord");
+    }
+}
+
+#[tokio::test]
+async fn an_error_in_the_body_of_an_answer_refuses_the_message() {
+    let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
+    for (body, is_accepted) in [
+        ("ok", true),
+        (r#"{"ok":true,"error":""}"#, true),
+        (r#"{"errcode":0,"errmsg":"ok"}"#, true),
+        (r#"{"status":"success"}"#, true),
+        (r#"{"ok":false,"error":"invalid_auth"}"#, false),
+        (r#"{"success":false}"#, false),
+        (r#"{"errcode":310000,"errmsg":"keywords not in content"}"#, false),
+        ("Webhook message delivery failed with error: 413", false),
+    ] {
+        let (address, _) = mock(move |_| format!("200 OK\n\n{body}")).await;
+        let result = with_token(&format!("http://{address}/x")).test(&mesh, &node, "1").await;
+        assert_eq!(result.is_ok(), is_accepted, "{body}");
+        assert!(result.err().is_none_or(|why| why.contains(body)), "{body}");
+    }
+}
+
+#[tokio::test]
+async fn a_test_waits_if_the_receiver_limits_the_rate() {
+    let count = std::sync::atomic::AtomicUsize::new(0);
+    let limited = move |_: &Got| match count.fetch_add(1, Relaxed) {
+        1 => "429 Too Many Requests".to_owned(),
+        _ => "200 OK".to_owned(),
+    };
+    let (address, got) = mock(limited).await;
+    let receiver = with_token(&format!("http://{address}/x#format=google-chat"));
+    let answers = receiver.test(&MeshName::default(), &"owl".parse().unwrap(), "1").await;
+    assert_eq!((answers.unwrap().len(), got.lock().unwrap().len()), (2, 3));
+}
+
 #[test]
 fn only_the_url_of_a_check_stays_a_url() {
     let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
@@ -355,7 +406,10 @@ fn receivers_share_the_list_in_any_order_and_keep_their_secrets() {
     assert!(both.alerts.len() == 2 && both.alerts[0].is_open != both.alerts[1].is_open);
     assert_eq!(list(other.clone().and(one)), both);
     let all = with_token("https://a/x").and(other);
-    let has_token: Vec<_> =
-        all.all().map(|receiver| !receiver.tokens().unwrap().is_empty()).collect();
+    let has_token = |receiver: &AlertReceiver| {
+        let tokens = receiver.tokens(&mut Link::default()).now_or_never().unwrap();
+        !tokens.unwrap().is_empty()
+    };
+    let has_token: Vec<_> = all.all().map(has_token).collect();
     assert_eq!(has_token, [true, false]);
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::RulesState;
+use super::{RulesState, SetupProblem};
 
 /// The state of the mesh.
 #[derive(Debug, Deserialize, Serialize)]
@@ -46,6 +46,10 @@ pub struct Verdict {
     /// The rules of the answering bot, and the mistakes in them. Absent if no bot has any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reach: Option<RulesState>,
+    /// Reasons why the mesh may send no alert, and settings that differ between hosts. They change
+    /// neither `healthy` nor `green`. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub setup_problems: Option<Vec<SetupProblem>>,
     /// The id of the incident that the sentence `verdict` describes. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quoted_incident: Option<String>,

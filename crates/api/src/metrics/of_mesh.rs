@@ -2,6 +2,7 @@
 
 use canary_core::reach::RuleKind;
 use canary_core::{BUCKETS_SECONDS, Record, Snapshot, Status, Unmeasured};
+use canary_insight::setup::{self, ProblemKind};
 use canary_insight::silences::covers_node;
 use canary_insight::{Coverage, IncidentState, Kind, Severity, Subkind};
 
@@ -102,6 +103,16 @@ pub(super) fn rules(scrape: &Scrape, out: &mut Exposition) {
     gauges(out, "canary_rule_pairs", help, None, pairs);
     let help = "Problems of the rules, such as a rule that matches no node; only with rules.";
     gauges(out, "canary_rule_problems", help, None, [(vec![], reach.problems.len() as f64)]);
+}
+
+pub(super) fn setup(snapshot: &Snapshot, out: &mut Exposition) {
+    let problems = setup::problems(snapshot);
+    let nodes = |kind: ProblemKind| {
+        let problem = problems.iter().find(|problem| problem.kind == kind);
+        (vec![("problem", kind.as_str())], problem.map_or(0, |problem| problem.nodes.len()) as f64)
+    };
+    let help = "Nodes with a problem of their set-up, such as alerts that are not delivered or settings that are not in force.";
+    gauges(out, "canary_setup_problem_nodes", help, None, ProblemKind::ALL.map(nodes));
 }
 
 /// The open incidents: one series for every kind, so that alerts also have a history of zeros, and

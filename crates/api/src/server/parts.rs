@@ -5,6 +5,7 @@ use std::sync::Arc;
 use canary_net::Stats;
 use tokio::sync::Semaphore;
 
+use crate::alerts::deliveries::Deliveries;
 use crate::config::{Config, Content};
 use crate::metrics::push_counts::Counts;
 use crate::metrics::{Exporter, WHOLE_SCRAPES_MAX};
@@ -17,6 +18,7 @@ pub(crate) struct Parts {
     pub(crate) api: Arc<Api>,
     pub(crate) exporter: Arc<Exporter>,
     pub(crate) live: Arc<Live>,
+    pub(crate) deliveries: Arc<Deliveries>,
 }
 
 impl Parts {
@@ -37,8 +39,8 @@ impl Parts {
             pins,
             whole_scrapes: Arc::new(Semaphore::new(WHOLE_SCRAPES_MAX)),
             pushes: pushes.iter().map(|push| Arc::new(Counts::new(push.protocol))).collect(),
-            alerts: alerts.map(|_| Arc::default()),
+            alerts: alerts.as_ref().map(|_| Arc::default()),
         });
-        Self { api, exporter, live }
+        Self { api, exporter, live, deliveries: Arc::new(Deliveries::new(alerts)) }
     }
 }

@@ -86,7 +86,7 @@ pub async fn serve(
     let limits = port_limits(Arc::clone(&config.guard.proxies));
     let live = Arc::new(v2::live::Live::default());
     let watching = canary_net::spawn(watch(Arc::clone(&live), Arc::clone(&source), stop.clone()));
-    let (pushes, alerts) = (config.content.pushes.clone(), config.content.alerts.clone());
+    let pushes = config.content.pushes.clone();
     let parts = Parts::new(config, source, live, Arc::clone(&port));
     let mut pushing = tokio::task::JoinSet::new();
     for (push, counts) in pushes.into_iter().zip(parts.exporter.pushes.iter()) {
@@ -98,10 +98,10 @@ pub async fn serve(
         ));
         pushing.spawn(push);
     }
-    if let Some((receiver, counts)) = alerts.zip(parts.exporter.alerts.clone()) {
+    if let Some(counts) = parts.exporter.alerts.clone() {
         let alerts: Boxed<_> = Box::pin(alerts::run(
             Arc::clone(&parts.api),
-            receiver,
+            Arc::clone(&parts.deliveries),
             counts,
             listener.local_addr().ok(),
             stop.clone(),

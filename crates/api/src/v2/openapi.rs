@@ -10,7 +10,7 @@ use super::history::report;
 use super::response::PACKED;
 use super::{
     events, export, history, incidents, matrix, mesh, nodes, pairs, pulse, reach, removal, route,
-    service_check, silences, stream,
+    service_check, setup, silences, stream,
 };
 
 #[derive(OpenApi)]
@@ -45,6 +45,8 @@ use super::{
         silences::silences,
         silences::set,
         silences::end,
+        setup::setup,
+        setup::test_alert,
         stream::stream
     ),
     modifiers(&Form),

@@ -1,7 +1,7 @@
 //! Converts the state of a bot to the shapes that several handlers send.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use canary_core::reach::Need;
 use canary_core::{
@@ -9,6 +9,7 @@ use canary_core::{
     Wall,
 };
 use canary_insight::reach::ReachState;
+use canary_insight::setup::{self, ProblemKind};
 use canary_insight::{
     Assessment, Change, Culprit as Blamed, Group as Nodes, Kind, Severity, Subkind, SummaryParts,
 };
@@ -18,10 +19,11 @@ use utoipa::IntoResponses;
 #[cfg(test)]
 use super::Problem;
 use crate::HistoryState;
+pub(crate) use crate::json::time;
 use crate::json::{
     CheckCounts, Coverage, Culprit, Event, ExplainedPairs, Gap, Gone, Group, Incident,
     IncidentCounts, IncidentParts, Measured, NodeCounts, OrNewer, PairCounts, RuleState,
-    RulesState, Verdict, WaitingFinding,
+    RulesState, SetupProblem, Verdict, WaitingFinding,
 };
 use crate::pair_matrix::{Cell, MeasuredTime};
 
@@ -92,6 +94,20 @@ impl RulesState {
     }
 }
 
+impl SetupProblem {
+    fn all(snapshot: &Snapshot) -> Vec<Self> {
+        let mut problems = setup::problems(snapshot);
+        // The problems of the rules have this one.
+        problems.retain(|problem| problem.kind != ProblemKind::OtherRules);
+        let shape = |problem: &setup::SetupProblem| Self {
+            kind: problem.kind.as_str().to_owned(),
+            summary: problem.summary(),
+            nodes: problem.nodes.len(),
+        };
+        problems.iter().map(shape).collect()
+    }
+}
+
 impl Verdict {
     pub(crate) fn of(report: &Assessment, snapshot: &Snapshot) -> Self {
         let count = |severity: Severity| {
@@ -125,6 +141,7 @@ impl Verdict {
             reach: Some(&*report.reach)
                 .filter(|reach| **reach != ReachState::default())
                 .map(RulesState::of),
+            setup_problems: Some(SetupProblem::all(snapshot)).filter(|all| !all.is_empty()),
             quoted_incident: report.quoted.map(|id| id.to_string()),
             quoted_silence: report.silence.clone(),
         }
@@ -332,16 +349,6 @@ impl Group {
 
 pub(super) fn names(names: &[NodeName]) -> Vec<String> {
     names.iter().map(|name| name.as_str().to_owned()).collect()
-}
-
-/// Formats a time as RFC 3339 in UTC, in milliseconds. A time after the year 9999 comes from a
-/// broken clock and is shown as the end of that year.
-pub(crate) fn time(at: Wall) -> String {
-    const YEAR_9999_END: u64 = 253_402_300_799_999;
-    humantime::format_rfc3339_millis(
-        UNIX_EPOCH + Duration::from_millis(at.unix_millis().min(YEAR_9999_END)),
-    )
-    .to_string()
 }
 
 impl Measured {

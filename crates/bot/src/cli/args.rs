@@ -118,11 +118,16 @@ fn doctor() -> Command {
 fn alerting() -> Command {
     group("alert", "Test the receiver of alerts").subcommand(
         Command::new("test")
-            .about("Send a test alert and its end to the --alert-url of the bot on this host")
+            .about("Let the running bot send a test alert and its end to each of its receivers")
+            .arg(
+                option("server", "URL", "API of the bot that sends the test [default: the bot on this host]")
+                    .env("CANARY_SERVER"),
+            )
             .args(settings())
             .after_help(
-                "This command reads the same flags, variables and files as the bot.\n\
-                     Exit codes: 0 the receiver accepted the alert, 1 it did not, \
+                "With --alert-url, or if no bot runs here, this command sends the test itself. \
+                 It reads the same flags, variables and files as the bot.\n\
+                     Exit codes: 0 the receivers accepted the alert, 1 one did not or the bot needs a restart, \
                      2 usage or configuration error.",
             ),
     )

@@ -2,6 +2,7 @@
 //! codes.
 
 use std::io::{self, Write as _};
+use std::process::ExitCode;
 
 use canary_net::tls::Material;
 use clap::ArgMatches;
@@ -11,6 +12,8 @@ use crate::client::{AskError, Server};
 use crate::command::error::RunError;
 use crate::command::list::Form;
 use crate::daemon::error::DaemonError;
+use crate::daemon::log;
+use crate::settings::sources::SettingError;
 
 pub(super) const FAILED: u8 = 1;
 pub(super) const USAGE: u8 = 2;
@@ -27,6 +30,13 @@ pub(super) fn print(
 ) -> Result<(), RunError> {
     let mut out = io::stdout().lock();
     write(&mut out).and_then(|()| out.flush()).map_err(RunError::Stdout)
+}
+
+/// Reports mistakes in the settings.
+pub(super) fn refuse(problems: &[SettingError]) -> ExitCode {
+    let lines: Vec<_> = problems.iter().map(|problem| format!("canary-bot: {problem}")).collect();
+    log::say(lines.join("\n"));
+    ExitCode::from(USAGE)
 }
 
 /// Runs requests to a bot until they end.

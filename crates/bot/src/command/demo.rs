@@ -165,7 +165,15 @@ async fn start(
     let stop = CancellationToken::new();
     let (explained, _) = explain(bot.reader(), stop.clone());
     let (reader, content) = (bot.reader(), Content::default());
-    tokio::spawn(api_source::serve(reader, explained.clone(), api, guard, content, stop.clone()));
+    tokio::spawn(api_source::serve(
+        reader,
+        explained.clone(),
+        api,
+        guard,
+        content,
+        None,
+        stop.clone(),
+    ));
     Ok(Shown { bot, url, explained, stop })
 }
 

@@ -6,6 +6,7 @@ mod packets;
 mod pulse;
 mod route;
 mod rules;
+mod setup;
 mod ways_back;
 
 use std::collections::BTreeSet;
@@ -522,6 +523,7 @@ impl<W: Write> FindingWriter<'_, W> {
         if let Ok(pulse) = server.get("/api/v2/pulse").await {
             self.about_pulse(&pulse)?;
         }
+        self.about_setup(&server).await?;
         self.clock(&server.get("/api/v2/nodes?limit=10000").await.map(offsets).unwrap_or_default())
     }
 

@@ -221,6 +221,9 @@ impl Status {
         if let Some(problem) = &verdict.history_problem {
             writeln!(out, "history    not stored on disk: {}", printable(problem))?;
         }
+        for problem in verdict.setup_problems.iter().flatten() {
+            writeln!(out, "set-up     {}", printable(&problem.summary))?;
+        }
         self.write_breaks(out)?;
         self.write_waiting(out)?;
         if incidents.is_empty() {

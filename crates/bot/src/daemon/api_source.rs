@@ -1,25 +1,30 @@
 //! Connects a bot with its API.
 
 use std::ops::RangeInclusive;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use canary_api::{
-    Content, DetailFuture, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing,
-    Routing, Source, Summarizing, Transport,
+    Content, DetailFuture, FileReview, HistoryState, Messages, PeerMark, Recalled, Recalling,
+    Removing, Routing, Source, Summarizing, Transport,
 };
-use canary_core::{MemberView, NodeName, SentAlerts, Snapshot};
+use canary_core::{MemberView, NodeName, NotRemoved, RowEntry, SentAlerts, Snapshot};
 use canary_history::{Minute, StoredEvent, Summary, Wanted};
 use canary_insight::Assessment;
+use canary_insight::restarts::Restarts;
 use canary_insight::silences::Silence;
-use canary_net::Guard;
+use canary_net::{Boxed, Guard};
 use canary_node::{Direction, Kind, Reader};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::daemon::diagnosis::{Explained, explain};
 use crate::daemon::history::Archive;
-use crate::daemon::kept;
+use crate::daemon::setup::Reviews;
+use crate::daemon::{kept, restarts, run_apart};
+
+/// How long a bot that ends waits for its disk.
+const LAST_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
 /// health paths. Clients present one of the tokens of `guard`. `content` selects what the API
@@ -29,6 +34,18 @@ pub async fn serve_api(
     listener: std::net::TcpListener,
     guard: Guard,
     content: Content,
+    stop: CancellationToken,
+) {
+    serve_with_reviews(reader, listener, guard, content, None, stop).await;
+}
+
+/// Like [`serve_api`], for a bot that may have configuration files.
+pub(crate) async fn serve_with_reviews(
+    reader: Reader,
+    listener: std::net::TcpListener,
+    guard: Guard,
+    content: Content,
+    reviews: Option<Reviews>,
     stop: CancellationToken,
 ) {
     // A listener belongs to the runtime that polls it. So it is registered here, no matter where it
@@ -42,7 +59,7 @@ pub async fn serve_api(
             }
         };
     let (explained, explaining) = explain(reader.clone(), stop.clone());
-    let serving = serve(reader, explained, listener, guard, content, stop.clone());
+    let serving = serve(reader, explained, listener, guard, content, reviews, stop.clone());
     tokio::pin!(serving);
     tokio::select! {
         () = &mut serving => return,
@@ -65,6 +82,7 @@ pub(crate) async fn serve(
     listener: TcpListener,
     guard: Guard,
     content: Content,
+    reviews: Option<Reviews>,
     stop: CancellationToken,
 ) {
     if let Some(directory) = &content.history.directory {
@@ -80,8 +98,15 @@ pub(crate) async fn serve(
     let facts = kept::follow(reader.clone(), guard.tls.clone(), content.history.directory.clone());
     let facts = stop.clone().run_until_cancelled_owned(facts);
     canary_net::spawn(async { facts.await.unwrap_or_default() });
+    let restarts = Arc::<Mutex<Restarts>>::default();
+    let directory = content.history.directory.clone();
+    let following =
+        restarts::follow(reader.clone(), Arc::clone(&restarts), directory, stop.clone());
+    let following = run_apart("restarts", following).inspect_err(|error| {
+        tracing::error!(%error, "nodes that restart are not followed, because no thread can be started");
+    });
     let config = canary_api::Config { guard, content, version: crate::VERSION };
-    let source = ReaderSource { reader, explained, archive: archive.clone() };
+    let source = ReaderSource { reader, explained, archive: archive.clone(), restarts, reviews };
     let serving = canary_api::serve(listener, config, Arc::new(source), stop);
     match archive.clone() {
         None => serving.await,
@@ -94,12 +119,17 @@ pub(crate) async fn serve(
     if let Some(archive) = archive {
         archive.close().await;
     }
+    if let Ok(following) = following {
+        let _ = tokio::time::timeout(LAST_WRITE_TIMEOUT, following).await;
+    }
 }
 
 struct ReaderSource {
     reader: Reader,
     explained: Explained,
     archive: Option<Arc<Archive>>,
+    restarts: Arc<Mutex<Restarts>>,
+    reviews: Option<Reviews>,
 }
 
 impl Source for ReaderSource {
@@ -131,7 +161,14 @@ impl Source for ReaderSource {
 
     fn remove(&self, name: NodeName, by: String) -> Removing {
         let reader = self.reader.clone();
-        Box::pin(async move { reader.remove(name, by).await })
+        // A bot that started after the goodbye knows the node only from this list.
+        let was_expected = canary_net::lock(&self.restarts).forget(&name);
+        Box::pin(async move {
+            match reader.remove(name, by).await {
+                Err(NotRemoved::Unknown) if was_expected => Ok(()),
+                result => result,
+            }
+        })
     }
 
     fn recall(&self, wanted: Wanted) -> Recalling {
@@ -188,6 +225,17 @@ impl Source for ReaderSource {
 
     fn publish_sent_alerts(&self, alerts: SentAlerts) -> bool {
         self.reader.publish_sent_alerts(alerts)
+    }
+
+    fn publish(&self, entry: RowEntry) -> bool {
+        self.reader.publish_entry(entry, true)
+    }
+
+    fn review_files(&self) -> Boxed<FileReview> {
+        match self.reviews.clone() {
+            Some(reviews) => Box::pin(reviews.fresh()),
+            None => Box::pin(async { FileReview::default() }),
+        }
     }
 
     fn transport(&self) -> Transport {

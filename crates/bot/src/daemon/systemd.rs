@@ -1,6 +1,7 @@
 //! Notifies a supervisor such as systemd (sd_notify) that the bot is ready, that its loop runs, and
 //! that it stops. Without a supervisor, this does nothing.
 
+use std::path::Path;
 use std::time::Duration;
 
 use canary_node::Reader;
@@ -18,6 +19,13 @@ pub(crate) fn ready() {
 /// Reports that the bot is leaving the mesh.
 pub(crate) fn stopping() {
     notify(&[NotifyState::Stopping]);
+}
+
+/// Whether the bot stops for a restart or a reboot. The unit then creates this entry before it sends
+/// the signal. Only root can ask systemd at that time, because D-Bus may have stopped.
+pub(crate) fn will_return() -> bool {
+    let directory = std::env::var_os("RUNTIME_DIRECTORY");
+    directory.is_some_and(|directory| Path::new(&directory).join("returning").exists())
 }
 
 /// Notifies the watchdog, if there is one, while the loop of the bot runs. If the bot hangs, the

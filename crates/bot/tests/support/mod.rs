@@ -20,6 +20,7 @@ pub mod puppet;
 pub mod routers;
 pub mod tools;
 pub mod web;
+pub mod webhook;
 pub mod zones;
 
 use std::collections::BTreeSet;

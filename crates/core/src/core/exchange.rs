@@ -45,15 +45,13 @@ impl Core {
         };
         if let Some(member) = cx.members.get_mut(from) {
             if self.leaving && !member.is_dialled {
-                let mut goodbye = cx.members.me().entry(0, cx.now.time);
-                goodbye.line.left = true;
                 self.callers_left.retain(|caller| *caller != from);
                 if self.callers_left.is_empty() && cx.deadlines.timers.at(Timer::Leave).is_some() {
                     // This answer must still be sent.
                     cx.deadlines.timers.set_earlier(Timer::Leave, cx.now.time + LEAVE_TIME);
                 }
-                let answer = Exchange { entries: vec![goodbye], ..Exchange::default() };
-                return cx.reply(id, Response::Exchange(Box::new(answer)));
+                let answer = self.goodbye();
+                return self.cx.reply(id, Response::Exchange(Box::new(answer)));
             }
             if exchange.range == Some(InstanceRange::NOBODY) && !exchange.entries.is_empty() {
                 member.called_at = Some(cx.now.time);
@@ -63,6 +61,19 @@ impl Core {
         let reaction = self.merge(from, exchange, range, is_pushed);
         let answer = self.gossip.answer(from, reaction, is_pushed, &mut self.cx);
         self.cx.reply(id, Response::Exchange(Box::new(answer)));
+    }
+
+    /// The message that this bot leaves. If it will return, its row says so, and no peer could ask
+    /// for that row later.
+    pub(super) fn goodbye(&self) -> Exchange {
+        let now = self.cx.now.time;
+        let mut entry = self.cx.members.me().entry(0, now);
+        entry.line.left = true;
+        let mut goodbye = Exchange { entries: vec![entry], ..Exchange::default() };
+        if let Some(row) = self.gossip.rows.row(ME).filter(|_| self.publisher.is_returning()) {
+            goodbye.rows.extend(RowNews::since(entry.instance, row, 0, now));
+        }
+        goodbye
     }
 
     pub(super) fn exchange_answered(

@@ -25,6 +25,14 @@ pub enum Topic {
     Checks,
     /// The lifetime of the own certificate.
     Certificate,
+    /// Digests of the settings.
+    Settings,
+    /// The state of the deliveries of alerts.
+    Deliveries,
+    /// The source leaves for a restart or a reboot. This entry travels with its goodbye.
+    Returning,
+    /// The nodes that are expected back.
+    Restarts,
 }
 
 /// The packed data of one topic.
@@ -47,6 +55,10 @@ impl RowEntry {
 pub(crate) struct Entries(BTreeMap<Topic, (Time, Box<[u8]>)>);
 
 impl Entries {
+    pub(crate) fn has(&self, topic: Topic) -> bool {
+        self.0.contains_key(&topic)
+    }
+
     pub(crate) fn replace(&mut self, RowEntry { topic, packed }: RowEntry, now: Time) {
         self.0.insert(topic, (now, packed));
         self.0.retain(|_, (_, packed)| !packed.is_empty());

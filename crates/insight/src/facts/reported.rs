@@ -31,6 +31,8 @@ pub(crate) enum Reported {
     VersionSkew { usual: Release, nodes_by_release: BTreeMap<Release, usize> },
     /// This bot knows no other node, and no target admits it.
     Alone { why: WhyAlone, problems: Vec<JoinProblem> },
+    /// The nodes left for a restart or a reboot, and are overdue.
+    NotBack,
     /// The host asks to join, and is refused.
     RefusedHost(RefusedJoiner),
 }

@@ -60,6 +60,10 @@ impl Key {
         Self(format!("certificate_expired {node}"))
     }
 
+    pub(crate) fn not_back(node: &NodeName) -> Self {
+        Self(format!("node_not_back {node}"))
+    }
+
     pub(crate) fn refused_host(culprit: &Culprit) -> Self {
         Self(format!("node_refused {culprit}"))
     }

@@ -185,6 +185,8 @@ pub enum Subkind {
     ForbiddenConnection,
     /// Pairs are slower, or lose more packets, than their rule allows.
     LimitExceeded,
+    /// A bot stopped for a restart or a reboot, and has not come back.
+    NodeNotBack,
 }
 
 /// All subkinds.
@@ -208,6 +210,7 @@ pub const SUBKINDS: &[Subkind] = &[
     Subkind::ManyPairsFail,
     Subkind::ForbiddenConnection,
     Subkind::LimitExceeded,
+    Subkind::NodeNotBack,
 ];
 
 impl Subkind {
@@ -220,6 +223,7 @@ impl Subkind {
         Self::NamesNotResolved,
         Self::CheckFailed,
         Self::ForbiddenConnection,
+        Self::NodeNotBack,
     ];
 
     /// The lower-case name, as in metrics and APIs.
@@ -244,6 +248,7 @@ impl Subkind {
             Self::ManyPairsFail => "many_pairs_fail",
             Self::ForbiddenConnection => "forbidden_connection",
             Self::LimitExceeded => "limit_exceeded",
+            Self::NodeNotBack => "node_not_back",
         }
     }
 }

@@ -100,6 +100,7 @@ impl Headline<'_> {
         let among = if from == to { format!("among {from}") } else { way.clone() };
         match subkind {
             Subkind::NodeRefused => format!("{who} {is} refused"),
+            Subkind::NodeNotBack => format!("{who} did not come back from a restart"),
             Subkind::LargePacketsLost => format!("Large packets {way} {are} lost"),
             Subkind::ShortBreaks => format!("Connections {way} {have} short breaks"),
             Subkind::ConnectionsCut => format!("Open connections {way} {are} cut"),

@@ -61,6 +61,7 @@ pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draf
             draft.evidence.extend(problems.iter().map(join_problem));
             draft
         }
+        Reported::NotBack => not_back(culprit),
         Reported::RefusedHost(joiner) => refused_host(joiner, now),
     }
 }
@@ -71,6 +72,16 @@ pub(super) fn certificate_expires(owner: &Culprit, at: Wall) -> Draft {
     let mut draft = Draft::new(head, "renew it");
     draft.has_since = false;
     draft
+}
+
+fn not_back(culprit: &Culprit) -> Draft {
+    let nodes = culprit.nodes();
+    let has = inflect(nodes.len(), "has", "have");
+    Draft::new(
+        format!("{} stopped for a restart or a reboot, and {has} been away", list(nodes)),
+        "see whether the host is up, and read `journalctl -u canary-bot` there",
+    )
+    .with_evidence("this incident ends when the bot is back, or by `canary-bot forget`".to_owned())
 }
 
 fn wrong_clock(node: &Culprit, ahead_millis: i64) -> Draft {

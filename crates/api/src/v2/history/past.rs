@@ -413,6 +413,7 @@ impl Past {
             history_problem: None,
             checks: None,
             reach: None,
+            setup_problems: None,
             quoted_incident: self.open.first().map(|first| first.incident.id.clone()),
             quoted_silence: self.open.first().and_then(Episode::quoted_silence),
         }

@@ -1,0 +1,111 @@
+//! Sends test alerts, from a command or from the running bot.
+
+use std::time::Duration;
+
+use canary_core::{MeshName, NodeName};
+use canary_insight::{DueAlert, MessageKind};
+use http::StatusCode;
+
+use super::deliveries::Deliveries;
+use super::message::{self, Reporter};
+use super::receiver::{AlertProtocol, AlertReceiver};
+use super::share::Share;
+use crate::json::ReceiverTest;
+use crate::outbound::{Delivered, Link, PostError};
+use crate::state::Api;
+
+/// The longest time for the test of one receiver. It leaves a slow one the time for an answer.
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(100);
+/// Chat tools accept about one message a second. They may ask for a longer pause, up to this one.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(1100), Duration::from_secs(10));
+/// How often a message is repeated if the receiver asks for a pause.
+const REPEATS_MAX: usize = 3;
+
+impl AlertReceiver {
+    /// Sends a test alert and its end to this one receiver in the name of a node, and returns what it
+    /// answered to each message. The alert of an Alertmanager ends by itself after some minutes:
+    /// if it ended at once, no person would be notified.
+    ///
+    /// # Errors
+    ///
+    /// If the receiver does not accept a message. The text says why.
+    pub async fn test(
+        &self,
+        mesh: &MeshName,
+        node: &NodeName,
+        version: &str,
+    ) -> Result<Vec<String>, String> {
+        self.send_tests(mesh, node, version).await.map_err(|problem| problem.why)
+    }
+
+    async fn send_tests(
+        &self,
+        mesh: &MeshName,
+        node: &NodeName,
+        version: &str,
+    ) -> Result<Vec<String>, PostError> {
+        let is_alertmanager = self.protocol == AlertProtocol::Alertmanager;
+        let kinds = [MessageKind::Opened, MessageKind::Ended];
+        let from = Reporter::new(mesh, node, self.page());
+        let (mut answers, mut link) = (Vec::new(), Link::default());
+        for kind in kinds.into_iter().take(if is_alertmanager { 1 } else { 2 }) {
+            let message = message::test(kind, node, canary_net::clock::wall());
+            let answer = self.send_patiently(&message, &from, version, &mut link).await;
+            let answer = answer.map_err(|mut problem| {
+                if is_alertmanager && problem.status == Some(StatusCode::NOT_FOUND) {
+                    problem.why += "; if it is no Alertmanager, write the URL with its path";
+                }
+                problem
+            })?;
+            let missed = answer.missed.iter().map(|why| format!(", but {why}"));
+            answers.push(format!("{}{}", answer.status, missed.collect::<String>()));
+        }
+        Ok(answers)
+    }
+
+    /// Repeats a message that exceeds the rate limit of the receiver, as real alerts do.
+    async fn send_patiently(
+        &self,
+        message: &DueAlert,
+        from: &Reporter<'_>,
+        version: &str,
+        link: &mut Link,
+    ) -> Result<Delivered, PostError> {
+        for _ in 0..REPEATS_MAX {
+            link.close();
+            match self.send(message, from, version, link).await {
+                Err(problem) if problem.status == Some(StatusCode::TOO_MANY_REQUESTS) => {
+                    let asked = problem.wait.unwrap_or_default();
+                    tokio::time::sleep(asked.clamp(PAUSES.0, PAUSES.1)).await;
+                }
+                answer => return answer,
+            }
+        }
+        self.send(message, from, version, link).await
+    }
+}
+
+/// Tests all receivers of the running bot. Each result counts as its latest delivery.
+pub(crate) async fn test_all(api: &Api, deliveries: &Deliveries) -> Vec<ReceiverTest> {
+    let me = api.source.snapshot().me.clone();
+    let test = async |(receiver, share): (&AlertReceiver, Share)| {
+        let sending = receiver.send_tests(&me.mesh, &me.name, api.version);
+        let result = tokio::time::timeout(TEST_TIMEOUT, sending).await;
+        let result = result.unwrap_or_else(|_| Err(PostError::late(TEST_TIMEOUT)));
+        deliveries.set_failure(share.number(), result.as_ref().err().map(super::failure_of));
+        ReceiverTest::of(receiver, result.map_err(|problem| problem.why))
+    };
+    let mut tests = Vec::new();
+    for receiver in deliveries.receivers.iter().flat_map(Share::all) {
+        tests.push(test(receiver));
+    }
+    futures_util::future::join_all(tests).await
+}
+
+impl ReceiverTest {
+    /// The shape for the result of [`AlertReceiver::test`].
+    pub fn of(receiver: &AlertReceiver, result: Result<Vec<String>, String>) -> Self {
+        let problem = result.as_ref().err().cloned();
+        Self { receiver: receiver.url.to_string(), answers: result.unwrap_or_default(), problem }
+    }
+}

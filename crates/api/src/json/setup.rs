@@ -1,0 +1,55 @@
+//! The set-up of the bots, and the test of their receivers.
+
+use serde::{Deserialize, Serialize};
+
+/// A reason why the mesh may send no alert, or a setting that differs between hosts.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct SetupProblem {
+    /// `delivery_fails`, `would_not_start`, `needs_restart`, `no_receiver`, `one_receiver`,
+    /// `other_receivers` or `other_checks`.
+    pub kind: String,
+    /// The problem and its remedy. It names some of the nodes.
+    pub summary: String,
+    /// The number of nodes that have the problem.
+    pub nodes: usize,
+}
+
+/// The settings that the answering bot runs with, compared with its files as they are now.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Setup {
+    /// The answering bot.
+    pub node: String,
+    /// A digest of its receivers of alerts, with their options. 0 if it has none.
+    pub receivers_digest: u32,
+    /// Its configuration file. Null if it has none.
+    pub config_file: Option<String>,
+    /// Whether its files have other settings than those in force.
+    pub needs_restart: bool,
+    /// Why the bot would not start with these files, with its own user and variables.
+    pub errors: Vec<String>,
+}
+
+impl Setup {
+    pub const PATH: &str = "/api/v2/setup";
+}
+
+/// The results of a test alert.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct AlertTest {
+    /// One result for each receiver of the answering bot.
+    pub receivers: Vec<ReceiverTest>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReceiverTest {
+    /// The URL of the receiver, without its secret parts.
+    pub receiver: String,
+    /// Its answers to the test alert and to its end. Empty if it refused one.
+    pub answers: Vec<String>,
+    /// Why it did not accept a message. Null if it accepted all.
+    pub problem: Option<String>,
+}

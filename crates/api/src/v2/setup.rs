@@ -1,0 +1,85 @@
+//! Lets the running bot test its own set-up.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, State};
+use axum::{Extension, Json};
+use http::{HeaderMap, StatusCode};
+
+use super::Problem;
+use crate::alerts::deliveries::Deliveries;
+use crate::alerts::{receivers_digest, trial};
+use crate::json::{AlertTest, Setup};
+use crate::state::Api;
+use crate::token::is_operator;
+
+/// Compares the settings of the answering bot with its files.
+///
+/// The bot reads the files again, with its own user and variables. It applies nothing.
+#[cfg_attr(test, utoipa::path(get, path = "/api/v2/setup", responses((status = 200, body = Setup), super::views::Refusals)))]
+pub(super) async fn setup(
+    State(api): State<Arc<Api>>,
+    Extension(deliveries): Extension<Arc<Deliveries>>,
+) -> Json<Setup> {
+    let files = api.source.review_files().await;
+    Json(Setup {
+        node: api.source.snapshot().me.name.to_string(),
+        receivers_digest: receivers_digest(deliveries.receivers.as_ref()),
+        config_file: files.path,
+        needs_restart: files.needs_restart,
+        errors: files.errors,
+    })
+}
+
+/// Lets the answering bot send a test alert and its end to each of its receivers.
+///
+/// A request from another host needs a token from `--operator-token-file`. The answer takes up to
+/// 100 seconds.
+#[cfg_attr(test, utoipa::path(
+    post,
+    path = "/api/v2/alerts/test",
+    responses(
+        (status = 200, body = AlertTest),
+        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token allows only reading."),
+        (status = 409, body = Problem, content_type = "application/problem+json", description = "Another test is running."),
+        super::views::Refusals
+    )
+))]
+pub(super) async fn test_alert(
+    State(api): State<Arc<Api>>,
+    Extension(deliveries): Extension<Arc<Deliveries>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> Result<Json<AlertTest>, Problem> {
+    if !is_operator(&api, &headers) && !is_on_this_host(peer, &headers) {
+        let detail = "a test from another host needs a token of --operator-token-file";
+        return Err(Problem::new(StatusCode::FORBIDDEN, detail));
+    }
+    let Ok(_only_test) = deliveries.tests.try_acquire() else {
+        return Err(Problem::new(StatusCode::CONFLICT, "another test is running; try again later"));
+    };
+    Ok(Json(AlertTest { receivers: trial::test_all(&api, &deliveries).await }))
+}
+
+/// Whether the client has an address of this host, and does not say that it is a proxy.
+fn is_on_this_host(client: SocketAddr, headers: &HeaderMap) -> bool {
+    let is_proxy =
+        ["forwarded", "x-forwarded-for", "via"].iter().any(|name| headers.contains_key(*name));
+    // The kernel sends to an own address from that address.
+    let source = || {
+        let socket = std::net::UdpSocket::bind(SocketAddr::new(unspecified(client), 0))?;
+        socket.connect(client)?;
+        socket.local_addr()
+    };
+    let is_own = client.ip().to_canonical().is_loopback()
+        || source().is_ok_and(|source| source.ip() == client.ip());
+    is_own && !is_proxy
+}
+
+fn unspecified(like: SocketAddr) -> std::net::IpAddr {
+    match like {
+        SocketAddr::V4(_) => std::net::Ipv4Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => std::net::Ipv6Addr::UNSPECIFIED.into(),
+    }
+}

@@ -1,0 +1,44 @@
+//! Reports whether the mesh can send alerts, and whether the running bot has the present settings.
+
+use std::io::{self, Write};
+
+use canary_api::json::{Setup, Verdict};
+
+use super::{FindingWriter, Severity};
+use crate::client::Server;
+use crate::settings::changes::UNREADABLE_REMEDY;
+
+impl<W: Write> FindingWriter<'_, W> {
+    /// A bot of an earlier release reports nothing of this.
+    pub(super) async fn about_setup(&mut self, server: &Server) -> io::Result<()> {
+        let Ok(setup) = server.get::<Setup>(Setup::PATH).await else { return Ok(()) };
+        for error in &setup.errors {
+            let found = format!("the running bot would not start again: {error}");
+            self.problem("settings", found, UNREADABLE_REMEDY)?;
+        }
+        if setup.needs_restart && setup.errors.is_empty() {
+            self.warn("settings", "they have changed since the bot started", "restart it")?;
+        }
+        let Ok(Verdict { setup_problems, .. }) = server.get("/api/v2/verdict").await else {
+            return Ok(());
+        };
+        let problems = setup_problems.unwrap_or_default();
+        if problems.is_empty() {
+            return self.ok("set-up", "all bots have the same receivers and checks");
+        }
+        for problem in problems {
+            let severity = match problem.kind.as_str() {
+                "no_receiver" => Severity::Note,
+                // This host was reported above.
+                "needs_restart" | "would_not_start"
+                    if setup.needs_restart && problem.nodes == 1 =>
+                {
+                    continue;
+                }
+                _ => Severity::Warning,
+            };
+            self.add(severity, "set-up", problem.summary, None)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,83 @@
+//! Publishes the settings that a bot runs with, and whether its files have changed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_api::FileReview;
+use canary_insight::setup::SettingsEntry;
+use canary_net::Alarm;
+use canary_node::Reader;
+use tokio::sync::{Notify, watch};
+use tracing::warn;
+
+use crate::settings::Settings;
+use crate::settings::changes::ConfigFiles;
+
+/// How often the files are read again.
+const INTERVAL: Duration = Duration::from_secs(5);
+/// How long a request waits for a new review. A lost mount may block it.
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Requests reviews of the files. Any number of requests share one review.
+#[derive(Clone, Debug)]
+pub(crate) struct Reviews {
+    wanted: Arc<Notify>,
+    latest: watch::Receiver<FileReview>,
+}
+
+impl Reviews {
+    /// The state of the files now, or the latest known one if they cannot be read in time.
+    pub(crate) async fn fresh(mut self) -> FileReview {
+        self.latest.mark_unchanged();
+        self.wanted.notify_one();
+        let _ = tokio::time::timeout(REVIEW_TIMEOUT, self.latest.changed()).await;
+        self.latest.borrow().clone()
+    }
+}
+
+/// Returns a task that never ends. It reads files, so it needs a thread of its own.
+pub(crate) fn follow(
+    reader: Reader,
+    settings: &Settings,
+    files: Option<Arc<ConfigFiles>>,
+) -> (Reviews, impl Future<Output = ()> + use<>) {
+    let (reviewed, latest) = watch::channel(FileReview::default());
+    let reviews = Reviews { wanted: Arc::default(), latest };
+    let wanted = Arc::clone(&reviews.wanted);
+    let checks = settings.checks_digest();
+    let receivers = canary_api::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
+    let task = async move {
+        let (mut published, mut alarm) = (None, Alarm::default());
+        loop {
+            let review = files.as_ref().map(|files| files.review()).unwrap_or_default();
+            let FileReview { needs_restart, errors, .. } = &review;
+            let (needs_restart, would_not_start) = (*needs_restart, !errors.is_empty());
+            let entry = SettingsEntry { checks, receivers, needs_restart, would_not_start };
+            let is_urgent = published.is_some();
+            if published != Some(entry)
+                && entry.pack().is_some_and(|packed| reader.publish_entry(packed, is_urgent))
+            {
+                published = Some(entry);
+                log(&review);
+            }
+            reviewed.send_replace(review);
+            tokio::select! {
+                () = alarm.tick(INTERVAL) => {}
+                () = wanted.notified() => {}
+            }
+        }
+    };
+    (reviews, task)
+}
+
+fn log(review: &FileReview) {
+    if !review.errors.is_empty() {
+        let errors = review.errors.join("; ");
+        warn!(
+            errors,
+            "the settings have changed, and this bot would not start with them; correct them"
+        );
+    } else if review.needs_restart {
+        warn!("the settings have changed, and are not in force; restart this bot");
+    }
+}

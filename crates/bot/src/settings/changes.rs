@@ -1,0 +1,112 @@
+//! Finds out whether the files of a running bot have other settings than those in force.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use canary_api::FileReview;
+use canary_core::stable_hash;
+use canary_node::Check;
+
+use super::Settings;
+use super::flags::FLAGS;
+use super::sources::{Origin, Sources, written_beside};
+
+/// The advice for settings that work for a command, and not for the running bot.
+pub(crate) const UNREADABLE_REMEDY: &str = "the service has its own user and variables; \
+    give it a secret file by running `canary-bot join` or `init` again with this setting";
+
+/// The configuration file of a bot, and the settings with which the bot started.
+#[derive(Debug)]
+pub(crate) struct ConfigFiles {
+    path: PathBuf,
+    started_with: Sources,
+    /// The state of the files that systemd reads for the bot, at its start.
+    handed_over: Vec<Option<Stamp>>,
+}
+
+/// Shows a change of a file that the bot may not read.
+#[derive(Debug, PartialEq, Eq)]
+struct Stamp {
+    modified: i64,
+    modified_nanos: i64,
+    bytes: u64,
+}
+
+impl ConfigFiles {
+    /// `None` if the bot has no file that can be read again.
+    pub(crate) fn of(sources: &Sources) -> Option<Self> {
+        let path = std::path::absolute(sources.get("config")?.values.last()?).ok()?;
+        let handed_over = handed_over(&path);
+        path.is_file().then(|| Self { path, started_with: sources.clone(), handed_over })
+    }
+
+    /// Reads the files again. This blocks for as long as their file system does.
+    pub(crate) fn review(&self) -> FileReview {
+        let (mut sources, mut problems) = (Sources::default(), Vec::new());
+        for flag in FLAGS {
+            let given = self.started_with.get(flag.name);
+            if let Some(given) = given.filter(|given| !matches!(given.origin, Origin::File(..))) {
+                sources.set(flag.name, given.clone());
+            }
+        }
+        sources.add_file(&self.path, &mut problems);
+        if written_beside(&self.path).exists() {
+            sources.add_file(&written_beside(&self.path), &mut problems);
+        }
+        let differs = |name| values(&sources, name) != values(&self.started_with, name);
+        let has_changed = !problems.is_empty() || FLAGS.iter().any(|flag| differs(flag.name));
+        let errors = match has_changed {
+            true => Settings::parse(&sources, problems).err().unwrap_or_default(),
+            false => Vec::new(),
+        };
+        FileReview {
+            path: Some(self.path.display().to_string()),
+            needs_restart: has_changed || handed_over(&self.path) != self.handed_over,
+            errors: errors.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+fn values<'a>(sources: &'a Sources, name: &str) -> Option<&'a [String]> {
+    sources.get(name).map(|given| given.values.as_slice())
+}
+
+/// The files beside the configuration from which systemd takes variables and credentials. It does so
+/// only when the service starts.
+fn handed_over(config: &Path) -> Vec<Option<Stamp>> {
+    let mut names = vec!["environment".into()];
+    if let Some(Ok(credentials)) = std::env::var_os("CREDENTIALS_DIRECTORY").map(std::fs::read_dir)
+    {
+        names.extend(credentials.flatten().map(|credential| credential.file_name()));
+    }
+    names.sort_unstable();
+    let stamp = |name| {
+        let file = std::fs::metadata(config.with_file_name(name)).ok()?;
+        Some(Stamp { modified: file.mtime(), modified_nanos: file.mtime_nsec(), bytes: file.len() })
+    };
+    names.into_iter().map(stamp).collect()
+}
+
+impl Settings {
+    /// A digest of the checks. Their order, and the paths of their secret files, do not count.
+    pub(crate) fn checks_digest(&self) -> u32 {
+        let text = |check: &Check| match check {
+            Check::Http(url) => {
+                let options = url.options().filter(|(name, _)| !name.ends_with("-file"));
+                let options: BTreeMap<_, _> = options.collect();
+                format!("{url} {options:?}")
+            }
+            Check::Host => "host".to_owned(),
+            Check::Dns(name) => format!("dns {name}"),
+            Check::Tcp(target) => format!("tcp {target}"),
+            Check::Closed(target) => format!("closed {target}"),
+        };
+        let texts: BTreeSet<_> = self.checks.iter().map(text).collect();
+        // 0 sorts first, so a tie between bots with checks and bots without names the latter.
+        match texts.is_empty() {
+            true => 0,
+            false => stable_hash(Vec::from_iter(texts).join("\n").bytes()) as u32,
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Tests that running bots say when they could not alert, and that the commands ask them.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::Output;
+use std::time::Duration;
+
+use crate::support::pki::Directory;
+use crate::support::webhook::Webhook;
+use crate::support::{
+    Bot, Plan, TOKEN, assert_contains, assert_exit, bot_command, eventually, free_port_at, mesh_of,
+    own_address, patience, plans, secs, stderr, stdout,
+};
+
+const LIMIT: Duration = secs(30);
+
+/// The kinds of the problems beside the verdict of a bot.
+fn problems(bot: &Bot) -> Vec<String> {
+    let all = bot.verdict()["setup_problems"].as_array().cloned().unwrap_or_default();
+    all.iter().map(|problem| problem["kind"].as_str().unwrap().to_owned()).collect()
+}
+
+#[track_caller]
+fn wait_for(bot: &Bot, kinds: &[&str]) {
+    eventually!(patience(LIMIT), || problems(bot) == kinds, "{:?}", problems(bot));
+}
+
+/// Runs a command with the settings of a bot, as on its host.
+fn on_host(plan: &Plan, command: &[&str]) -> Output {
+    let mut program = bot_command();
+    program.args(command).args(plan.flags()).args(&plan.more).args(["--token", TOKEN]);
+    program.output().unwrap()
+}
+
+#[test]
+fn every_bot_names_the_hosts_whose_settings_differ_and_stays_healthy() {
+    let url = format!("--alert-url=http://{}/hook", free_port_at(own_address()));
+    let mut plans = plans(3);
+    plans[2].add(&[&url]);
+    let mut bots = mesh_of(&plans);
+    wait_for(&bots[0], &["one_receiver"]);
+    let (is_healthy, status) = bots[0].ask(&["status"]);
+    assert!(is_healthy, "{status}");
+    assert_contains(&status, &["set-up     Only bot-02 has a receiver of alerts"]);
+
+    bots[1].signal("TERM");
+    assert!(bots[1].ended(LIMIT).is_some());
+    let check = format!("--check=tcp:{}", plans[0].mesh());
+    plans[1].add(&[&url, &check]);
+    bots[1] = plans[1].start();
+    wait_for(&bots[2], &["other_receivers", "other_checks"]);
+    let (_, status) = bots[2].ask(&["status"]);
+    assert_contains(&status, &["bot-00 has other receivers", "bot-01 has other checks"]);
+    assert_eq!(bots[2].metric("canary_setup_problem_nodes", "other_checks"), 1.0);
+}
+
+#[test]
+fn a_changed_file_fails_the_test_of_alerts_until_the_bot_is_restarted() {
+    let (directory, webhook) = (Directory::new(), Webhook::start());
+    let mut plans = plans(2);
+    plans[0].add(&["--config", &directory.write("config.toml", "")]);
+    let mut bots = mesh_of(&plans);
+    wait_for(&bots[1], &["no_receiver"]);
+
+    directory.write("config.toml", "# Only a comment.\n");
+    assert!(!stderr(&on_host(&plans[0], &["config", "check"])).contains("restart"));
+    directory.write("config.toml", &format!("alert-url = 'http://{}/hook'", webhook.address));
+    assert_exit(&on_host(&plans[0], &["alert", "test"]), 1, &["restart it"]);
+    assert_exit(&on_host(&plans[0], &["config", "check"]), 0, &["restart it"]);
+    assert_contains(&stdout(&on_host(&plans[0], &["doctor"])), &["changed since the bot started"]);
+    wait_for(&bots[1], &["needs_restart", "no_receiver"]);
+    assert_eq!(webhook.texts(), [""; 0]);
+
+    bots[0].signal("TERM");
+    assert!(bots[0].ended(LIMIT).is_some());
+    assert_exit(&on_host(&plans[0], &["alert", "test"]), 0, &["no bot runs on this host"]);
+    bots[0] = plans[0].start();
+    wait_for(&bots[1], &["one_receiver"]);
+    assert_exit(&on_host(&plans[0], &["alert", "test"]), 0, &["the running bot bot-00 has sent"]);
+    assert_eq!(webhook.texts().len(), 4);
+}
+
+#[test]
+fn the_running_bot_refuses_a_secret_file_that_only_the_command_can_read() {
+    let directory = Directory::new();
+    let mut plan = plans(1).remove(0);
+    plan.add(&["--config", &directory.write("config.toml", "")]);
+    let mut elsewhere = bot_command();
+    elsewhere.current_dir(&directory.0);
+    let bot = plan.start_by(elsewhere);
+    bot.wait_for_log(LIMIT, "started");
+    // The relative path leads to a file for the command alone, as the mode 600 does for root.
+    directory.write("config.toml", "alert-url = 'https://pager.example/x#token-file=key'");
+    let home = Directory::new();
+    let key = home.write("key", "the-key-of-the-pager");
+    std::fs::set_permissions(key, std::fs::Permissions::from_mode(0o600)).unwrap();
+    let mut check = bot_command();
+    check.current_dir(&home.0).args(["config", "check", "--token", TOKEN]);
+    let output = check.args(plan.flags()).args(&plan.more).output().unwrap();
+    assert_exit(&output, 2, &["the running bot would not start again", "token-file"]);
+    wait_for(&bot, &["would_not_start", "no_receiver"]);
+}
+
+#[test]
+fn a_delivery_that_fails_is_known_to_every_bot_until_one_works() {
+    let (directory, address) = (Directory::new(), free_port_at(own_address()));
+    let config =
+        directory.write("config.toml", &format!("alert-url = 'http://{address}/a-secret'"));
+    let mut plans = plans(2);
+    plans.iter_mut().for_each(|plan| plan.add(&["--config", &config]));
+    let bots = mesh_of(&plans);
+    wait_for(&bots[1], &[]);
+    assert_exit(&on_host(&plans[0], &["alert", "test"]), 1, &["Connection refused"]);
+    wait_for(&bots[1], &["delivery_fails"]);
+    assert_contains(&bots[1].ask(&["status"]).1, &["fails on bot-00 (no connection)"]);
+
+    let _webhook = Webhook::listen(address, None);
+    assert_exit(&on_host(&plans[0], &["alert", "test"]), 0, &["has sent the test"]);
+    wait_for(&bots[1], &[]);
+}
+
+#[test]
+fn only_a_bot_that_stops_for_a_restart_is_expected_by_one_that_starts_later() {
+    let (runtime, data) = (Directory::new(), Directory::new());
+    let operator = data.write("operator-token", "the-token-of-an-operator");
+    let mut plans = plans(3);
+    plans[0].add(&["--data-dir", &data.path("data"), "--operator-token-file", &operator]);
+    let mut service = bot_command();
+    service.env("RUNTIME_DIRECTORY", &runtime.0);
+    let mut bots = [plans[0].start(), plans[1].start(), plans[2].start_by(service)];
+    crate::support::settle(&bots);
+    std::fs::create_dir(runtime.path("returning")).unwrap();
+    for bot in bots.iter_mut().rev() {
+        bot.signal("TERM");
+        assert!(bot.ended(LIMIT).is_some());
+    }
+    let bot = plans[0].start();
+    eventually!(LIMIT, || bot.nodes().is_some());
+    let forget = |node| {
+        let server = bot.api().to_string();
+        let flags = ["forget", node, "--server", &server, "--token-file", &operator];
+        bot_command().args(flags).output().unwrap()
+    };
+    assert_exit(&forget("bot-01"), 1, &["no node has this name"]);
+    eventually!(LIMIT, || forget("bot-02").status.success());
+}

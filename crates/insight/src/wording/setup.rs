@@ -1,0 +1,56 @@
+//! The sentences about problems of the set-up.
+
+use super::phrase::{inflect, list};
+use crate::facts::setup::{DeliveryFailure, ProblemKind, SetupProblem};
+
+impl SetupProblem {
+    /// The problem and its remedy.
+    pub fn summary(&self) -> String {
+        let nodes = list(&self.nodes);
+        let has = inflect(self.nodes.len(), "has", "have");
+        let bot = inflect(self.nodes.len(), "bot", "bots");
+        match self.kind {
+            ProblemKind::DeliveryFails => {
+                let how = self.failure.map(|failure| format!(" ({})", how(failure)));
+                format!(
+                    "The delivery of alerts fails on {nodes}{}. Run `canary-bot alert test` there.",
+                    how.unwrap_or_default()
+                )
+            }
+            ProblemKind::WouldNotStart => format!(
+                "The settings on {nodes} have changed, and the {bot} would not start with them. \
+                 Run `canary-bot config check` there."
+            ),
+            ProblemKind::NeedsRestart => format!(
+                "The settings on {nodes} have changed, and are not in force. Restart the {bot}."
+            ),
+            ProblemKind::NoReceiver => "No bot has a receiver of alerts. Give all bots \
+                --alert-url, unless Prometheus alerts on their metrics."
+                .to_owned(),
+            ProblemKind::OneReceiver => format!(
+                "Only {nodes} has a receiver of alerts, so no alert is sent if that host fails. \
+                 Give all bots the same --alert-url."
+            ),
+            ProblemKind::OtherReceivers => format!(
+                "{nodes} {has} other receivers of alerts than the rest, or none. \
+                 Give all bots the same --alert-url."
+            ),
+            ProblemKind::OtherChecks => {
+                format!("{nodes} {has} other checks than the rest. Compare --check.")
+            }
+            ProblemKind::OtherRules => {
+                format!("{nodes} {has} other rules than the rest. Compare --reach and --never.")
+            }
+        }
+    }
+}
+
+fn how(failure: DeliveryFailure) -> String {
+    match failure {
+        DeliveryFailure::NoConnection => "no connection".to_owned(),
+        DeliveryFailure::Credentials => "the token file cannot be read".to_owned(),
+        DeliveryFailure::NoAnswer => "no answer".to_owned(),
+        DeliveryFailure::Refused(200..300) => "the answer reports an error".to_owned(),
+        DeliveryFailure::Refused(status) => format!("status {status}"),
+    }
+}
