@@ -209,7 +209,10 @@ pub(crate) fn findings(earlier: &[Finding], snapshot: &Snapshot) -> Vec<Finding>
         // A node that is dead or refused has an incident already.
         let is_gone = snapshot.member(&restart.name).is_none_or(|of| of.status == Status::Left);
         let is_refused = earlier.iter().any(|found| found.culprit.nodes().contains(&restart.name));
-        is_gone && !is_refused && !restart.is_settled && restart.away >= RESTART_WAIT
+        is_gone
+            && !is_refused
+            && !restart.is_settled
+            && restart.away >= RESTART_WAIT - SETUP_LASTS_MIN
     });
     let mut findings = Vec::new();
     for group in overdue.chunk_by(|first, next| first.away.abs_diff(next.away) < RESTART_WAIT) {
@@ -220,7 +223,8 @@ pub(crate) fn findings(earlier: &[Finding], snapshot: &Snapshot) -> Vec<Finding>
             key: Key::not_back(&group[0].name),
             subkind: Some(Subkind::NodeNotBack),
             since: Some(snapshot.now.wall.back(away)),
-            // A bot that has just started may not have heard yet that the node is back.
+            // The end of the wait. A bot that has just started may not have heard yet that the node
+            // is back.
             lasts_min: SETUP_LASTS_MIN,
             ..Finding::reported(
                 Kind::TargetUnanswered,
