@@ -105,13 +105,17 @@ impl Member {
         }
         events.retain(|event| !event["kind"].as_str().is_some_and(|kind| EVENTS.contains(&kind)));
         events.retain(|event| event["break"]["kind"] != "process_paused");
-        let refusals = REFUSALS.map(|reason| {
+        // A released bot also counts the handshake of a peer that stops, even of a released one. It
+        // logs a warning for a handshake that it refuses, and that is a false alarm here.
+        let is_exact =
+            |reason: &&str| self.program == Program::Current || *reason != "mesh_handshakes_failed";
+        let refusals = REFUSALS.into_iter().filter(is_exact).map(|reason| {
             let series = format!("canary_mesh_refused_total{{reason=\"{reason}\"}}");
             (counted(&self.bot, &series), series)
         });
         let incidents = (counted(&self.bot, "canary_incidents{"), "open incidents".to_owned());
         let failures = (failures(&self.bot), "failed probes".to_owned());
-        let counts = refusals.into_iter().chain([incidents, failures]);
+        let counts = refusals.chain([incidents, failures]);
         let counts = counts.filter(|(count, _)| *count > 0.0);
         let events = events.into_iter().map(|event| event.to_string());
         events

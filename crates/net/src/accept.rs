@@ -132,8 +132,8 @@ pub struct Stats {
     /// TLS handshakes that were ended because too many were under way, in total or of their
     /// address.
     pub handshakes_full: AtomicU64,
-    /// TLS handshakes that failed: plain text, a missing or wrong certificate, or a client that
-    /// gave up.
+    /// TLS handshakes that failed: plain text, or a missing or wrong certificate. A client that only
+    /// goes away does not count.
     pub handshakes_failed: AtomicU64,
     /// TLS handshakes that exceeded their time limit.
     pub handshakes_late: AtomicU64,
@@ -380,6 +380,10 @@ async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
     connections.shutdown().await;
 }
 
+fn is_of_tls(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(<dyn Error + Send + Sync>::is::<rustls::Error>)
+}
+
 fn presents_nothing(error: &io::Error) -> bool {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
     matches!(inner, Some(rustls::Error::NoCertificatesPresented))
@@ -478,6 +482,11 @@ impl Port {
                 None
             }
             Ok(Ok(stream)) => Some(stream),
+            // A health check only connects, and a bot that stops may be in a handshake.
+            Ok(Err(error)) if !is_of_tls(&error) => {
+                debug!(%peer, %error, "a client left during the TLS handshake");
+                None
+            }
             Ok(Err(error)) => {
                 self.stats.handshakes_failed.fetch_add(1, Ordering::Relaxed);
                 let why = why_refused(&error);
@@ -496,10 +505,7 @@ impl Port {
 
     /// `shared` is the reason of the refusal, on a port with shared TLS.
     fn log_refusal(&self, error: &io::Error, shared: Option<RefusedFor>, peer: SocketAddr) {
-        // A client that only connects and closes again is a health check.
-        let is_refusal =
-            error.get_ref().is_some_and(<dyn Error + Send + Sync>::is::<rustls::Error>);
-        match is_refusal.then(|| self.refused.allows()).flatten() {
+        match self.refused.allows() {
             Some(left_out) if shared == Some(RefusedFor::TokenWrong) => {
                 warn!(%peer, left_out, "refused a peer: it has another mesh token; give both the same");
             }

@@ -211,6 +211,19 @@ async fn plain_http_to_an_api_port_with_tls_gets_a_hint() {
 }
 
 #[tokio::test]
+async fn a_client_that_leaves_during_its_handshake_is_no_refusal() {
+    let port = Port::open(PortTls::Mesh(Live::new(own_certificate())), limits(), None).await;
+    for begun in [&[][..], &[22, 3, 1, 0, 200, 1]] {
+        let mut stream = TcpStream::connect(port.address).await.unwrap();
+        stream.write_all(begun).await.unwrap();
+        stream.shutdown().await.unwrap();
+        // The port closes the connection when it has judged it.
+        let _ = stream.read_to_end(&mut Vec::new()).await;
+    }
+    assert_eq!(port.close().await.handshakes_failed.load(Ordering::Relaxed), 0);
+}
+
+#[tokio::test]
 async fn removing_a_token_ends_its_connections_and_no_others() {
     let set = |tokens: &[&str]| {
         let tokens: Vec<_> =
