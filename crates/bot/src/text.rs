@@ -7,7 +7,7 @@ use canary_insight::released::sentences;
 
 /// A text without characters that could disturb a terminal.
 pub(crate) fn printable(text: &str) -> String {
-    text.chars().filter(|c| !canary_core::is_invisible(*c)).collect()
+    text.chars().filter(|c| !canary_core::joiners::is_unprintable(*c)).collect()
 }
 
 /// The same for a text that may be missing.

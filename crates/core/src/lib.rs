@@ -117,5 +117,6 @@ pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
 pub use service_check::schedule::{CheckReport, PlannedCheck};
 pub use util::hash::{rendezvous, stable_hash};
 pub use util::histogram::{BUCKETS_SECONDS, Histogram, NATIVE_SCHEMA, Native, Summary};
+pub use util::joiners;
 pub use util::time::{ActiveTime, Moment, Now, Time, Wall, rounded_time};
 pub use util::token_bucket::Bucket;

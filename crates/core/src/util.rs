@@ -2,6 +2,7 @@
 
 pub(crate) mod hash;
 pub(crate) mod histogram;
+pub mod joiners;
 pub(crate) mod priority_queue;
 pub(crate) mod sorted_map;
 pub(crate) mod time;

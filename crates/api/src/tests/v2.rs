@@ -167,10 +167,10 @@ async fn marks_are_events_and_do_not_displace_others() {
     );
     // One minute later, the next mark is accepted.
     api.mesh.show(snapshot(61, REFUSED));
-    let response = api.ask(mark("⚠\u{fe0f} later")).await;
+    let response = api.ask(mark("⚠\u{fe0f} \u{202e}می\u{200c}شود 👩\u{200d}🔧")).await;
     assert_eq!(response.status(), StatusCode::CREATED);
     let marked = json_of(response).await;
-    assert_eq!(marked["text"], "⚠ later");
+    assert_eq!(marked["text"], "⚠\u{fe0f} می\u{200c}شود 👩\u{200d}🔧");
 }
 
 /// Reads a stream until it has sent this text.

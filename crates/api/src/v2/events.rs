@@ -7,7 +7,8 @@ use axum::Json;
 use axum::extract::rejection::{JsonRejection, QueryRejection};
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
-use canary_core::{Wall, is_invisible};
+use canary_core::Wall;
+use canary_core::joiners::is_unprintable;
 use canary_history::when;
 use http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize, Serializer};
@@ -148,9 +149,9 @@ pub(super) async fn mark(
     body: Result<Json<NewMark>, JsonRejection>,
 ) -> Result<Response, Problem> {
     let Json(NewMark { text }) = body?;
-    // An emoji may contain characters that only change its look.
+    // Pasted text may contain invisible characters. Only a second line is refused.
     let is_line = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
-    let text: String = text.chars().filter(|c| is_line(*c) || !is_invisible(*c)).collect();
+    let text: String = text.chars().filter(|c| is_line(*c) || !is_unprintable(*c)).collect();
     if !is_label(&text) {
         let detail = format!("text must be one line with 1 to {MARK_CHARS_MAX} characters");
         return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, detail));

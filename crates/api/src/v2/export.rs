@@ -6,7 +6,8 @@ use std::time::Duration;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
-use canary_core::{Snapshot, Wall, is_invisible};
+use canary_core::joiners::is_unprintable;
+use canary_core::{Snapshot, Wall};
 use canary_history::when;
 use http::{HeaderMap, header};
 use serde::Deserialize;
@@ -140,7 +141,7 @@ pub(super) async fn incident_route(
 
 /// Any text as HTML.
 fn text(text: &str) -> String {
-    crate::html::escape(&text.chars().filter(|c| !is_invisible(*c)).collect::<String>())
+    crate::html::escape(&text.chars().filter(|c| !is_unprintable(*c)).collect::<String>())
 }
 
 fn wall(time: &str) -> Wall {

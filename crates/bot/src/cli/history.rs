@@ -155,6 +155,6 @@ fn run_mark(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let words: Vec<_> = matches.get_many::<String>("text").into_iter().flatten().collect();
     let text = words.into_iter().map(String::as_str).collect::<Vec<_>>().join(" ");
     request(server.mark(text.trim()))?;
-    writeln!(io::stdout(), "marked: {}", text.trim()).map_err(RunError::Stdout)?;
+    writeln!(io::stdout(), "marked: {}", printable(text.trim())).map_err(RunError::Stdout)?;
     Ok(ExitCode::SUCCESS)
 }

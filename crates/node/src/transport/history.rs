@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use buffa::Message as _;
 use bytes::Bytes;
-use canary_core::{Instance, NodeName, Record, Wall, is_invisible};
+use canary_core::{Instance, NodeName, Record, Wall, is_invisible, joiners};
 use canary_rpc::client::{self, framed};
 use canary_rpc::{Call, ConnectError, ErrorCode};
 use http::StatusCode;
@@ -52,7 +52,7 @@ impl Links {
             from: from.0,
             to: member.instance.0,
             age_ms: super::wire::millis(mark.age),
-            text: mark.text.clone(),
+            text: joiners::encode(&mark.text),
             node: mark.node.as_str().to_owned(),
         };
         self.ask_history(member, "Mark", framed(&request)).await.map(drop)
@@ -109,7 +109,8 @@ impl MeshService {
             return Err(malformed("the mark is too long, or has characters that cannot be seen"));
         }
         let node = request.node.parse().map_err(|_| malformed("the node is missing"))?;
-        let mark = Mark { node, text, age: Duration::from_millis(request.age_ms) };
+        let mark =
+            Mark { node, text: joiners::decode(&text), age: Duration::from_millis(request.age_ms) };
         if !self.historian()?.mark(mark) {
             return Err(busy());
         }

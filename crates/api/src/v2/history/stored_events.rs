@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::{NodeName, Wall, is_invisible};
+use canary_core::joiners::is_unprintable;
+use canary_core::{NodeName, Wall};
 use canary_history::{Record, StoredEvent};
 use canary_insight::Id;
 
@@ -27,7 +28,7 @@ pub(crate) const MARK_CHARS_MAX: usize = 200;
 
 /// Whether a text can be a mark.
 pub(crate) fn is_label(text: &str) -> bool {
-    (1..=MARK_CHARS_MAX).contains(&text.chars().count()) && !text.chars().any(is_invisible)
+    (1..=MARK_CHARS_MAX).contains(&text.chars().count()) && !text.chars().any(is_unprintable)
 }
 
 /// The recorded events with their times.
