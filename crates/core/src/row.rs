@@ -1,5 +1,6 @@
 //! Rows: immutable frames, patches that extend them, and the view that a reader gets.
 
+pub mod addresses;
 mod alerts;
 pub(crate) mod cell;
 pub(crate) mod columns;

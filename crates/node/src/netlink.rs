@@ -1,6 +1,6 @@
-//! Reads the default routes, neighbours and queues of this host from the kernel (rtnetlink(7)). The
-//! files in `/proc/net` have only the first next hop, and neither the type of a route nor the state of a
-//! neighbour.
+//! Reads the addresses, default routes, neighbours and queues of this host from the kernel
+//! (rtnetlink(7)). The files in `/proc/net` have only the first next hop, and neither the type of a
+//! route nor the state of a neighbour.
 
 use std::io::{self, Read as _};
 use std::net::IpAddr;
@@ -15,6 +15,7 @@ const AF_INET6: u8 = 10;
 const NLM_F_REQUEST_DUMP: u16 = 0x301;
 const NLMSG_ERROR: u16 = 2;
 const NLMSG_DONE: u16 = 3;
+const RTM_GETADDR: u16 = 22;
 const RTM_GETROUTE: u16 = 26;
 const RTM_GETNEIGH: u16 = 30;
 const RTM_GETQDISC: u16 = 38;
@@ -25,6 +26,9 @@ const RTA_GATEWAY: u16 = 5;
 const RTA_PRIORITY: u16 = 6;
 const RTA_MULTIPATH: u16 = 9;
 const RTA_VIA: u16 = 18;
+const RT_SCOPE_UNIVERSE: u8 = 0;
+const IFA_ADDRESS: u16 = 1;
+const IFA_LOCAL: u16 = 2;
 const NDA_DST: u16 = 1;
 const NUD_INCOMPLETE_FAILED: u16 = 0x21;
 const NUD_REACHABLE_STALE_DELAY_PROBE: u16 = 0x1e;
@@ -47,6 +51,16 @@ pub(crate) struct Route {
 /// This blocks while the kernel lists all its routes.
 pub(crate) fn default_routes() -> io::Result<Vec<Route>> {
     dump(RTM_GETROUTE, route)
+}
+
+/// The addresses of this host, without those of loopback and the link-local ones. This blocks.
+pub(crate) fn addresses() -> io::Result<Vec<IpAddr>> {
+    dump(RTM_GETADDR, |message| {
+        let [_, _, _, RT_SCOPE_UNIVERSE] = bytes(message, 0)? else { return None };
+        let attributes = message.get(8..)?;
+        // On a point-to-point link, `IFA_ADDRESS` is that of the other end.
+        ip(attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?)
+    })
 }
 
 /// Whether a neighbour answers requests for its hardware address. `None` if the kernel does not ask
@@ -104,7 +118,11 @@ fn dump<T>(request: u16, read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>
     }
     let mut socket = Socket::new(Domain::from(AF_NETLINK), Type::DGRAM, None)?;
     socket.set_read_timeout(Some(TIMEOUT))?;
-    let header = vec![0; if request == RTM_GETQDISC { 20 } else { 12 }];
+    let header = match request {
+        RTM_GETADDR => vec![0; 8],
+        RTM_GETQDISC => vec![0; 20],
+        _ => vec![0; 12],
+    };
     let (len, flags) = ((16 + header.len() as u32).to_ne_bytes(), NLM_F_REQUEST_DUMP.to_ne_bytes());
     socket.send(&[&len[..], &request.to_ne_bytes(), &flags, &[0; 8], &header].concat())?;
     let (mut part, mut found) = (vec![0; PART_BYTES_MAX], Vec::new());

@@ -5,6 +5,7 @@
 //! of this bot or in the configuration of its host. [`address_policy`] limits the addresses.
 
 pub(crate) mod address_policy;
+mod blocking;
 pub(crate) mod closed;
 mod cluster;
 mod dns;
@@ -14,7 +15,7 @@ mod url;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
@@ -37,6 +38,7 @@ use crate::connect::connect_any;
 use crate::connect::resolve::Resolver;
 use crate::netlink;
 use address_policy::{Forbidden, Purpose, allow};
+use blocking::Blocking;
 use closed::is_closed;
 use host::{Gateway, HostConfig, NAME_SERVERS_MAX, ResolverConfig};
 use problem::{MeasureError, addresses, allowed, works};
@@ -243,8 +245,17 @@ pub(crate) struct Checker {
     warned: Mutex<BTreeMap<ServiceCheck, LogThrottle>>,
     /// The services of this host that worked in the previous run of the bot.
     worked: Vec<ServiceCheck>,
-    notes: Mutex<BTreeMap<ServiceCheck, CheckNote>>,
+    notes: Mutex<BTreeMap<ServiceCheck, Vec<CheckNote>>>,
+    blocking: Blocking,
     commands: OnceLock<mpsc::Sender<Command>>,
+}
+
+/// The details of one measurement.
+#[derive(Debug, Default)]
+struct Details {
+    /// See [`CheckNote`].
+    lifetime: Option<Duration>,
+    addresses: Vec<IpAddr>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -270,6 +281,7 @@ impl Checker {
             warned,
             worked,
             notes,
+            blocking: Blocking::default(),
             commands,
         }
     }
@@ -297,6 +309,12 @@ impl Checker {
                 host = read().await;
             }
             *canary_net::lock(&self.platform) = platform.borrow_and_update().clone();
+            let addresses = tokio::task::spawn_blocking(netlink::addresses).await;
+            if let Ok(Ok(addresses)) = addresses
+                && let Some(entry) = canary_core::addresses::entry(&addresses)
+            {
+                let _ = commands.send(Command::Publish { entry, is_urgent: false }).await;
+            }
             let planned = self.plan(host);
             if planned != sent {
                 sent.clone_from(&planned);
@@ -352,17 +370,18 @@ impl Checker {
     pub(crate) async fn measure(&self, check: &ServiceCheck) -> Option<CheckReport> {
         let known = canary_net::lock(&self.known).clone();
         let service = known.services.get(check)?;
-        let mut note = CheckNote::default();
+        let mut details = Details::default();
         let measured = if service.is_lost(&known.host) {
             Err(MeasureError::Failed(Failure::Unreachable))
         } else {
-            self.ask(check, service, &known.host.resolver, &mut note).await
+            self.ask(check, service, &known.host.resolver, &mut details).await
         };
         // Other texts may have secrets.
         let reason = match (&measured, service) {
-            (Err(MeasureError::Explained(Failure::Tls | Failure::Protocol, why)), _) => {
-                why.split(" (").next()
-            }
+            (
+                Err(MeasureError::Explained(Failure::Tls | Failure::Protocol | Failure::Dns, why)),
+                _,
+            ) => why.split(" (").next(),
             (Err(MeasureError::Misconfigured(_)), _) => {
                 Some("its address is not allowed, or its file cannot be read")
             }
@@ -374,7 +393,7 @@ impl Checker {
             }
             _ => None,
         };
-        self.note(check, CheckNote { reason: reason.map(str::to_owned), ..note });
+        self.note(check, reason, details);
         let failed = |failure| CheckReport { outcome: Err(failure), status: None, expires: None };
         match measured {
             Ok(report) => Some(report),
@@ -392,16 +411,21 @@ impl Checker {
     }
 
     /// Publishes more about a measurement than its result can hold.
-    fn note(&self, check: &ServiceCheck, mut note: CheckNote) {
+    fn note(&self, check: &ServiceCheck, reason: Option<&str>, details: Details) {
         let mut notes = canary_net::lock(&self.notes);
         let before = notes.remove(check).unwrap_or_default();
+        let mut own = match details.addresses.is_empty() && !before.is_empty() {
+            true => before.clone(),
+            false => canary_core::addresses::notes(details.addresses),
+        };
         // The row keeps the end of the certificate until a failure is confirmed.
-        note.lifetime = note.lifetime.or(before.lifetime);
-        note.address = note.address.or(before.address);
-        let is_new = note != before;
-        notes.insert(check.clone(), note);
+        own[0].lifetime = details.lifetime.or(before.first().and_then(|note| note.lifetime));
+        own[0].reason = reason.map(str::to_owned);
+        let is_new = own != before;
+        notes.insert(check.clone(), own);
+        let all = notes.iter().flat_map(|(check, own)| own.iter().map(move |note| (check, note)));
         if is_new
-            && let Some((commands, entry)) = self.commands.get().zip(RowEntry::of_checks(&*notes))
+            && let Some((commands, entry)) = self.commands.get().zip(RowEntry::of_checks(all))
             && commands.try_send(Command::Publish { entry, is_urgent: false }).is_err()
         {
             notes.insert(check.clone(), before);
@@ -420,7 +444,7 @@ impl Checker {
         check: &ServiceCheck,
         service: &Service,
         resolver: &ResolverConfig,
-        note: &mut CheckNote,
+        details: &mut Details,
     ) -> Result<CheckReport, MeasureError> {
         match service {
             Service::Gateway(gateway) => self.gateway(check, *gateway).await,
@@ -429,15 +453,16 @@ impl Checker {
             Service::ApiServer(address) => {
                 let account = canary_net::lock(&self.platform).account.clone();
                 if let Some((trust, token)) = account {
-                    return cluster::is_ready(*address, (&trust.get(), &token), &self.resolver)
-                        .await;
+                    let request =
+                        self.request(check, cluster::readiness(*address, &token)?).await?;
+                    return request.measure(None, &self.resolver, &trust.get()).await;
                 }
                 let target = address.to_string().parse().map_err(|_| MeasureError::NotTried)?;
-                Ok(works(Some(self.connect(&target, note).await?.1)))
+                Ok(works(Some(self.connect(&target, details).await?.1)))
             }
             Service::Given(Check::Dns(name)) => dns::resolves(name, resolver).await,
             Service::Given(Check::Tcp(target)) => {
-                let (stream, took) = self.connect(target, note).await?;
+                let (stream, took) = self.connect(target, details).await?;
                 if is_mysql(stream).await && canary_net::lock(&self.answering).insert(check.clone())
                 {
                     self.warn(check, "a check may lock this host out", MYSQL_WARNING.to_owned());
@@ -450,25 +475,32 @@ impl Checker {
                 is_closed(&found.map_err(|_| MeasureError::NotTried)?, target.host()).await
             }
             Service::Given(Check::Http(url)) => {
-                let request = Request::of(url).map_err(MeasureError::Misconfigured)?;
+                let request = self.request(check, Origin::clone(url)).await?;
                 let measured =
                     request.measure(Proxy::of(url), &self.resolver, &self.trust.get()).await;
-                note.lifetime = request.lifetime.into_inner();
-                note.address = request.address.into_inner();
+                details.lifetime = request.lifetime.into_inner();
+                details.addresses = request.addresses.into_inner().unwrap_or_default();
                 measured
             }
             Service::Given(Check::Host) => Err(MeasureError::NotTried),
         }
     }
 
+    /// The request of a URL. Its files may be on a mount that hangs.
+    async fn request(&self, check: &ServiceCheck, url: Origin) -> Result<Request, MeasureError> {
+        let late = format!("{url}: a file is not read in time; look at its file system");
+        let request = self.blocking.run(check, move || Request::of(&url)).await;
+        request.unwrap_or(Err(late)).map_err(MeasureError::Misconfigured)
+    }
+
     async fn connect(
         &self,
         target: &Target,
-        note: &mut CheckNote,
+        details: &mut Details,
     ) -> Result<(TcpStream, Duration), MeasureError> {
         let connecting = async {
             let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
-            note.address = found.iter().map(SocketAddr::ip).min();
+            details.addresses = found.iter().map(SocketAddr::ip).collect();
             let connected = connect_any(&allowed(&found, target.host())?).await;
             connected.map_err(|error| MeasureError::of_connect(&error))
         };
@@ -505,7 +537,9 @@ impl Checker {
             canary_net::lock(&self.answering).insert(check.clone());
             return Ok(works(Some(begun.elapsed())));
         }
-        match netlink::neighbour_answers(address, interface) {
+        let asked =
+            self.blocking.run(check, move || netlink::neighbour_answers(address, interface));
+        match asked.await.ok_or(MeasureError::NotTried)? {
             Some(true) => Ok(works(None)),
             Some(false) => Err(MeasureError::Failed(Failure::Unreachable)),
             // The kernel does not ask it, so silence only shows something if it has answered before.
@@ -568,6 +602,17 @@ mod tests {
         assert!(!planned[0].is_implied);
         let foreign = "tcp:127.0.0.1:1".parse().unwrap();
         assert_eq!(checker.measure(&foreign).await, None);
+    }
+
+    #[tokio::test]
+    async fn a_name_that_leads_to_no_host_fails_and_shows_nothing_about_a_closed_port() {
+        for address in ["0.0.0.0:80", "[::]:80"] {
+            let found = [address.parse().unwrap()];
+            let refused = allowed(&found, "pay.example");
+            assert!(matches!(refused, Err(MeasureError::Explained(Failure::Dns, _))), "{address}");
+            let closed = is_closed(&found, "pay.example").await;
+            assert!(matches!(closed, Err(MeasureError::Misconfigured(_))), "{address}");
+        }
     }
 
     #[test]

@@ -25,6 +25,8 @@ pub enum Topic {
     Checks,
     /// The lifetime of the own certificate.
     Certificate,
+    /// The addresses of the host.
+    Addresses = kind::TOPICS + 8,
 }
 
 /// The packed data of one topic.

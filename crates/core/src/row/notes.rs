@@ -56,24 +56,32 @@ impl Row {
     /// The note of its source about a check.
     #[doc(hidden)]
     pub fn check_note(&self, check: &ServiceCheck) -> Option<CheckNote> {
-        let mut reader = Reader(self.entry(Topic::Checks, Time::ZERO)?.0);
-        loop {
-            let (id, seconds) = (reader.take(4).ok()?, reader.varint().ok()?);
-            let length = usize::try_from(reader.varint().ok()?).ok()?;
-            let reason = std::str::from_utf8(reader.take(length).ok()?).ok()?;
-            let length = usize::try_from(reader.varint().ok()?).ok()?;
-            let address = std::str::from_utf8(reader.take(length).ok()?).ok()?;
-            if id == check.id().to_bytes() {
-                let is_text = (1..=REASON_BYTES_MAX).contains(&reason.len())
-                    && !reason.contains(is_invisible);
-                let lifetime = (seconds > 0).then(|| Duration::from_secs(seconds));
-                return Some(CheckNote {
-                    lifetime,
-                    reason: is_text.then(|| reason.to_owned()),
-                    address: address.parse().ok(),
-                });
+        self.check_notes(check).next()
+    }
+
+    /// The note about a check, and further ones that have only another address of its service.
+    pub(super) fn check_notes(&self, check: &ServiceCheck) -> impl Iterator<Item = CheckNote> {
+        let mut reader = Reader(self.entry(Topic::Checks, Time::ZERO).unwrap_or_default().0);
+        let wanted = check.id().to_bytes();
+        std::iter::from_fn(move || {
+            loop {
+                let (id, seconds) = (reader.take(4).ok()?, reader.varint().ok()?);
+                let length = usize::try_from(reader.varint().ok()?).ok()?;
+                let reason = std::str::from_utf8(reader.take(length).ok()?).ok()?;
+                let length = usize::try_from(reader.varint().ok()?).ok()?;
+                let address = std::str::from_utf8(reader.take(length).ok()?).ok()?;
+                if id == wanted {
+                    let is_text = (1..=REASON_BYTES_MAX).contains(&reason.len())
+                        && !reason.contains(is_invisible);
+                    let lifetime = (seconds > 0).then(|| Duration::from_secs(seconds));
+                    return Some(CheckNote {
+                        lifetime,
+                        reason: is_text.then(|| reason.to_owned()),
+                        address: address.parse().ok(),
+                    });
+                }
             }
-        }
+        })
     }
 
     /// The whole validity of the certificate of its source, if it has one and tells.

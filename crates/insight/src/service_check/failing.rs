@@ -68,7 +68,9 @@ impl<'a> FailingCheck<'a> {
         });
         let failure = FailureCount::by_frequency(kinds).first()?.failure;
         let mut reason = None;
-        if check.kind() == CheckKind::Http && matches!(failure, Failure::Tls | Failure::Protocol) {
+        if matches!(check.kind(), CheckKind::Http | CheckKind::Tcp)
+            && matches!(failure, Failure::Tls | Failure::Protocol | Failure::Dns)
+        {
             reason = hosts.iter().find_map(|host| note(host.record, check, snapshot)?.reason);
         }
         let spared = spared(by, &hosts, since);

@@ -16,6 +16,8 @@ use crate::limits::{LASTS_MIN, SETUP_LASTS_MIN};
 
 /// A check without any result is an incident after this time. Each host has tried several times.
 const UNMEASURED_MAX: Duration = Duration::from_secs(60);
+/// The same if a host has tried, and says why it got no result.
+const UNMEASURABLE_MAX: Duration = Duration::from_secs(15);
 
 /// The details that a host publishes about a check.
 pub(super) fn note(host: &Record, check: &ServiceCheck, snapshot: &Snapshot) -> Option<CheckNote> {
@@ -58,8 +60,11 @@ impl LastingProblems {
             if by.results.is_empty() {
                 let since = before.unmeasured_since.remove(check).unwrap_or(now);
                 self.unmeasured_since.insert(check.clone(), since);
-                if now.since(since) >= UNMEASURED_MAX {
-                    self.unmeasured.insert(check.clone(), unmeasured(check, by, since, snapshot));
+                let reason = by.others.iter().find_map(|host| note(host, check, snapshot)?.reason);
+                let limit = if reason.is_some() { UNMEASURABLE_MAX } else { UNMEASURED_MAX };
+                if now.since(since) >= limit {
+                    let finding = unmeasured(check, reason, since, snapshot);
+                    self.unmeasured.insert(check.clone(), finding);
                 }
             }
         }
@@ -74,8 +79,12 @@ impl LastingProblems {
     }
 }
 
-fn unmeasured(check: &ServiceCheck, by: &CheckedBy, since: Time, snapshot: &Snapshot) -> Finding {
-    let reason = by.others.iter().find_map(|host| note(host, check, snapshot)?.reason);
+fn unmeasured(
+    check: &ServiceCheck,
+    reason: Option<String>,
+    since: Time,
+    snapshot: &Snapshot,
+) -> Finding {
     let statement = Statement::Check(CheckProblem::Unmeasured { check: check.clone(), reason });
     Finding {
         key: Key::checks(check),

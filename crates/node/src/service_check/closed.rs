@@ -40,7 +40,11 @@ enum Port {
 }
 
 async fn try_port(addresses: &[SocketAddr], host: &str) -> Result<Port, MeasureError> {
-    let addresses = allowed(addresses, host)?;
+    // A name that leads to no host does not show that the port is open.
+    let addresses = allowed(addresses, host).map_err(|error| match error {
+        MeasureError::Explained(_, why) => MeasureError::Misconfigured(why),
+        error => error,
+    })?;
     let Ok(connected) = tokio::time::timeout(TIMEOUT, connect_any(&addresses)).await else {
         return Ok(Port::Closed);
     };

@@ -107,14 +107,10 @@ impl Cluster {
     }
 }
 
-/// Whether the API server is ready. One that refuses the token answers, too.
-pub(super) async fn is_ready(
-    address: SocketAddr,
-    (trust, token): (&Set, &Path),
-    resolver: &Resolver,
-) -> Result<CheckReport, MeasureError> {
+/// The URL that shows whether the API server is ready. One that refuses the token answers, too.
+pub(super) fn readiness(address: SocketAddr, token: &Path) -> Result<Origin, MeasureError> {
     let options = format!("status=200&status=401-403&token-file={}", token.display());
-    get(&format!("https://{address}/readyz#{options}"), resolver, trust).await
+    format!("https://{address}/readyz#{options}").parse().map_err(|_| MeasureError::NotTried)
 }
 
 async fn get(url: &str, resolver: &Resolver, trust: &Set) -> Result<CheckReport, MeasureError> {

@@ -55,6 +55,11 @@ pub(super) fn allowed(
         }
     }
     match forbidden {
+        // Filters in name servers answer with such an address, and no program can use it.
+        Some(Forbidden::NoHost) if allowed.is_empty() => {
+            let why = "its name leads to no host, as if a DNS filter blocks it";
+            Err(MeasureError::Explained(Failure::Dns, why.to_owned()))
+        }
         Some(why) if allowed.is_empty() => Err(why.into()),
         _ => Ok(allowed),
     }

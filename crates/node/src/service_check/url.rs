@@ -37,20 +37,20 @@ const TOO_MANY_REQUESTS: u16 = 429;
 
 /// A request, and what its answer must be.
 #[derive(Debug)]
-pub(super) struct Request<'a> {
-    url: &'a Origin,
+pub(super) struct Request {
+    url: Origin,
     statuses: Vec<RangeInclusive<u16>>,
     timeout: Duration,
     headers: HeaderMap,
     /// The whole validity of the certificate that expires first, once it is known.
     pub(super) lifetime: OnceLock<Duration>,
-    /// The lowest address of the server, if this host has resolved its name.
-    pub(super) address: OnceLock<IpAddr>,
+    /// The addresses of the server, if this host has resolved its name.
+    pub(super) addresses: OnceLock<Vec<IpAddr>>,
 }
 
-impl<'a> Request<'a> {
-    /// Reads the options of a URL, and the files that they name.
-    pub(super) fn of(url: &'a Origin) -> Result<Self, String> {
+impl Request {
+    /// Reads the options of a URL, and the files that they name. This may block.
+    pub(super) fn of(url: &Origin) -> Result<Self, String> {
         let status = |text: &str| {
             let (from, to) = text.split_once('-').unwrap_or((text, text));
             let (from, to) = (from.parse().ok()?, to.parse().ok()?);
@@ -84,12 +84,12 @@ impl<'a> Request<'a> {
             given.ok_or_else(|| format!("{url}: write each line of header-file as NAME: VALUE"))?,
         );
         Ok(Self {
-            url,
+            url: url.clone(),
             statuses,
             timeout,
             headers,
             lifetime: OnceLock::new(),
-            address: OnceLock::new(),
+            addresses: OnceLock::new(),
         })
     }
 
@@ -132,7 +132,7 @@ impl<'a> Request<'a> {
             return Err(Forbidden::Metadata.into());
         }
         let found =
-            addresses(resolver, &target(self.url)?, GUARD_TIMEOUT).await.unwrap_or_default();
+            addresses(resolver, &target(&self.url)?, GUARD_TIMEOUT).await.unwrap_or_default();
         Ok(found.into_iter().try_for_each(|address| allow(address, Purpose::Service { host }))?)
     }
 
@@ -142,18 +142,18 @@ impl<'a> Request<'a> {
         resolver: &Resolver,
         trust: &Set,
     ) -> Result<CheckReport, MeasureError> {
-        let server = proxy.map_or(self.url, Proxy::server);
+        let server = proxy.map_or(&self.url, Proxy::server);
         // The look-up ends first, so that a silent name server does not look like a silent service.
         let found = addresses(resolver, &target(server)?, self.timeout * 4 / 5).await?;
         let found = allowed(&found, server.host())?;
-        if let (None, Some(lowest)) = (proxy, found.iter().map(SocketAddr::ip).min()) {
-            self.address.get_or_init(|| lowest);
+        if proxy.is_none() {
+            self.addresses.get_or_init(|| found.iter().map(SocketAddr::ip).collect());
         }
         let begun = Instant::now();
         let (mut stream, _) =
             connect_any(&found).await.map_err(|error| MeasureError::of_connect(&error))?;
         if let Some(proxy) = proxy {
-            let opened = proxy.tunnel(&mut stream, self.url).await;
+            let opened = proxy.tunnel(&mut stream, &self.url).await;
             opened.map_err(|error| {
                 MeasureError::Explained(Failure::Unreachable, error.to_string())
             })?;
@@ -194,7 +194,7 @@ impl<'a> Request<'a> {
     }
 
     fn head(&self, proxy: Option<&Proxy>) -> Vec<u8> {
-        let (target, login) = outbound::request_target(self.url, proxy);
+        let (target, login) = outbound::request_target(&self.url, proxy);
         let login = login.iter().map(|login| (&header::PROXY_AUTHORIZATION, login));
         let mut head = format!("GET {target} HTTP/1.1\r\n").into_bytes();
         for (name, value) in self.headers.iter().chain(login) {
