@@ -13,6 +13,7 @@ mod delivery;
 mod message;
 pub(crate) mod receiver;
 mod share;
+mod stored;
 #[cfg(test)]
 mod tests;
 
@@ -33,6 +34,7 @@ use counts::AlertCounts;
 use message::{Place, Reporter};
 pub use receiver::{AlertProtocol, AlertReceiver};
 use share::Share;
+use stored::Stored;
 
 /// How often to look for messages. Incidents change once a second at most. It is not a whole second,
 /// so that an end does not arrive just when a timer of Alertmanager fires.
@@ -122,7 +124,8 @@ impl Sender<'_> {
         let forgets = self.receiver.protocol == AlertProtocol::Alertmanager;
         // A program that embeds the bot may not have reviewed the options. Then the defaults apply.
         let filter = self.receiver.filter().unwrap_or_default();
-        let mut planner = share.planner(forgets).with_filter(filter);
+        let mut stored = Stored::parse(&source.read_file(&stored::file(share)), share);
+        let mut planner = share.planner(forgets).with_filter(filter).with_stored(stored.alerts());
         let (mut waiting, mut dropped) = (0, 0);
         let mut look_up = Instant::now();
         let mut alarm = canary_net::Alarm::default();
@@ -138,10 +141,14 @@ impl Sender<'_> {
                 }
                 let mut known = report.open.iter().chain(&report.closed);
                 let found = known.find(|known| share.id(known.id) == planned.incident.id);
-                let Some(id) = found.map(|found| found.id) else { continue };
-                let incident =
-                    Arc::new(IncidentState { id, ..IncidentState::clone(&planned.incident) });
-                let message = DueAlert { incident, ..planned.clone() };
+                let mut incident = IncidentState::clone(&planned.incident);
+                match found {
+                    Some(found) => incident.id = found.id,
+                    None if share.id(incident.id) == incident.id => stored.describe(&mut incident),
+                    // It is an alert at another receiver.
+                    None => continue,
+                }
+                let message = DueAlert { incident: Arc::new(incident), ..planned.clone() };
                 let sent = self.send(&message, &snapshot).await;
                 // The time of the report would be old after a slow answer.
                 let now = source.snapshot().now.time;
@@ -157,6 +164,11 @@ impl Sender<'_> {
                 }
             }
             self.publish(share, planner.published(&snapshot), lists);
+            if let Some(alerts) = planner.open_alerts(&snapshot)
+                && let Some(text) = stored.update(alerts, &report.open, share)
+            {
+                source.write_file(&stored::file(share), text);
+            }
             // All receivers count together.
             let before = std::mem::replace(&mut waiting, planner.waiting() as u64);
             counts.waiting.fetch_add(waiting.wrapping_sub(before), Relaxed);

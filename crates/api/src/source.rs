@@ -59,6 +59,15 @@ pub trait Source: Send + Sync + 'static {
         drop(alerts);
         true
     }
+    /// A small file of the data directory. It is empty if there is none. This may block.
+    fn read_file(&self, name: &str) -> String {
+        let _ = name;
+        String::new()
+    }
+    /// Replaces such a file soon, if there is a data directory.
+    fn write_file(&self, name: &str, text: String) {
+        drop((name, text));
+    }
     /// The silences that this bot knows.
     fn silences(&self) -> Vec<Silence> {
         Vec::new()

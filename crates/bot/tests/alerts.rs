@@ -498,13 +498,19 @@ fn a_silence_reaches_every_bot_marks_its_incident_and_survives_a_restart() {
     let _turn = beside_others();
     let directory = Directory::new();
     let operators = directory.write("operators", "a-token-of-an-operator\n");
-    let mut plans = plans_with(3, &["--operator-token-file", &operators]);
+    let url = format!("http://{}/hook", Webhook::start().address);
+    let mut plans = plans_with(3, &["--operator-token-file", &operators, "--alert-url", &url]);
     plans[1].add(&["--data-dir", &directory.path("data")]);
+    // The disk of the first bot is stalled: a pipe without a reader cannot be opened for writing.
+    plans[0].add(&["--data-dir", &directory.path("stalled")]);
+    std::fs::create_dir(directory.path("stalled")).unwrap();
+    assert!(said(Command::new("mkfifo").arg(directory.path("stalled/silences.new"))).0);
     let mut bots = mesh_of(&plans);
     let silence = |bot: &Bot, words: &str| {
         let server = ["--server", &bot.api().to_string(), "--token-file", &operators];
         said(bot_command().arg("silence").args(words.split(' ')).args(server))
     };
+    assert!(!silence(&bots[0], "list").1.contains("older release"));
     assert!(bots[0].ask(&["silence", "bot-02", "--for=1h", "x"]).1.contains("reading alone"));
     for (words, why) in [
         ("zone=x --for 2h uplink", "no node, label or check"),

@@ -8,6 +8,9 @@
 //! one sends at once. The next ones only send if the message is still missing after their turn: the
 //! first bot may be dead, or may not reach the receiver. Bots publish in their rows what was sent.
 //! In a partition each side sends every alert, because it cannot know what the other side sent.
+//!
+//! After restarts, an alert may be open although no bot knows its incident. It is an orphan, and
+//! gets its end unless a bot finds the incident again.
 
 mod alert;
 mod filter;
@@ -20,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use canary_core::limits::SENT_ALERTS_MAX;
-use canary_core::{Attempt, Failure, Now, SentAlert, SentAlerts, Snapshot, Time};
+use canary_core::{Attempt, Failure, Instance, Now, SentAlert, SentAlerts, Snapshot, Time, Wall};
 
 pub use self::alert::MessageKind;
 use self::alert::{AlertState, SenderRole};
@@ -29,10 +32,10 @@ use self::senders::Senders;
 use crate::assessment::Assessment;
 use crate::cluster::{pod_network_id, rank_among_lost};
 use crate::finding::wall;
-use crate::incident::{Culprit, Id, IncidentState, Severity};
+use crate::incident::{Confidence, Course, Culprit, Id, IncidentState, Kind, Pairs, Severity};
 use crate::limits::{
-    ALERT_DISAGREED, ALERT_KEEPERS, ALERT_REMEMBERED, ALERT_REPLACED, ALERT_START, ALERT_TURN,
-    ALERT_TURNS_MAX, ALERTS_MAX,
+    ALERT_DISAGREED, ALERT_KEEPERS, ALERT_ORPHANED, ALERT_REMEMBERED, ALERT_REPLACED, ALERT_START,
+    ALERT_TURN, ALERT_TURNS_MAX, ALERTS_MAX,
 };
 use crate::same_fault::{FaultFacts, Link, is_same_fault};
 use crate::wording;
@@ -50,6 +53,15 @@ pub struct DueAlert {
     pub severity_before: Option<Severity>,
 }
 
+/// The open alerts that a bot stores, so that they outlast a restart of all bots.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OpenAlerts {
+    /// Their incidents.
+    pub incidents: Vec<Id>,
+    /// Some other bots with this receiver. If one of them still runs, it knows better.
+    pub witnesses: Vec<Instance>,
+}
+
 /// Decides which messages this bot sends to one receiver.
 #[derive(Debug)]
 pub struct AlertScheduler {
@@ -61,6 +73,8 @@ pub struct AlertScheduler {
     filter: AlertFilter,
     started: Option<Time>,
     alerts: BTreeMap<Id, AlertState>,
+    /// The alerts of the previous run, until this bot has learned those of the others.
+    stored: Option<OpenAlerts>,
     dropped: u64,
 }
 
@@ -85,6 +99,7 @@ impl AlertScheduler {
             filter: AlertFilter::AT_ONCE,
             started: None,
             alerts: BTreeMap::new(),
+            stored: None,
             dropped: 0,
         }
     }
@@ -102,6 +117,12 @@ impl AlertScheduler {
         Self { filter, ..self }
     }
 
+    /// Continues with the [`Self::open_alerts`] of the previous run.
+    #[must_use]
+    pub fn with_stored(self, stored: OpenAlerts) -> Self {
+        Self { stored: Some(stored), ..self }
+    }
+
     /// The messages that this bot has to send now, the most severe incidents first.
     pub fn due(&mut self, snapshot: &Snapshot, assessment: &Assessment) -> Vec<DueAlert> {
         let now = assessment.now.time;
@@ -109,8 +130,11 @@ impl AlertScheduler {
         let senders = Senders::read(snapshot, self.receiver);
         let seen_by_others = senders.seen();
         self.learn(&senders, now);
-        self.forget(assessment, &seen_by_others, now);
         let has_learned = now.since(started) >= ALERT_START;
+        if let Some(stored) = self.stored.take_if(|_| has_learned) {
+            self.restore(&stored, &senders, started);
+        }
+        self.forget(assessment, &seen_by_others, now);
         let round = Round { snapshot, assessment, senders, seen_by_others, has_learned };
 
         let successors = self.successors(assessment);
@@ -126,7 +150,57 @@ impl AlertScheduler {
             }
             messages.push(message);
         }
+        for orphan in self.orphans(&round) {
+            messages.extend(self.message(&orphan, &round));
+        }
         messages
+    }
+
+    /// Takes over the alerts of the previous run, unless a bot has kept running since then.
+    fn restore(&mut self, stored: &OpenAlerts, senders: &Senders<'_>, started: Time) {
+        if senders.instances().any(|instance| stored.witnesses.contains(&instance)) {
+            return;
+        }
+        for id in &stored.incidents {
+            if self.has_room_for(*id) {
+                self.alerts.entry(*id).or_default().restore(started);
+            }
+        }
+    }
+
+    /// A closed incident for each open alert whose incident no bot has found again in time.
+    fn orphans(&mut self, round: &Round<'_>) -> Vec<Arc<IncidentState>> {
+        let Round { assessment, snapshot, .. } = round;
+        let now = assessment.now;
+        let waiting: Vec<_> =
+            assessment.waiting.iter().map(|found| self.without_receiver(found.id)).collect();
+        let mut orphans = Vec::new();
+        for (id, alert) in &mut self.alerts {
+            let may_return = snapshot.isolated || waiting.contains(&Id(id.0 & !self.receiver_bits));
+            if may_return && !self.forgets {
+                alert.known_at = now.time;
+            }
+            if !self.forgets && alert.is_open() && alert.unknown_for(now.time) >= ALERT_ORPHANED {
+                orphans.push(Arc::new(orphan(*id, wall(alert.known_at, now))));
+            }
+        }
+        orphans
+    }
+
+    /// The alerts to store for the next run. `None` while the stored ones still count, and for a
+    /// receiver that ends alerts by itself.
+    pub fn open_alerts(&self, snapshot: &Snapshot) -> Option<OpenAlerts> {
+        if self.forgets || self.stored.is_some() {
+            return None;
+        }
+        let open = self.alerts.iter().filter(|(_, alert)| alert.is_open());
+        let mut alerts =
+            OpenAlerts { incidents: open.map(|(id, _)| *id).collect(), witnesses: Vec::new() };
+        if !alerts.incidents.is_empty() {
+            let senders = Senders::read(snapshot, self.receiver);
+            alerts.witnesses.extend(senders.instances().take(ALERT_TURNS_MAX));
+        }
+        Some(alerts)
     }
 
     /// Brings the alert of an incident up to date. An open incident gets one, if there is room.
@@ -388,7 +462,12 @@ impl AlertScheduler {
                 now.since(sent.at) < ALERT_REMEMBERED && self.has_free_room_for(id)
             };
             if is_kept {
-                self.alerts.entry(id).or_default().learn(sent, now);
+                let alert = self.alerts.entry(id).or_default();
+                // The incident of an orphan may be found again, however old its alert is.
+                if alert.latest.is_none() && !self.forgets {
+                    alert.known_at = now;
+                }
+                alert.learn(sent, now);
             }
         }
     }
@@ -400,14 +479,41 @@ impl AlertScheduler {
             if known.contains(id) || seen_by_others.contains(id) {
                 alert.known_at = now;
             }
+            alert.adopt_unless(seen_by_others.contains(id), now);
             if known.contains(id) && (alert.is_owed || alert.seen_since.is_some()) {
                 return true;
             }
             self.dropped += u64::from(alert.is_owed);
             alert.is_owed = false;
             alert.seen_since = None;
-            alert.is_remembered(now)
+            alert.is_remembered(self.forgets, now)
         });
+    }
+}
+
+/// Stands for an incident of which only the id is known.
+fn orphan(id: Id, known_until: Wall) -> IncidentState {
+    IncidentState {
+        id,
+        kind: Kind::TargetUnanswered,
+        subkind: None,
+        culprit: Culprit::unknown(),
+        since: known_until,
+        last_sign: known_until,
+        course: Course::Setup,
+        outages: Vec::new(),
+        opened: known_until,
+        closed: Some(known_until),
+        seems_over: false,
+        is_replaced: false,
+        severity: Severity::Warning,
+        confidence: Confidence::Low,
+        pairs: Pairs::default(),
+        way: None,
+        checks: Vec::new(),
+        reopened: 0,
+        silence: None,
+        text: wording::orphan(),
     }
 }
 

@@ -73,7 +73,7 @@ mod tracker;
 mod verdict;
 mod wording;
 
-pub use alerts::{AlertFilter, AlertScheduler, DueAlert, MessageKind};
+pub use alerts::{AlertFilter, AlertScheduler, DueAlert, MessageKind, OpenAlerts};
 pub use assessment::{Assessment, WaitingFinding};
 pub use facts::Hold;
 pub use facts::coverage::{Coverage, Sight};

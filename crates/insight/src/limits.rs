@@ -113,6 +113,9 @@ pub(crate) const ALERT_DISAGREED: Duration = Duration::from_secs(300);
 /// How long an incident and its alert wait for the incident that replaces them. The times of the two
 /// may differ by as much.
 pub(crate) const ALERT_REPLACED: Duration = Duration::from_secs(30);
+/// An open alert gets its end if no bot has known its incident for this time. By then a restarted bot
+/// has found it again.
+pub(crate) const ALERT_ORPHANED: Duration = RESUMED_WITHIN.saturating_add(CLOSE_AFTER);
 /// How long bots remember that an alert has ended.
 pub(crate) const ALERT_REMEMBERED: Duration = Duration::from_secs(3600);
 /// How many bots publish what was sent about an incident, so that a restart does not lose it.
@@ -155,6 +158,9 @@ pub(crate) const CHECK_RESULTS_MAX: usize = 7_200;
 pub(crate) const CHECKS_READ: Duration = Duration::from_secs(10);
 /// The longest time that a measurement of such a service takes, with the error of its time.
 pub(crate) const CHECK_ATTEMPT: Duration = Duration::from_secs(6);
+/// The addresses of a service are read from so many hosts. That is enough for names whose addresses
+/// change in turn, and cheap in a large mesh.
+pub(crate) const RESOLVING_HOSTS_MAX: usize = 8;
 
 /// How long a pair must exceed the round trip that a rule allows, before it is an incident.
 pub(crate) const EXCESS_LASTS_MIN: Duration = Duration::from_secs(60);

@@ -62,14 +62,19 @@ impl Report {
         }
     }
 
-    fn to_assessment(&self) -> Assessment {
+    pub(crate) fn to_assessment(&self) -> Assessment {
+        let lasting = |incident: &Arc<Incident>| {
+            let mut state = incident.to_state();
+            Arc::make_mut(&mut state).last_sign = self.now.wall;
+            state
+        };
         Assessment {
             now: self.now,
             verdict: self.verdict.clone(),
             quoted: None,
             silence: None,
             is_green: self.is_green,
-            open: self.open.iter().map(|incident| incident.to_state()).collect(),
+            open: self.open.iter().map(lasting).collect(),
             closed: self.closed.iter().map(|incident| incident.to_state()).collect(),
             waiting: Vec::new(),
             reach: Arc::default(),

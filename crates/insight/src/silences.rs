@@ -4,15 +4,18 @@
 //! that it has read, and an end wins. A few bots, the keepers, publish all silences in their rows.
 //! Any other bot publishes only those that would otherwise be lost. Rows have times relative to
 //! their publication, so wrong clocks do not matter.
+//!
+//! Only the file of a bot depends on a wall clock. So bots remember which silences have expired, and
+//! end a copy that comes back.
 
 mod marker;
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use canary_core::limits::ENTRY_BYTES_MAX;
-use canary_core::{NodeName, Now, Snapshot, Time, Topic, is_invisible, stable_hash};
+use canary_core::{NodeName, Now, Snapshot, Time, Topic, Wall, is_invisible, joiners, stable_hash};
 
 pub use self::marker::{EVERYTHING, SilenceMarker, covers_node};
 
@@ -32,6 +35,10 @@ const KEEPERS: usize = 3;
 /// The first line of the packed form. A bot without silences publishes it, too, which shows that it
 /// honours them.
 const FORMAT: &str = "1";
+/// The copies of a silence expire within this time of each other.
+const COPIES_DIFFER_BY: Duration = Duration::from_secs(5);
+/// Stands in place of the person who ended a silence, if an expired one came back.
+const ENDED_BY_EXPIRY: &str = "its expiry";
 const MICROS_PER_MILLI: i128 = 1000;
 
 /// A period in which a part of the mesh causes no alerts.
@@ -64,9 +71,10 @@ impl Silence {
     pub fn has_valid_texts(&self) -> bool {
         let texts = self.covers.iter().chain([&self.reason, &self.by]);
         // Each text is packed with one separator.
-        let bytes: usize = texts.clone().map(|text| text.len() + 1).sum();
+        let bytes: usize = texts.map(|text| text.len() + 1).sum();
         bytes <= TEXT_BYTES_MAX
-            && texts.map(String::as_str).all(is_line)
+            && self.covers.iter().chain([&self.by]).all(|text| is_line(text))
+            && !self.reason.contains(joiners::is_unprintable)
             && self.ended.as_ref().is_none_or(|(_, by)| by.len() <= TEXT_BYTES_MAX && is_line(by))
     }
 
@@ -81,9 +89,10 @@ impl Silence {
         let from = pack_time(self.from, now);
         let until = pack_time(self.until, now);
         let head = format!("{:x}\t{from}\t{until}", self.id);
+        let reason = joiners::encode(&self.reason);
         match &self.ended {
             Some((at, by)) => format!("\n{head}\t{}\t{by}", pack_time(*at, now)),
-            None => format!("\n{head}\t\t{}\t{}\t{}", self.by, self.reason, self.covers.join("\t")),
+            None => format!("\n{head}\t\t{}\t{reason}\t{}", self.by, self.covers.join("\t")),
         }
     }
 
@@ -95,7 +104,7 @@ impl Silence {
         let until = unpack_time(fields.next()?, age, now)?;
         let ended_at = fields.next()?;
         let person = fields.next()?.to_owned();
-        let reason = fields.next().unwrap_or_default().to_owned();
+        let reason = joiners::decode(fields.next().unwrap_or_default());
         let covers = fields.map(str::to_owned).collect();
         let mut silence = Self { id, covers, reason, by: String::new(), from, until, ended: None };
         if ended_at.is_empty() {
@@ -191,6 +200,10 @@ pub struct Silences {
     known: BTreeMap<u32, Silence>,
     /// Those that were read from a file. The clock may have been wrong then.
     restored: BTreeSet<u32>,
+    /// When the silences in that file end. They have expired once most clocks show this time.
+    stored_ends: BTreeMap<u32, Wall>,
+    /// The latest ones that have expired, the newest first.
+    expired: VecDeque<u32>,
     /// Those in the row of this bot.
     published: BTreeSet<SilenceState>,
 }
@@ -218,7 +231,7 @@ impl Silences {
     /// silences that this bot has to publish: the id of each, and whether it was ended.
     pub fn exchange(&mut self, snapshot: &Snapshot) -> BTreeSet<(u32, bool)> {
         let now = snapshot.now.time;
-        self.known.retain(|_, silence| now < silence.until);
+        self.expire(snapshot);
         let entries = peer_entries(snapshot);
         let keepers = Keepers::choose(&entries, &snapshot.me.name);
         let mut at_peers = BTreeSet::new();
@@ -232,6 +245,7 @@ impl Silences {
                 self.add_from_peer(silence);
             }
         }
+        self.end_returned(now);
         let is_keeper = keepers.include(&snapshot.me.name);
         let published_before = std::mem::take(&mut self.published);
         for state in self.known.values().map(Silence::state) {
@@ -242,6 +256,42 @@ impl Silences {
             }
         }
         self.published.iter().map(|state| (state.id, state.is_ended)).collect()
+    }
+
+    /// Moves the silences that are over to the expired ones.
+    fn expire(&mut self, snapshot: &Snapshot) {
+        let mut over = Vec::new();
+        self.known.retain(|id, silence| {
+            let lasts = snapshot.now.time < silence.until;
+            // A restored one ends too early if the clock of this host is ahead.
+            if !lasts && !self.restored.contains(id) {
+                over.push(*id);
+            }
+            lasts
+        });
+        self.stored_ends.retain(|id, end| {
+            let has_passed = has_passed_for_most(*end, snapshot);
+            over.extend(has_passed.then_some(*id));
+            !has_passed
+        });
+        for id in over {
+            if !self.expired.contains(&id) {
+                self.expired.push_front(id);
+            }
+        }
+        self.expired.truncate(KEPT_MAX);
+    }
+
+    /// Ends the copies of expired silences. Such an end reaches all bots, like that by a person.
+    fn end_returned(&mut self, now: Time) {
+        for id in &self.expired {
+            let Some(copy) = self.known.get_mut(id) else { continue };
+            if copy.until.since(now) > COPIES_DIFFER_BY {
+                copy.ended.get_or_insert_with(|| (now, ENDED_BY_EXPIRY.to_owned()));
+            } else {
+                self.known.remove(id);
+            }
+        }
     }
 
     /// The times of a peer replace those that were read from a file.
@@ -267,10 +317,12 @@ impl Silences {
         packed.into_bytes()
     }
 
-    /// The text from which the next run of this bot restores the silences.
+    /// The text from which the next run of this bot restores the silences. The last lines have only
+    /// the id of an expired silence, and released bots skip them.
     pub fn stored(&self, now: Now) -> String {
         let lines: String = self.all().iter().map(|silence| silence.pack(now.time)).collect();
-        format!("{}\n{FORMAT}{lines}\n", now.wall.unix_millis())
+        let expired: String = self.expired.iter().map(|id| format!("\n{id:x}")).collect();
+        format!("{}\n{FORMAT}{lines}{expired}\n", now.wall.unix_millis())
     }
 
     /// Adds the silences of [`Self::stored`].
@@ -282,7 +334,25 @@ impl Silences {
             self.restored.insert(silence.id);
             self.add(silence);
         }
+        for silence in unpack(packed.as_bytes(), Duration::ZERO, now.time) {
+            let left_millis = silence.until.since(now.time).as_millis() as u64;
+            let end = Wall::from_unix_millis(stored_at_millis.saturating_add(left_millis));
+            self.stored_ends.insert(silence.id, end);
+        }
+        let ids = packed.lines().skip(1).filter_map(|line| u32::from_str_radix(line, 16).ok());
+        self.expired.extend(ids.take(KEPT_MAX));
+        self.end_returned(now.time);
     }
+}
+
+/// Whether a time has passed by the clocks of most bots. One clock alone decides nothing.
+fn has_passed_for_most(at: Wall, snapshot: &Snapshot) -> bool {
+    let rows = snapshot.present().filter_map(|member| member.row.as_ref());
+    let offsets: Vec<_> =
+        rows.map(|row| row.clock_offset_millis(snapshot.now)).chain([0]).collect();
+    let own = snapshot.now.wall.unix_millis();
+    let passed = offsets.iter().filter(|by| own.saturating_add_signed(**by) >= at.unix_millis());
+    passed.count() > (offsets.len() / 2).max(1)
 }
 
 /// The bots that send alerts, and whose release knows no silences.

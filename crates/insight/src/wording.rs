@@ -104,6 +104,13 @@ pub(crate) fn add_late(text: &mut IncidentText) {
     text.summary.push_str(" It is over; the receiver was not reachable while it lasted.");
 }
 
+/// Says why an alert ends without a repair.
+pub(crate) fn orphan() -> IncidentText {
+    let summary =
+        "No bot reports it since the restart: it is over, or its check or rule was removed.";
+    IncidentText { summary: summary.to_owned(), ..IncidentText::default() }
+}
+
 /// Says that an incident is closed although its pairs still fail.
 pub(crate) fn add_replaced(text: &mut IncidentText) {
     text.summary.push_str(" Another incident explains it now.");

@@ -21,7 +21,7 @@ pub(super) struct Share {
     /// Identifies all receivers together.
     pub(super) group: u64,
     /// `None` for a single receiver. It keeps its ids, which released bots also use.
-    number: Option<u64>,
+    pub(super) number: Option<u64>,
 }
 
 impl Share {

@@ -1,8 +1,11 @@
 //! Gives the JSON shape of an incident its headline, so that stored incidents get one, too.
 
 use canary_core::NodeName;
+use canary_history::when;
 use canary_insight::released::sentences;
-use canary_insight::{Headline, SUBKINDS, Subkind, SummaryParts, Tense};
+use canary_insight::{
+    Headline, Id, IncidentState, SUBKINDS, Severity, Subkind, SummaryParts, Tense,
+};
 
 use crate::json::{Culprit, Group, Incident, OrNewer};
 
@@ -37,6 +40,20 @@ impl Incident {
             None if self.headline.is_empty() => self.headline.clone_from(&self.summary),
             None => {}
         }
+    }
+
+    /// Gives an incident the identity and the description of this one.
+    pub(crate) fn describe(&self, incident: &mut IncidentState) -> Option<()> {
+        let OrNewer::Known(culprit) = &self.culprit else { return None };
+        incident.id = Id(u64::from_str_radix(&self.id, 16).ok()?);
+        incident.culprit = culprit.parse()?;
+        incident.kind = self.known_kind().unwrap_or(incident.kind);
+        incident.subkind = self.known_subkind();
+        incident.severity = if self.is_critical() { Severity::Critical } else { Severity::Warning };
+        incident.since = when::parse(&self.since, incident.since).ok()?;
+        incident.text.summary = format!("{} {}", self.summary, incident.text.summary);
+        incident.text.parts = self.summary_parts();
+        Some(())
     }
 
     fn new_headline(&self, tense: Tense) -> Option<String> {

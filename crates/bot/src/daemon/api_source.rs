@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::daemon::diagnosis::{Explained, explain};
 use crate::daemon::history::Archive;
-use crate::daemon::kept;
+use crate::daemon::kept::{self, SmallFiles};
 
 /// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
 /// health paths. Clients present one of the tokens of `guard`. `content` selects what the API
@@ -67,9 +67,8 @@ pub(crate) async fn serve(
     content: Content,
     stop: CancellationToken,
 ) {
-    if let Some(directory) = &content.history.directory {
-        canary_net::lock(&explained.maintenance).keep_in(directory);
-    }
+    let files = SmallFiles::new(content.history.directory.as_deref());
+    canary_net::lock(&explained.maintenance).keep_in(files.clone());
     let archive = match Archive::start(reader.clone(), &content.history, explained.clone()) {
         Ok(archive) => Some(archive),
         Err(error) => {
@@ -77,11 +76,11 @@ pub(crate) async fn serve(
             None
         }
     };
-    let facts = kept::follow(reader.clone(), guard.tls.clone(), content.history.directory.clone());
+    let facts = kept::follow(reader.clone(), guard.tls.clone(), files.clone());
     let facts = stop.clone().run_until_cancelled_owned(facts);
     canary_net::spawn(async { facts.await.unwrap_or_default() });
     let config = canary_api::Config { guard, content, version: crate::VERSION };
-    let source = ReaderSource { reader, explained, archive: archive.clone() };
+    let source = ReaderSource { reader, explained, archive: archive.clone(), files };
     let serving = canary_api::serve(listener, config, Arc::new(source), stop);
     match archive.clone() {
         None => serving.await,
@@ -100,6 +99,7 @@ struct ReaderSource {
     reader: Reader,
     explained: Explained,
     archive: Option<Arc<Archive>>,
+    files: SmallFiles,
 }
 
 impl Source for ReaderSource {
@@ -176,6 +176,14 @@ impl Source for ReaderSource {
 
     fn test_idle_timeout(&self) {
         self.reader.test_idle_timeout();
+    }
+
+    fn read_file(&self, name: &str) -> String {
+        self.files.read(name)
+    }
+
+    fn write_file(&self, name: &str, text: String) {
+        self.files.write(name, text);
     }
 
     fn silences(&self) -> Vec<Silence> {

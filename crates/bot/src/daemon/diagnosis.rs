@@ -73,15 +73,22 @@ impl Explained {
 /// ends earlier, it has failed, and its latest report is outdated.
 pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, JoinHandle<()>) {
     let mut insight = Insight::new();
-    let first = assess(&mut insight, &reader.snapshot());
+    let snapshot = reader.snapshot();
+    let mut first = assess(&mut insight, &snapshot);
+    // A row that lists sent alerts must have the entry of silences, or it looks like an older release.
+    let mut maintenance = Maintenance::default();
+    maintenance.follow(&reader, &snapshot, &mut first);
+    let maintenance = Arc::new(Mutex::new(maintenance));
     let (reports, latest) = watch::channel(Latest {
         report: Arc::new(first),
         pulse: insight.pulse(),
         pause: Duration::ZERO,
     });
-    let explained =
-        Explained { reports: latest, former: Arc::default(), maintenance: Arc::default() };
-    let maintenance = Arc::clone(&explained.maintenance);
+    let explained = Explained {
+        reports: latest,
+        former: Arc::default(),
+        maintenance: Arc::clone(&maintenance),
+    };
     let former = Arc::clone(&explained.former);
     let task = tokio::spawn(async move {
         let mut said = 0;

@@ -7,7 +7,8 @@ use canary_core::{SentAlert, Time};
 use crate::incident::Severity;
 use crate::limits::{
     ALERT_DISAGREED, ALERT_OPEN_MIN, ALERT_REFUSED_MAX, ALERT_REFUSED_MIN, ALERT_REMEMBERED,
-    ALERT_REPEATED, ALERT_REPEATED_BY_OTHERS, ALERT_RETRIED, ALERT_TURN, ALERT_TURNS_MAX,
+    ALERT_REPEATED, ALERT_REPEATED_BY_OTHERS, ALERT_REPLACED, ALERT_RETRIED, ALERT_TURN,
+    ALERT_TURNS_MAX,
 };
 
 /// So many bots repeat an open alert often, so that it does not end while a dead one is replaced.
@@ -48,6 +49,8 @@ pub(super) struct AlertState {
     pub(super) seen_since: Option<Time>,
     /// When any bot knew the incident last.
     pub(super) known_at: Time,
+    /// When another bot last published that it sees the incident.
+    seen_by_others_at: Time,
     /// Since when a message has been missing at the receiver.
     pub(super) missing_since: Option<Time>,
     /// Until when this bot does not send that message again, because the receiver did not accept it.
@@ -183,15 +186,42 @@ impl AlertState {
         }
     }
 
+    /// Takes over an open alert of the previous run. Each message that another bot knows is newer.
+    pub(super) fn restore(&mut self, started: Time) {
+        if self.latest.is_none() {
+            let at = started.back(ALERT_REMEMBERED);
+            self.restart(LatestMessage { at, is_open: true, is_mine: false }, started);
+            self.known_at = started;
+        }
+    }
+
+    /// Makes an open alert that of this bot, if no other one says that it sees the incident. Then this
+    /// bot publishes it, and the others do not take it for an orphan.
+    pub(super) fn adopt_unless(&mut self, is_seen_by_others: bool, now: Time) {
+        if is_seen_by_others {
+            self.seen_by_others_at = now;
+        }
+        if let Some(latest) = self.latest.as_mut().filter(|latest| latest.is_open) {
+            let is_alone = now.since(latest.at.max(self.seen_by_others_at)) >= ALERT_REPLACED;
+            latest.is_mine |= is_alone && self.seen_since.is_some();
+        }
+    }
+
+    /// For how long no bot has known the incident.
+    pub(super) fn unknown_for(&self, now: Time) -> Duration {
+        now.since(self.latest.map_or(self.known_at, |latest| latest.at.max(self.known_at)))
+    }
+
     /// Whether it is kept although this bot does not see its incident.
-    pub(super) fn is_remembered(&self, now: Time) -> bool {
-        let Some(latest) = self.latest else { return false };
-        if latest.is_open {
-            // If no bot knows the incident any more, no bot can end its alert. If it comes back
-            // later, it is reported again. The only bot that sees it may have restarted.
-            now.since(latest.at.max(self.known_at)) < ALERT_DISAGREED
-        } else {
-            now.since(latest.at) < ALERT_REMEMBERED
+    pub(super) fn is_remembered(&self, receiver_forgets: bool, now: Time) -> bool {
+        match self.latest {
+            None => false,
+            // The receiver has ended it by then. If the incident comes back, it is reported again.
+            Some(latest) if latest.is_open && receiver_forgets => {
+                self.unknown_for(now) < ALERT_DISAGREED
+            }
+            Some(latest) if latest.is_open => self.unknown_for(now) < ALERT_REMEMBERED,
+            Some(latest) => now.since(latest.at) < ALERT_REMEMBERED,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use canary_core::{NodeName, SentAlert, SentAlerts, Snapshot, stable_hash};
+use canary_core::{Instance, NodeName, SentAlert, SentAlerts, Snapshot, stable_hash};
 
 use crate::incident::Id;
 
@@ -14,6 +14,7 @@ pub(super) struct Senders<'a> {
 
 struct OtherSender<'a> {
     name: &'a NodeName,
+    instance: Instance,
     published: SentAlerts,
 }
 
@@ -24,10 +25,16 @@ impl<'a> Senders<'a> {
             if let Some(published) = member.row.as_ref().and_then(|row| row.sent_alerts())
                 && published.receiver == receiver
             {
-                others.push(OtherSender { name: &member.record.name, published });
+                let instance = member.record.instance;
+                others.push(OtherSender { name: &member.record.name, instance, published });
             }
         }
         Self { me: &snapshot.me.name, others }
+    }
+
+    /// The present runs of the other bots.
+    pub(super) fn instances(&self) -> impl Iterator<Item = Instance> {
+        self.others.iter().map(|other| other.instance)
     }
 
     /// The alerts that the other bots publish.

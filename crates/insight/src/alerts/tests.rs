@@ -28,6 +28,10 @@ struct Bot {
     sees: bool,
     has_seen: bool,
     row: Option<Arc<Row>>,
+    /// How often it was restarted.
+    restarts: u64,
+    /// How far its wall clock is ahead.
+    ahead_seconds: i64,
 }
 
 struct Play {
@@ -98,6 +102,8 @@ impl Play {
             sees: false,
             has_seen: false,
             row: None,
+            restarts: 0,
+            ahead_seconds: 0,
         };
         let mut play = Self {
             id: FAULT,
@@ -115,10 +121,19 @@ impl Play {
         Now { time, wall: Wall::from_unix_millis(self.seconds * 1000) }
     }
 
+    /// The time by the clocks of one bot.
+    fn now_of(&self, bot: usize) -> Now {
+        let seconds = self.seconds.saturating_add_signed(self.bots[bot].ahead_seconds);
+        Now { wall: Wall::from_unix_millis(seconds * 1000), ..self.now() }
+    }
+
     fn snapshot(&self, me: usize) -> Snapshot {
-        let now = self.now();
+        let now = self.now_of(me);
         let view = |(bot, other): (usize, &Bot)| MemberView {
-            record: record(bot),
+            record: Arc::new(Record {
+                instance: Instance(bot as u64 + 1 + 100 * other.restarts),
+                ..Record::clone(&record(bot))
+            }),
             status: if other.side == self.bots[me].side { Status::Alive } else { Status::Dead },
             since: now.time,
             evidence_at: now.time,
@@ -165,8 +180,8 @@ impl Play {
     fn pass(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.seconds += 1;
-            let now = self.now();
             for me in 0..self.bots.len() {
+                let now = self.now_of(me);
                 if self.bots[me].side.is_none() {
                     continue;
                 }
@@ -208,6 +223,18 @@ impl Play {
         let messages = sender.due(&snapshot, &report(now, open, closed));
         messages.iter().for_each(|message| sender.sent(message, now.time));
         messages
+    }
+
+    /// Restarts a bot with the alerts of its file. It knows no incident and no silence.
+    fn restart(&mut self, bot: usize, stored: OpenAlerts) {
+        let bot = &mut self.bots[bot];
+        bot.sender.0 = AlertScheduler::new(1, false).with_stored(stored);
+        (bot.row, bot.sees, bot.has_seen, bot.silences) = Default::default();
+        bot.restarts += 1;
+    }
+
+    fn open_alerts(&self, bot: usize) -> OpenAlerts {
+        self.bots[bot].sender.0.open_alerts(&self.snapshot(bot)).unwrap()
     }
 
     /// Lets all living bots see the incident, or see that it is over.
@@ -591,4 +618,45 @@ fn a_failure_of_all_pods_causes_one_message_and_one_more_for_each_long_turn() {
     play.show(false);
     play.pass(600);
     assert!(matches!(play.take()[..], [(_, Ended)]));
+}
+
+#[test]
+fn an_alert_is_sent_once_and_gets_its_end_whichever_bots_restart() {
+    // The pause between two restarts, whether the bots have files, and whether the fault lasts.
+    for (pause, has_files, lasts) in
+        [(8, false, false), (8, false, true), (8, true, false), (0, true, false), (0, true, true)]
+    {
+        let mut play = Play::new(5, false);
+        play.show(true);
+        play.pass(400);
+        let files: Vec<_> = (0..5).map(|bot| play.open_alerts(bot)).collect();
+        for (bot, file) in files.into_iter().enumerate() {
+            play.restart(bot, if has_files { file } else { OpenAlerts::default() });
+            play.pass(pause);
+        }
+        play.pass(40);
+        play.show(lasts);
+        play.pass(35);
+        let expected = if lasts { &[Opened][..] } else { &[Opened, Ended] };
+        assert_eq!(play.kinds(), expected, "{pause} {has_files} {lasts}");
+        play.pass(400);
+        assert_eq!(play.kinds(), [], "{pause} {has_files} {lasts}");
+    }
+}
+
+#[test]
+fn a_bot_that_was_off_while_an_alert_ended_does_not_end_it_again() {
+    let mut play = Play::new(3, false);
+    play.show(true);
+    play.pass(60);
+    let file = play.open_alerts(0);
+    play.bots[0].side = None;
+    play.show(false);
+    play.pass(60);
+    play.seconds += 2 * ALERT_REMEMBERED.as_secs();
+    play.pass(2);
+    play.restart(0, file);
+    play.bots[0].side = Some(0);
+    play.pass(600);
+    assert_eq!(play.kinds(), [Opened, Ended]);
 }

@@ -226,6 +226,8 @@ pub(crate) struct LastingFault {
     pub(crate) path_count: usize,
     /// When it began. Only a loss shows this.
     pub(crate) since: Option<Time>,
+    /// When the latest period with a loss began.
+    pub(crate) latest: Option<Time>,
     /// Whether another location explains the results almost as well.
     pub(crate) has_rival: bool,
     /// The limits of its paths.

@@ -42,6 +42,11 @@ pub enum Culprit {
 }
 
 impl Culprit {
+    /// That of an incident which no bot knows any more. No check or target has this text.
+    pub(crate) fn unknown() -> Self {
+        Self::Target("unknown".to_owned())
+    }
+
     /// One node, or several nodes without a label. The names must be sorted.
     pub(crate) fn from_nodes(nodes: Vec<NodeName>) -> Self {
         match &nodes[..] {

@@ -69,6 +69,7 @@ pub(super) fn find(
             faults.push(LastingFault {
                 share: loss.rate,
                 since: Some(loss.since),
+                latest: Some(loss.latest),
                 hold: loss_hold(&cause, &counts, snapshot),
                 ..LastingFault::new(PulseSymptom::Loss, cause, tolerance)
             });
@@ -216,6 +217,7 @@ fn causes(locator: &Locator<'_>, mut trials: Vec<Trials>) -> Vec<LocatedCause> {
 
 struct PresentLoss {
     since: Time,
+    latest: Time,
     /// The share of the beats that were lost, from the first lost beat to the last one.
     rate: f64,
 }
@@ -232,7 +234,7 @@ fn present_loss(counts: &[&BeatCount]) -> Option<PresentLoss> {
     let has_lasted = last.start >= first.end + MODEL.lasts;
     // Each beat that arrives is about `rate` nats of evidence for health.
     let is_over = after_last.beats * rate >= MODEL.closes;
-    (has_lasted && !is_over).then_some(PresentLoss { since: first.start, rate })
+    (has_lasted && !is_over).then_some(PresentLoss { since: first.start, latest: last.start, rate })
 }
 
 /// Whether the test of the probes finds a loss beyond `usual_loss` that goes on. The beats of one
@@ -258,6 +260,7 @@ impl LastingFault {
             share: cause.rate,
             path_count: cause.edges.len(),
             since: None,
+            latest: None,
             has_rival: cause.lead < MODEL.lead_sure,
             tolerance,
             hold: None,
@@ -292,6 +295,7 @@ impl LastingFault {
         };
         let mut found = Finding {
             since: self.since.map(|since| wall(since, snapshot.now)),
+            last_sign: self.latest.map(|latest| wall(latest, snapshot.now)),
             lasts_min: PROBES_FIRST.max(self.tolerance.lasting_for(size)),
             holds: Vec::from_iter(self.hold),
             ..finding(subkind, &self.location, Statement::LastingPulse(self.clone()), snapshot)

@@ -51,7 +51,9 @@ struct RulePair {
 #[derive(Clone, Copy, Debug)]
 struct SlowPair {
     since: Time,
-    /// The round trip of its latest slow probe.
+    /// When its latest slow probe was read.
+    latest: Time,
+    /// The round trip of that probe.
     rtt: Duration,
     score: u8,
     has_lasted: bool,
@@ -143,6 +145,7 @@ impl Excesses {
         Some(FoundExcess {
             exceeded: Exceeded::Rtt(rtts[rtts.len() / 2]),
             since: slow.clone().map(|(_, slow)| slow.since).min()?,
+            latest: slow.clone().map(|(_, slow)| slow.latest).max()?,
             pairs: slow.map(|(pair, _)| [pair.source, pair.target]).collect(),
             all: count_pairs(rule, matrix),
         })
@@ -157,8 +160,9 @@ fn add_probe(
     now: Time,
 ) {
     if let Some(rtt) = slow {
-        let known =
-            pairs.entry(pair).or_insert(SlowPair { since: now, rtt, score: 0, has_lasted: false });
+        let first = SlowPair { since: now, latest: now, rtt, score: 0, has_lasted: false };
+        let known = pairs.entry(pair).or_insert(first);
+        known.latest = now;
         known.rtt = rtt;
         known.score = SCORE_MAX.min(known.score + 1);
         known.has_lasted |= known.score == SCORE_MAX && now.since(known.since) >= EXCESS_LASTS_MIN;
@@ -242,6 +246,7 @@ fn lasting_loss(
     (begins || goes_on).then_some(FoundExcess {
         exceeded: Exceeded::Loss(1.0 - (1.0 - recent.share()).powf(packets.recip())),
         since: *times.first()?,
+        latest: *times.last()?,
         pairs: pairs.into_iter().collect(),
         all: 0,
     })
@@ -271,6 +276,8 @@ impl Probes {
 struct FoundExcess {
     exceeded: Exceeded,
     since: Time,
+    /// The time of the latest bad probe.
+    latest: Time,
     /// The source and the target of each.
     pairs: Vec<[Index; 2]>,
     /// The number of all pairs of the rule.
@@ -292,6 +299,7 @@ impl FoundExcess {
             key: Key::rule(limit, rule.id()),
             subkind: Some(Subkind::LimitExceeded),
             since: Some(wall(self.since, snapshot.now)),
+            last_sign: Some(wall(self.latest, snapshot.now)),
             lasts_min: LASTS_MIN,
             pairs,
             ..Finding::new(kind, culprit, Statement::Reach(ReachProblem::Excess(excess)))

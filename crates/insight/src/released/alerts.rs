@@ -35,7 +35,7 @@ impl AlertMessage {
 
 /// Decides which messages this bot sends to one receiver.
 #[derive(Debug)]
-pub struct AlertPlanner(AlertScheduler);
+pub struct AlertPlanner(pub(crate) AlertScheduler);
 
 impl AlertPlanner {
     /// Creates a sender that knows of no alert. `receiver` identifies the receiver. If it `forgets`

@@ -14,12 +14,8 @@ use crate::facts::service_check::{
 use crate::facts::{Doubt, Hold, Statement};
 use crate::finding::{Finding, Key, wall};
 use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
-use crate::limits::{CHECKS_MISSING_MAX, LASTS_MIN};
+use crate::limits::{CHECKS_MISSING_MAX, LASTS_MIN, RESOLVING_HOSTS_MAX};
 use crate::model::MODEL;
-
-/// The addresses of a service are read from so many hosts. That is enough for names whose addresses
-/// change in turn, and cheap in a large mesh.
-const RESOLVING_HOSTS_MAX: usize = 8;
 
 /// Checks with the same key have one cause.
 pub(super) fn key(failing: &FailingCheck<'_>, checks: &CheckResults, snapshot: &Snapshot) -> Key {

@@ -1,17 +1,25 @@
 //! Marks the incidents that silences cover.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
-use canary_core::{CheckedBy, NodeName, Now, Record, ServiceCheck, Snapshot, Target, Wall};
+use canary_core::{
+    CheckedBy, NodeName, Now, Record, Row, ServiceCheck, Snapshot, Target, Wall, addresses,
+};
 
-use super::Silence;
+use super::{KEPT_MAX, Silence};
 use crate::assessment::Assessment;
+use crate::finding::wall;
 use crate::incident::{Culprit, Group, Id, IncidentState, Subkind};
+use crate::limits::{CHECK_ATTEMPT, RESOLVING_HOSTS_MAX};
 use crate::wording::silences as wording;
 
 /// Covers the whole mesh.
 pub const EVERYTHING: &str = "*";
+/// No incident stays open for longer after the last sign of its fault.
+const LINGERS_MAX: Duration = Duration::from_secs(3600);
 
 /// Whether one entry of a silence covers a node.
 pub fn covers_node(entry: &str, node: &Record) -> bool {
@@ -25,6 +33,9 @@ pub fn covers_node(entry: &str, node: &Record) -> bool {
 pub struct SilenceMarker {
     /// The description of the silence of each such incident.
     marks: BTreeMap<Opening, String>,
+    /// The silences that are active, and then those that were lately. Each of these lasts `until` the
+    /// time at which it was found to be over.
+    recent: Vec<Silence>,
 }
 
 /// An incident from one opening to its end. If it comes back, it may not be planned.
@@ -41,7 +52,8 @@ impl Opening {
 }
 
 impl SilenceMarker {
-    /// Marks the open incidents that active silences cover, and those that ended as planned ones.
+    /// Marks the open incidents that silences cover, and those that ended as planned ones. An
+    /// incident stays planned after its silence, until there is a new sign of its fault.
     pub fn mark(&mut self, assessment: &mut Assessment, silences: &[Silence], snapshot: &Snapshot) {
         self.update(assessment, silences, snapshot);
         let Assessment { open, closed, events, verdict, .. } = assessment;
@@ -63,12 +75,14 @@ impl SilenceMarker {
 
     fn update(&mut self, assessment: &Assessment, silences: &[Silence], snapshot: &Snapshot) {
         let now = assessment.now;
-        let active: Vec<_> = silences.iter().filter(|one| one.is_active(now.time)).collect();
+        self.remember(silences, now);
         let mut before = std::mem::take(&mut self.marks);
         for incident in &assessment.open {
             let opening = Opening::new(incident);
             let was_planned = before.contains_key(&opening);
-            let all = SilencedPart { silences: &active, snapshot, was_planned };
+            let silences: Vec<_> =
+                self.recent.iter().filter(|one| has_no_later_sign(incident, one, now)).collect();
+            let all = SilencedPart { silences: &silences, snapshot, was_planned };
             if let Some(silence) = all.silence_of(incident) {
                 self.marks.insert(opening, describe(silence, now));
             }
@@ -77,11 +91,29 @@ impl SilenceMarker {
             self.marks.extend(before.remove_entry(&Opening::new(incident)));
         }
     }
+
+    fn remember(&mut self, silences: &[Silence], now: Now) {
+        let active = silences.iter().filter(|one| one.is_active(now.time)).cloned().collect();
+        for mut former in std::mem::replace(&mut self.recent, active) {
+            former.until = former.until.min(now.time);
+            let is_listed = self.recent.iter().any(|one| one.id == former.id);
+            if !is_listed && now.time.since(former.until) < LINGERS_MAX {
+                self.recent.push(former);
+            }
+        }
+        self.recent.truncate(KEPT_MAX);
+    }
+}
+
+/// Whether all signs of a fault are from before the end of a silence. An attempt that began before
+/// the end may fail after it.
+fn has_no_later_sign(incident: &IncidentState, silence: &Silence, now: Now) -> bool {
+    now.time < silence.until || incident.last_sign.since(wall(silence.until, now)) <= CHECK_ATTEMPT
 }
 
 fn describe(silence: &Silence, now: Now) -> String {
     let left_millis = silence.until.since(now.time).as_millis() as u64;
-    let until = Wall::from_unix_millis(now.wall.unix_millis() + left_millis);
+    let until = Wall::from_unix_millis(wall(silence.until, now).unix_millis() + left_millis);
     wording::silence(&silence.reason, &silence.by, until, now.wall)
 }
 
@@ -143,6 +175,10 @@ impl<'a> SilencedPart<'a> {
         if self.has_entry(check.as_str()) || self.has_host(check.host()) {
             return true;
         }
+        let hosts = by.results.iter().map(|(host, _)| host).chain(&by.others);
+        if hosts.take(RESOLVING_HOSTS_MAX).any(|host| self.resolves_to_covered(host, check)) {
+            return true;
+        }
         let failed: Vec<_> = by.results.iter().filter(|(_, one)| one.state.is_failed()).collect();
         if failed.is_empty() {
             // An incident stays open for some time after the repair.
@@ -177,9 +213,37 @@ impl<'a> SilencedPart<'a> {
         }
     }
 
+    /// Whether a host has found only addresses of covered nodes for a check.
+    fn resolves_to_covered(&self, host: &Record, check: &ServiceCheck) -> bool {
+        let found = self.row(host).map(|row| addresses::of_check(row, check)).unwrap_or_default();
+        !found.is_empty() && found.iter().all(|address| self.has_host(&address.to_string()))
+    }
+
     /// Whether this name or address is that of a covered node.
     fn has_host(&self, host: &str) -> bool {
-        let mut nodes = self.snapshot.nodes().map(|node| &node.record).chain([&self.snapshot.me]);
-        nodes.any(|node| node.target.host() == host && self.has_node(node))
+        let is_host = |name: &str| {
+            name.trim_end_matches('.').eq_ignore_ascii_case(host.trim_end_matches('.'))
+        };
+        let is_named = |node: &&Record| is_host(node.target.host()) || is_host(node.name.as_str());
+        let mut owners: Vec<_> = self.nodes().filter(is_named).collect();
+        if !owners.is_empty() {
+            return owners.iter().any(|node| self.has_node(node));
+        }
+        let Ok(address) = host.parse::<IpAddr>() else { return false };
+        let has_address = |row: &Row| addresses::of_host(row).contains(&address);
+        owners.extend(self.nodes().filter(|node| self.row(node).is_some_and(has_address)));
+        // Many hosts may have the same address, such as that of a bridge for containers.
+        !owners.is_empty() && owners.iter().all(|node| self.has_node(node))
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = &Record> {
+        self.snapshot.nodes().map(|node| &*node.record).chain([&*self.snapshot.me])
+    }
+
+    fn row(&self, node: &Record) -> Option<&Row> {
+        if node.name == self.snapshot.me.name {
+            return self.snapshot.own_row.as_deref();
+        }
+        self.snapshot.member(&node.name)?.row.as_deref()
     }
 }

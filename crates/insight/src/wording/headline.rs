@@ -34,6 +34,9 @@ pub struct Headline<'a> {
 impl Headline<'_> {
     /// The headline. `None` if neither the kind nor the subkind is known.
     pub fn text(&self, tense: Tense) -> Option<String> {
+        if *self.culprit == Culprit::unknown() {
+            return Some("An incident from before the restart".to_owned());
+        }
         let names = Names::new(self.culprit);
         let mut text = match self.subkind {
             Some(subkind) => self.describe_subkind(subkind, &names, tense),

@@ -1,8 +1,10 @@
 //! Planned maintenance in a played mesh.
 
+use canary_core::{CheckResult, CheckState, HostChecks, ServiceCheck, addresses};
+
 use super::*;
 use crate::incident::Group;
-use crate::silences::{Silence, ignored_by, is_passed_on};
+use crate::silences::{Silence, SilenceMarker, ignored_by, is_passed_on};
 
 impl Play {
     fn silence(&self, covers: &str, seconds: u64) -> Silence {
@@ -17,7 +19,7 @@ impl Play {
         self.bots.iter().filter(|bot| bot.silences.all().iter().any(is_active)).count()
     }
 
-    fn kinds(&mut self) -> Vec<MessageKind> {
+    pub(super) fn kinds(&mut self) -> Vec<MessageKind> {
         self.take().into_iter().map(|(_, kind)| kind).collect()
     }
 }
@@ -129,4 +131,135 @@ fn the_author_of_a_silence_learns_that_another_bot_has_it() {
         play.pass(2);
         assert!(is_passed_on(&silence, &play.snapshot(author)));
     }
+}
+
+#[test]
+fn an_expired_silence_does_not_return_with_a_bot_whose_clock_is_late() {
+    // The number of bots, whether the others were off as well, and whether a person ended it.
+    for (bots, all_are_off, is_ended) in
+        [(2, false, false), (2, false, true), (4, false, false), (3, true, false)]
+    {
+        let mut play = Play::new(bots, false);
+        let silence = play.silence("*", 600);
+        play.bots[0].silences.add(silence.clone());
+        play.pass(5);
+        let early_file = play.bots[0].silences.stored(play.now());
+        play.bots[0].side = None;
+        if is_ended {
+            let ended = Some((play.now().time, "bob".to_owned()));
+            play.bots[1].silences.add(Silence { ended, ..silence });
+        }
+        play.pass(700);
+        play.bots[0].ahead_seconds = -700;
+        for bot in 0..bots {
+            let own_file = play.bots[bot].silences.stored(play.now());
+            let file = if bot == 0 || all_are_off { &early_file } else { &own_file };
+            play.restart(bot, OpenAlerts::default());
+            let now = play.now_of(bot);
+            play.bots[bot].silences.restore(file, now);
+        }
+        assert_eq!(play.silenced(), 1);
+        play.bots[0].side = Some(0);
+        play.pass(4);
+        assert_eq!(play.silenced(), 0, "{bots} {all_are_off} {is_ended}");
+    }
+}
+
+#[test]
+fn a_bot_whose_clock_is_ahead_ends_no_silence() {
+    for (bots, ahead_seconds) in [(2, 3600), (3, 3600), (3, 300)] {
+        let mut play = Play::new(bots, false);
+        let silence = play.silence("*", 600);
+        play.bots[0].silences.add(silence);
+        play.pass(5);
+        let file = play.bots[0].silences.stored(play.now());
+        play.restart(0, OpenAlerts::default());
+        play.bots[0].ahead_seconds = ahead_seconds;
+        let now = play.now_of(0);
+        play.bots[0].silences.restore(&file, now);
+        play.pass(580);
+        assert_eq!(play.silenced(), bots, "{ahead_seconds}");
+    }
+}
+
+#[test]
+fn an_incident_stays_planned_after_its_silence_until_its_fault_shows_again() {
+    for is_ended_by_hand in [false, true] {
+        let mut play = Play::new(3, false);
+        let mut silences = vec![play.silence("swan", if is_ended_by_hand { 600 } else { 60 })];
+        let (mut marker, begin) = (SilenceMarker::default(), play.seconds);
+        // The second, that of the last sign, and whether the incident is planned.
+        for (second, sign, is_planned) in
+            [(50, 50, true), (60, 55, true), (900, 55, true), (901, 900, false)]
+        {
+            play.seconds = begin + second;
+            if is_ended_by_hand && second == 60 {
+                silences[0].ended = Some((play.now().time, "bob".to_owned()));
+            }
+            let open = [incident(true, Severity::Critical)];
+            let mut assessment = report(play.now(), &open, &[]).to_assessment();
+            let last_sign = Wall::from_unix_millis((begin + sign) * 1000);
+            Arc::make_mut(&mut assessment.open[0]).last_sign = last_sign;
+            marker.mark(&mut assessment, &silences, &play.snapshot(0));
+            assert_eq!(assessment.open[0].silence.is_some(), is_planned, "{second}");
+        }
+    }
+}
+
+#[test]
+fn a_silence_of_a_host_covers_its_checks_under_any_name_or_address() {
+    // The check, the addresses that its name has, and whether a silence of bot-1 covers it.
+    for (check, found, is_planned) in [
+        ("tcp:BOT-1.:5432", "", true),
+        ("tcp:10.0.1.1:5432", "", true),
+        ("https://db.example/", "10.0.0.1", true),
+        ("https://db.example/", "10.0.0.1 10.0.1.1", true),
+        ("https://db.example/", "10.0.0.1 10.0.0.2 10.0.1.1", false),
+        ("https://db.example/", "10.0.0.9", false),
+        ("tcp:172.17.0.1:5432", "", false),
+    ] {
+        let mut play = Play::new(3, false);
+        let (check, now) = (check.parse::<ServiceCheck>().unwrap(), play.now());
+        let notes = addresses::notes(found.split(' ').flat_map(str::parse).collect());
+        let result = CheckResult {
+            check: check.clone(),
+            state: CheckState::Failed(Failure::Refused),
+            since: now.time,
+            at: now.time,
+            status: None,
+            expires: None,
+            has_recovered: false,
+        };
+        for bot in 1..3 {
+            let own = [[10, 0, 0, bot], [10, 0, 1, bot], [172, 17, 0, 1]].map(Into::into);
+            let checks = HostChecks { results: vec![result.clone()], others: Vec::new() };
+            let frame = Frame::new(1, Roster::new([]).id(), now.wall, &[])
+                .with_checks(&checks, now.time)
+                .with_entry(addresses::entry(&own).unwrap())
+                .with_entry(RowEntry::of_checks(notes.iter().map(|note| (&check, note))).unwrap());
+            let row = Row::new(Arc::new(frame), None, Duration::ZERO, now.time);
+            play.bots[usize::from(bot)].row = Some(Arc::new(row));
+        }
+        let mut assessment = report(now, &[incident(true, play.severity)], &[]).to_assessment();
+        let fault = Arc::make_mut(&mut assessment.open[0]);
+        fault.subkind = Some(Subkind::CheckFailed);
+        fault.culprit = Culprit::Target(check.to_string());
+        fault.checks = vec![check.clone()];
+        let silences = [play.silence("bot-1", 600)];
+        SilenceMarker::default().mark(&mut assessment, &silences, &play.snapshot(0));
+        assert_eq!(assessment.open[0].silence.is_some(), is_planned, "{check} {found}");
+    }
+}
+
+#[test]
+fn a_reason_keeps_its_joiners_and_travels_without_invisible_characters() {
+    let mut play = Play::new(2, false);
+    let with = |reason: &str| Silence { reason: reason.to_owned(), ..play.silence("swan", 600) };
+    assert!(!with("a\u{202e}b").has_valid_texts());
+    let silence = with("می\u{200c}شود ❤\u{fe0f}\u{200d}🔥");
+    play.bots[0].silences.add(silence.clone());
+    play.pass(3);
+    assert_eq!(play.bots[1].silences.all(), [silence]);
+    let entry = String::from_utf8(play.bots[0].silences.entry(play.now().time)).unwrap();
+    assert!(!entry.replace(['\t', '\n'], " ").contains(canary_core::is_invisible), "{entry}");
 }

@@ -1,0 +1,112 @@
+//! Keeps the open alerts of one receiver in the data directory. After a restart of all bots, none is
+//! sent again, and each gets its end.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use canary_core::Instance;
+use canary_insight::{Id, IncidentState, OpenAlerts};
+use serde::{Deserialize, Serialize};
+
+use super::share::Share;
+use crate::json::Incident;
+
+/// The contents of the file.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(super) struct Stored {
+    receivers: u64,
+    /// See [`OpenAlerts`].
+    witnesses: Vec<u64>,
+    /// The incident of each open alert, if this bot has seen it.
+    open: BTreeMap<u64, Option<Incident>>,
+}
+
+/// The name of the file.
+pub(super) fn file(share: Share) -> String {
+    format!("alerts-{}", share.id(Id(0)).0)
+}
+
+impl Stored {
+    /// A file that is damaged, or was written for other receivers, has no alerts.
+    pub(super) fn parse(text: &str, share: Share) -> Self {
+        let stored = serde_json::from_str::<Self>(text).ok();
+        stored.filter(|stored| stored.receivers == share.group).unwrap_or_default()
+    }
+
+    pub(super) fn alerts(&self) -> OpenAlerts {
+        OpenAlerts {
+            incidents: self.open.keys().copied().map(Id).collect(),
+            witnesses: self.witnesses.iter().copied().map(Instance).collect(),
+        }
+    }
+
+    /// Returns the new text of the file, if the alerts have changed.
+    pub(super) fn update(
+        &mut self,
+        mut alerts: OpenAlerts,
+        incidents: &[Arc<IncidentState>],
+        share: Share,
+    ) -> Option<String> {
+        alerts.incidents.retain(|id| share.id(*id) == *id);
+        let mut has_changed = alerts != self.alerts();
+        let mut before = std::mem::take(&mut self.open);
+        for id in alerts.incidents {
+            let mut incident = before.remove(&id.0).flatten();
+            if incident.is_none() {
+                let mut known = incidents.iter();
+                incident = known.find(|one| share.id(one.id) == id).map(|one| Incident::of(one));
+                has_changed |= incident.is_some();
+            }
+            self.open.insert(id.0, incident);
+        }
+        self.receivers = share.group;
+        self.witnesses = alerts.witnesses.iter().map(|instance| instance.0).collect();
+        has_changed.then(|| serde_json::to_string(self).ok())?
+    }
+
+    /// Adds the stored description to an incident that no bot knows any more.
+    pub(super) fn describe(&self, orphan: &mut IncidentState) {
+        if let Some(Some(stored)) = self.open.get(&orphan.id.0) {
+            stored.describe(orphan);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use canary_core::Wall;
+    use canary_insight::{Culprit, MessageKind, Subkind};
+
+    use super::*;
+    use crate::alerts::message;
+
+    #[test]
+    fn the_end_of_a_stored_alert_has_the_id_and_the_headline_of_its_incident() {
+        let now = Wall::from_unix_millis(1_700_000_000_000);
+        let blank = message::test(MessageKind::Ended, &"owl".parse().unwrap(), now).incident;
+        let incident = Arc::new(IncidentState {
+            id: Id(0xabcd),
+            subkind: Some(Subkind::CheckFailed),
+            culprit: Culprit::Target("tcp:db:5432".to_owned()),
+            since: Wall::from_unix_millis(1_600_000_000_000),
+            ..IncidentState::clone(&blank)
+        });
+        let share = Share { group: 1, number: Some(2) };
+        let id = share.id(incident.id);
+        let alerts = OpenAlerts { incidents: vec![id], witnesses: vec![Instance(7)] };
+        let (mut stored, open) = (Stored::default(), [Arc::clone(&incident)]);
+        let text = stored.update(alerts.clone(), &open, share).unwrap();
+        assert_eq!(stored.update(alerts.clone(), &[], share), None);
+
+        let restored = Stored::parse(&text, share);
+        assert_eq!(restored.alerts(), alerts);
+        let mut orphan = IncidentState { id, ..IncidentState::clone(&blank) };
+        restored.describe(&mut orphan);
+        assert_eq!((orphan.id, orphan.since), (incident.id, incident.since));
+        assert_eq!(Incident::of(&orphan).headline, "A check failed: tcp:db:5432");
+        for (text, group) in [(&text[..], 2), (&text[1..], 1)] {
+            assert_eq!(Stored::parse(text, Share { group, ..share }).alerts().incidents, []);
+        }
+    }
+}
