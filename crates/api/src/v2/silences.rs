@@ -10,7 +10,7 @@ use axum::Json;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::response::Response;
-use canary_core::{Wall, is_invisible};
+use canary_core::Wall;
 use canary_history::when;
 use canary_insight::silences::{
     self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node,
@@ -80,7 +80,8 @@ pub(super) async fn set(
             "{entry:?} is no node, label or check of this mesh; canary-bot nodes and canary-bot checks list them"
         )));
     }
-    let reason = reason.replace(char::is_whitespace, " ").replace(is_invisible, "");
+    let reason =
+        reason.replace(char::is_whitespace, " ").replace(canary_core::joiners::is_unprintable, "");
     let reason = reason.trim().to_owned();
     if covers.is_empty() || reason.is_empty() || exists(&reason) {
         return Err(invalid("name the nodes, labels or checks, and then give a reason".to_owned()));
