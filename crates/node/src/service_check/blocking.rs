@@ -45,13 +45,13 @@ mod tests {
         let blocking = Blocking::default();
         let [hanging, other] = ["tcp:a:1", "tcp:b:1"].map(|text| text.parse().unwrap());
         let (release, released) = std::sync::mpsc::channel();
-        let meanwhile = async {
+        let others = async {
             assert_eq!(blocking.run(&hanging, || 1).await, None);
             assert_eq!(blocking.run(&other, || 2).await, Some(2));
             release.send(3).unwrap();
         };
         let first = blocking.run(&hanging, move || released.recv().unwrap());
-        assert_eq!(futures_util::future::join(first, meanwhile).await.0, Some(3));
+        assert_eq!(futures_util::future::join(first, others).await.0, Some(3));
         assert_eq!(blocking.run(&hanging, || 4).await, Some(4));
     }
 }
