@@ -5,6 +5,7 @@
 //! of this bot or in the configuration of its host. [`address_policy`] limits the addresses.
 
 pub(crate) mod address_policy;
+mod blocking;
 pub(crate) mod closed;
 mod cluster;
 mod dns;
@@ -14,7 +15,7 @@ mod url;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
@@ -37,6 +38,7 @@ use crate::connect::connect_any;
 use crate::connect::resolve::Resolver;
 use crate::netlink;
 use address_policy::{Forbidden, Purpose, allow};
+use blocking::Blocking;
 use closed::is_closed;
 use host::{Gateway, HostConfig, NAME_SERVERS_MAX, ResolverConfig};
 use problem::{MeasureError, addresses, allowed, works};
@@ -243,8 +245,17 @@ pub(crate) struct Checker {
     warned: Mutex<BTreeMap<ServiceCheck, LogThrottle>>,
     /// The services of this host that worked in the previous run of the bot.
     worked: Vec<ServiceCheck>,
-    notes: Mutex<BTreeMap<ServiceCheck, CheckNote>>,
+    notes: Mutex<BTreeMap<ServiceCheck, Vec<CheckNote>>>,
+    blocking: Blocking,
     commands: OnceLock<mpsc::Sender<Command>>,
+}
+
+/// The details of one measurement.
+#[derive(Debug, Default)]
+struct Details {
+    /// See [`CheckNote`].
+    lifetime: Option<Duration>,
+    addresses: Vec<IpAddr>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -270,6 +281,7 @@ impl Checker {
             warned,
             worked,
             notes,
+            blocking: Blocking::default(),
             commands,
         }
     }
@@ -297,6 +309,12 @@ impl Checker {
                 host = read().await;
             }
             *canary_net::lock(&self.platform) = platform.borrow_and_update().clone();
+            let addresses = tokio::task::spawn_blocking(netlink::addresses).await;
+            if let Ok(Ok(addresses)) = addresses
+                && let Some(entry) = canary_core::addresses::entry(&addresses)
+            {
+                let _ = commands.send(Command::Publish { entry, is_urgent: false }).await;
+            }
             let planned = self.plan(host);
             if planned != sent {
                 sent.clone_from(&planned);
@@ -352,17 +370,18 @@ impl Checker {
     pub(crate) async fn measure(&self, check: &ServiceCheck) -> Option<CheckReport> {
         let known = canary_net::lock(&self.known).clone();
         let service = known.services.get(check)?;
-        let mut note = CheckNote::default();
+        let mut details = Details::default();
         let measured = if service.is_lost(&known.host) {
             Err(MeasureError::Failed(Failure::Unreachable))
         } else {
-            self.ask(check, service, &known.host.resolver, &mut note).await
+            self.ask(check, service, &known.host.resolver, &mut details).await
         };
         // Other texts may have secrets.
         let reason = match (&measured, service) {
-            (Err(MeasureError::Explained(Failure::Tls | Failure::Protocol, why)), _) => {
-                why.split(" (").next()
-            }
+            (
+                Err(MeasureError::Explained(Failure::Tls | Failure::Protocol | Failure::Dns, why)),
+                _,
+            ) => why.split(" (").next(),
             (Err(MeasureError::Misconfigured(_)), _) => {
                 Some("its address is not allowed, or its file cannot be read")
             }
@@ -374,7 +393,7 @@ impl Checker {
             }
             _ => None,
         };
-        self.note(check, CheckNote { reason: reason.map(str::to_owned), ..note });
+        self.note(check, reason, details);
         let failed = |failure| CheckReport { outcome: Err(failure), status: None, expires: None };
         match measured {
             Ok(report) => Some(report),
@@ -392,16 +411,21 @@ impl Checker {
     }
 
     /// Publishes more about a measurement than its result can hold.
-    fn note(&self, check: &ServiceCheck, mut note: CheckNote) {
+    fn note(&self, check: &ServiceCheck, reason: Option<&str>, details: Details) {
         let mut notes = canary_net::lock(&self.notes);
         let before = notes.remove(check).unwrap_or_default();
+        let mut own = match details.addresses.is_empty() && !before.is_empty() {
+            true => before.clone(),
+            false => canary_core::addresses::notes(details.addresses),
+        };
         // The row keeps the end of the certificate until a failure is confirmed.
-        note.lifetime = note.lifetime.or(before.lifetime);
-        note.address = note.address.or(before.address);
-        let is_new = note != before;
-        notes.insert(check.clone(), note);
+        own[0].lifetime = details.lifetime.or(before.first().and_then(|note| note.lifetime));
+        own[0].reason = reason.map(str::to_owned);
+        let is_new = own != before;
+        notes.insert(check.clone(), own);
+        let all = notes.iter().flat_map(|(check, own)| own.iter().map(move |note| (check, note)));
         if is_new
-            && let Some((commands, entry)) = self.commands.get().zip(RowEntry::of_checks(&*notes))
+            && let Some((commands, entry)) = self.commands.get().zip(RowEntry::of_checks(all))
             && commands.try_send(Command::Publish { entry, is_urgent: false }).is_err()
         {
             notes.insert(check.clone(), before);
@@ -420,7 +444,7 @@ impl Checker {
         check: &ServiceCheck,
         service: &Service,
         resolver: &ResolverConfig,
-        note: &mut CheckNote,
+        details: &mut Details,
     ) -> Result<CheckReport, MeasureError> {
         match service {
             Service::Gateway(gateway) => self.gateway(check, *gateway).await,
@@ -429,15 +453,16 @@ impl Checker {
             Service::ApiServer(address) => {
                 let account = canary_net::lock(&self.platform).account.clone();
                 if let Some((trust, token)) = account {
-                    return cluster::is_ready(*address, (&trust.get(), &token), &self.resolver)
-                        .await;
+                    let request =
+                        self.request(check, cluster::readiness(*address, &token)?).await?;
+                    return request.measure(None, &self.resolver, &trust.get()).await;
                 }
                 let target = address.to_string().parse().map_err(|_| MeasureError::NotTried)?;
-                Ok(works(Some(self.connect(&target, note).await?.1)))
+                Ok(works(Some(self.connect(&target, details).await?.1)))
             }
             Service::Given(Check::Dns(name)) => dns::resolves(name, resolver).await,
             Service::Given(Check::Tcp(target)) => {
-                let (stream, took) = self.connect(target, note).await?;
+                let (stream, took) = self.connect(target, details).await?;
                 if is_mysql(stream).await && canary_net::lock(&self.answering).insert(check.clone())
                 {
                     self.warn(check, "a check may lock this host out", MYSQL_WARNING.to_owned());
@@ -450,25 +475,32 @@ impl Checker {
                 is_closed(&found.map_err(|_| MeasureError::NotTried)?, target.host()).await
             }
             Service::Given(Check::Http(url)) => {
-                let request = Request::of(url).map_err(MeasureError::Misconfigured)?;
+                let request = self.request(check, Origin::clone(url)).await?;
                 let measured =
                     request.measure(Proxy::of(url), &self.resolver, &self.trust.get()).await;
-                note.lifetime = request.lifetime.into_inner();
-                note.address = request.address.into_inner();
+                details.lifetime = request.lifetime.into_inner();
+                details.addresses = request.addresses.into_inner().unwrap_or_default();
                 measured
             }
             Service::Given(Check::Host) => Err(MeasureError::NotTried),
         }
     }
 
+    /// The request of a URL. Its files may be on a mount that hangs.
+    async fn request(&self, check: &ServiceCheck, url: Origin) -> Result<Request, MeasureError> {
+        let late = format!("{url}: a file is not read in time; look at its file system");
+        let request = self.blocking.run(check, move || Request::of(&url)).await;
+        request.unwrap_or(Err(late)).map_err(MeasureError::Misconfigured)
+    }
+
     async fn connect(
         &self,
         target: &Target,
-        note: &mut CheckNote,
+        details: &mut Details,
     ) -> Result<(TcpStream, Duration), MeasureError> {
         let connecting = async {
             let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
-            note.address = found.iter().map(SocketAddr::ip).min();
+            details.addresses = found.iter().map(SocketAddr::ip).collect();
             let connected = connect_any(&allowed(&found, target.host())?).await;
             connected.map_err(|error| MeasureError::of_connect(&error))
         };
@@ -505,7 +537,9 @@ impl Checker {
             canary_net::lock(&self.answering).insert(check.clone());
             return Ok(works(Some(begun.elapsed())));
         }
-        match netlink::neighbour_answers(address, interface) {
+        let asked =
+            self.blocking.run(check, move || netlink::neighbour_answers(address, interface));
+        match asked.await.ok_or(MeasureError::NotTried)? {
             Some(true) => Ok(works(None)),
             Some(false) => Err(MeasureError::Failed(Failure::Unreachable)),
             // The kernel does not ask it, so silence only shows something if it has answered before.
@@ -525,148 +559,4 @@ async fn is_mysql(mut stream: TcpStream) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::*;
-    use tokio::io::AsyncWriteExt as _;
-
-    #[test]
-    fn a_check_is_read_and_its_text_has_no_secrets() {
-        for (text, shown) in [
-            ("dns:DB.example", "dns:db.example"),
-            ("tcp:db.example:5432", "tcp:db.example:5432"),
-            ("TCP:[fd00::1]:5432", "tcp:[fd00::1]:5432"),
-            ("closed:10.0.0.9:23", "closed:10.0.0.9:23"),
-            ("https://pay.example/health?key=secret", "https://pay.example/health"),
-            ("http://127.0.0.1:8000", "http://127.0.0.1:8000/"),
-        ] {
-            let check: Check = text.parse().unwrap();
-            assert_eq!(Service::Given(check).text(), shown, "{text}");
-        }
-        assert_eq!("Host".parse(), Ok(Check::Host));
-        for (text, why) in [
-            ("db.example", "write host, dns:NAME"),
-            ("udp:db:53", "write host, dns:NAME"),
-            ("dns:db:53", "write dns:NAME"),
-            ("dns:", "write dns:NAME"),
-            ("tcp:db", "port"),
-            ("https://user:secret@a", "no place for a user"),
-            ("http://169.254.169.254/latest", "link-local or metadata"),
-            ("tcp:[::ffff:169.254.169.254]:80", "link-local or metadata"),
-            ("tcp:0.0.0.0:80", "not the address of a host"),
-        ] {
-            let error = text.parse::<Check>().unwrap_err().to_string();
-            assert!(error.contains(why), "{text}: {error}");
-        }
-    }
-
-    #[tokio::test]
-    async fn only_planned_checks_are_measured() {
-        let checker = Checker::new(vec!["tcp:localhost:1".parse().unwrap()], Live::default());
-        let planned = checker.plan(HostConfig::default());
-        assert_eq!(planned.len(), 1);
-        assert!(!planned[0].is_implied);
-        let foreign = "tcp:127.0.0.1:1".parse().unwrap();
-        assert_eq!(checker.measure(&foreign).await, None);
-    }
-
-    #[test]
-    fn checks_that_would_be_dropped_are_refused() {
-        let verify = |texts: &[String]| {
-            Check::verify_all(&texts.iter().map(|text| text.parse().unwrap()).collect::<Vec<_>>())
-        };
-        let ports = |count: usize| (1..=count).map(|port| format!("tcp:db:{port}"));
-        let host = || std::iter::once("host".to_owned());
-        assert_eq!(verify(&ports(32).chain(ports(1)).collect::<Vec<_>>()), Ok(()));
-        assert_eq!(verify(&ports(27).chain(host()).collect::<Vec<_>>()), Ok(()));
-        let many = Err(ChecksError::Many { count: 33 });
-        assert_eq!(verify(&ports(33).collect::<Vec<_>>()), many);
-        assert_eq!(verify(&ports(28).chain(host()).collect::<Vec<_>>()), many);
-        let url = |query| format!("https://pay.example/health?{query}");
-        let alike = Err(ChecksError::Alike("https://pay.example/health".to_owned()));
-        assert_eq!(verify(&[url("a"), url("b")]), alike);
-        assert_eq!(verify(&[url("a"), url("a")]), Ok(()));
-    }
-
-    #[tokio::test]
-    async fn a_host_that_loses_its_gateway_and_name_servers_reports_them_as_failed() {
-        let checker = Checker::new(vec![Check::Host], Live::default());
-        let plan = |gateway: Option<Ipv4Addr>, server: Option<&str>| {
-            let resolver =
-                ResolverConfig::parse(&format!("nameserver {}", server.unwrap_or_default()));
-            let route = |gateway: Ipv4Addr| {
-                let next_hops = vec![(gateway.into(), 2)];
-                netlink::Route { is_v6: false, metric: 0, delivers: true, next_hops }
-            };
-            let routes = gateway.map(route).into_iter().collect();
-            let host = HostConfig { resolver, routes, api_server: None };
-            let planned = checker.plan(host).into_iter();
-            planned.map(|planned| planned.check.to_string()).collect::<Vec<_>>()
-        };
-        let both = ["name-server:10.0.0.2", "gateway:10.0.0.1"];
-        assert_eq!(plan(Some(Ipv4Addr::new(10, 0, 0, 1)), Some("10.0.0.2")), both);
-        // Without a name server, the system asks this host.
-        assert_eq!(plan(None, None), ["name-server:127.0.0.1", both[1], both[0]]);
-        for check in both {
-            let report = checker.measure(&check.parse().unwrap()).await.unwrap();
-            assert_eq!(report.outcome, Err(Failure::Unreachable), "{check}");
-        }
-        // Another one replaces them. The host itself answers at a link-local gateway.
-        let link_local = Some(Ipv4Addr::new(169, 254, 1, 1));
-        assert_eq!(plan(link_local, Some("10.0.0.3")), ["name-server:10.0.0.3"]);
-    }
-
-    #[tokio::test]
-    async fn the_status_of_a_page_shows_whether_it_works() {
-        for (status, expected) in
-            [(204, Some(true)), (302, Some(true)), (503, Some(false)), (429, None)]
-        {
-            let page = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let text = format!("http://{}/", page.local_addr().unwrap());
-            tokio::spawn(async move {
-                let (mut stream, _) = page.accept().await.unwrap();
-                let head = format!("HTTP/1.1 {status} Test\r\nContent-Length: 0\r\n\r\n");
-                assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
-                stream.write_all(head.as_bytes()).await.unwrap();
-            });
-            let checker = Checker::new(vec![text.parse().unwrap()], Live::default());
-            checker.plan(HostConfig::default());
-            let report = checker.measure(&text.parse().unwrap()).await;
-            assert_eq!(report.map(|report| report.outcome.is_ok()), expected, "{status}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_check_of_mysql_is_warned_of_by_its_port_or_by_its_greeting() {
-        let warnings = |text: &str| text.parse::<Check>().unwrap().review().unwrap().concat();
-        assert!(warnings("tcp:db:3306").contains("max_connect_errors"));
-        assert_eq!(warnings("tcp:db:5432"), "");
-        for (greeting, expected) in
-            [(&b"\x09\0\0\0\x0a10.11.0\0"[..], true), (b"SSH-2.0-x\r\n", false), (b"", false)]
-        {
-            let server = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let client = TcpStream::connect(server.local_addr().unwrap()).await.unwrap();
-            server.accept().await.unwrap().0.write_all(greeting).await.unwrap();
-            assert_eq!(is_mysql(client).await, expected);
-        }
-    }
-
-    #[tokio::test]
-    async fn connections_to_services_are_measured() {
-        let open = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        // This socket has a port and does not listen.
-        let closed = tokio::net::TcpSocket::new_v4().unwrap();
-        closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let outcome = async |kind: &str, address: SocketAddr| {
-            let text = format!("{kind}:{address}");
-            let checker = Checker::new(vec![text.parse().unwrap()], Live::default());
-            checker.plan(HostConfig::default());
-            checker.measure(&text.parse().unwrap()).await.unwrap().outcome
-        };
-        let (open, closed) = (open.local_addr().unwrap(), closed.local_addr().unwrap());
-        assert!(outcome("tcp", open).await.unwrap().is_some());
-        assert_eq!(outcome("closed", open).await, Err(Failure::Other));
-        assert_eq!(outcome("tcp", closed).await, Err(Failure::Refused));
-        assert_eq!(outcome("closed", closed).await, Ok(None));
-    }
-}
+mod tests;

@@ -20,11 +20,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::daemon::diagnosis::{Explained, explain};
 use crate::daemon::history::Archive;
+use crate::daemon::kept::{self, SmallFiles};
+use crate::daemon::restarts;
 use crate::daemon::setup::Reviews;
-use crate::daemon::{kept, restarts, run_apart};
-
-/// How long a bot that ends waits for its disk.
-const LAST_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
 /// health paths. Clients present one of the tokens of `guard`. `content` selects what the API
@@ -85,9 +83,8 @@ pub(crate) async fn serve(
     reviews: Option<Reviews>,
     stop: CancellationToken,
 ) {
-    if let Some(directory) = &content.history.directory {
-        canary_net::lock(&explained.maintenance).keep_in(directory);
-    }
+    let files = SmallFiles::new(content.history.directory.as_deref());
+    canary_net::lock(&explained.maintenance).keep_in(files.clone());
     let archive = match Archive::start(reader.clone(), &content.history, explained.clone()) {
         Ok(archive) => Some(archive),
         Err(error) => {
@@ -95,18 +92,22 @@ pub(crate) async fn serve(
             None
         }
     };
-    let facts = kept::follow(reader.clone(), guard.tls.clone(), content.history.directory.clone());
+    let facts = kept::follow(reader.clone(), guard.tls.clone(), files.clone());
     let facts = stop.clone().run_until_cancelled_owned(facts);
     canary_net::spawn(async { facts.await.unwrap_or_default() });
     let restarts = Arc::<Mutex<Restarts>>::default();
-    let directory = content.history.directory.clone();
     let following =
-        restarts::follow(reader.clone(), Arc::clone(&restarts), directory, stop.clone());
-    let following = run_apart("restarts", following).inspect_err(|error| {
-        tracing::error!(%error, "nodes that restart are not followed, because no thread can be started");
-    });
+        restarts::follow(reader.clone(), Arc::clone(&restarts), files.clone(), stop.clone());
+    let following = tokio::spawn(following);
     let config = canary_api::Config { guard, content, version: crate::VERSION };
-    let source = ReaderSource { reader, explained, archive: archive.clone(), restarts, reviews };
+    let source = ReaderSource {
+        reader,
+        explained,
+        archive: archive.clone(),
+        restarts,
+        reviews,
+        files: files.clone(),
+    };
     let serving = canary_api::serve(listener, config, Arc::new(source), stop);
     match archive.clone() {
         None => serving.await,
@@ -119,9 +120,8 @@ pub(crate) async fn serve(
     if let Some(archive) = archive {
         archive.close().await;
     }
-    if let Ok(following) = following {
-        let _ = tokio::time::timeout(LAST_WRITE_TIMEOUT, following).await;
-    }
+    let _ = following.await;
+    files.flush().await;
 }
 
 struct ReaderSource {
@@ -130,6 +130,7 @@ struct ReaderSource {
     archive: Option<Arc<Archive>>,
     restarts: Arc<Mutex<Restarts>>,
     reviews: Option<Reviews>,
+    files: SmallFiles,
 }
 
 impl Source for ReaderSource {
@@ -213,6 +214,14 @@ impl Source for ReaderSource {
 
     fn test_idle_timeout(&self) {
         self.reader.test_idle_timeout();
+    }
+
+    fn read_file(&self, name: &str) -> String {
+        self.files.read(name)
+    }
+
+    fn write_file(&self, name: &str, text: String) {
+        self.files.write(name, text);
     }
 
     fn silences(&self) -> Vec<Silence> {

@@ -1,6 +1,5 @@
 //! Publishes and stores which nodes are expected back after a restart.
 
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -12,22 +11,19 @@ use canary_net::{Alarm, clock};
 use canary_node::Reader;
 use tokio_util::sync::CancellationToken;
 
-use crate::daemon::kept::replace;
+use crate::daemon::kept::SmallFiles;
 
 const FILE: &str = "restarts";
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// Follows the goodbyes until `stop`, and once more then: all hosts may be rebooting together. It
-/// writes a file, so it needs a thread of its own.
+/// Follows the goodbyes until `stop`, and once more then: all hosts may be rebooting together.
 pub(crate) async fn follow(
     reader: Reader,
     restarts: Arc<Mutex<Restarts>>,
-    directory: Option<PathBuf>,
+    files: SmallFiles,
     stop: CancellationToken,
 ) {
-    let path = directory.map(|directory| directory.join(FILE));
-    let text = path.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
-    let stored = STANDARD.decode(text.unwrap_or_default().trim()).unwrap_or_default();
+    let stored = STANDARD.decode(files.read(FILE).trim()).unwrap_or_default();
     let mut published = canary_net::lock(&restarts).version(clock::now().time);
     canary_net::lock(&restarts).restore(&stored, clock::now().time);
     // The first look may settle all stored runs. The file must be written then, too.
@@ -41,8 +37,8 @@ pub(crate) async fn follow(
             restarts.observe(&snapshot);
             (restarts.version(snapshot.now.time), restarts.pack(snapshot.now.time))
         };
-        if let Some(path) = path.as_ref().filter(|_| version != published || !is_stored) {
-            replace(path, &STANDARD.encode(&packed));
+        if version != published || !is_stored {
+            files.write(FILE, STANDARD.encode(&packed));
             is_stored = true;
         }
         if version != published

@@ -33,6 +33,8 @@ pub enum Topic {
     Returning,
     /// The nodes that are expected back.
     Restarts,
+    /// The addresses of the host.
+    Addresses,
 }
 
 /// The packed data of one topic.
