@@ -1,4 +1,7 @@
 //! Times and periods as people write them.
+//!
+//! There is one reader for all of them. [`parse`] and [`parse_period`] look back from now, and
+//! [`parse_ahead`] looks forward.
 
 mod read;
 
@@ -9,7 +12,7 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::Offset;
 
-use self::read::{Day, HOUR, Written, duration};
+use self::read::{DAY, Day, HOUR, Written, duration, minutes_or_months};
 
 /// Why a text is no time, or two texts are no period.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,6 +28,28 @@ pub enum TimeError {
         "{0:?} may be a range or a time with an offset; write a range as 09:00..10:00, and an offset as 09:00 -1000 or 09:00 +1000"
     )]
     Ambiguous(String),
+    /// The text has several meanings. The second text says how to write each.
+    #[error("{0:?} has several meanings; {1}")]
+    Meanings(String, String),
+    /// The date is on another day of the week than the text says.
+    #[error("{0} is a {day}; correct the date or the day of the week", day = .0.strftime("%A"))]
+    Weekday(Date),
+    /// The text is no time at which something can begin.
+    #[error(
+        "{0:?} is no time; write one such as 22:00, tomorrow 06:00, +2h or 2026-12-21 22:00 Europe/Berlin"
+    )]
+    FormAhead(String),
+    /// A begin is expected, and the text may be a range.
+    #[error(
+        "{0:?} may be a range or a time with an offset; for a range write only its begin, and its length as the duration. Write an offset as 09:00 -1000 or 09:00 +1000"
+    )]
+    RangeAhead(String),
+    /// The text is no length of time, or zero.
+    #[error("{0:?} is no length of time; write one such as 30m, 1.5h or 2d")]
+    Length(String),
+    /// The text is no month.
+    #[error("{0:?} is no month; write one such as 2026-11, November 2026 or last month")]
+    Month(String),
     /// A range stands where one time is expected.
     #[error("{0:?} is a range; give it as the begin of a period that has no other end")]
     Range(String),
@@ -48,7 +73,9 @@ pub enum TimeError {
 /// If an end without a day is on the day after the begin, the period has at most this length.
 /// Otherwise the two are swapped.
 const NIGHT_MAX: i64 = 18 * HOUR;
-const HALF_YEAR: i64 = 183 * 24 * HOUR;
+const HALF_YEAR: i64 = 183 * DAY;
+/// Work that is announced late has begun at most this long ago.
+const ANNOUNCED_LATE_MAX: i64 = 4 * HOUR;
 
 fn millis(at: Wall) -> i64 {
     i64::try_from(at.unix_millis()).unwrap_or(i64::MAX)
@@ -64,7 +91,27 @@ fn shown(text: &str) -> String {
 
 /// Reads a time, or a range of two.
 fn written(text: &str) -> Result<(Written, Option<Written>), TimeError> {
-    read::read(text).ok_or_else(|| TimeError::Form(shown(text)))
+    let (first, last) = read::read(text).ok_or_else(|| TimeError::Form(shown(text)))?;
+    match first.meanings.clone().or_else(|| last.as_ref()?.meanings.clone()) {
+        Some(meanings) => Err(TimeError::Meanings(shown(text), meanings)),
+        None => Ok((first, last)),
+    }
+}
+
+fn either(text: &str, times: [i64; 2], why: &str) -> TimeError {
+    let [one, other] = times.map(|at| date_time(wall(at)));
+    TimeError::Meanings(shown(text), format!("{why}write {one} UTC or {other} UTC"))
+}
+
+/// Refuses a result that the calendar or a change of the clocks puts in doubt.
+fn checked(text: &str, time: &Written, at: i64, is_end: bool) -> Result<Wall, TimeError> {
+    if let Some(date) = time.on_other_weekday(at, is_end) {
+        return Err(TimeError::Weekday(date));
+    }
+    match time.at_clock_change(at) {
+        Some(both) => Err(either(text, both, "the clocks change at this time, so ")),
+        None => Ok(wall(at)),
+    }
 }
 
 fn single(text: &str) -> Result<Written, TimeError> {
@@ -79,15 +126,69 @@ pub fn is_time(text: &str) -> bool {
     read::read(text).is_some()
 }
 
+/// Whether a text has a time of day, after which a number would be an offset.
+pub fn has_time_of_day(text: &str) -> bool {
+    read::words(text).iter().any(|word| word.contains(':'))
+}
+
 /// Parses a point in time, in one of the forms of docs/reference/history.md. A time of day is the
 /// latest such time before now, and a day or a month stands for its begin.
 ///
 /// # Errors
 ///
-/// If the text has another form, or no such time exists.
+/// If the text has another form or several meanings, or no such time exists.
 pub fn parse(text: &str, now: Wall) -> Result<Wall, TimeError> {
-    let span = single(text)?.span(millis(now));
-    span.map(|span| wall(span.start)).ok_or_else(|| TimeError::Form(shown(text)))
+    let time = single(text)?;
+    let span = time.span(millis(now)).ok_or_else(|| TimeError::Form(shown(text)))?;
+    checked(text, &time, span.start, false)
+}
+
+/// Parses the begin of something that is planned and has this length. A time of day or a day of the
+/// week is the next one, unless it has just begun. A date without a year is the nearest one.
+///
+/// # Errors
+///
+/// If the text has another form or several meanings, or no such time exists.
+pub fn parse_ahead(text: &str, length: Duration, now: Wall) -> Result<Wall, TimeError> {
+    let refused = || TimeError::FormAhead(shown(text));
+    let time = match written(text) {
+        Ok((time, None)) if time.range.is_none() => time,
+        Ok(_) => return Err(TimeError::RangeAhead(shown(text))),
+        Err(TimeError::Form(_)) => return Err(refused()),
+        Err(error) => return Err(error),
+    };
+    let now = millis(now);
+    let begin = |before: i64| time.span(before).map(|span| span.start);
+    let Some(cycle) = time.cycle() else {
+        return checked(text, &time, begin(now).ok_or_else(refused)?, false);
+    };
+    let nearest = begin(now + cycle / 2).ok_or_else(refused)?;
+    if nearest > now || matches!(time.day, Day::Date(..)) {
+        return checked(text, &time, nearest, false);
+    }
+    let next = begin(nearest + cycle + cycle / 2).ok_or_else(refused)?;
+    match now - nearest {
+        age if u128::from(age.unsigned_abs()) >= length.as_millis() => {
+            checked(text, &time, next, false)
+        }
+        age if age <= ANNOUNCED_LATE_MAX => checked(text, &time, nearest, false),
+        _ => Err(either(text, [nearest, next], "")),
+    }
+}
+
+/// Parses a month. It ends now at the latest.
+///
+/// # Errors
+///
+/// If the text is no month, or the month is in the future.
+pub fn parse_month(text: &str, now: Wall) -> Result<(Wall, Wall), TimeError> {
+    match single(text).map(|time| time.day) {
+        Ok(Day::Date(_, _, None) | Day::Ago(_, _, Some('M'))) => {
+            parse_period(Some(text), Some(text), Duration::ZERO, now)
+        }
+        Err(error @ TimeError::Meanings(..)) => Err(error),
+        _ => Err(TimeError::Month(shown(text))),
+    }
 }
 
 /// Parses a period. `from` may be a range. Without it, the period has the length `usual`, or is the
@@ -106,7 +207,9 @@ pub fn parse_period(
         || TimeError::Form(shown([from, to].map(Option::unwrap_or_default).join(" ").trim()));
     let (mut first, mut last) = match (from, to) {
         (Some(from), None) => match written(from)? {
-            (first, _) if first.is_ambiguous => return Err(TimeError::Ambiguous(shown(from))),
+            (first, _) if first.looks_like_range() => {
+                return Err(TimeError::Ambiguous(shown(from)));
+            }
             (first, last) => (Some(first), last),
         },
         _ => (from.map(single).transpose()?, to.map(single).transpose()?),
@@ -116,6 +219,12 @@ pub fn parse_period(
     }
     let now = millis(now);
     let (begin, end) = ends(first.as_ref(), last.as_ref(), usual, now).ok_or_else(refused)?;
+    if let Some((first, text)) = first.as_ref().zip(from) {
+        checked(text, first, begin, false)?;
+    }
+    if let Some((last, text)) = last.as_ref().zip(to.or(from)) {
+        checked(text, last, end, true)?;
+    }
     let is_of_day = |time: &Option<Written>| time.as_ref().is_some_and(Written::is_time_of_day);
     let is_soon = first.as_ref().is_some_and(|first| first.soon(now).is_some());
     if is_soon && (is_of_day(&last) || end == now) {
@@ -163,12 +272,13 @@ fn ends(
         });
     }
     if !first.is_time_of_day() {
-        // An end without a year may be in the future.
-        let is_ahead = end.end < begin.start && matches!(last.day, Day::Date(None, ..));
-        return Some((
-            begin.start,
-            if is_ahead { last.span(now + HALF_YEAR)?.end } else { end.end },
-        ));
+        // An end without a year or a date may be in the future.
+        let ahead = match last.day {
+            Day::Date(None, ..) if end.end < begin.start => HALF_YEAR,
+            Day::Weekday(_, None) if end.end <= begin.start => 7 * DAY,
+            _ => return Some((begin.start, end.end)),
+        };
+        return Some((begin.start, last.span(now + ahead)?.end));
     }
     let is_day = !end.is_empty() && end.start <= now;
     let before = first.span(if is_day { end.end - 1 } else { end.end.min(now) })?.start;
@@ -200,10 +310,18 @@ pub fn clock(at: Wall, with_seconds: bool) -> String {
     }
 }
 
-/// Parses a length of time such as `5m`, `1h30m` or `90 min`. `None` if it is none, or zero.
-pub fn period(text: &str) -> Option<Duration> {
-    let millis = duration(&text.to_ascii_lowercase())?;
-    u64::try_from(millis).ok().filter(|millis| *millis > 0).map(Duration::from_millis)
+/// Parses a length of time such as `5m`, `1h30m` or `90 min`.
+///
+/// # Errors
+///
+/// If the text has another form or several meanings, or the length is zero.
+pub fn period(text: &str) -> Result<Duration, TimeError> {
+    if let Some(meanings) = minutes_or_months(text) {
+        return Err(TimeError::Meanings(shown(text), meanings));
+    }
+    let millis = duration(&text.to_ascii_lowercase()).filter(|millis| *millis > 0);
+    let millis = millis.ok_or_else(|| TimeError::Length(shown(text)))?;
+    Ok(Duration::from_millis(millis.unsigned_abs()))
 }
 
 /// The time between two others in words. It agrees with the seconds that are shown of both.

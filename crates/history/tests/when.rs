@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use canary_core::Wall;
-use canary_history::when::{date_time, parse, parse_period};
+use canary_history::when::{self, date_time, parse, parse_ahead, parse_month, parse_period};
 
 /// 2026-12-22 09:00:00 UTC.
 const NOW: Wall = Wall::from_unix_millis(1_797_930_000_000);
@@ -64,6 +64,23 @@ fn times_are_read_as_people_type_them() {
         ("08:42 CET", "2026-12-22 07:42:00"),
         ("2026-07-01 12:00 Europe/Berlin", "2026-07-01 10:00:00"),
         ("2026-12-01 12:00 america/new_york", "2026-12-01 17:00:00"),
+        ("yesterday 2pm", "2026-12-21 14:00:00"),
+        ("2 p.m. yesterday", "2026-12-21 14:00:00"),
+        ("yesterday at noon", "2026-12-21 12:00:00"),
+        ("12am", "2026-12-22 00:00:00"),
+        ("Saturday 22:00", "2026-12-19 22:00:00"),
+        ("Tuesday 10:00", "2026-12-15 10:00:00"),
+        ("last Tuesday", "2026-12-15 00:00:00"),
+        ("Dec 20th", "2026-12-20 00:00:00"),
+        ("5.12.2026 06:00 UTC+1", "2026-12-05 05:00:00"),
+        ("20/12/2026 06:00 GMT-03:30", "2026-12-20 09:30:00"),
+        ("12/20/2026 06:00CET", "2026-12-20 05:00:00"),
+        ("-1.5h", "2026-12-22 07:30:00"),
+        ("-1H30M", "2026-12-22 07:30:00"),
+        ("1 month ago", "2026-11-22 09:00:00"),
+        ("2026-10-25 03:00 Europe/Berlin", "2026-10-25 02:00:00"),
+        // This day has no midnight.
+        ("2026-09-06 America/Santiago", "2026-09-06 04:00:00"),
         ("@1797930000", "2026-12-22 09:00:00"),
         ("1797930000", "2026-12-22 09:00:00"),
         ("1797930000000", "2026-12-22 09:00:00"),
@@ -87,11 +104,10 @@ fn other_texts_are_refused_with_examples() {
         "2026-00-10",
         "2026-13-01 10:00",
         "soon",
-        "10:42 CST",
         "10:42 Europe/Atlantis",
         "24:01",
-        "Dec",
-        "yesterday noon",
+        "13pm",
+        "-1.2.3h",
         "0000-01-01",
         "--2h",
         "1é:00",
@@ -141,7 +157,11 @@ fn periods_are_read_as_people_mean_them() {
         ("yesterday 00:00", "24:00", "12-21 00:00 to 12-22 00:00"),
         ("08:00", "01:00", "12-21 08:00 to 12-22 01:00"),
         ("23:30-02:00", "now", "12-22 01:30 to 12-22 09:00"),
+        ("yesterday 2pm-4pm", "", "12-21 14:00 to 12-21 16:00"),
+        ("Friday", "Sunday", "12-18 00:00 to 12-21 00:00"),
+        ("Sun Dec 20", "Sun Dec 20", "12-20 00:00 to 12-21 00:00"),
         // An end in the future is now.
+        ("Monday", "Friday", "12-21 00:00 to 12-22 09:00"),
         ("00:00", "24:00", "12-22 00:00 to 12-22 09:00"),
         ("-2d", "11:00", "12-20 09:00 to 12-22 09:00"),
         ("Dec 22 08:00", "Dec 22 21:00", "12-22 08:00 to 12-22 09:00"),
@@ -174,8 +194,63 @@ fn a_wrong_period_is_refused_with_the_cause() {
         ("02:00-03:00", "", "may be a range"),
         ("02:40-02:55", "03:00", "is a range"),
         ("09:30", "", "add the offset"),
+        ("-1M", "", "1min for minutes, or 1mo for months"),
+        ("2026-12-20 14:00 CST", "", "America/Chicago or Asia/Shanghai"),
+        ("11/12/2026", "", "2026-11-12 or 2026-12-11"),
+        ("Fri 2026-12-17 22:00", "", "2026-12-17 is a Thursday"),
+        ("2026-10-25 02:30 Europe/Berlin", "", "00:30:00 UTC or 2026-10-25 01:30:00 UTC"),
+        ("2026-03-29 01:00..02:30 Europe/Berlin", "", "00:30:00 UTC or 2026-03-29 01:30:00 UTC"),
         ("2027-01", "2027-01", "in the future"),
     ] {
         assert!(period(from, to).contains(cause), "{from} | {to}: {}", period(from, to));
     }
+}
+
+#[test]
+fn a_plan_looks_forward_and_refuses_a_begin_with_two_meanings() {
+    for (text, length, expected) in [
+        ("22:00", "2h", "2026-12-22 22:00:00"),
+        ("10pm", "2hr", "2026-12-22 22:00:00"),
+        ("20:00", "2d", "2026-12-22 20:00:00"),
+        ("08:30", "2h", "2026-12-22 08:30:00"),
+        ("08:30", "0.5h", "2026-12-23 08:30:00"),
+        ("24:00", "2h", "2026-12-23 00:00:00"),
+        ("Tomorrow 06:00 UTC+1", "2h", "2026-12-23 05:00:00"),
+        ("Saturday 22:00", "2h", "2026-12-26 22:00:00"),
+        ("Tuesday 06:00", "2h", "2026-12-29 06:00:00"),
+        ("next Tuesday 22:00", "2h", "2026-12-29 22:00:00"),
+        ("Dec 30 22:00", "2h", "2026-12-30 22:00:00"),
+        ("Tue 5 Jan 22:00", "2h", "2027-01-05 22:00:00"),
+        ("Dec 21 22:00", "2d", "2026-12-21 22:00:00"),
+        ("02:00 -04:00", "2h", "2026-12-23 06:00:00"),
+        ("2026-12-31T02:00-04:00", "2h", "2026-12-31 06:00:00"),
+        ("+2h", "2h", "2026-12-22 11:00:00"),
+        ("in 90 min", "2h", "2026-12-22 10:30:00"),
+        ("-5m", "2h", "2026-12-22 08:55:00"),
+        ("22:00", "2d", "write 2026-12-21 22:00:00 UTC or 2026-12-22 22:00:00 UTC"),
+        ("02:00-04:00", "2h", "may be a range"),
+        ("tomorrow 22:00-07:00", "9h", "may be a range"),
+        ("22:00..23:00", "1h", "may be a range"),
+        ("Fri 2026-12-31 22:00", "2h", "is a Thursday"),
+        ("2027-03-28 02:30 Europe/Berlin", "2h", "the clocks change"),
+        ("22:00", "1M", "1min for minutes"),
+        ("soon", "2h", "tomorrow 06:00"),
+    ] {
+        let read = when::period(length).and_then(|length| parse_ahead(text, length, NOW));
+        match read.map(date_time) {
+            Ok(begin) => assert_eq!(begin, expected, "{text}"),
+            Err(error) if expected.starts_with("20") => panic!("{text}: {error}"),
+            Err(error) => assert!(error.to_string().contains(expected), "{text}: {error}"),
+        }
+    }
+}
+
+#[test]
+fn a_month_has_several_spellings() {
+    let month = |text| parse_month(text, NOW).map(|(from, to)| [from, to].map(date_time));
+    for text in ["2026-11", "November 2026", "Nov", "last month", "now-1M/M"] {
+        assert_eq!(month(text).unwrap(), ["2026-11-01 00:00:00", "2026-12-01 00:00:00"], "{text}");
+    }
+    assert_eq!(month("2026-11 CET").unwrap(), ["2026-10-31 23:00:00", "2026-11-30 23:00:00"]);
+    assert!(month("2026-11-05").unwrap_err().to_string().contains("is no month"));
 }

@@ -342,11 +342,7 @@ fn read_events(
 }
 
 fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
-    let step = when::period(text).ok_or_else(|| {
-        Problem::bad_request(format!(
-            "{text:?} is no length of time; write a step such as 1m, 15m or 1h"
-        ))
-    })?;
+    let step = when::period(text).map_err(|error| Problem::bad_request(error.to_string()))?;
     let step = u32::try_from(step.as_secs() / 60).unwrap_or(u32::MAX).max(1);
     if minutes.div_ceil(step) > POINTS_MAX {
         let detail = format!("that is more than {POINTS_MAX} points; choose a longer step");

@@ -24,7 +24,6 @@ use super::response::answer;
 use crate::json::{NewSilence, Silence, Silences};
 use crate::state::Api;
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
 /// Long enough to publish a row, and shorter than the timeout of a command.
 const PASSING_ON_MAX: Duration = Duration::from_secs(4);
 
@@ -77,7 +76,7 @@ pub(super) async fn set(
     // A silence with a typing error would let the alerts through.
     if let Some(entry) = covers.iter().find(|entry| !exists(entry)) {
         return Err(invalid(format!(
-            "{entry:?} is no node, label or check of this mesh; canary-bot nodes and canary-bot checks list them"
+            "{entry:?} is no node, label or check of this mesh; canary-bot nodes and canary-bot checks list them. Put a reason of several words in quotes"
         )));
     }
     let reason = reason.replace(char::is_whitespace, " ").replace(is_invisible, "");
@@ -85,9 +84,11 @@ pub(super) async fn set(
     if covers.is_empty() || reason.is_empty() || exists(&reason) {
         return Err(invalid("name the nodes, labels or checks, and then give a reason".to_owned()));
     }
-    let length = when::period(&duration).filter(|length| *length <= LENGTH_MAX);
-    let length = length
-        .ok_or_else(|| invalid("write a duration of at most 7 days, such as 30m or 2h".into()))?;
+    let length = when::period(&duration)
+        .map_err(|error| invalid(format!("{error}. A silence lasts at most 7 days")))?;
+    if length > LENGTH_MAX {
+        return Err(invalid("write a duration of at most 7 days, such as 30m or 2h".to_owned()));
+    }
     let begin =
         from.map_or(Ok(now.wall), |from| begin(&from, length, now.wall).map_err(invalid))?;
     let from = now.time + begin.since(now.wall);
@@ -120,34 +121,14 @@ async fn add(api: &Api, silence: silences::Silence) {
     }
 }
 
-/// Reads the begin of a silence. A time of day is the next one, unless the silence would still last.
+/// Reads the begin of a silence.
 fn begin(text: &str, length: Duration, now: Wall) -> Result<Wall, String> {
-    let after = |time: Duration| {
-        let millis = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        Wall::from_unix_millis(now.unix_millis().saturating_add(millis))
-    };
-    let is_over = |at: &Wall| now.since(*at) >= length;
-    let text = text.trim();
-    let read = match (text.strip_prefix('+').and_then(when::period), text.strip_prefix("tomorrow"))
-    {
-        (Some(wait), _) => Ok(after(wait)),
-        (_, Some(time)) => when::parse(&format!("today{time}"), after(DAY)),
-        _ => when::parse(text, now).and_then(|at| {
-            // A time that is nearly a day old is one that comes soon.
-            let is_next = is_over(&at) || now.since(at) > DAY / 2;
-            let is_of_day = text.starts_with(|c: char| c.is_ascii_digit()) && !text.contains("ago");
-            if is_next && is_of_day { when::parse(text, after(DAY)) } else { Ok(at) }
-        }),
-    };
-    match read {
-        Ok(at) if is_over(&at) => {
+    match when::parse_ahead(text, length, now).map_err(|error| error.to_string())? {
+        at if now.since(at) >= length => {
             Err(format!("a silence from {} UTC is over already", when::date_time(at)))
         }
-        Ok(at) if at > after(AHEAD_MAX) => Err("a silence begins within 31 days".to_owned()),
-        Ok(at) => Ok(at),
-        Err(_) => Err(format!(
-            "{text:?} is no time; write one such as 22:00, tomorrow 06:00, +2h or 2026-12-21 22:00 Europe/Berlin"
-        )),
+        at if at.since(now) > AHEAD_MAX => Err("a silence begins within 31 days".to_owned()),
+        at => Ok(at),
     }
 }
 

@@ -27,12 +27,15 @@ pub(super) fn command() -> Command {
         Times are UTC, unless a time zone follows [default: now]";
     let by = || option("by", "WHO", "The author. Every bot shows it [default: USER at HOST]");
     let id = Arg::new("id").required(true).value_name("ID").help("Id of the silence");
+    let no_end = |_: &str| Err::<String, _>("give the length with --for, as in --for 2h");
+    let until = Arg::new("until").long("until").alias("to").hide(true).value_parser(no_end);
     Command::new("silence")
         .about("Announce planned maintenance, which causes no alerts")
         .arg(Arg::new("words").required(true).num_args(1..).value_name("WHAT").help(words))
         .arg(switch("all", "Cover the whole mesh"))
         .arg(option("for", "TIME", "How long it lasts, such as 2h. At most 7 days").required(true))
-        .args([option("from", "TIME", from), by(), switch("json", "Write JSON")])
+        .arg(option("from", "TIME", from).allow_hyphen_values(true))
+        .args([until, by(), switch("json", "Write JSON")])
         .args(server_args())
         .subcommands([
             Command::new("list")

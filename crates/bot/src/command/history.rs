@@ -181,7 +181,9 @@ pub(crate) fn with_whole_times(mut arguments: Vec<OsString>) -> Vec<OsString> {
         // A node that is called `1` would pass for an offset. `date` writes the year last.
         let is_whole = |count: &usize| {
             let is_number = words[count - 1].bytes().all(|byte| byte.is_ascii_digit());
-            (!is_number || *count > 4) && when::is_time(&words[..*count].join(" "))
+            let time = words[..*count].join(" ");
+            let is_date = !when::has_time_of_day(&time);
+            (!is_number || *count > 4 || is_date) && when::is_time(&time)
         };
         if let Some(count) = (2..=words.len()).rev().find(is_whole) {
             let time = words[..count].join(" ");
@@ -225,6 +227,10 @@ mod tests {
             ),
             ("--at Sat Dec 26 18:20:01 UTC 2026 a", "--at|Sat Dec 26 18:20:01 UTC 2026|a"),
             ("--from 10:40 10:45 Europe/Berlin a b", "--from|10:40 10:45 Europe/Berlin|a|b"),
+            ("--month November 2026 a", "--month|November 2026|a"),
+            ("--from Saturday 10 pm mon", "--from|Saturday 10 pm|mon"),
+            ("--from 2pm 1 2", "--from|2pm|1|2"),
+            ("--from yesterday 2pm 1 2", "--from|yesterday 2pm|1|2"),
             ("--from 10:42 1 2", "--from|10:42|1|2"),
             ("--from yesterday db-1 --to", "--from|yesterday|db-1|--to"),
         ] {

@@ -144,11 +144,9 @@ fn text_cell(name: &str) -> String {
     let name: String = name.chars().filter(|c| !canary_core::is_invisible(*c)).collect();
     let lower = name.to_ascii_lowercase();
     let (word, rest) = lower.split_at(lower.find(|c: char| !c.is_alphabetic()).unwrap_or_default());
-    let is_plain = name.starts_with(char::is_alphabetic)
-        && !["true", "false"].contains(&&*lower)
-        && !canary_history::when::is_time(&format!(
-            "{word} {}",
-            rest.trim_start_matches(['-', '.', '/', ' '])
-        ));
+    let rest = rest.trim_start_matches(['-', '.', '/', ' ']);
+    let is_date = !word.is_empty() && canary_history::when::is_time(&format!("{word} {rest}"));
+    let is_plain =
+        name.starts_with(char::is_alphabetic) && !["true", "false"].contains(&&*lower) && !is_date;
     format!("\"{}{}\"", if is_plain { "" } else { "'" }, name.replace('"', "\"\""))
 }

@@ -11,7 +11,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::{NodeName, Snapshot, Wall};
-use canary_history::{Figures, Needs, Quality, Summary, Wanted};
+use canary_history::{Figures, Needs, Quality, Summary, Wanted, when};
 use canary_insight::Subkind;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, header};
@@ -88,17 +88,12 @@ pub(crate) async fn report(
     if month.is_some() && (from.is_some() || to.is_some()) {
         return Err(Problem::bad_request("give either a month, or from and to"));
     }
-    let is_month = |text: &str| {
-        text.ends_with("/M")
-            || text.split(' ').next().is_some_and(|of| of.len() == 7 && of.find('-') == Some(4))
+    let now = api.source.snapshot().now.wall;
+    let period = match month {
+        Some(month) => when::parse_month(&month, now)
+            .map_err(|error| Problem::bad_request(error.to_string()))?,
+        None => period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?,
     };
-    if let Some(text) = month.as_deref().filter(|text| !is_month(text)) {
-        return Err(Problem::bad_request(format!(
-            "{text:?} is no month; write one such as 2026-11"
-        )));
-    }
-    let [from, to] = [&from, &to].map(|end| end.as_deref().or(month.as_deref()));
-    let period = period_of(from, to, USUAL_PERIOD, api.source.snapshot().now.wall)?;
     let sides = [side(&api, source, period).await?, side(&api, target, period).await?];
     if sides[0].nodes.union(&sides[1].nodes).count() < 2 {
         return Err(Problem::bad_request("there is no pair: both sides have only the same node"));
