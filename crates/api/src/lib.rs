@@ -13,6 +13,7 @@ mod metrics;
 mod outbound;
 mod page;
 mod pair_matrix;
+mod permit;
 mod server;
 mod source;
 mod state;
@@ -26,6 +27,7 @@ pub use alerts::{AlertProtocol, AlertReceiver};
 pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig};
 pub use metrics::config::{Metrics, MetricsLevel};
 pub use metrics::push::{Push, PushProtocol};
+pub use permit::Permit;
 pub use server::serve::serve;
 pub use source::{
     DetailFuture, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing, Routing, Source,

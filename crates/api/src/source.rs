@@ -12,6 +12,8 @@ use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
 use canary_insight::Assessment;
 use canary_insight::silences::Silence;
 
+use crate::permit::Permit;
+
 /// The source of the data that the API serves.
 pub trait Source: Send + Sync + 'static {
     /// The current state of the mesh, as this bot sees it.
@@ -33,13 +35,18 @@ pub trait Source: Send + Sync + 'static {
         Box::pin(async { Err(NoTrace::Off) })
     }
     /// Returns recorded measurements, of this bot and of others where this bot has gaps.
-    fn recall(&self, wanted: Wanted) -> Recalling {
+    fn recall(&self, wanted: Wanted, _permit: &Permit) -> Recalling {
         drop(wanted);
         Box::pin(async { Recalled::default() })
     }
     /// Sums up the measurements of a node in at most a day.
-    fn summarize(&self, source: NodeName, minutes: RangeInclusive<Minute>) -> Summarizing {
-        let recalling = self.recall(Wanted::for_summary(&source, None, &minutes));
+    fn summarize(
+        &self,
+        source: NodeName,
+        minutes: RangeInclusive<Minute>,
+        permit: &Permit,
+    ) -> Summarizing {
+        let recalling = self.recall(Wanted::for_summary(&source, None, &minutes), permit);
         Box::pin(async move { Summary::of(&minutes, recalling.await.records) })
     }
     /// Records events.

@@ -56,7 +56,7 @@ struct Mesh {
 }
 
 impl Source for Mesh {
-    fn recall(&self, wanted: canary_history::Wanted) -> crate::Recalling {
+    fn recall(&self, wanted: canary_history::Wanted, _: &crate::Permit) -> crate::Recalling {
         let segment = canary_history::packed(&self.past.lock().unwrap(), usize::MAX);
         let mut records = Vec::new();
         canary_history::read(&segment, &wanted, &mut |record| records.push(record)).unwrap();

@@ -42,8 +42,9 @@ use serde_json::Value;
 use crate::etag::{JSON, tagged};
 use crate::json::Problem;
 use crate::state::Api;
+use history::questions::Questions;
+use history::report;
 pub use history::stored_events::{marks, missing_events, open_at_end};
-use history::{questions, report};
 use live::Live;
 pub(crate) use response::{BODY_BYTES_MAX, refuse};
 pub(crate) use views::time;
@@ -56,6 +57,7 @@ pub const OPENAPI: &str = include_str!("../../../docs/openapi.json");
 struct HandlerState {
     api: Arc<Api>,
     live: Arc<Live>,
+    questions: Questions,
 }
 
 impl FromRef<HandlerState> for Arc<Api> {
@@ -67,6 +69,12 @@ impl FromRef<HandlerState> for Arc<Api> {
 impl FromRef<HandlerState> for Arc<Live> {
     fn from_ref(state: &HandlerState) -> Self {
         Self::clone(&state.live)
+    }
+}
+
+impl FromRef<HandlerState> for Questions {
+    fn from_ref(state: &HandlerState) -> Self {
+        state.questions.clone()
     }
 }
 
@@ -103,9 +111,9 @@ pub(crate) fn router(api: Arc<Api>, live: Arc<Live>) -> Router<Arc<Api>> {
     let router = endpoints()
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler));
-    let apart = axum::middleware::from_fn_with_state(questions::room(), questions::run_apart);
-    let router = router.with_state(HandlerState { api, live });
-    router.layer(apart).layer(axum::middleware::from_fn(response::negotiate))
+    let questions = Questions::new(Arc::clone(&api.source));
+    let router = router.with_state(HandlerState { api, live, questions });
+    router.layer(axum::middleware::from_fn(response::negotiate))
 }
 
 /// The parsed OpenAPI document, for the documentation page and the list of endpoints.

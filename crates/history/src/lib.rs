@@ -39,7 +39,7 @@ pub use keepers::{Candidate, candidates, is_keeper, keepers, zone};
 pub use members::Members;
 pub use minute::Minute;
 pub use needs::Needs;
-pub use quality::{Figures, Quality};
+pub use quality::{Breaks, Figures, Quality, Times};
 pub use recorder::{NODES_EVERY, Recorder};
 pub use sample::{Latency, Sample, lost_share};
 pub use seconds::{Seconds, gaps, minutes, period};

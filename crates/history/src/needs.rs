@@ -3,36 +3,46 @@
 use std::collections::BTreeMap;
 
 use canary_core::reach::{Need, Role, Rules};
-use canary_core::{NodeName, Snapshot};
+use canary_core::{NodeName, Record};
 
-/// Decides pairs by the present rules and labels. The default has no rules.
+/// Decides pairs by the rules and labels of some moments. The default has no rules.
 #[derive(Clone, Debug, Default)]
-pub struct Needs {
+pub struct Needs(Vec<Moment>);
+
+#[derive(Clone, Debug)]
+struct Moment {
     rules: Rules,
-    /// Empty without rules.
     roles: BTreeMap<NodeName, Role>,
 }
 
 impl Needs {
-    /// Matches all nodes that a bot knows against its rules.
-    pub fn of(snapshot: &Snapshot) -> Self {
-        let rules = snapshot.rules();
+    /// Matches nodes against rules.
+    pub fn new<'a>(rules: &Rules, nodes: impl Iterator<Item = &'a Record>) -> Self {
         if rules.is_empty() {
             return Self::default();
         }
-        let nodes = snapshot.members.iter().map(|member| &member.record).chain([&snapshot.me]);
         let roles = nodes.map(|node| (node.name.clone(), rules.role(node))).collect();
-        Self { rules: rules.clone(), roles }
+        Self(vec![Moment { rules: rules.clone(), roles }])
     }
 
-    /// Whether the bot has any rule.
+    /// Requires the pairs that one of the two requires.
+    #[must_use]
+    pub fn or(self, other: Self) -> Self {
+        let has_rules = self.has_rules() && other.has_rules();
+        if has_rules { Self([self.0, other.0].concat()) } else { Self::default() }
+    }
+
+    /// Whether there is any rule.
     pub fn has_rules(&self) -> bool {
-        !self.rules.is_empty()
+        !self.0.is_empty()
     }
 
-    /// Decides a pair. `None` without rules, and if the mesh has forgotten one of its nodes.
+    /// Decides a pair. `None` without rules, and if the labels of one of its nodes are not known.
     pub fn between(&self, source: &NodeName, target: &NodeName) -> Option<Need> {
-        Some(self.rules.need(self.roles.get(source)?, self.roles.get(target)?))
+        let needs = self.0.iter().filter_map(|Moment { rules, roles }| {
+            Some(rules.need(roles.get(source)?, roles.get(target)?))
+        });
+        needs.min_by_key(|need| *need != Need::Required)
     }
 
     /// Whether a pair is known not to be required.

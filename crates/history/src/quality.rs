@@ -2,9 +2,10 @@
 //!
 //! A pair of nodes is **down** in a second if a probe in either direction got no answer, or was
 //! refused while the bot of its target ran. It is **up** if it is not down and a direction worked.
-//! All other seconds are not measured. Availability is up ÷ (up + down), over all pairs.
+//! All other seconds are not measured. Availability is up ÷ (up + down), over all pairs. Short
+//! breaks between two probes do not count as available.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
@@ -18,14 +19,47 @@ use crate::summary::{Counts, SUMMARY_MINUTES, States, Summary};
 
 type Runs = Vec<(u32, States)>;
 
+/// Nodes, each with the time in which it counts.
+pub type Times = BTreeMap<NodeName, Range<Wall>>;
+
+/// Short breaks of the network. Each cuts it into parts, and concerns the pairs between them.
+#[derive(Debug, Default)]
+pub struct Breaks {
+    /// Their times, the earliest first.
+    pub times: Vec<Range<Wall>>,
+    /// The part of a node in each of them. `None` if none of its pairs is concerned.
+    pub parts: BTreeMap<NodeName, Vec<Option<String>>>,
+}
+
+impl Breaks {
+    /// The breaks of a pair, without overlaps.
+    fn of(&self, pair: [&NodeName; 2]) -> Vec<Range<Wall>> {
+        let [one, other] = pair.map(|node| self.parts.get(node).into_iter().flatten());
+        let (mut times, mut covered) = (Vec::new(), Wall::default());
+        for (time, parts) in self.times.iter().zip(one.zip(other)) {
+            if matches!(parts, (Some(one), Some(other)) if one != other) && time.end > covered {
+                times.push(time.start.max(covered)..time.end);
+                covered = time.end;
+            }
+        }
+        times
+    }
+}
+
+fn overlap(one: &Range<Wall>, other: &Range<Wall>) -> Range<Wall> {
+    one.start.max(other.start)..one.end.min(other.end)
+}
+
 /// Sums up the summaries of all sources, one day after the other.
 #[derive(Debug)]
 pub struct Quality {
-    sides: [BTreeSet<NodeName>; 2],
+    sides: [Times; 2],
     period: Range<Wall>,
     needs: Needs,
-    /// Times of planned maintenance, each with the nodes that it covers.
-    planned: Vec<(Range<Wall>, BTreeSet<NodeName>)>,
+    /// The nodes that each planned maintenance covers.
+    planned: Vec<Times>,
+    /// Those of the present day.
+    breaks: Breaks,
     /// The first minute of the present day.
     day: Minute,
     /// Pairs of which one direction has arrived, by the node whose summary is missing.
@@ -42,12 +76,16 @@ pub struct Quality {
 pub struct Figures {
     /// The number of pairs. Both directions are one pair.
     pub pairs: u64,
+    /// The seconds in which a pair belongs to the report, summed over all pairs.
+    pub seconds: u64,
     /// The seconds in which a pair was up, summed over all pairs.
     pub up: u64,
     /// The same for down.
     pub down: u64,
     /// The same for down during planned maintenance. They are not part of `down`.
     pub planned_down: u64,
+    /// The part of `up` in which a pair had a short break.
+    pub broken: Duration,
     /// The seconds in which at least one pair was down.
     pub any_down: u64,
     /// The median of the hourly medians of all directions.
@@ -74,48 +112,50 @@ impl Figures {
 
 impl Quality {
     /// Begins a report about all pairs with one node on each side. The sides may overlap.
-    pub fn new(sides: [BTreeSet<NodeName>; 2], period: Range<Wall>) -> Self {
-        let [one, other] = [0, 1].map(|side| sides[side].len() as u64);
-        let both = sides[0].intersection(&sides[1]).count() as u64;
-        let figures = Figures { pairs: one * other - both * (both + 1) / 2, ..Figures::default() };
+    /// Directions that are not required are left out, and so are pairs that have no other.
+    pub fn new(sides: [Times; 2], period: Range<Wall>, needs: Needs) -> Self {
         let (day, any_down) =
             (Minute::of(period.start), vec![Seconds::NONE; SUMMARY_MINUTES as usize]);
-        let (waiting, medians) = Default::default();
-        let needs = Needs::default();
-        Self { sides, period, needs, planned: Vec::new(), day, waiting, any_down, medians, figures }
+        let (planned, breaks, waiting, medians, figures) = Default::default();
+        Self { sides, period, needs, planned, breaks, day, waiting, any_down, medians, figures }
     }
 
-    /// Counts a pair apart while it is down in one of these times, and has a node of that time.
+    /// Counts a pair apart while it is down, and one of its nodes is in one of these times.
     #[must_use]
-    pub fn with_planned(self, planned: Vec<(Range<Wall>, BTreeSet<NodeName>)>) -> Self {
+    pub fn with_planned(self, planned: Vec<Times>) -> Self {
         Self { planned, ..self }
     }
 
-    /// Leaves out the directions that are not required, and pairs that have no other.
-    #[must_use]
-    pub fn with_needs(mut self, needs: Needs) -> Self {
-        if !needs.has_rules() {
-            return self;
-        }
-        let [one, other] = &self.sides;
-        for a in one {
-            let is_shared = other.contains(a);
-            // A pair whose nodes are on both sides counts once.
-            let partners = other.iter().filter(|b| *b > a || !is_shared || !one.contains(*b));
-            let excluded = partners.filter(|b| needs.excludes(a, b) && needs.excludes(b, a));
-            self.figures.pairs -= excluded.count() as u64;
-        }
-        Self { needs, ..self }
+    /// Sets the breaks of the present day.
+    pub fn set_breaks(&mut self, breaks: Breaks) {
+        self.breaks = breaks;
     }
 
     /// Whether a node of this side, 0 or 1, must reach a node of the other one.
     pub fn is_required_from(&self, side: usize) -> bool {
-        self.sides[side].iter().any(|source| self.targets(source, 1 - side).next().is_some())
+        self.sides[side].keys().any(|source| self.targets(source, 1 - side).next().is_some())
     }
 
     /// The nodes of a side that `source` must reach.
     fn targets(&self, source: &NodeName, side: usize) -> impl Iterator<Item = &NodeName> {
-        self.sides[side].iter().filter(move |to| *to != source && !self.needs.excludes(source, to))
+        self.sides[side].keys().filter(move |to| *to != source && !self.needs.excludes(source, to))
+    }
+
+    /// The time in which the first node is on the first side, and the other one on the second.
+    fn time_across(&self, [one, other]: [&NodeName; 2]) -> Option<Range<Wall>> {
+        let time = overlap(self.sides[0].get(one)?, self.sides[1].get(other)?);
+        (one != other && !time.is_empty()).then_some(time)
+    }
+
+    /// The time in which a pair belongs to the report.
+    fn time_of(&self, [one, other]: [&NodeName; 2]) -> Option<Range<Wall>> {
+        let times = [[one, other], [other, one]].into_iter().filter_map(|of| self.time_across(of));
+        times.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = &NodeName> + Clone {
+        let [one, other] = &self.sides;
+        one.keys().chain(other.keys().filter(|node| !one.contains_key(*node)))
     }
 
     /// The parts of the period that have one summary each.
@@ -128,22 +168,22 @@ impl Quality {
     /// The nodes whose summaries are needed, each with its target if it has only one.
     pub fn sources(&self) -> Vec<(NodeName, Option<NodeName>)> {
         let with_target = |source: &NodeName| {
-            let sides = (0..2).filter(|side| self.sides[*side].contains(source));
+            let sides = (0..2).filter(|side| self.sides[*side].contains_key(source));
             let mut targets = sides.flat_map(|side| self.targets(source, 1 - side));
             let first = targets.next()?;
             Some((source.clone(), targets.all(|other| other == first).then(|| first.clone())))
         };
-        self.sides[0].union(&self.sides[1]).filter_map(with_target).collect()
+        self.nodes().filter_map(with_target).collect()
     }
 
     /// Adds the summary of a source for the present day.
     pub fn add(&mut self, source: &NodeName, summary: Summary) {
         let mut backs = self.waiting.remove(source).unwrap_or_default();
         for (target, pair) in summary.0 {
-            let is_of = |way: &usize| {
-                self.sides[*way].contains(source) && self.sides[1 - *way].contains(&target)
+            let ways = [[source, &target], [&target, source]];
+            let Some(way) = ways.iter().position(|of| self.time_across(*of).is_some()) else {
+                continue;
             };
-            let Some(way) = (0..2).find(is_of).filter(|_| target != *source) else { continue };
             if self.needs.excludes(source, &target) {
                 continue;
             }
@@ -172,10 +212,15 @@ impl Quality {
 
     /// Counts the seconds of both directions of a pair.
     fn count(&mut self, pair: [&NodeName; 2], there: &[(u32, States)], back: &[(u32, States)]) {
-        let planned =
-            self.planned.iter().filter(|(_, nodes)| pair.iter().any(|of| nodes.contains(*of)));
-        let planned: Vec<_> = planned.map(|(time, _)| time.clone()).collect();
-        let (first, last) = minutes(&self.period).into_inner();
+        let Some(time) = self.time_of(pair) else { return };
+        let planned = self.planned.iter().flat_map(|times| pair.map(|node| times.get(node)));
+        let planned: Vec<_> = planned.flatten().cloned().collect();
+        let breaks = self.breaks.of(pair);
+        // These minutes may belong to one of the times only in part.
+        let edges = planned.iter().chain(&breaks).chain([&time]);
+        let mut edges: Vec<_> = edges.flat_map(|of| [of.start, of.end].map(Minute::of)).collect();
+        edges.sort_unstable();
+        let last = *minutes(&self.period).end();
         let rest = (SUMMARY_MINUTES, States::default());
         let mut ways = [there, back].map(|runs| runs.iter().copied().chain([rest]));
         let mut runs = [(0, States::default()); 2];
@@ -185,20 +230,25 @@ impl Quality {
                 *run = way.next().unwrap_or(rest);
             }
             let [(_, one), (_, other)] = runs;
-            // The first and the last minute may belong to the period only in part.
-            let whole = if minute == first { 1 } else { end.min(last).0.saturating_sub(minute.0) };
-            let asked = Seconds::of(minute, &self.period);
+            let edge = edges.get(edges.partition_point(|edge| *edge < minute));
+            let whole = edge.map_or(end, |edge| end.min(*edge)).0 - minute.0;
+            let asked = Seconds::of(minute, &time);
             // The last result of a bot that is killed stays valid for a moment.
             let ran = |of: States| !(!of.known()).widened(1).widened(-1).widened(-1);
             let refused = one.refused & ran(other) | other.refused & ran(one);
             let failing = (one.silent | other.silent | refused) & asked;
-            let whole = if failing == Seconds::NONE || planned.is_empty() { whole } else { 1 };
             let length = runs[0].0.min(runs[1].0).min(whole).max(1);
-            let down = planned.iter().fold(failing, |down, time| down & !Seconds::of(minute, time));
-            self.figures.planned_down += (failing & !down).count();
+            let unplanned =
+                planned.iter().fold(asked, |rest, time| rest & !Seconds::of(minute, time));
+            let (down, up) = (failing & unplanned, (one.works | other.works) & asked & !failing);
+            self.figures.planned_down += (failing & !down).count() * u64::from(length);
             self.figures.down += down.count() * u64::from(length);
-            self.figures.up +=
-                ((one.works | other.works) & asked & !failing).count() * u64::from(length);
+            self.figures.up += up.count() * u64::from(length);
+            for part in (up & unplanned).periods(minute) {
+                for broken in breaks.iter().map(|time| overlap(time, &part)) {
+                    self.figures.broken += broken.end.since(broken.start) * length;
+                }
+            }
             if down != Seconds::NONE {
                 let any = self.any_down.iter_mut().skip((minute.0 - self.day.0) as usize);
                 any.take(length as usize).for_each(|seconds| *seconds = *seconds | down);
@@ -215,6 +265,21 @@ impl Quality {
             .medians
             .iter()
             .find(|(_, count)| before.checked_sub(**count).map(|rest| before = rest).is_none());
-        Figures { median: median.map(|(median, _)| median.decode()), ..self.figures }
+        let mut figures =
+            Figures { median: median.map(|(median, _)| median.decode()), ..self.figures };
+        let mut nodes = self.nodes();
+        while let Some(one) = nodes.next() {
+            let is_required = |other: &&NodeName| {
+                !self.needs.excludes(one, other) || !self.needs.excludes(other, one)
+            };
+            for time in
+                nodes.clone().filter(is_required).filter_map(|other| self.time_of([one, other]))
+            {
+                figures.pairs += 1;
+                figures.seconds +=
+                    time.end.unix_millis().div_ceil(1_000) - time.start.unix_millis() / 1_000;
+            }
+        }
+        figures
     }
 }

@@ -103,7 +103,7 @@ pub enum Record {
     Nodes(Nodes),
     /// An event.
     Event(StoredEvent),
-    /// The members of the mesh, for the next run of the bot. Only [`latest_members`] reads them.
+    /// The members of the mesh, for the next run of the bot.
     Members(Members),
 }
 
@@ -141,7 +141,7 @@ pub struct Wanted {
     pub target: Option<NodeName>,
     /// Whether to include events.
     pub events: bool,
-    /// Whether to include the nodes of the mesh.
+    /// Whether to include the nodes and the members of the mesh.
     pub nodes: bool,
 }
 
@@ -499,6 +499,13 @@ impl Decoder<'_> {
                 // The nodes are written when they change, so earlier ones may still be valid.
                 if Minute::of(at) <= *self.wanted.minutes.end() {
                     visit(Record::Nodes(Nodes { at, nodes }));
+                }
+            }
+            kind::MEMBERS if self.wanted.nodes => {
+                if let Some(members) =
+                    Members::unpack(reader).ok().filter(|of| self.wanted.includes(of.at))
+                {
+                    visit(Record::Members(members));
                 }
             }
             kind::EVENT if self.wanted.events => {

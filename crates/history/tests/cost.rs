@@ -9,7 +9,9 @@ mod support;
 use std::time::Instant;
 
 use canary_core::NodeName;
-use canary_history::{Minute, Quality, Record, Recorder, Store, Summary, Tally, Wanted, packed};
+use canary_history::{
+    Minute, Needs, Quality, Record, Recorder, Store, Summary, Tally, Wanted, packed,
+};
 use support::{Lab, name};
 
 /// The default of `--history-size` without a directory.
@@ -77,8 +79,9 @@ fn report(store: &Store, source: &NodeName, last: Minute) {
     let mut tally = Tally::new(&day);
     store.read(&Wanted::for_summary(source, None, &day), &mut |record| tally.add(record));
     let (summary, summed) = (tally.finish().pack(), begun.elapsed());
-    let zones = [0..100, 100..200].map(|zone| zone.map(name).collect());
-    let mut quality = Quality::new(zones, last.plus(-days * 1_440).start()..last.start());
+    let period = last.plus(-days * 1_440).start()..last.start();
+    let zones = [0..100, 100..200].map(|zone| zone.map(|of| (name(of), period.clone())).collect());
+    let mut quality = Quality::new(zones, period, Needs::default());
     let (before, mut most, begun) = (memory("Anonymous:").unwrap(), 0, Instant::now());
     for _ in quality.days() {
         for (number, (source, _)) in quality.sources().iter().enumerate() {

@@ -1,10 +1,12 @@
 //! The figures of a report.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
+use std::time::Duration;
 
 use canary_core::{Failure, NodeName, Wall};
-use canary_history::{Change, Figures, Minute, Quality, Record, Row, Sample, Seconds, Summary};
+use canary_history::{
+    Breaks, Change, Figures, Minute, Needs, Quality, Record, Row, Sample, Seconds, Summary, Times,
+};
 
 /// 2026-11-01 00:00:00 UTC.
 const BEGIN: Minute = Minute(29_891_520);
@@ -50,9 +52,17 @@ fn probed(pair: [&str; 2], minutes: u64, breaks: &[Range<u64>], how: Failure) ->
     records
 }
 
+fn times(nodes: &[&str], time: &Range<u64>) -> Times {
+    nodes.iter().map(|node| (name(node), at(time.start)..at(time.end))).collect()
+}
+
+fn quality(sides: [&[&str]; 2], period: Range<u64>) -> Quality {
+    let sides = sides.map(|side| times(side, &period));
+    Quality::new(sides, at(period.start)..at(period.end), Needs::default())
+}
+
 fn figures(sides: [&[&str]; 2], period: Range<u64>, records: &[Record]) -> Figures {
-    let sides = sides.map(|side| side.iter().map(|node| name(node)).collect::<BTreeSet<_>>());
-    sum(Quality::new(sides, at(period.start)..at(period.end)), records)
+    sum(quality(sides, period), records)
 }
 
 fn sum(mut quality: Quality, records: &[Record]) -> Figures {
@@ -128,11 +138,24 @@ fn each_pair_of_overlapping_groups_counts_once() {
 fn planned_maintenance_is_counted_apart() {
     let records =
         probed(["a", "b"], 10, std::slice::from_ref(&(60_000..360_000)), Failure::Timeout);
-    let nodes = |node| BTreeSet::from([name(node)]);
     for (node, expected) in [("b", (300, 150, 150)), ("c", (300, 300, 0))] {
-        let quality = Quality::new([nodes("a"), nodes("b")], at(0)..at(600_000));
-        let found =
-            sum(quality.with_planned(vec![(at(120_000)..at(270_000), nodes(node))]), &records);
+        let planned = vec![times(&[node], &(120_000..270_000))];
+        let found = sum(quality([&["a"], &["b"]], 0..600_000).with_planned(planned), &records);
         assert_eq!((found.up, found.down, found.planned_down), expected);
     }
+}
+
+#[test]
+fn a_short_break_counts_once_and_only_while_the_probes_worked() {
+    let records =
+        probed(["a", "b"], 10, std::slice::from_ref(&(300_000..360_000)), Failure::Timeout);
+    let times = [59_800..60_300, 60_000..60_500, 200_000..201_000, 320_000..322_000];
+    let parts = |parts: [&str; 4]| parts.map(|part| Some(part.to_owned())).to_vec();
+    let mut quality = quality([&["a"], &["b"]], 0..600_000);
+    quality.set_breaks(Breaks {
+        times: times.map(|time| at(time.start)..at(time.end)).to_vec(),
+        parts: [(name("a"), parts(["x"; 4])), (name("b"), parts(["y", "y", "x", "y"]))].into(),
+    });
+    let found = sum(quality, &records);
+    assert_eq!((found.broken, found.down), (Duration::from_millis(700), 60));
 }

@@ -51,6 +51,7 @@ async fn watch(live: Arc<v2::live::Live>, source: Arc<dyn Source>, stop: Cancell
     let (mut recorded, mut notes) = (0, v2::notes::Notes::default());
     let mut silences = v2::silences::events::SilenceEvents::default();
     let mut pulse = v2::history::pulse::PulseRecorder::default();
+    let mut layout = v2::history::layout::LayoutRecorder::default();
     while !stop.is_cancelled() {
         let snapshot = source.snapshot();
         for mark in source.peer_marks() {
@@ -63,6 +64,7 @@ async fn watch(live: Arc<v2::live::Live>, source: Arc<dyn Source>, stop: Cancell
             live.add(event, snapshot.now.wall);
         }
         notes.observe(&source, &snapshot, &report);
+        events.extend(layout.observe(&snapshot));
         events.extend(live.events_after(&mut recorded, snapshot.now.wall));
         if !events.is_empty() {
             source.remember(events);

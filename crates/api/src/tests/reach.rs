@@ -117,8 +117,9 @@ async fn the_silence_of_a_host_that_only_dials_out_is_explained_by_its_incident(
 #[tokio::test]
 async fn a_report_counts_only_required_pairs() {
     let api = api();
+    // The heron and the last node did not belong to the mesh in this period.
     let all = api.get("/api/v2/report?from=21:40&to=22:00").await;
-    assert_eq!((&all["pairs"], &all["directions"][0]["attempts"]), (&json!(4), &json!(800)));
+    assert_eq!((&all["pairs"], &all["directions"][0]["attempts"]), (&json!(2), &json!(800)));
     let pair = api.get("/api/v2/report?source=owl&target=duck&from=21:40&to=22:00").await;
     assert_eq!([&pair["availability_ratio"], &pair["measured_ratio"]], [1.0, 1.0]);
     assert_eq!(pair["directions"][0]["not_required"], true);

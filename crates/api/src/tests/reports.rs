@@ -209,3 +209,145 @@ async fn equal_marks_of_different_bots_are_all_listed_and_their_copies_are_not()
     let history = api.get("/api/v2/history?source=duck&target=owl&from=22:00").await;
     assert_eq!(history["marks"].as_array().unwrap().len(), 2, "{history:#}");
 }
+
+/// The mesh so many seconds ago, with these nodes and their zones. The first one answers.
+fn mesh_of(seconds: u64, nodes: &[(&str, &str)]) -> Snapshot {
+    let mut mesh = snapshot(0, REFUSED);
+    let node = |(name, zone): &(&str, &str)| {
+        let labels = Labels::new([("zone".to_owned(), (*zone).to_owned())]).unwrap();
+        Arc::new(Record { labels, ..Record::clone(&record(name)) })
+    };
+    let alive = mesh.member(&"duck".parse().unwrap()).unwrap().clone();
+    let others = nodes[1..].iter().map(|of| MemberView { record: node(of), ..alive.clone() });
+    (mesh.now.wall, mesh.me, mesh.members) = (ago(seconds), node(&nodes[0]), others.collect());
+    mesh
+}
+
+const THEN: [(&str, &str); 3] = [("owl", "a"), ("duck", "a"), ("goose", "b")];
+
+/// An API that has recorded these meshes, and a silence of the zone b during the fault.
+fn api_after(meshes: &[Snapshot]) -> Api {
+    let api = api();
+    let mut recorder = crate::v2::history::layout::LayoutRecorder::default();
+    let notes = meshes.iter().filter_map(|mesh| recorder.observe(mesh)).map(Past::Event);
+    let silence = json!({ "id": "1", "covers": ["zone=b"], "reason": "work", "by": "ops", "state": "active",
+        "from": crate::v2::time(ago(700)), "until": crate::v2::time(ago(540)) });
+    let silence =
+        stored(ago(700), json!({ "sequence": 1, "kind": "silence_set", "silence": silence }));
+    api.mesh.past.lock().unwrap().extend(notes.chain([silence]));
+    api
+}
+
+async fn reports(api: &Api) -> Vec<Value> {
+    let mut reports = Vec::new();
+    for sides in ["", "&source=zone=a&target=zone=b", "&source=duck&target=goose", "&source=zone=a"]
+    {
+        let mut report = api.get(&format!("/api/v2/report?from=21:50&to=22:10{sides}")).await;
+        report["away"].take();
+        reports.push(report);
+    }
+    reports
+}
+
+#[tokio::test]
+async fn a_report_keeps_its_figures_when_the_mesh_changes_later() {
+    let api = api_after(&[mesh_of(2_400, &THEN)]);
+    api.mesh.show(mesh_of(0, &THEN));
+    let before = reports(&api).await;
+    assert_eq!(
+        [&before[1]["pairs"], &before[2]["planned_down_seconds"]],
+        [&json!(2), &json!(50.0)]
+    );
+    for later in [
+        &[("owl", "a"), ("crow", "b"), ("duck", "a"), ("goose", "b")][..],
+        &[("owl", "b"), ("duck", "c"), ("goose", "a")],
+        &[("owl", "a"), ("duck", "a")],
+        &[("owl", "c")],
+    ] {
+        let api = api_after(&[mesh_of(2_400, &THEN), mesh_of(60, later)]);
+        api.mesh.show(mesh_of(0, later));
+        assert_eq!(reports(&api).await, before, "{later:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_node_counts_for_a_label_only_while_it_has_it() {
+    // The goose moves at 22:04:20, in the middle of the fault.
+    let moved = [("owl", "a"), ("duck", "a"), ("goose", "c")];
+    let api = api_after(&[mesh_of(2_400, &THEN), mesh_of(540, &moved)]);
+    for (zone, down, planned) in [("b", 0.0, 50.0), ("c", 50.0, 0.0)] {
+        let path = format!("/api/v2/report?from=21:50&to=22:10&source=duck&target=zone={zone}");
+        let report = api.get(&path).await;
+        let figures = ["down_seconds", "planned_down_seconds", "measured_ratio"];
+        assert_eq!(
+            figures.map(|key| report[key].as_f64().unwrap()),
+            [down, planned, 1.0],
+            "{zone}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_lists_of_earlier_releases_say_which_nodes_a_period_had() {
+    let api = api();
+    let list = mesh_of(2_400, &THEN).member_list();
+    let members = canary_history::Members { at: ago(2_400), by: "owl".parse().unwrap(), list };
+    api.mesh.past.lock().unwrap().push(Past::Members(members));
+    api.mesh.show(mesh_of(0, &THEN));
+    let before = reports(&api).await;
+    api.mesh.show(mesh_of(0, &[("owl", "a"), ("crow", "a"), ("duck", "b")]));
+    assert_eq!(reports(&api).await, before);
+}
+
+#[tokio::test]
+async fn a_bot_that_lost_its_history_takes_the_layout_of_another_one() {
+    let theirs = api_after(&[mesh_of(2_400, &THEN)]).mesh.past.lock().unwrap().clone();
+    let api = api();
+    without_events(&api).extend(crate::missing_events(&[], theirs));
+    assert_eq!(reports(&api).await[1]["pairs"], 2);
+}
+
+#[tokio::test]
+async fn a_short_break_lowers_the_availability_of_its_pairs() {
+    let api = api();
+    for (seconds, kind) in [(1_000, "stalled"), (900, "process_paused")] {
+        let location = json!({ "scope": "node", "label": null, "nodes": ["duck"] });
+        let found = json!({ "kind": kind, "location": location, "at": crate::v2::time(ago(seconds)),
+            "length_seconds": 1.5, "summary": "" });
+        let event = json!({ "sequence": seconds, "kind": "break", "break": found });
+        api.mesh.past.lock().unwrap().push(stored(ago(seconds), event));
+    }
+    for (node, broken, available) in [("duck", 1.5, 0.9975), ("goose", 0.0, 1.0)] {
+        let path = format!("/api/v2/report?from=21:50&to=22:00&source=owl&target={node}");
+        let report = api.get(&path).await;
+        let figures = ["break_seconds", "availability_ratio"].map(|key| report[key].as_f64());
+        assert_eq!(figures, [Some(broken), Some(available)], "{node}");
+    }
+}
+
+#[tokio::test]
+async fn every_question_about_the_past_needs_room_until_its_answer_is_sent() {
+    let api = api();
+    let mut unread = Vec::new();
+    for _ in 0..20 {
+        let response = api.send(request("/api/v2/events?from=22:00")).await;
+        assert_eq!(response.status(), StatusCode::OK);
+        unread.push(response);
+    }
+    for path in [
+        "incidents/00000000000000aa/route",
+        "incidents/00000000000000aa/export",
+        "incidents?at=22:04",
+        "incidents?from=22:00",
+        "events?from=22:00",
+        "verdict?at=22:04",
+        "matrix?at=22:04",
+        "history?source=duck&target=owl",
+        "report",
+    ] {
+        api.refuses(&format!("/api/v2/{path}"), 429, "ask again").await;
+    }
+    api.get("/api/v2/verdict").await;
+    drop(unread);
+    api.get("/api/v2/report").await;
+}

@@ -17,6 +17,7 @@ use utoipa::IntoParams;
 
 use super::Problem;
 use super::history::past::{events_of, period_of};
+use super::history::questions::{Questions, Reading, days};
 use super::history::stored_events;
 use super::history::stored_events::{MARK_CHARS_MAX, is_label};
 use super::live::{Live, Marked, Topic};
@@ -64,6 +65,7 @@ const AFTER_MAX: u64 = (1 << 53) - 1;
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/events", params(Filter), responses((status = 200, body = Events), super::views::Refusals)))]
 pub(super) async fn events(
     State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
     State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
@@ -76,7 +78,10 @@ pub(super) async fn events(
     if from.is_some() || to.is_some() {
         let now = api.source.snapshot().now.wall;
         let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
-        return Ok(answer(&headers, &recorded(&api, &live, period, after, &topics, limit).await));
+        let work = |reading| async move {
+            Ok(answer(&headers, &recorded(&reading, &live, period, after, &topics, limit).await))
+        };
+        return questions.ask(days(period), work).await;
     }
     let stored = live.after(after);
     let wanted = stored.iter().filter(|event| topics.contains(&Topic::of(event)));
@@ -100,15 +105,15 @@ fn with_sorted_keys<S: Serializer>(events: &[Event], serializer: S) -> Result<S:
 
 /// The events of a period, as they were recorded.
 async fn recorded(
-    api: &Api,
+    reading: &Reading,
     live: &Live,
     (from, to): (Wall, Wall),
     after: u64,
     topics: &[Topic],
     limit: usize,
 ) -> Recorded {
-    let me = api.source.snapshot().me.name.clone();
-    let events = events_of(api, &me, (from, to), 0).await;
+    let me = reading.source.snapshot().me.name.clone();
+    let events = events_of(reading, &me, (from, to), 0).await;
     // The history has no events of paths, because it has their changes with the measurements.
     let paths = live.after(after).into_iter().filter(|event| Topic::of(event) == Topic::Pair);
     let paths =

@@ -17,6 +17,7 @@ use super::Problem;
 use super::history::Asked;
 use super::history::episodes::Episode;
 use super::history::past::{find, node, time_of};
+use super::history::questions::{DAYS_MIN, Questions, REPORT_DAYS, Reading};
 use super::notes::{example, route_of};
 use super::response::answer;
 use super::route::between;
@@ -62,14 +63,20 @@ pub(super) struct Filter {
 ))]
 pub(super) async fn export(
     State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
     id: Result<Path<String>, PathRejection>,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
     let (Path(id), Query(Filter { at })) = (id?, filter?);
-    let snapshot = api.source.snapshot();
-    let now = snapshot.now.wall;
+    let now = api.source.snapshot().now.wall;
     let at = at.map_or(Ok(now), |at| time_of(&at, now))?;
-    let (episode, mut records, namesakes) = find(&api, &id, at).await?;
+    questions.ask(REPORT_DAYS, |reading| file(reading, id, at)).await
+}
+
+async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Problem> {
+    let snapshot = reading.source.snapshot();
+    let now = snapshot.now.wall;
+    let (episode, mut records, namesakes) = find(&reading, &id, at).await?;
     let (since, until) = (episode.since, episode.until.unwrap_or(now));
     let traced = route_of(&records, &episode, now)
         .and_then(|route| Some([route.source.parse().ok()?, route.target.parse().ok()?]));
@@ -80,7 +87,7 @@ pub(super) async fn export(
         let end = Wall::from_unix_millis(since.unix_millis() + length.as_millis() as u64);
         let period = (since.back(margin).min(now), end.min(now));
         let asked = Asked { source, target, period, step: None, is_whole: true };
-        if let Ok((view, mut of_pair)) = asked.answer(&api).await {
+        if let Ok((view, mut of_pair)) = asked.answer(&reading).await {
             records.append(&mut of_pair);
             history = Some(view);
         }
@@ -117,6 +124,7 @@ pub(super) async fn export(
 ))]
 pub(super) async fn incident_route(
     State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
     headers: HeaderMap,
     id: Result<Path<String>, PathRejection>,
     filter: Result<Query<Filter>, QueryRejection>,
@@ -124,18 +132,18 @@ pub(super) async fn incident_route(
     let (Path(id), Query(Filter { at })) = (id?, filter?);
     let (snapshot, report) = (api.source.snapshot(), api.source.report());
     let open = report.open.iter().find(|open| at.is_none() && open.id.to_string() == id);
-    let route = match open.and_then(|open| example(&Incident::of(open), &snapshot)) {
-        Some([source, target]) => Some(between(&*api.source, &source, &target).await),
-        None => {
-            let now = snapshot.now.wall;
-            let (episode, records, _) =
-                find(&api, &id, at.map_or(Ok(now), |at| time_of(&at, now))?).await?;
-            route_of(&records, &episode, now)
-        }
+    if let Some([source, target]) = open.and_then(|open| example(&Incident::of(open), &snapshot)) {
+        return Ok(answer(&headers, &between(&*api.source, &source, &target).await));
+    }
+    let now = snapshot.now.wall;
+    let at = at.map_or(Ok(now), |at| time_of(&at, now))?;
+    let work = |reading| async move {
+        let (episode, records, _) = find(&reading, &id, at).await?;
+        let route = route_of(&records, &episode, now)
+            .ok_or_else(|| Problem::not_found("this bot has no route of this incident"))?;
+        Ok(answer(&headers, &route))
     };
-    let route =
-        route.ok_or_else(|| Problem::not_found("this bot has no route of this incident"))?;
-    Ok(answer(&headers, &route))
+    questions.ask(DAYS_MIN, work).await
 }
 
 /// Any text as HTML.

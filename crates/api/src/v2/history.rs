@@ -1,6 +1,7 @@
 //! The past of one pair, and whether the network was the cause of a problem.
 
 pub(crate) mod episodes;
+pub(crate) mod layout;
 pub(crate) mod past;
 pub(crate) mod pulse;
 pub(crate) mod questions;
@@ -18,8 +19,8 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use canary_core::{CheckKind, LatencyCode, NodeName, ServiceCheck, Snapshot, Wall};
 use canary_history::{
-    Answer, Finding, History, Incident as Known, IncidentKind, Minute, Needs, Question, Record,
-    Sample, USUAL_MINUTES, Wanted, first_record, when,
+    Answer, Finding, History, Incident as Known, IncidentKind, Minute, Question, Record, Sample,
+    USUAL_MINUTES, Wanted, first_record, when,
 };
 use canary_insight::Subkind;
 use http::HeaderMap;
@@ -37,8 +38,10 @@ use crate::json::{
 };
 use crate::state::Api;
 use episodes::{Episode, View};
+use layout::Layout;
 use past::{FOLLOWED_FOR, OPEN_BEFORE, Past, away, followed, minutes, node, period_of, unknown};
 use pulse::PastPulse;
+use questions::{Questions, Reading, days};
 
 /// The period if the request names none.
 const USUAL_PERIOD: Duration = Duration::from_secs(3600);
@@ -49,6 +52,8 @@ const SAME_MARK: Duration = Duration::from_secs(5);
 /// Up to so many minutes, an answer has the incidents as both nodes saw them. In a longer period,
 /// those of the target would take much memory and add little.
 const BOTH_VIEWS_MAX: u32 = 7 * 24 * 60;
+/// An answer has the labels and rules of this last part of its period, which saves reading it twice.
+const LAYOUT_OF_LAST: Duration = Duration::from_secs(24 * 3600);
 /// The most points that a request may ask for.
 const POINTS_MAX: u32 = 10_000;
 
@@ -93,6 +98,7 @@ pub(super) struct Filter {
 ))]
 pub(super) async fn history(
     State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
@@ -108,9 +114,12 @@ pub(super) async fn history(
         return Err(Problem::bad_request(detail));
     }
     let asked = Asked { source, target, period, step, is_whole: from.is_some() || to.is_some() };
-    let (view, events) = asked.answer(&api).await?;
-    drop(events);
-    Ok(answer(&headers, &view))
+    let work = |reading| async move {
+        let (view, events) = asked.answer(&reading).await?;
+        drop(events);
+        Ok(answer(&headers, &view))
+    };
+    questions.ask(days(period), work).await
 }
 
 fn count(period: (Wall, Wall)) -> u32 {
@@ -131,10 +140,16 @@ pub(super) struct Asked {
 
 impl Asked {
     /// Returns the answer, and the events that both nodes and this bot have recorded.
-    pub(super) async fn answer(self, api: &Api) -> Result<(PairHistory, Vec<Record>), Problem> {
+    pub(super) async fn answer(
+        self,
+        reading: &Reading,
+    ) -> Result<(PairHistory, Vec<Record>), Problem> {
         let Self { mut source, mut target, period, step, is_whole } = self;
-        let snapshot = api.source.snapshot();
-        let needs = Needs::of(&snapshot);
+        let snapshot = reading.source.snapshot();
+        let last_part =
+            canary_history::period(period.0.max(period.1.back(LAYOUT_OF_LAST)), period.1);
+        let layout = Layout::read(reading, last_part).await;
+        let needs = layout.needs();
         if needs.excludes(&source, &target) && !needs.excludes(&target, &source) {
             std::mem::swap(&mut source, &mut target);
         }
@@ -150,8 +165,8 @@ impl Asked {
             nodes: false,
         };
         let (mut there, mut back) = tokio::join!(
-            api.source.recall(wanted(&source, &target, true)),
-            api.source.recall(wanted(&target, &source, count(period) <= BOTH_VIEWS_MAX)),
+            reading.recall(wanted(&source, &target, true)),
+            reading.recall(wanted(&target, &source, count(period) <= BOTH_VIEWS_MAX)),
         );
         let mut records = std::mem::take(&mut there.records);
         records.append(&mut back.records);
@@ -178,7 +193,7 @@ impl Asked {
         if last < Minute::of(now) {
             let earlier = span.start().plus(-OPEN_BEFORE)..=span.start().plus(-USUAL_MINUTES - 1);
             records.append(
-                &mut api.source.recall(Wanted::events_of(&snapshot.me.name, earlier)).await.records,
+                &mut reading.recall(Wanted::events_of(&snapshot.me.name, earlier)).await.records,
             );
         }
         let has_failed = [&histories.0, &histories.1].iter().any(|of| {
@@ -186,7 +201,7 @@ impl Asked {
             samples.any(|(_, sample)| sample.failures > 0 || sample.failure.is_some())
         });
         let kind = |episode: &Episode| {
-            let kind = kind_for(episode, [&source, &target], is_one_way, &snapshot);
+            let kind = kind_for(episode, [&source, &target], is_one_way, &snapshot, &layout);
             match episode.scattered() {
                 _ if !is_required => None,
                 // It may be about other pairs, so it neither blames nor acquits this one.
@@ -197,7 +212,7 @@ impl Asked {
         };
         let is_wanted = |episode: &Episode| episode.overlaps(period) && kind(episode).is_some();
         let view = View::Of([source.as_str(), target.as_str()]);
-        let incidents = followed(api, &mut records, period.1, view, is_wanted).await;
+        let incidents = followed(reading, &mut records, period.1, view, is_wanted).await;
         records.retain(|record| matches!(record, Record::Event(_)));
         records.shrink_to_fit();
         let marks = read_events(
@@ -216,7 +231,7 @@ impl Asked {
             canary_history::period(period.0, period.1),
         );
         let pulse =
-            PastPulse::of((&records, &api.source.pulse()), sides.each_ref(), &asked, &snapshot);
+            PastPulse::of((&records, &reading.source.pulse()), sides.each_ref(), &asked, &layout);
         if known.is_empty() {
             known.extend(pulse.latency_change());
         }
@@ -232,7 +247,7 @@ impl Asked {
         let mut finding = canary_history::answer(&question, &histories.0, &histories.1, &known);
         let (mut others, mut reverse_others) = (None, None);
         if let Some(at) = finding.failed_at {
-            let past = Past::measured(api, at).await;
+            let past = Past::measured(reading, at).await;
             let ways = [(&source, &target), (&target, &source)];
             let [to_target, to_source] = ways.map(|(from, to)| Others::of(&past, from, to));
             let reached = [(&target, &to_target), (&source, &to_source)].into_iter();
@@ -342,7 +357,11 @@ fn read_events(
 }
 
 fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
-    let step = when::period(text).map_err(|error| Problem::bad_request(error.to_string()))?;
+    let step = when::period(text).map_err(|_| {
+        Problem::bad_request(format!(
+            "{text:?} is no length of time; write a step such as 1m, 15m or 1h"
+        ))
+    })?;
     let step = u32::try_from(step.as_secs() / 60).unwrap_or(u32::MAX).max(1);
     if minutes.div_ceil(step) > POINTS_MAX {
         let detail = format!("that is more than {POINTS_MAX} points; choose a longer step");
@@ -357,6 +376,7 @@ fn kind_for(
     pair: [&NodeName; 2],
     is_one_way: bool,
     snapshot: &Snapshot,
+    layout: &Layout,
 ) -> Option<IncidentKind> {
     let incident = &episode.incident;
     let subkind = incident.known_subkind();
@@ -373,7 +393,7 @@ fn kind_for(
     // A cause between all groups of a label lists all nodes, and spares the pairs within a group.
     let is_spared = matches!(&incident.culprit, OrNewer::Known(Culprit::Groups { from, .. })
     if from.label.as_deref().and_then(|label| label.strip_suffix("=*")).is_some_and(|key| {
-        let [one, other] = pair.map(|name| node(snapshot, name)?.labels.value(key));
+        let [one, other] = pair.map(|name| layout.node(name, episode.since)?.labels.value(key));
         one.is_some() && one == other
     }));
     // The incident of a host that only dials out may list none of its pairs.

@@ -14,6 +14,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::Problem;
 use super::history::episodes::Episode;
 use super::history::past::{Past, incidents_at, incidents_of, period_of, time_of};
+use super::history::questions::{DAYS_MIN, Questions, days};
 use super::response::answer;
 use crate::json::{Gap, Incident, Incidents, Verdict, WaitingFinding, with_sorted_keys};
 use crate::state::Api;
@@ -78,21 +79,20 @@ const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
 ))]
 pub(super) async fn verdict(
     State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
     headers: HeaderMap,
     moment: Result<Query<Moment>, QueryRejection>,
 ) -> Result<Response, Problem> {
     let Query(Moment { at }) = moment?;
     let snapshot = api.source.snapshot();
-    let verdict = match at {
-        None => {
-            let verdict = Verdict::of(&api.source.report(), &snapshot);
-            verdict.with_history(api.source.history())
-        }
-        Some(at) => {
-            let past = Past::at(&api, time_of(&at, snapshot.now.wall)?).await;
-            past.verdict(&snapshot)
-        }
-    };
+    if let Some(at) = at {
+        let at = time_of(&at, snapshot.now.wall)?;
+        let work = |reading| async move {
+            Ok(answer(&headers, &Past::at(&reading, at).await.verdict(&snapshot)))
+        };
+        return questions.ask(DAYS_MIN, work).await;
+    }
+    let verdict = Verdict::of(&api.source.report(), &snapshot).with_history(api.source.history());
     Ok(answer(&headers, &verdict))
 }
 
@@ -111,6 +111,7 @@ pub(super) async fn verdict(
 ))]
 pub(super) async fn incidents(
     State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
@@ -118,19 +119,25 @@ pub(super) async fn incidents(
     let now = api.source.snapshot().now.wall;
     if let Some(at) = at {
         let at = time_of(&at, now)?;
-        let (mut incidents, gaps) = incidents_at(&api, at).await;
-        incidents.iter_mut().for_each(|episode| episode.incident.write_headline(true));
-        return Ok(answer(&headers, &recorded(incidents, gaps)));
+        let work = |reading| async move {
+            let (mut incidents, gaps) = incidents_at(&reading, at).await;
+            incidents.iter_mut().for_each(|episode| episode.incident.write_headline(true));
+            Ok(answer(&headers, &recorded(incidents, gaps)))
+        };
+        return questions.ask(DAYS_MIN, work).await;
     }
     if from.is_some() || to.is_some() {
         let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
-        let (mut incidents, gaps) = incidents_of(&api, period, &[]).await;
-        incidents.retain(|incident| match state {
-            Wanted::All => true,
-            Wanted::Open => incident.until.is_none(),
-            Wanted::Closed => incident.until.is_some(),
-        });
-        return Ok(answer(&headers, &recorded(incidents, gaps)));
+        let work = |reading| async move {
+            let (mut incidents, gaps) = incidents_of(&reading, period, &[]).await;
+            incidents.retain(|incident| match state {
+                Wanted::All => true,
+                Wanted::Open => incident.until.is_none(),
+                Wanted::Closed => incident.until.is_some(),
+            });
+            Ok(answer(&headers, &recorded(incidents, gaps)))
+        };
+        return questions.ask(days(period), work).await;
     }
     let report = api.source.report();
     let (open, closed) = match state {

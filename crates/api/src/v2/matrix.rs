@@ -17,6 +17,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::Problem;
 use super::history::past::{Past, PastCell, node, time_of};
+use super::history::questions::{DAYS_MIN, Questions};
 use super::live::Live;
 use super::response::{PACKED, prefers_packed};
 use super::views::{labels_of, state_code, time};
@@ -266,6 +267,7 @@ impl Shown {
 ))]
 pub(super) async fn matrix(
     State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
     State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
@@ -273,14 +275,14 @@ pub(super) async fn matrix(
     let Query(Filter { metric, at }) = filter?;
     let is_packed = prefers_packed(&headers);
     let snapshot = api.source.snapshot();
-    let shown = match at {
+    match at {
         None => {
             let matrix = PairMatrix::of(Arc::clone(&snapshot));
             let shares = (metric == Metric::Packets).then(|| {
                 canary_net::lock(&live.lost)
                     .shares(matrix.nodes().len(), |name| matrix.index_of(name))
             });
-            Shown::Now(matrix, shares)
+            Ok(respond(Shown::Now(matrix, shares), &snapshot, metric, is_packed))
         }
         Some(at) => {
             if matches!(metric, Metric::Request | Metric::Jitter) {
@@ -290,17 +292,25 @@ pub(super) async fn matrix(
                 );
                 return Err(Problem::bad_request(detail));
             }
-            Shown::Past(Past::measured(&api, time_of(&at, snapshot.now.wall)?).await)
+            let at = time_of(&at, snapshot.now.wall)?;
+            let work = |reading| async move {
+                let past = Past::measured(&reading, at).await;
+                Ok(respond(Shown::Past(past), &snapshot, metric, is_packed))
+            };
+            questions.ask(DAYS_MIN, work).await
         }
-    };
-    let head = shown.head(&snapshot, metric);
+    }
+}
+
+fn respond(shown: Shown, snapshot: &Snapshot, metric: Metric, is_packed: bool) -> Response {
+    let head = shown.head(snapshot, metric);
     let body = if is_packed {
         stream(packed(shown, &head, metric))
     } else {
         stream(json(shown, head, metric))
     };
     let kind = if is_packed { PACKED } else { "application/json" };
-    Ok(([(header::CONTENT_TYPE, kind), (header::VARY, "Accept")], body).into_response())
+    ([(header::CONTENT_TYPE, kind), (header::VARY, "Accept")], body).into_response()
 }
 
 /// Streams a response row by row, so that a large one is never in memory as a whole.

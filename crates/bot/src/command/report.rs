@@ -119,6 +119,13 @@ impl Report {
                 format!("down        {down} for each pair, on average; at least one pair for {any}")
             }
         });
+        if report.break_seconds > 0.0 {
+            let each = if *pairs == 1 { "" } else { " for each pair, on average" };
+            lines.push(format!(
+                "stalled     {} more in short breaks{each}",
+                duration(report.break_seconds)
+            ));
+        }
         if report.planned_down_seconds > 0.0 {
             lines.push(format!(
                 "planned     {} down during silences, not counted",

@@ -134,7 +134,7 @@ impl Source for ReaderSource {
         Box::pin(async move { reader.remove(name, by).await })
     }
 
-    fn recall(&self, wanted: Wanted) -> Recalling {
+    fn recall(&self, wanted: Wanted, _: &canary_api::Permit) -> Recalling {
         let archive = self.archive.clone();
         Box::pin(async move {
             let Some(archive) = archive else { return Recalled::default() };
@@ -143,7 +143,12 @@ impl Source for ReaderSource {
         })
     }
 
-    fn summarize(&self, source: NodeName, minutes: RangeInclusive<Minute>) -> Summarizing {
+    fn summarize(
+        &self,
+        source: NodeName,
+        minutes: RangeInclusive<Minute>,
+        _: &canary_api::Permit,
+    ) -> Summarizing {
         match self.archive.clone() {
             Some(archive) => Box::pin(archive.summarize(source, minutes)),
             None => Box::pin(async { Summary::default() }),

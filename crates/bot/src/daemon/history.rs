@@ -265,7 +265,9 @@ impl Archive {
     ) -> Summary {
         let snapshot = self.reader.snapshot();
         let origin = snapshot.member(&source).filter(|member| can_ask(&snapshot, member));
-        let others = copies(&snapshot, &source).into_iter().take(KEEPERS_ASKED / 2).map(Some);
+        // Nodes that joined later may be the best keepers now, and have no copies.
+        let asked = if origin.is_some() { KEEPERS_ASKED / 2 } else { KEEPERS_ASKED };
+        let others = copies(&snapshot, &source).into_iter().take(asked).map(Some);
         let count = minutes.end().0 - minutes.start().0 + 1;
         let mut best = Summary::default();
         // `None` stands for this bot.

@@ -26,6 +26,10 @@ pub struct NetworkReport {
     pub down_seconds: f64,
     /// The same during planned maintenance. This is not part of `down_seconds` or the availability.
     pub planned_down_seconds: f64,
+    /// How long a pair had short breaks in which no probe failed, on average. This is not part of
+    /// `down_seconds`, and lowers the availability.
+    #[serde(default)]
+    pub break_seconds: f64,
     /// How long at least one pair was down.
     pub any_down_seconds: u64,
     /// The share of the period in which a pair was measured, on average.
@@ -37,8 +41,7 @@ pub struct NetworkReport {
     pub directions: Vec<ReportDirection>,
     /// The incidents that concern these pairs, each at its worst. The most severe come first.
     pub incidents: Vec<ReportIncident>,
-    /// Short breaks of the network that concern these pairs, oldest first. They lower the
-    /// availability only if a probe failed.
+    /// Short breaks of the network that concern these pairs, oldest first.
     #[serde(default)]
     pub breaks: Vec<Break>,
     /// Changes that concern these pairs and need no alert, such as a longer route, oldest first.
@@ -98,7 +101,7 @@ impl NetworkReport {
     pub fn csv(&self) -> String {
         let mut csv = "source,target,from,to,pairs,availability_ratio,down_seconds,any_down_seconds,\
             measured_ratio,median_seconds,worst_seconds,incidents,attempts,failures,retransmissions,\
-            lost_packets,loss_ratio,planned_down_seconds,breaks\r\n"
+            lost_packets,loss_ratio,planned_down_seconds,breaks,break_seconds\r\n"
             .to_owned();
         let number =
             |number: Option<f64>| number.map(|number| number.to_string()).unwrap_or_default();
@@ -128,6 +131,7 @@ impl NetworkReport {
                         way.loss_ratio,
                         Some(self.planned_down_seconds),
                         Some(self.breaks.len() as f64),
+                        Some(self.break_seconds),
                     ]
                     .map(number),
                 ),

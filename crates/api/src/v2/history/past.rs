@@ -15,10 +15,11 @@ use canary_insight::{Kind, Severity};
 use futures_util::{StreamExt as _, stream};
 
 use super::episodes::{Episode, View, episodes, measured};
+use super::layout::Layout;
+use super::questions::Reading;
 use crate::json::{
     Coverage, Culprit, Gap, IncidentCounts, NodeCounts, OrNewer, PairCounts, Verdict,
 };
-use crate::state::Api;
 use crate::v2::Problem;
 use crate::v2::views::time;
 
@@ -145,15 +146,16 @@ pub(crate) struct Past {
 
 impl Past {
     /// Collects the records of this bot and of others.
-    pub(crate) async fn at(api: &Api, at: Wall) -> Self {
-        let (mut past, (open, gaps)) = tokio::join!(Self::measured(api, at), reported_at(api, at));
+    pub(crate) async fn at(reading: &Reading, at: Wall) -> Self {
+        let (mut past, (open, gaps)) =
+            tokio::join!(Self::measured(reading, at), reported_at(reading, at));
         (past.open, past.has_incidents) = (past.confirmed(open), gaps.is_empty());
         past
     }
 
     /// The same without incidents.
-    pub(crate) async fn measured(api: &Api, at: Wall) -> Self {
-        let snapshot = api.source.snapshot();
+    pub(crate) async fn measured(reading: &Reading, at: Wall) -> Self {
+        let snapshot = reading.source.snapshot();
         let minute = Minute::of(at);
         // The minute before has the kind of a failure that ends in this one.
         let rows = Wanted { events: false, nodes: false, ..Wanted::all(minute.plus(-1)..=minute) };
@@ -167,9 +169,8 @@ impl Past {
             events: false,
             nodes: true,
         };
-        let (mut found, nodes) =
-            tokio::join!(api.source.recall(rows.clone()), api.source.recall(nodes));
-        let needs = Needs::of(&snapshot);
+        let (mut found, nodes) = tokio::join!(reading.recall(rows.clone()), reading.recall(nodes));
+        let needs = Layout::read(reading, canary_history::period(at, at)).await.needs();
         let past = Self::of(at, &found.records, &nodes.records);
         // The rows so far are those of present members. Other bots have copies of former ones.
         let is_gone = |name: &&NodeName| {
@@ -182,7 +183,7 @@ impl Past {
         if gone.is_empty() {
             return past.with_needs(&needs);
         }
-        let copies = stream::iter(gone).map(|row| api.source.recall(row));
+        let copies = stream::iter(gone).map(|row| reading.recall(row));
         let copies: Vec<_> = copies.buffer_unordered(GONE_AT_ONCE).collect().await;
         found.records.extend(copies.into_iter().flat_map(|copy| copy.records));
         Self::of(at, &found.records, &nodes.records).with_needs(&needs)
@@ -466,26 +467,26 @@ fn list(names: &[String]) -> String {
 
 /// Collects the notes of a period from a bot's own history, and the minutes that it has.
 pub(crate) async fn events_of(
-    api: &Api,
+    reading: &Reading,
     bot: &NodeName,
     period: (Wall, Wall),
     before: i64,
 ) -> Vec<Record> {
     let all = minutes(period);
     let minutes = all.start().plus(-before)..=all.end().plus(FOLLOWED_FOR);
-    api.source.recall(Wanted::events_of(bot, minutes)).await.records
+    reading.recall(Wanted::events_of(bot, minutes)).await.records
 }
 
 /// The wanted incidents in records that reach [`FOLLOWED_FOR`] beyond `end`. If one of them ended
 /// later, this adds later records of this bot.
 pub(crate) async fn followed(
-    api: &Api,
+    reading: &Reading,
     records: &mut Vec<Record>,
     end: Wall,
     view: View<'_>,
     is_wanted: impl Fn(&Episode) -> bool,
 ) -> Vec<Episode> {
-    let (snapshot, report) = (api.source.snapshot(), api.source.report());
+    let (snapshot, report) = (reading.source.snapshot(), reading.source.report());
     let (now, mut last) = (snapshot.now.wall, Minute::of(end).plus(FOLLOWED_FOR));
     let mut days = [1, 6, 24].into_iter();
     loop {
@@ -498,25 +499,25 @@ pub(crate) async fn followed(
         };
         let later = last.plus(1)..=last.plus(days * 24 * 60).min(Minute::of(now));
         last = *later.end();
-        records.append(
-            &mut api.source.recall(Wanted::events_of(&snapshot.me.name, later)).await.records,
-        );
+        records
+            .append(&mut reading.recall(Wanted::events_of(&snapshot.me.name, later)).await.records);
     }
 }
 
 /// The latest incident with an id that had begun at a time, its records, and how many had this id.
 pub(crate) async fn find(
-    api: &Api,
+    reading: &Reading,
     id: &str,
     at: Wall,
 ) -> Result<(Episode, Vec<Record>, usize), Problem> {
-    let mut records = events_of(api, &api.source.snapshot().me.name, (at, at), FOUND_WITHIN).await;
+    let mut records =
+        events_of(reading, &reading.source.snapshot().me.name, (at, at), FOUND_WITHIN).await;
     // Parsing all other incidents would take most of the time.
     let is_other = |text: &str| text.contains("\"culprit\":") && !text.contains(id);
     records.retain(|record| !matches!(record, Record::Event(event) if is_other(&event.text)));
     // People see times without their fractions.
     let is_it = |of: &Episode| of.incident.id == id && of.since.back(Duration::from_secs(1)) <= at;
-    let found = followed(api, &mut records, at, View::Worst, is_it).await;
+    let found = followed(reading, &mut records, at, View::Worst, is_it).await;
     let count = found.len();
     let episode = found.into_iter().max_by_key(|episode| episode.since).ok_or_else(|| {
         Problem::not_found(format!(
@@ -530,35 +531,35 @@ pub(crate) async fn find(
 /// The incidents that were open during a part of a period, and the parts of it in which this bot
 /// recorded no measurements. The incidents that the `others` have recorded count, too.
 pub(crate) async fn incidents_of(
-    api: &Api,
+    reading: &Reading,
     period: (Wall, Wall),
     others: &[&NodeName],
 ) -> (Vec<Episode>, Vec<Gap>) {
-    let snapshot = api.source.snapshot();
+    let snapshot = reading.source.snapshot();
     let now = snapshot.now.wall;
-    let mut records = events_of(api, &snapshot.me.name, period, OPEN_BEFORE).await;
+    let mut records = events_of(reading, &snapshot.me.name, period, OPEN_BEFORE).await;
     let gaps = gaps(&records, period, now);
     for other in others.iter().filter(|other| ***other != snapshot.me.name) {
-        records.append(&mut events_of(api, other, period, USUAL_MINUTES).await);
+        records.append(&mut events_of(reading, other, period, USUAL_MINUTES).await);
     }
     let episodes =
-        followed(api, &mut records, period.1, View::Worst, |of| of.overlaps(period)).await;
+        followed(reading, &mut records, period.1, View::Worst, |of| of.overlaps(period)).await;
     (episodes, gaps)
 }
 
 /// The incidents that were open at a time, and a gap if no bot that answers has a record of it.
-pub(crate) async fn incidents_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
-    match reported_at(api, at).await {
+pub(crate) async fn incidents_at(reading: &Reading, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
+    match reported_at(reading, at).await {
         (open, gaps) if open.is_empty() => (open, gaps),
-        (open, gaps) => (Past::measured(api, at).await.confirmed(open), gaps),
+        (open, gaps) => (Past::measured(reading, at).await.confirmed(open), gaps),
     }
 }
 
 /// The same as this bot reported them or, if it did not run then, another one.
-async fn reported_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
-    let snapshot = api.source.snapshot();
+async fn reported_at(reading: &Reading, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
+    let snapshot = reading.source.snapshot();
     let now = snapshot.now.wall;
-    let mut records = events_of(api, &snapshot.me.name, (at, at), OPEN_BEFORE).await;
+    let mut records = events_of(reading, &snapshot.me.name, (at, at), OPEN_BEFORE).await;
     let second = Wall::from_unix_millis(at.unix_millis() / 1_000 * 1_000);
     let second = (second, Wall::from_unix_millis(second.unix_millis() + 1_000));
     let mut missing = gaps(&records, second, now);
@@ -571,12 +572,15 @@ async fn reported_at(api: &Api, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
         if missing.is_empty() {
             break;
         }
-        let theirs = events_of(api, &other.name, (at, at), OPEN_BEFORE).await;
+        let theirs = events_of(reading, &other.name, (at, at), OPEN_BEFORE).await;
         if gaps(&theirs, second, now).is_empty() {
             (records, missing) = (theirs, Vec::new());
         }
     }
-    (followed(api, &mut records, at, View::At(at), |episode| episode.was_open(at)).await, missing)
+    (
+        followed(reading, &mut records, at, View::At(at), |episode| episode.was_open(at)).await,
+        missing,
+    )
 }
 
 fn gaps(records: &[Record], (from, to): (Wall, Wall), now: Wall) -> Vec<Gap> {

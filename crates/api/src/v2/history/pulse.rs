@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Wall};
-use canary_history::{Incident, IncidentKind, Record, StoredEvent, when};
+use canary_history::{Breaks, Incident, IncidentKind, Record, StoredEvent, when};
 use canary_insight::pulse::{self, BreakKind, Fact, FactKind, Location, View};
 use canary_insight::released::sentences;
 use serde::{Deserialize, Serialize};
 
 use super::episodes::events;
+use super::layout::Layout;
 use crate::json::{Break, Event, PulseFact, PulseLocation};
 use crate::v2::views::time;
 
@@ -45,15 +46,13 @@ impl PulseLocation {
         self.nodes.binary_search_by(|of| of.as_str().cmp(name.as_str())).is_ok()
     }
 
-    /// Whether it includes a pair with one node on each side.
-    fn concerns(&self, sides: [&BTreeSet<NodeName>; 2], snapshot: &Snapshot) -> bool {
-        let key = self.label.as_deref().and_then(|label| label.strip_suffix("=*"));
-        // It includes the pairs whose nodes are in different parts.
-        let part = |name: &NodeName| match key {
+    /// The part of the mesh that a node is in at a time. The location includes the pairs whose nodes
+    /// are in different parts.
+    fn part(&self, name: &NodeName, at: Wall, layout: &Layout) -> Option<String> {
+        match self.label.as_deref().and_then(|label| label.strip_suffix("=*")) {
             Some(key) => {
-                let record = snapshot.member(name).map(|member| &member.record);
-                let record = record.or(Some(&snapshot.me).filter(|me| me.name == *name));
-                Some(record.and_then(|of| of.labels.value(key)).unwrap_or(name.as_str()).to_owned())
+                let value = layout.node(name, at).and_then(|node| node.labels.value(key));
+                Some(value.unwrap_or(name.as_str()).to_owned())
             }
             None if self.nodes.is_empty() => Some(name.to_string()),
             None if self.scope == "path" => self.names(name).then(|| name.to_string()),
@@ -61,7 +60,12 @@ impl PulseLocation {
                 self.other_nodes.iter().any(|other| other == name.as_str()).then(String::new)
             }
             None => Some(self.names(name).to_string()),
-        };
+        }
+    }
+
+    /// Whether it includes a pair with one node on each side.
+    fn concerns(&self, sides: [&BTreeSet<NodeName>; 2], at: Wall, layout: &Layout) -> bool {
+        let part = |name| self.part(name, at, layout);
         let [one, other] = sides.map(|side| side.iter().filter_map(part).collect::<BTreeSet<_>>());
         one.iter().any(|one| other.iter().any(|other| one != other))
     }
@@ -203,9 +207,9 @@ impl PastPulse {
         (records, view): (&[Record], &View),
         sides: [&BTreeSet<NodeName>; 2],
         period: &Range<Wall>,
-        snapshot: &Snapshot,
+        layout: &Layout,
     ) -> Self {
-        let parse = |text: &str| when::parse(text, snapshot.now.wall).ok();
+        let parse = |text: &str| when::parse(text, period.end).ok();
         let overlaps = |span: &Range<Wall>| span.start < period.end && period.start <= span.end;
         let is_named =
             |location: &PulseLocation| sides.into_iter().flatten().any(|name| location.names(name));
@@ -225,7 +229,7 @@ impl PastPulse {
                 );
                 let is_of_service =
                     found.known_kind() == Some(BreakKind::ServiceCut) && is_named(&found.location);
-                (overlaps(&span) && (is_of_service || found.location.concerns(sides, snapshot)))
+                (overlaps(&span) && (is_of_service || found.location.concerns(sides, at, layout)))
                     .then_some((span, found))
             });
         // Several bots record each break. The copy in this bot's view comes first, and is kept.
@@ -243,13 +247,36 @@ impl PastPulse {
         let facts = view.facts.iter().map(PulseFact::of).chain(stored).filter_map(|fact| {
             let is_idle =
                 fact.is(FactKind::IdleTimeout(Duration::ZERO)) && is_named(&fact.location);
-            (is_idle || fact.location.concerns(sides, snapshot)).then_some(())?;
-            Some((parse(&fact.since)?..parse(&fact.until)?, fact))
-                .filter(|(span, _)| overlaps(span))
+            let span = parse(&fact.since)?..parse(&fact.until)?;
+            (overlaps(&span) && (is_idle || fact.location.concerns(sides, span.start, layout)))
+                .then_some((span, fact))
         });
         let mut facts: Vec<_> = facts.collect();
         facts.sort_by_key(|(span, _)| span.end);
         Self { breaks, facts }
+    }
+
+    /// The breaks of a time in which all connections at their location stood still.
+    pub(super) fn stalls(
+        &self,
+        nodes: &BTreeSet<NodeName>,
+        time: &Range<Wall>,
+        layout: &Layout,
+    ) -> Breaks {
+        let mut stalls = Breaks::default();
+        for (span, found) in &self.breaks {
+            if found.known_kind() == Some(BreakKind::Stalled)
+                && span.start < time.end
+                && time.start < span.end
+            {
+                stalls.times.push(span.clone());
+                for node in nodes {
+                    let part = found.location.part(node, span.start, layout);
+                    stalls.parts.entry(node.clone()).or_default().push(part);
+                }
+            }
+        }
+        stalls
     }
 
     /// The times in which a short break of this node would have been found.

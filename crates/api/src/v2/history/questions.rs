@@ -1,48 +1,113 @@
 //! Runs questions about the past away from the thread that serves health, and refuses them if too
 //! many are under way.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::extract::{Query, Request, State};
-use axum::middleware::Next;
+use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use canary_history::when;
+use bytes::Bytes;
+use canary_core::Wall;
+use canary_history::{SUMMARY_MINUTES, Wanted};
 use http::{StatusCode, header};
+use http_body_util::BodyExt as _;
+use hyper::body::Body as _;
 use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
+use crate::permit::{Permit, Room};
+use crate::source::{Recalled, Source};
 use crate::v2::Problem;
 
-/// A question needs memory for each day that it reads. All questions together may read so many,
-/// which is less than two months.
-const DAYS_MAX: usize = 60;
-/// Each question counts for at least so many.
-const DAYS_MIN: u32 = 3;
-/// A report or an export counts for so many. It leaves room for the month of one pair.
-const REPORT_DAYS: u32 = 24;
+/// Each question counts for at least so many days.
+pub(crate) const DAYS_MIN: u32 = 3;
+/// A report, or the events of a month, count for so many. It leaves room for the month of one pair.
+pub(crate) const REPORT_DAYS: u32 = 24;
+/// The events of so many days fit into the least room of a question.
+const EVENT_DAYS_FREE: u32 = 7;
+/// One moment of so many pairs needs as much memory as a day of one pair.
+const PAIRS_PER_DAY: usize = 6_000;
 
-/// The room of a question. Work that goes on after the head of the response keeps it.
-pub(crate) type Permit = Arc<OwnedSemaphorePermit>;
-
-pub(crate) fn room() -> Arc<Semaphore> {
-    Arc::new(Semaphore::new(DAYS_MAX))
+/// The days that a question about a period counts for.
+pub(crate) fn days((from, to): (Wall, Wall)) -> u32 {
+    DAYS_MIN + (to.since(from).as_secs() / 86_400).min(31) as u32
 }
 
-/// The days that a request counts for. `None` if it is about the present.
-fn days(request: &Request) -> Option<u32> {
-    let path = request.uri().path();
-    if path == "/api/v2/report" || path.ends_with("/export") {
-        return Some(REPORT_DAYS);
+/// The only way from a handler to the history.
+#[derive(Clone)]
+pub(crate) struct Questions {
+    source: Arc<dyn Source>,
+    room: Room,
+}
+
+/// An admitted question. Its clones share its room.
+#[derive(Clone)]
+pub(crate) struct Reading {
+    pub(crate) source: Arc<dyn Source>,
+    pub(super) permit: Arc<Permit>,
+}
+
+impl Reading {
+    /// Reads records. It first waits for room if they are more than the question was admitted for.
+    pub(crate) async fn recall(&self, wanted: Wanted) -> Recalled {
+        let days =
+            wanted.minutes.end().0.saturating_sub(wanted.minutes.start().0) / SUMMARY_MINUTES;
+        let days = match wanted.source {
+            None => (self.source.snapshot().members.len().pow(2) / PAIRS_PER_DAY) as u32,
+            _ if wanted.source == wanted.target => {
+                days.saturating_sub(EVENT_DAYS_FREE).min(REPORT_DAYS)
+            }
+            _ => days,
+        };
+        self.permit.cover(days).await;
+        self.source.recall(wanted, &self.permit).await
     }
-    let Query(query) = Query::<BTreeMap<String, String>>::try_from_uri(request.uri()).ok()?;
-    let [at, from, to] = ["at", "from", "to"].map(|key| query.get(key).map(String::as_str));
-    // The handler refuses a wrong period.
-    let period = when::parse_period(from, to, Default::default(), canary_net::clock::wall());
-    let days = period.map_or(0, |(from, to)| to.since(from).as_secs() / 86_400);
-    (path == "/api/v2/history" || at.or(from).or(to).is_some())
-        .then(|| DAYS_MIN + days.min(31) as u32)
+}
+
+/// A part of a response, which keeps the room of its question until the client has it.
+struct Sending {
+    bytes: Bytes,
+    _permit: Arc<Permit>,
+}
+
+impl AsRef<[u8]> for Sending {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+impl Questions {
+    pub(crate) fn new(source: Arc<dyn Source>) -> Self {
+        Self { source, room: Room::new() }
+    }
+
+    /// Answers a question that counts for so many days, or refuses it.
+    pub(crate) async fn ask<F>(
+        &self,
+        days: u32,
+        work: impl FnOnce(Reading) -> F,
+    ) -> Result<Response, Problem>
+    where
+        F: Future<Output = Result<Response, Problem>> + Send + 'static,
+    {
+        let Some(permit) = self.room.admit(days).map(Arc::new) else {
+            let detail = "this bot answers too many questions about the past now; ask again in some seconds, or ask another bot";
+            let refusal = Problem::new(StatusCode::TOO_MANY_REQUESTS, detail);
+            return Ok(([(header::RETRY_AFTER, "2")], refusal).into_response());
+        };
+        let reading = Reading { source: Arc::clone(&self.source), permit: Arc::clone(&permit) };
+        let answer = apart(work(reading)).await;
+        let (mut head, body) =
+            answer.ok_or_else(|| Problem::internal("the answer failed"))??.into_parts();
+        if let Some(length @ 1..) = body.size_hint().exact() {
+            head.headers.insert(header::CONTENT_LENGTH, length.into());
+        }
+        let body = body.map_frame(move |frame| {
+            frame.map_data(|bytes| {
+                Bytes::from_owner(Sending { bytes, _permit: Arc::clone(&permit) })
+            })
+        });
+        Ok(Response::from_parts(head, Body::new(body)))
+    }
 }
 
 /// Runs work in a thread of its own, until it ends or the returned future is dropped.
@@ -58,23 +123,4 @@ pub(crate) fn apart<T: Send + 'static>(
         let _wanted = wanted;
         thread.await.ok().flatten()
     }
-}
-
-pub(crate) async fn run_apart(
-    State(room): State<Arc<Semaphore>>,
-    mut request: Request,
-    next: Next,
-) -> Response {
-    let Some(days) = days(&request) else { return next.run(request).await };
-    let Ok(permit) = room.try_acquire_many_owned(days).map(Permit::new) else {
-        let detail = "this bot answers too many questions about the past now; ask again in some seconds, or ask another bot";
-        let refusal = Problem::new(StatusCode::TOO_MANY_REQUESTS, detail);
-        return ([(header::RETRY_AFTER, "2")], refusal).into_response();
-    };
-    request.extensions_mut().insert(Arc::clone(&permit));
-    let answering = apart(async move {
-        let _permit = permit;
-        next.run(request).await
-    });
-    answering.await.unwrap_or_else(|| Problem::internal("the answer failed").into_response())
 }

@@ -5,13 +5,12 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
-use canary_core::{NodeName, Snapshot, Wall};
-use canary_history::{Figures, Needs, Quality, Summary, Wanted, when};
+use canary_core::{NodeName, Wall};
+use canary_history::{Figures, Quality, Summary, Times, Wanted, when};
 use canary_insight::Subkind;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, header};
@@ -21,9 +20,11 @@ use tokio::sync::watch;
 use utoipa::IntoParams;
 
 use super::episodes::Episode;
-use super::past::{away, events_of, incidents_of, node, period_of, unknown};
+use super::layout::Layout;
+use super::past::{OPEN_BEFORE, away, events_of, incidents_of, period_of, unknown};
 use super::pulse::PastPulse;
-use super::questions::{Permit, apart};
+use super::questions::{Questions, REPORT_DAYS, Reading, apart};
+use super::silences::planned;
 use super::{BOTH_VIEWS_MAX, count};
 use crate::json::{NetworkReport, ReportDirection, ReportIncident, ReportProgress};
 use crate::state::Api;
@@ -41,14 +42,14 @@ const REPEATED_AFTER: Duration = Duration::from_secs(2);
 /// The name of a side that has no limit.
 const ALL: &str = "all nodes";
 const COUNTING: &str = "A pair is down in each second in which a probe in either direction got no answer, or was refused while the bot of its target ran. \
-    Availability is the share of the measured seconds of all pairs in which they were not down. Seconds that were not measured, or down during a silence, count neither way.";
+    Availability is the share of the measured seconds of all pairs in which they were not down, less the short breaks that the pulse found between probes. Seconds that were not measured, or down during a silence, count neither way.";
 
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Filter {
-    /// One side: a node, or the nodes that have a label now, such as `zone=a`. Default: all nodes.
+    /// One side: a node, or the nodes that had a label in the period, such as `zone=a`. Default: all nodes.
     source: Option<String>,
     /// The other side. Default: all nodes.
     target: Option<String>,
@@ -80,7 +81,7 @@ pub(crate) struct Filter {
 ))]
 pub(crate) async fn report(
     State(api): State<Arc<Api>>,
-    Extension(permit): Extension<Permit>,
+    State(questions): State<Questions>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
@@ -94,22 +95,24 @@ pub(crate) async fn report(
             .map_err(|error| Problem::bad_request(error.to_string()))?,
         None => period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?,
     };
-    let sides = [side(&api, source, period).await?, side(&api, target, period).await?];
-    if sides[0].nodes.union(&sides[1].nodes).count() < 2 {
-        return Err(Problem::bad_request("there is no pair: both sides have only the same node"));
-    }
-    let quality = Quality::new(sides.each_ref().map(|side| side.nodes.clone()), period.0..period.1)
-        .with_needs(Needs::of(&api.source.snapshot()));
-    if quality.figures().pairs == 0 {
-        let (one, other) = (&sides[0].name, &sides[1].name);
-        return Err(Problem::bad_request(format!(
-            "no pair between {one} and {other} is required, so none is measured; canary-bot reach shows the rules"
-        )));
+    questions.ask(REPORT_DAYS, |reading| respond(reading, [source, target], period, headers)).await
+}
+
+async fn respond(
+    reading: Reading,
+    names: [Option<String>; 2],
+    period: (Wall, Wall),
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    // The layout of a long period takes time to read, and a client waits only shortly for the head.
+    let present = Layout::present(&reading.source.snapshot(), period.0..period.1);
+    if check(&reading, &names, &present).await.is_err() {
+        check(&reading, &names, &Layout::read(&reading, present.period).await).await?;
     }
     let (progress, latest) = watch::channel(String::new());
     let kind = preferred(&headers, &[CSV, EVENT_STREAM]);
     if kind != EVENT_STREAM {
-        let report = make(&api, quality, sides, period, &progress).await;
+        let report = make(&reading, &names, period, &progress).await;
         return Ok(match kind {
             CSV => {
                 ([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], report.csv()).into_response()
@@ -118,8 +121,7 @@ pub(crate) async fn report(
         });
     }
     let making = apart(async move {
-        let _permit = permit;
-        let report = make(&api, quality, sides, period, &progress).await;
+        let report = make(&reading, &names, period, &progress).await;
         spell("report", None, &report) + &spell("csv", None, &report.csv())
     });
     let steps = stream::unfold(latest, |mut latest| async move {
@@ -136,63 +138,102 @@ pub(crate) async fn report(
 struct Side {
     name: String,
     nodes: BTreeSet<NodeName>,
+    times: Times,
+    is_label: bool,
 }
 
-async fn side(api: &Api, name: Option<String>, period: (Wall, Wall)) -> Result<Side, Problem> {
-    let snapshot = api.source.snapshot();
-    let Some(name) = name else {
-        return Ok(Side { name: ALL.to_owned(), nodes: labelled(&snapshot, None) });
-    };
-    let single = name.parse::<NodeName>().ok();
-    let nodes = match (single, name.split_once('=')) {
-        (Some(single), _) if node(&snapshot, &single).is_some() => BTreeSet::from([single]),
-        (_, Some(label)) => labelled(&snapshot, Some(label)),
-        // A node that is gone has a past, too.
-        (Some(gone), None) if has_record(api, &gone, period).await => BTreeSet::from([gone]),
-        _ => return Err(unknown(&name)),
-    };
-    match nodes.is_empty() {
-        true => Err(Problem::not_found(format!(
-            "no node has the label {name:?}; canary-bot nodes or /api/v2/nodes lists all"
-        ))),
-        false => Ok(Side { name, nodes }),
+impl Side {
+    fn of(name: Option<&str>, layout: &Layout) -> Self {
+        let (period, single) = (&layout.period, name.and_then(|name| name.parse().ok()));
+        let is_node = single.as_ref().is_some_and(|node| layout.node(node, period.end).is_some());
+        let label = name.and_then(|name| name.split_once('=')).filter(|_| !is_node);
+        let times = match (name, label) {
+            (None, _) => layout.times(&layout.members, period, |_| true),
+            (_, Some((key, value))) => {
+                layout.times(&layout.members, period, |node| node.labels.value(key) == Some(value))
+            }
+            _ => layout.times(&single, period, |_| true),
+        };
+        let (name, nodes) = (name.unwrap_or(ALL).to_owned(), times.keys().cloned().collect());
+        Self { name, nodes, times, is_label: label.is_some() }
     }
 }
 
-fn labelled(snapshot: &Snapshot, label: Option<(&str, &str)>) -> BTreeSet<NodeName> {
-    let all = snapshot.nodes().map(|member| &member.record).chain([&snapshot.me]);
-    let wanted =
-        all.filter(|node| label.is_none_or(|(key, value)| node.labels.value(key) == Some(value)));
-    wanted.map(|node| node.name.clone()).collect()
+fn begin(names: &[Option<String>; 2], layout: &Layout) -> ([Side; 2], Quality) {
+    let sides = names.each_ref().map(|name| Side::of(name.as_deref(), layout));
+    let times = sides.each_ref().map(|side| side.times.clone());
+    (sides, Quality::new(times, layout.period.clone(), layout.needs()))
 }
 
-async fn has_record(api: &Api, gone: &NodeName, (from, to): (Wall, Wall)) -> bool {
-    let (me, minutes) = (&api.source.snapshot().me.name, canary_history::minutes(&(from..to)));
-    let wanted = Wanted::for_summary(me, Some(gone.clone()), &minutes);
-    !api.source.recall(wanted).await.records.is_empty()
+/// Refuses sides that have no pair in a layout.
+async fn check(
+    reading: &Reading,
+    names: &[Option<String>; 2],
+    layout: &Layout,
+) -> Result<(), Problem> {
+    let ([one, other], quality) = begin(names, layout);
+    for Side { name, nodes, is_label, .. } in [&one, &other] {
+        match nodes.first() {
+            None if *is_label => {
+                return Err(Problem::not_found(format!(
+                    "no node has the label {name:?}, now or in this period; canary-bot nodes or /api/v2/nodes lists all"
+                )));
+            }
+            Some(node) if name == ALL || has_past(reading, node, layout).await => {}
+            _ => return Err(unknown(name)),
+        }
+    }
+    if one.nodes.union(&other.nodes).count() < 2 {
+        return Err(Problem::bad_request("there is no pair: both sides have only the same node"));
+    }
+    if !quality.is_required_from(0) && !quality.is_required_from(1) {
+        let (one, other) = (one.name, other.name);
+        return Err(Problem::bad_request(format!(
+            "no pair between {one} and {other} is required, so none is measured; canary-bot reach shows the rules"
+        )));
+    }
+    Ok(())
+}
+
+/// Whether a node is known, or this bot measured it in the period.
+async fn has_past(reading: &Reading, node: &NodeName, layout: &Layout) -> bool {
+    let (me, minutes) =
+        (&reading.source.snapshot().me.name, canary_history::minutes(&layout.period));
+    let wanted = Wanted::for_summary(me, Some(node.clone()), &minutes);
+    layout.node(node, layout.period.end).is_some()
+        || !reading.recall(wanted).await.records.is_empty()
 }
 
 async fn make(
-    api: &Api,
-    quality: Quality,
-    sides: [Side; 2],
+    reading: &Reading,
+    names: &[Option<String>; 2],
     period: (Wall, Wall),
     progress: &watch::Sender<String>,
 ) -> NetworkReport {
-    let mut quality =
-        quality.with_planned(crate::v2::history::silences::planned_of(api, period).await);
+    // No silence is longer than this time before the period.
+    let records = events_of(reading, &reading.source.snapshot().me.name, period, OPEN_BEFORE).await;
+    let layout = Layout::of(reading, &records, period.0..period.1).await;
+    let (sides, quality) = begin(names, &layout);
+    let nodes = &sides[0].nodes | &sides[1].nodes;
+    let mut quality = quality.with_planned(planned(&records, &nodes, &layout));
+    let of_sides = sides.each_ref().map(|side| &side.nodes);
+    let pulse =
+        PastPulse::of((&records, &reading.source.pulse()), of_sides, &layout.period, &layout);
+    drop(records);
     let (days, sources) = (quality.days(), quality.sources());
     let (mut done, all) = (0, days.len() * sources.len());
     for day in days {
+        let whole_day = day.start().start()..day.end().plus(1).start();
+        quality.set_breaks(pulse.stalls(&nodes, &whole_day, &layout));
         let asking = stream::iter(sources.clone()).map(|(source, target)| {
-            let (bot, day) = (Arc::clone(&api.source), day.clone());
+            let (reading, day) = (reading.clone(), day.clone());
             async move {
                 // The minutes of one pair are cheaper than a summary of all pairs.
                 let summary = match target {
-                    None => bot.summarize(source.clone(), day).await,
+                    None => reading.source.summarize(source.clone(), day, &reading.permit).await,
                     target => {
                         let wanted = Wanted::for_summary(&source, target, &day);
-                        Summary::of(&day, bot.recall(wanted).await.records)
+                        Summary::of(&day, reading.recall(wanted).await.records)
                     }
                 };
                 (source, summary)
@@ -206,28 +247,30 @@ async fn make(
         }
         quality.end_day();
     }
-    let figures @ Figures { pairs, up, down, planned_down, .. } = quality.figures();
-    let pulse = past_pulse(api, &sides, period).await;
+    let figures @ Figures { pairs, seconds, up, down, planned_down, broken, .. } =
+        quality.figures();
     let (mut incidents, incident_gaps) =
-        incidents_of(api, period, &witnesses(&sides, period)).await;
+        incidents_of(reading, period, &witnesses(&sides, period)).await;
     incidents.retain(|episode| concerns(episode, &sides));
     if up > 0 && down == 0 && figures.ways.iter().all(|way| way.failures == 0) {
         incidents.retain(|of| of.scattered().is_none_or(|kind| kind == Subkind::LimitExceeded));
     }
-    let seconds = period.1.unix_millis().div_ceil(1_000) - period.0.unix_millis() / 1_000;
+    let of_each = |seconds: f64| seconds / pairs.max(1) as f64;
+    let available = up as f64 - broken.as_secs_f64();
     NetworkReport {
-        directions: directions(&quality, &sides),
+        directions: directions(&quality, &figures, &sides),
         source: sides[0].name.clone(),
         target: sides[1].name.clone(),
         pairs,
         from: time(period.0),
         to: time(period.1),
-        availability_ratio: (up + down > 0).then(|| up as f64 / (up + down) as f64),
+        availability_ratio: (up + down > 0).then(|| available / (up + down) as f64),
         counting: COUNTING.to_owned(),
-        down_seconds: down as f64 / pairs as f64,
-        planned_down_seconds: planned_down as f64 / pairs as f64,
+        down_seconds: of_each(down as f64),
+        break_seconds: of_each(broken.as_secs_f64()),
+        planned_down_seconds: of_each(planned_down as f64),
         any_down_seconds: figures.any_down,
-        measured_ratio: (up + down + planned_down) as f64 / (pairs * seconds) as f64,
+        measured_ratio: (up + down + planned_down) as f64 / seconds.max(1) as f64,
         median_seconds: figures.median.map(|median| median.as_secs_f64()),
         worst_seconds: figures.worst.map(|worst| worst.as_secs_f64()),
         incidents: incidents.into_iter().map(brief).collect(),
@@ -239,7 +282,7 @@ async fn make(
             .filter(|found| !found.is_pause())
             .collect(),
         incident_gaps,
-        away: away(&api.source.snapshot(), sides[0].nodes.union(&sides[1].nodes)),
+        away: away(&reading.source.snapshot(), &nodes),
     }
 }
 
@@ -250,15 +293,7 @@ fn witnesses(sides: &[Side; 2], period: (Wall, Wall)) -> Vec<&NodeName> {
     named.filter_map(|side| side.nodes.first()).take(wanted).collect()
 }
 
-async fn past_pulse(api: &Api, sides: &[Side; 2], period: (Wall, Wall)) -> PastPulse {
-    let snapshot = api.source.snapshot();
-    let records = events_of(api, &snapshot.me.name, period, 1).await;
-    let sides = sides.each_ref().map(|side| &side.nodes);
-    PastPulse::of((&records, &api.source.pulse()), sides, &(period.0..period.1), &snapshot)
-}
-
-fn directions(quality: &Quality, sides: &[Side; 2]) -> Vec<ReportDirection> {
-    let figures = quality.figures();
+fn directions(quality: &Quality, figures: &Figures, sides: &[Side; 2]) -> Vec<ReportDirection> {
     let direction = |way: usize| {
         let (counts, (lost_packets, loss_ratio)) = (figures.ways[way], figures.lost(way));
         ReportDirection {

@@ -8,6 +8,7 @@ use canary_history::{Record, StoredEvent};
 use canary_insight::Id;
 
 use super::episodes::{Episode, state_of};
+use super::layout;
 use crate::PeerMark;
 use crate::json::{Break, Event};
 
@@ -97,8 +98,8 @@ pub fn marks(records: &[Record], bot: &NodeName) -> Vec<PeerMark> {
     events(records).filter_map(mark).collect()
 }
 
-/// The events of incidents and nodes that another bot has recorded, and this one has not. Events
-/// about that bot itself, and marks, are left out.
+/// The events of incidents and nodes, and the layouts, that another bot has recorded and this one
+/// has not. Events about that bot itself, and marks, are left out.
 pub fn missing_events(own: &[Record], theirs: Vec<Record>) -> Vec<Record> {
     let key = |record: &Record| {
         let Record::Event(stored @ StoredEvent { at, text }) = record else { return None };
@@ -108,6 +109,7 @@ pub fn missing_events(own: &[Record], theirs: Vec<Record>) -> Vec<Record> {
             Ok(Event { kind, node: Some(node), .. }) if kind.starts_with("node_") => (kind, node),
             Ok(Event { kind, r#break: Some(found), .. }) => (kind, found.location.nodes.join(" ")),
             Ok(_) => return None,
+            Err(_) if layout::is_note(text) => (String::new(), text.clone()),
             Err(_) => (String::new(), state_of(stored)?.id),
         };
         Some((subject, *at))
