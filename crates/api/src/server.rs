@@ -6,3 +6,4 @@ pub(crate) mod refusals;
 pub(crate) mod request_counts;
 pub(crate) mod routes;
 pub(crate) mod serve;
+mod turns;

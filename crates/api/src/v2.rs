@@ -58,6 +58,7 @@ struct HandlerState {
     api: Arc<Api>,
     live: Arc<Live>,
     questions: Questions,
+    lists: pairs::Lists,
 }
 
 impl FromRef<HandlerState> for Arc<Api> {
@@ -75,6 +76,12 @@ impl FromRef<HandlerState> for Arc<Live> {
 impl FromRef<HandlerState> for Questions {
     fn from_ref(state: &HandlerState) -> Self {
         state.questions.clone()
+    }
+}
+
+impl FromRef<HandlerState> for pairs::Lists {
+    fn from_ref(state: &HandlerState) -> Self {
+        state.lists.clone()
     }
 }
 
@@ -112,7 +119,8 @@ pub(crate) fn router(api: Arc<Api>, live: Arc<Live>) -> Router<Arc<Api>> {
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler));
     let questions = Questions::new(Arc::clone(&api.source));
-    let router = router.with_state(HandlerState { api, live, questions });
+    let router =
+        router.with_state(HandlerState { api, live, questions, lists: pairs::Lists::new() });
     router.layer(axum::middleware::from_fn(response::negotiate))
 }
 

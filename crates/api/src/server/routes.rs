@@ -16,7 +16,7 @@ use crate::metrics::{self, Exporter, all_pairs};
 use crate::page::Listed;
 use crate::server::parts::Parts;
 use crate::server::refusals::{Dialect, Refusal};
-use crate::server::{auth, request_counts};
+use crate::server::{auth, request_counts, turns};
 use crate::state::{Api, STUCK_AFTER};
 use crate::v1::{self, rpc};
 use crate::{page, v2};
@@ -81,7 +81,9 @@ fn authenticated(exporter: &Arc<Exporter>) -> Vec<(Dialect, Endpoint)> {
 pub(crate) fn router(parts: Parts) -> Router {
     let Parts { api, exporter, live } = parts;
     let (calls, health) = rpc::services(&api);
+    let in_turn = from_fn_with_state(turns::Turns::default(), turns::take);
     let behind_token = |dialect, routes: Router<Arc<Api>>| {
+        let routes = routes.layer(in_turn.clone());
         routes.layer(from_fn_with_state((Arc::clone(&api), dialect), auth::require_token))
     };
     let mut listed = Vec::new();

@@ -145,9 +145,12 @@ async fn a_slow_question_delays_no_health_check_and_too_many_are_refused() {
     });
     is_held.await.unwrap();
     let mut slow = Box::pin(api.get(month));
-    assert!(futures_util::FutureExt::now_or_never(&mut slow).is_none());
+    tokio::select! {
+        biased;
+        _ = &mut slow => panic!("the records are held"),
+        () = api.refuses(month, 429, "ask again") => {}
+    }
     assert_eq!(text(&api, "/livez", "*/*").await, "ok\n");
-    api.refuses(month, 429, "ask again").await;
     drop(release);
     assert_eq!(slow.await["cause"], "unknown");
 }

@@ -268,3 +268,32 @@ async fn only_an_operator_removes_a_node() {
     let response = open.send(request).await;
     assert_eq!(response.status(), StatusCode::OK, "an operator may read, too");
 }
+
+#[tokio::test]
+async fn a_health_check_does_not_wait_for_all_earlier_requests() {
+    let (api, mut requests) = (Arc::new(Api::new()), tokio::task::JoinSet::new());
+    for _ in 0..100 {
+        let api = Arc::clone(&api);
+        requests.spawn(async move { api.text("/api/v2/nodes").await });
+    }
+    tokio::spawn(async move { api.text("/livez").await }).await.unwrap();
+    let answered = std::iter::from_fn(|| requests.try_join_next()).count();
+    assert!(answered < 10, "{answered}");
+    assert_eq!(requests.join_all().await.len(), 100 - answered);
+}
+
+#[tokio::test]
+async fn a_list_of_pairs_waits_while_many_others_are_not_sent() {
+    let (api, mut unread) = (Api::new(), Vec::new());
+    for _ in 0..8 {
+        unread.push(api.send(request("/api/v2/pairs")).await);
+    }
+    let mut next = Box::pin(api.get("/api/v2/pairs"));
+    tokio::select! {
+        biased;
+        _ = &mut next => panic!("nine lists are in memory"),
+        _ = async { for _ in 0..20 { api.get("/api/v2/mesh").await; } } => {}
+    }
+    unread.pop();
+    next.await;
+}

@@ -11,6 +11,7 @@ use canary_rpc::{
 };
 use tokio::sync::Semaphore;
 
+use crate::permit::hold;
 use crate::state::{Api, STUCK_AFTER};
 use crate::v1;
 
@@ -23,8 +24,8 @@ const REQUEST_BYTES_MAX: usize = 16 * 1024;
 /// The maximum number of samples in one response: about 64 MB, which is a mesh of 600 nodes. A gRPC
 /// message is built in memory as a whole. The REST API streams any number of samples.
 const SAMPLES_MAX: usize = 750_000;
-/// The maximum number of responses with samples that are built at the same time.
-const ANSWERS_MAX: usize = 2;
+/// The maximum number of responses with samples that are built or sent at the same time.
+const ANSWERS_MAX: usize = 1;
 
 const METHODS: &[Method] = &[method("ListSamples"), method("ListNodes")];
 
@@ -34,16 +35,20 @@ const fn method(name: &'static str) -> Method {
 
 struct ApiService {
     api: Arc<Api>,
-    answers: Semaphore,
+    answers: Arc<Semaphore>,
 }
 
 impl ApiService {
-    async fn list_samples(&self, call: &Call) -> Result<Bytes, ConnectError> {
+    async fn list_samples(&self, call: Call) -> Result<Bytes, ConnectError> {
         let _: pb::ListSampleRequest = call.request_or_json()?;
-        let gone = |_| ConnectError::new(ErrorCode::Unavailable, "the bot is leaving");
-        let _turn = self.answers.acquire().await.map_err(gone)?;
-        let samples = samples(&self.api.source.snapshot())?;
-        call.answer_or_json(&pb::ListSampleResponse { samples })
+        let turn = Arc::clone(&self.answers).acquire_owned().await;
+        let snapshot = self.api.source.snapshot();
+        // A blocking thread keeps the bot responsive.
+        let answer = tokio::task::spawn_blocking(move || {
+            let samples = samples(&snapshot)?;
+            Ok(hold(call.answer_or_json(&pb::ListSampleResponse { samples })?, turn))
+        });
+        answer.await.map_err(|_| ConnectError::new(ErrorCode::Unavailable, "the bot is leaving"))?
     }
 
     fn list_nodes(&self, call: &Call) -> Result<Bytes, ConnectError> {
@@ -58,7 +63,7 @@ impl Calls for ApiService {
     fn answer(self: Arc<Self>, call: Call) -> AnswerFuture {
         Box::pin(async move {
             match call.method {
-                "ListSamples" => self.list_samples(&call).await,
+                "ListSamples" => self.list_samples(call).await,
                 _ => self.list_nodes(&call),
             }
         })
@@ -90,8 +95,10 @@ fn samples(snapshot: &Snapshot) -> Result<Vec<pb::Sample>, ConnectError> {
 /// Returns the services that need a token, and the health service. Health checks need no token,
 /// because their clients cannot send one.
 pub(crate) fn services(api: &Arc<Api>) -> (Service, Service) {
-    let service: Arc<dyn Calls> =
-        Arc::new(ApiService { api: Arc::clone(api), answers: Semaphore::new(ANSWERS_MAX) });
+    let service: Arc<dyn Calls> = Arc::new(ApiService {
+        api: Arc::clone(api),
+        answers: Arc::new(Semaphore::new(ANSWERS_MAX)),
+    });
     let api = Arc::clone(api);
     // The bot is healthy while its main loop runs, as in `/livez`.
     let health: Arc<dyn Calls> = Health::new(Box::new(move |service| {

@@ -9,6 +9,7 @@ use axum::response::Response;
 use canary_core::{Failure, NodeName, Wall};
 use http::HeaderMap;
 use serde::Deserialize;
+use tokio::sync::Semaphore;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
@@ -18,7 +19,21 @@ use super::response::answer;
 use super::views::time;
 use crate::json::{Detail, Measured, Pair, PairDetail, Pairs, Phases};
 use crate::pair_matrix::{Cell, PairMatrix};
+use crate::permit::hold_until_sent;
 use crate::state::Api;
+
+/// So many lists are made or sent at the same time. Each needs up to 5 MB.
+const LISTS_MAX: usize = 8;
+
+/// The room for lists of pairs.
+#[derive(Clone)]
+pub(super) struct Lists(Arc<Semaphore>);
+
+impl Lists {
+    pub(super) fn new() -> Self {
+        Self(Arc::new(Semaphore::new(LISTS_MAX)))
+    }
+}
 
 /// The state of a pair.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
@@ -118,18 +133,20 @@ impl Detail {
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/pairs", params(Filter), responses((status = 200, body = Pairs), super::views::Refusals)))]
 pub(super) async fn pairs(
     State(api): State<Arc<Api>>,
+    State(Lists(room)): State<Lists>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
     let Query(filter) = filter?;
     let after = paging::key_of::<2>(filter.page_token.as_deref())?;
+    let permit = Arc::new(room.acquire_owned().await);
     let snapshot = api.source.snapshot();
     // A mesh of 1000 nodes has a million pairs. A blocking thread keeps the bot responsive.
     let list = tokio::task::spawn_blocking(move || {
-        list(&PairMatrix::of(snapshot), &filter, after.as_ref())
+        let pairs = list(&PairMatrix::of(snapshot), &filter, after.as_ref());
+        hold_until_sent(answer(&headers, &pairs), permit)
     });
-    let pairs = list.await.map_err(|_| Problem::internal("the list could not be made"))?;
-    Ok(answer(&headers, &pairs))
+    list.await.map_err(|_| Problem::internal("the list could not be made"))
 }
 
 fn list(matrix: &PairMatrix, filter: &Filter, after: Option<&[String; 2]>) -> Pairs {

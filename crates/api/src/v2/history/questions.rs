@@ -3,18 +3,14 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use bytes::Bytes;
 use canary_core::Wall;
 use canary_history::{SUMMARY_MINUTES, Wanted};
 use http::{StatusCode, header};
-use http_body_util::BodyExt as _;
-use hyper::body::Body as _;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
-use crate::permit::{Permit, Room};
+use crate::permit::{Permit, Room, hold_until_sent};
 use crate::source::{Recalled, Source};
 use crate::v2::Problem;
 
@@ -63,18 +59,6 @@ impl Reading {
     }
 }
 
-/// A part of a response, which keeps the room of its question until the client has it.
-struct Sending {
-    bytes: Bytes,
-    _permit: Arc<Permit>,
-}
-
-impl AsRef<[u8]> for Sending {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
 impl Questions {
     pub(crate) fn new(source: Arc<dyn Source>) -> Self {
         Self { source, room: Room::new() }
@@ -96,17 +80,8 @@ impl Questions {
         };
         let reading = Reading { source: Arc::clone(&self.source), permit: Arc::clone(&permit) };
         let answer = apart(work(reading)).await;
-        let (mut head, body) =
-            answer.ok_or_else(|| Problem::internal("the answer failed"))??.into_parts();
-        if let Some(length @ 1..) = body.size_hint().exact() {
-            head.headers.insert(header::CONTENT_LENGTH, length.into());
-        }
-        let body = body.map_frame(move |frame| {
-            frame.map_data(|bytes| {
-                Bytes::from_owner(Sending { bytes, _permit: Arc::clone(&permit) })
-            })
-        });
-        Ok(Response::from_parts(head, Body::new(body)))
+        let response = answer.ok_or_else(|| Problem::internal("the answer failed"))??;
+        Ok(hold_until_sent(response, permit))
     }
 }
 
