@@ -273,6 +273,14 @@ impl Recorder {
         records
     }
 
+    /// The nodes that this bot copies, and whose rows it did not see in all of the current minute.
+    pub fn missed(&self, snapshot: &Snapshot) -> impl Iterator<Item = &NodeName> {
+        let copies = self.copies.iter();
+        let missed =
+            copies.filter(|(source, copied)| !copied.is_whole || !is_current(snapshot, source));
+        missed.map(|(source, _)| source)
+    }
+
     /// The last records before the bot ends.
     pub fn finish(&mut self, snapshot: &Snapshot) -> Vec<Record> {
         let mut records = self.take(snapshot);

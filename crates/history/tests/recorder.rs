@@ -140,7 +140,9 @@ fn a_minute_that_this_bot_saw_only_in_part_has_no_copy() {
         interrupt(&mut lab);
         records.extend(record(&mut lab, &mut recorder, 10));
         lab.status[2] = Status::Alive;
+        assert!(recorder.missed(&lab.second()).any(|source| *source == name(2)));
         records.extend(record(&mut lab, &mut recorder, 120));
+        assert_eq!(recorder.missed(&lab.second()).count(), 0);
         let samples = of_pair(&records, 2, 3).samples;
         let is_copied = [-1, 0, 1].map(|later| samples.contains_key(&minute.plus(later)));
         assert_eq!(is_copied, [true, false, true]);

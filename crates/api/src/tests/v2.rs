@@ -285,13 +285,13 @@ async fn a_health_check_does_not_wait_for_all_earlier_requests() {
 #[tokio::test]
 async fn a_list_of_pairs_waits_while_many_others_are_not_sent() {
     let (api, mut unread) = (Api::new(), Vec::new());
-    for _ in 0..8 {
+    for _ in 0..4 {
         unread.push(api.send(request("/api/v2/pairs")).await);
     }
     let mut next = Box::pin(api.get("/api/v2/pairs"));
     tokio::select! {
         biased;
-        _ = &mut next => panic!("nine lists are in memory"),
+        _ = &mut next => panic!("five lists are in memory"),
         _ = async { for _ in 0..20 { api.get("/api/v2/mesh").await; } } => {}
     }
     unread.pop();

@@ -22,8 +22,8 @@ use crate::pair_matrix::{Cell, PairMatrix};
 use crate::permit::hold_until_sent;
 use crate::state::Api;
 
-/// So many lists are made or sent at the same time. Each needs up to 5 MB.
-const LISTS_MAX: usize = 8;
+/// So many lists are made or sent at the same time. Each needs several megabytes.
+const LISTS_MAX: usize = 4;
 
 /// The room for lists of pairs.
 #[derive(Clone)]

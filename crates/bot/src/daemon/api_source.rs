@@ -88,6 +88,7 @@ pub(crate) async fn serve(
         Some(archive) => tokio::select! {
             () = serving => {}
             () = Arc::clone(&archive).follow_marks() => {}
+            () = Arc::clone(&archive).complete_copies() => {}
             () = archive.restore() => {}
         },
     }

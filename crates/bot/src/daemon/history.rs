@@ -5,6 +5,7 @@ mod answerer;
 mod files;
 mod keeper;
 mod marks;
+mod missed_copies;
 mod missed_marks;
 mod restore;
 
@@ -279,8 +280,9 @@ impl Archive {
                 }
             };
             best = std::cmp::max_by_key(summary.unwrap_or_default(), best, Summary::minutes);
-            // The minutes around a restart are missing everywhere.
-            if best.minutes() >= count.saturating_sub(2) {
+            // The minutes around a restart are missing everywhere. Another copy may lack fewer.
+            let lacking_max = if origin.is_some() || source == snapshot.me.name { 2 } else { 0 };
+            if best.minutes() >= count.saturating_sub(lacking_max).max(1) {
                 break;
             }
         }

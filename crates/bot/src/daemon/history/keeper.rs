@@ -1,6 +1,6 @@
 //! The thread that records the snapshots of a bot, and owns its store.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -55,6 +55,8 @@ pub(super) struct Shared {
     pub(super) is_open: bool,
     /// Periods whose records other bots may have, and this one does not.
     pub(super) lost: Vec<Range<Wall>>,
+    /// The minutes in which the copies of other nodes have gaps.
+    pub(super) missed: BTreeMap<NodeName, RangeInclusive<Minute>>,
 }
 
 /// The store has the times of the clock that most nodes agree on. So its records stay right when the
@@ -240,6 +242,15 @@ impl Keeper {
         let snapshot = self.reader.snapshot();
         let is_new_minute = Minute::of(snapshot.now.wall) != Minute::of(self.latest.now.wall);
         self.follow_clock(&snapshot);
+        if is_new_minute {
+            let (minute, missed) =
+                (Minute::of(self.latest.now.wall), &mut canary_net::lock(&self.shared).missed);
+            for source in self.recorder.missed(&snapshot) {
+                let first =
+                    missed.get(source).map_or(minute, |minutes| minute.min(*minutes.start()));
+                missed.insert(source.clone(), first..=minute);
+            }
+        }
         let records = self.recorder.observe(&snapshot);
         self.latest = snapshot;
         self.keep(records);
