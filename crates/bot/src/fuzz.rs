@@ -59,6 +59,7 @@ pub fn history(bytes: &[u8]) {
     if let Ok(text) = std::str::from_utf8(bytes) {
         let now = Wall::from_unix_millis(1_800_000_000_000);
         let _ = when::parse(text, now).map(when::date_time);
+        let _ = when::parse_ahead(text, when::period(text).unwrap_or_default(), now);
     }
 }
 

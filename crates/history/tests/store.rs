@@ -320,8 +320,9 @@ fn the_next_run_of_a_bot_gets_the_members_back() {
     assert_eq!(silences(&found.aged(at(0, 0))), [0, 3600 + 300], "the clock was set back");
     assert_eq!(store.members(&name(1), at(4, 30)).unwrap().at, at(4, 30), "it starts at once");
     assert_eq!(store.members(&name(3), at(10, 0)), None, "the directory is a copy");
-    // Other readers skip them.
-    assert_eq!(stored(&store, &all()), written.concat());
+    // Only readers that want the nodes get them.
+    assert_eq!(stored(&store, &all())[0], Record::Members(members(1, at(0, 0))));
+    assert_eq!(stored(&store, &Wanted { nodes: false, ..all() }), written.concat());
 }
 
 #[test]
