@@ -43,8 +43,9 @@ use serde_json::Value;
 use crate::etag::{JSON, tagged};
 use crate::json::Problem;
 use crate::state::Api;
+use history::questions::Questions;
+use history::report;
 pub use history::stored_events::{marks, missing_events, open_at_end};
-use history::{questions, report};
 use live::Live;
 pub(crate) use response::{BODY_BYTES_MAX, refuse};
 
@@ -56,6 +57,8 @@ pub const OPENAPI: &str = include_str!("../../../docs/openapi.json");
 struct HandlerState {
     api: Arc<Api>,
     live: Arc<Live>,
+    questions: Questions,
+    lists: pairs::Lists,
 }
 
 impl FromRef<HandlerState> for Arc<Api> {
@@ -67,6 +70,18 @@ impl FromRef<HandlerState> for Arc<Api> {
 impl FromRef<HandlerState> for Arc<Live> {
     fn from_ref(state: &HandlerState) -> Self {
         Self::clone(&state.live)
+    }
+}
+
+impl FromRef<HandlerState> for Questions {
+    fn from_ref(state: &HandlerState) -> Self {
+        state.questions.clone()
+    }
+}
+
+impl FromRef<HandlerState> for pairs::Lists {
+    fn from_ref(state: &HandlerState) -> Self {
+        state.lists.clone()
     }
 }
 
@@ -105,9 +120,10 @@ pub(crate) fn router(api: Arc<Api>, live: Arc<Live>) -> Router<Arc<Api>> {
     let router = endpoints()
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler));
-    let apart = axum::middleware::from_fn_with_state(questions::room(), questions::run_apart);
-    let router = router.with_state(HandlerState { api, live });
-    router.layer(apart).layer(axum::middleware::from_fn(response::negotiate))
+    let questions = Questions::new(Arc::clone(&api.source));
+    let router =
+        router.with_state(HandlerState { api, live, questions, lists: pairs::Lists::new() });
+    router.layer(axum::middleware::from_fn(response::negotiate))
 }
 
 /// The parsed OpenAPI document, for the documentation page and the list of endpoints.

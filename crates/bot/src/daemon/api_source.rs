@@ -114,6 +114,7 @@ pub(crate) async fn serve(
         Some(archive) => tokio::select! {
             () = serving => {}
             () = Arc::clone(&archive).follow_marks() => {}
+            () = Arc::clone(&archive).complete_copies() => {}
             () = archive.restore() => {}
         },
     }
@@ -172,7 +173,7 @@ impl Source for ReaderSource {
         })
     }
 
-    fn recall(&self, wanted: Wanted) -> Recalling {
+    fn recall(&self, wanted: Wanted, _: &canary_api::Permit) -> Recalling {
         let archive = self.archive.clone();
         Box::pin(async move {
             let Some(archive) = archive else { return Recalled::default() };
@@ -181,7 +182,12 @@ impl Source for ReaderSource {
         })
     }
 
-    fn summarize(&self, source: NodeName, minutes: RangeInclusive<Minute>) -> Summarizing {
+    fn summarize(
+        &self,
+        source: NodeName,
+        minutes: RangeInclusive<Minute>,
+        _: &canary_api::Permit,
+    ) -> Summarizing {
         match self.archive.clone() {
             Some(archive) => Box::pin(archive.summarize(source, minutes)),
             None => Box::pin(async { Summary::default() }),

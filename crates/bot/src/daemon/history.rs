@@ -5,6 +5,7 @@ mod answerer;
 mod files;
 mod keeper;
 mod marks;
+mod missed_copies;
 mod missed_marks;
 mod restore;
 
@@ -265,7 +266,9 @@ impl Archive {
     ) -> Summary {
         let snapshot = self.reader.snapshot();
         let origin = snapshot.member(&source).filter(|member| can_ask(&snapshot, member));
-        let others = copies(&snapshot, &source).into_iter().take(KEEPERS_ASKED / 2).map(Some);
+        // Nodes that joined later may be the best keepers now, and have no copies.
+        let asked = if origin.is_some() { KEEPERS_ASKED / 2 } else { KEEPERS_ASKED };
+        let others = copies(&snapshot, &source).into_iter().take(asked).map(Some);
         let count = minutes.end().0 - minutes.start().0 + 1;
         let mut best = Summary::default();
         // `None` stands for this bot.
@@ -277,8 +280,9 @@ impl Archive {
                 }
             };
             best = std::cmp::max_by_key(summary.unwrap_or_default(), best, Summary::minutes);
-            // The minutes around a restart are missing everywhere.
-            if best.minutes() >= count.saturating_sub(2) {
+            // The minutes around a restart are missing everywhere. Another copy may lack fewer.
+            let lacking_max = if origin.is_some() || source == snapshot.me.name { 2 } else { 0 };
+            if best.minutes() >= count.saturating_sub(lacking_max).max(1) {
                 break;
             }
         }
