@@ -153,6 +153,14 @@ impl Core {
         self
     }
 
+    /// Declares that the bot has the join targets of the run that stored its members. So it has not
+    /// moved to another mesh, and joins at the stored nodes if no target admits it.
+    #[must_use]
+    pub fn with_same_targets(mut self) -> Self {
+        self.membership.trust_stored();
+        self
+    }
+
     /// Makes the bot trace the routes to nodes that it does not reach, and look for broken parallel
     /// links. The driver must support [`Output::Trace`] and [`Output::Burst`].
     #[must_use]

@@ -530,6 +530,23 @@ fn bots_whose_join_targets_stay_down_find_each_other_again() {
 }
 
 #[test]
+fn a_bot_whose_join_target_has_a_new_address_joins_at_a_stored_node() {
+    let (owl, former) = (record("owl"), record("former"));
+    let mut core = core(Config::default()).awaiting_stored().with_same_targets();
+    let expected = vec![stored(&owl, Duration::from_secs(60))];
+    core.handle_stored(MemberList { expected, ended: Vec::new() }, at(0));
+    core.handle_seeds(vec![former.target.clone()], at(1));
+    run(&mut core, 20, 16_000, |output, _| match output {
+        Output::Call { target, request: Request::Join(_), .. } if *target == owl.target => {
+            Mock::Call(Ok(Response::Join(JoinAnswer::Admitted(Arc::clone(&owl)))))
+        }
+        output if peer_of(output).is_some_and(|peer| peer.name == owl.name) => well(output),
+        output => fails(output, Failure::Timeout),
+    });
+    assert_eq!(listed(&core, &owl, 16_000), Some(Status::Alive));
+}
+
+#[test]
 fn a_renamed_host_replaces_the_stored_one_and_a_host_that_moved_there_does_not() {
     let (owl, goose) = (record("owl"), record("goose"));
     for (name, status) in [("swan", Status::Left), ("owl", Status::Dead)] {

@@ -87,6 +87,7 @@ pub struct Builder {
     seeds: Vec<Seed>,
     remove_unlisted: bool,
     waits_for_stored: bool,
+    has_same_targets: bool,
     routes: bool,
     pulse: bool,
     config: Config,
@@ -174,6 +175,15 @@ impl Builder {
     #[must_use]
     pub fn restores(self, wait: bool) -> Self {
         self.wait_for_stored_members(wait)
+    }
+
+    /// Whether the bot has the seeds of the run that stored its members. If so, it joins at these
+    /// members if no seed admits it. Default: no.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn same_seeds(mut self, are_same: bool) -> Self {
+        self.has_same_targets = are_same;
+        self
     }
 
     /// Whether the bot traces the routes to nodes that it does not reach, and those that users ask
@@ -327,13 +337,10 @@ impl Builder {
         tasks.spawn(named("mesh port", serving));
         let watching = Arc::clone(&stalls);
         tasks.spawn(named("stall watch", async move { watching.watch().await }));
-        let finding = find_targets(
-            self.seeds,
-            resolver.clone(),
-            self.remove_unlisted,
-            self.platform.clone(),
-            commands_in.clone(),
-        );
+        let (platform, driver) = (self.platform.clone(), commands_in.clone());
+        // If the driver has ended, nothing needs the targets.
+        let found = async move |found| _ = driver.send(Command::Discovered(found)).await;
+        let finding = discover(self.seeds, resolver.clone(), self.remove_unlisted, platform, found);
         tasks.spawn(named("discovery", finding));
         if let Some(bridge) = bridge {
             tasks.spawn(named("bridge to old (Go) bots", bridge.run()));
@@ -416,6 +423,7 @@ impl Builder {
             .with_outside_gossip(old_bots::outside_gossip(&self.config))
             .with_rules(self.rules.clone(), self.has_credentials());
         let core = if self.waits_for_stored { core.awaiting_stored() } else { core };
+        let core = if self.has_same_targets { core.with_same_targets() } else { core };
         let can_trace = self.routes && cfg!(target_os = "linux");
         let core = if can_trace { core.with_routes() } else { core };
         Ok(match Release::new(env!("CARGO_PKG_VERSION")) {
@@ -436,23 +444,6 @@ impl Builder {
     fn has_credentials(&self) -> bool {
         !self.guard.tokens.get().is_empty() || self.guard.tls.get().requires_certificates
     }
-}
-
-/// Sends targets to the driver whenever discovery finds new ones. Never returns.
-async fn find_targets(
-    seeds: Vec<Seed>,
-    resolver: Resolver,
-    remove_unlisted: bool,
-    platform: watch::Receiver<Platform>,
-    commands: mpsc::Sender<Command>,
-) {
-    let discovery = discover(seeds, resolver, remove_unlisted, platform, async move |found| {
-        // If the driver has ended, nothing needs the targets.
-        let _ = commands.send(Command::Discovered(found)).await;
-    });
-    discovery.await;
-    // If all targets are fixed, discovery returns. This task must not end.
-    std::future::pending::<()>().await;
 }
 
 /// Runs the driver until it ends or `stop` is cancelled. Then stops all other tasks of the bot.
@@ -641,6 +632,7 @@ impl Bot {
             seeds: Vec::new(),
             remove_unlisted: false,
             waits_for_stored: false,
+            has_same_targets: false,
             routes: true,
             pulse: true,
             config: Config::default(),

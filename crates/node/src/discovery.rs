@@ -72,7 +72,7 @@ struct Name {
 }
 
 /// Keeps the targets to join at, the addresses of their names and the labels up to date. `decides`
-/// is whether a `dns:` name decides who belongs to the mesh, unless the platform does.
+/// is whether a `dns:` name decides who belongs to the mesh, unless the platform does. Never returns.
 pub(crate) async fn discover(
     seeds: Vec<Seed>,
     resolver: Resolver,
@@ -88,6 +88,8 @@ pub(crate) async fn discover(
         }
     };
     tokio::join!(follow_names(seeds, resolver, decides, platform, &found), labels);
+    // Fixed targets need no more work, but no task of a bot may end.
+    std::future::pending::<()>().await;
 }
 
 async fn follow_names(

@@ -7,8 +7,8 @@
 //! the meantime. So the stored list counts only if no such member reports its own one.
 //!
 //! The bot may have moved to another mesh, and both may have no name. So the list counts only if a
-//! member or a join target is one of the stored nodes. Otherwise this bot would join the two
-//! meshes.
+//! member or a join target is one of the stored nodes, or if the bot is alone and still has the join
+//! targets of its last run. Otherwise this bot would join the two meshes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -32,6 +32,8 @@ const ASKED_MAX: usize = 8;
 pub(crate) struct Stored {
     /// Whether the list has not been read yet.
     is_awaited: bool,
+    /// Whether the join targets of this run led to the stored nodes before.
+    has_same_targets: bool,
     /// The nodes, each with the time of the latest evidence of it.
     nodes: Vec<(Arc<Record>, Time)>,
     /// Whether a member that ran all the time has reported which nodes it misses.
@@ -55,6 +57,11 @@ impl Membership {
     /// mesh expects.
     pub(crate) fn await_stored(&mut self) {
         self.stored.is_awaited = true;
+    }
+
+    /// From now on, this bot calls the stored nodes if no join target admits it.
+    pub(crate) fn trust_stored(&mut self) {
+        self.stored.has_same_targets = true;
     }
 
     /// Handles the members that this bot stored before it was restarted.
@@ -81,7 +88,8 @@ impl Membership {
         }
         // Members may have reported before the list was read.
         let is_outdated = nodes.iter().any(|(node, _)| self.expected.has_read(node.instance));
-        self.stored = Stored { is_awaited: false, nodes, is_outdated, lost_at: None, usual };
+        self.stored =
+            Stored { is_awaited: false, nodes, is_outdated, lost_at: None, usual, ..self.stored };
         self.expect_stored(cx);
     }
 
@@ -116,6 +124,9 @@ impl Membership {
 
     /// Whether the stored list is of the mesh in which this bot is now, as far as it can tell.
     fn is_of_this_mesh(&self, cx: &Context) -> bool {
+        if self.stored.has_same_targets && cx.members.present_known() == 0 {
+            return true;
+        }
         let present = cx.members.others().filter(|(_, member)| member.known && member.is_present());
         let mut targets: BTreeSet<&Target> =
             present.map(|(_, member)| &member.record.target).collect();
