@@ -1,10 +1,12 @@
 //! Runs the bot as a process: starts it, serves its API, and leaves the mesh after a signal.
 
+mod address;
 pub(crate) mod api_source;
 pub(crate) mod cluster;
 pub(crate) mod diagnosis;
 pub(crate) mod error;
 pub(crate) mod history;
+mod join_targets;
 pub(crate) mod kept;
 pub(crate) mod log;
 pub(crate) mod silences;
@@ -14,11 +16,12 @@ use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use canary_core::MemberList;
 use canary_core::reach::{RuleKind, Rules};
 use canary_net::tls::{ClientAuth, Mode};
 
 use crate::{Bot, End, serve_api};
-use canary_net::{Alarm, LogThrottle, Token};
+use canary_net::Token;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -28,12 +31,10 @@ use self::cluster::Kubernetes;
 use self::error::DaemonError;
 use crate::Content;
 use crate::settings::secrets::{Receivers, Secrets, SecretsError};
-use crate::settings::{Join, Settings, own_address};
+use crate::settings::{Join, Settings};
 
 /// The longest time to wait until a generated token is written.
 const STDOUT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often the address of this host is checked.
-const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How a run ended, with the exit code.
 #[derive(Debug)]
@@ -48,7 +49,10 @@ pub(crate) enum Ended {
 enum Stop {
     Ended(Ended),
     /// The address of this host has changed.
-    Moved(IpAddr),
+    Moved {
+        address: IpAddr,
+        members: MemberList,
+    },
 }
 
 struct Signals {
@@ -85,17 +89,22 @@ pub(crate) async fn run(mut settings: Settings) -> Result<Ended, DaemonError> {
         _ = signals.terminate.recv() => return Ok(Ended::Well),
         _ = signals.interrupt.recv() => return Ok(Ended::Well),
     };
+    let mut former_members = None;
     loop {
-        match run_at(settings.clone(), &cluster, &mut signals).await? {
+        match run_at(settings.clone(), former_members, &cluster, &mut signals).await? {
             Stop::Ended(ended) => return Ok(ended),
-            Stop::Moved(address) => settings = settings.moved_to(address),
+            Stop::Moved { address, members } => {
+                settings = settings.moved_to(address);
+                former_members = Some(members);
+            }
         }
     }
 }
 
-/// Runs the bot at one address of this host.
+/// Runs the bot at one address of this host. `former_members` are those at the address before.
 async fn run_at(
     settings: Settings,
+    former_members: Option<MemberList>,
     cluster: &Kubernetes,
     signals: &mut Signals,
 ) -> Result<Stop, DaemonError> {
@@ -110,10 +119,15 @@ async fn run_at(
     let api_address = api.local_addr().map_err(|source| DaemonError::Api { address, source })?;
     let is_stored = settings.content.history.directory.is_some();
     let builder = described(&settings, guards.mesh).wait_for_stored_members(is_stored);
+    let builder = builder.same_seeds(former_members.is_some() || join_targets::are_same(&settings));
     let builder = builder.platform(cluster.platform());
     let builder =
         builder.checks_worked(kept::worked(settings.content.history.directory.as_deref()));
     let mut bot = builder.checks(settings.checks.clone(), checks_trusted).start().await?;
+    if let Some(members) = former_members.filter(|_| !is_stored) {
+        let reader = bot.reader();
+        tokio::task::spawn_blocking(move || reader.restore(members));
+    }
     let targets: Vec<_> = settings.seeds.iter().map(ToString::to_string).collect();
     let me = bot.snapshot().me.clone();
     info!(
@@ -163,8 +177,11 @@ async fn run_at(
         run_apart("kubernetes", following).map(drop).map_err(DaemonError::Thread)?;
     }
     systemd::ready();
-    let mut moving =
-        run_apart("address", own_address(again, stop.clone())).map_err(DaemonError::Thread)?;
+    let storing = join_targets::store(again.clone(), bot.reader());
+    let storing = stop.clone().run_until_cancelled_owned(storing);
+    run_apart("join targets", storing).map(drop).map_err(DaemonError::Thread)?;
+    let moving = stop.clone().run_until_cancelled_owned(address::changed(again, bot.reader()));
+    let mut moving = run_apart("address", moving).map_err(DaemonError::Thread)?;
     let leave = async |bot: Bot| {
         info!("leaving the mesh");
         systemd::stopping();
@@ -179,12 +196,13 @@ async fn run_at(
         moved = &mut moving => {
             let address = moved.ok().flatten().ok_or(DaemonError::Died("address"))?;
             warn!(from = %me.target, to = %address, "this host has another address: the bot starts again there");
+            let members = bot.snapshot().member_list();
             // Peers that are still reachable learn that the bot leaves. The others find the new
             // incarnation by themselves.
             bot.leave().await;
             stop.cancel();
             let _ = serving.await;
-            return Ok(Stop::Moved(address));
+            return Ok(Stop::Moved { address, members });
         }
     };
     stop.cancel();
@@ -240,46 +258,6 @@ fn mode_name(mode: Mode) -> &'static str {
         Mode::None => "none",
         Mode::Edge => "edge",
         Mode::Mutual => "mutual",
-    }
-}
-
-/// Waits until the address of this host changes, if the operator configured none. If a configured
-/// address no longer exists, logs an error.
-async fn own_address(settings: Settings, stop: CancellationToken) -> Option<IpAddr> {
-    let follows = (settings.derived.listen || settings.derived.join)
-        && !own_address::any_on_loopback(&settings.seeds);
-    let listens_on = settings.listen.ip();
-    let announced = match &settings.join {
-        Join::Host(host) if settings.derived.join => host.parse().ok(),
-        Join::Host(_) | Join::Target(_) => None,
-    };
-    let current = announced.unwrap_or(listens_on);
-    let (gone, unusable) = (LogThrottle::new(), LogThrottle::new());
-    let mut alarm = Alarm::default();
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return None,
-            () = alarm.after(ADDRESS_CHECK_INTERVAL) => {}
-        }
-        let is_lost = current.is_loopback() || !own_address::is_here(current);
-        if follows && is_lost {
-            let found = own_address::address_by_names(&settings.seeds);
-            if found != current && !found.is_loopback() {
-                match settings.clone().moved_to(found).tls.load() {
-                    Ok(_) => return Some(found),
-                    Err(error) => {
-                        if let Some(left_out) = unusable.allows() {
-                            error!(address = %found, %error, left_out, "this host has a new address, but the bot cannot use it there");
-                        }
-                    }
-                }
-            }
-        } else if is_lost
-            && !own_address::is_here(current)
-            && let Some(left_out) = gone.allows()
-        {
-            error!(address = %current, left_out, "this host no longer has the address that this bot was given; other nodes cannot reach it there");
-        }
     }
 }
 

@@ -29,6 +29,7 @@ use canary_net::tls::{Materials, PlainText};
 use canary_node::{Check, Protocol, Seed};
 
 use crate::settings::directory::test_directory;
+use crate::settings::sources::environment::ADDED_CHECKS;
 use crate::settings::sources::{Given, SettingError, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::{AlertReceiver, Content, PushProtocol};
@@ -124,6 +125,8 @@ pub(crate) struct DerivedAddresses {
     pub(crate) listen: bool,
     pub(crate) api: bool,
     pub(crate) join: bool,
+    /// Whether they come from [`own_address::searched`].
+    pub(crate) are_searched: bool,
 }
 
 impl Settings {
@@ -145,6 +148,7 @@ impl Settings {
     /// The settings for another address of this host. Configured addresses stay as they are.
     #[must_use]
     pub(crate) fn moved_to(mut self, address: IpAddr) -> Self {
+        self.derived.are_searched = true;
         if self.derived.listen {
             self.listen.set_ip(address);
         }
@@ -181,13 +185,18 @@ impl Settings {
         let mode = parser.mode();
         let seeds = parser.seeds(mode);
         let remove_unlisted = parser.switch("remove-unlisted");
-        let outbound = own_address::address(&seeds);
+        let are_searched = sources.is_set_up && listen_ip.is_none();
+        let outbound = match are_searched {
+            true => own_address::searched(&seeds),
+            false => own_address::address(&seeds),
+        };
         let reachable = listen_ip.filter(|ip| !ip.is_unspecified());
         let join = parser.join(reachable.unwrap_or(outbound));
         let derived = DerivedAddresses {
             listen: listen_ip.is_none(),
             api: api_ip.is_none(),
             join: reachable.is_none() && sources.get("join-address").is_none(),
+            are_searched,
         };
         // Without a network, this host has no address yet that its certificate could name.
         let is_offline =
@@ -210,16 +219,7 @@ impl Settings {
         let content = parser.content();
         let (destinations, alerts) = (parser.destinations(), parser.alerts());
         let rules = parser.rules();
-        let checks = parser.each("check", "write host, dns:NAME or tcp:HOST:PORT", parse::check);
-        if let Err(error) = Check::verify_all(&checks) {
-            parser.problem_of("check", error);
-        }
-        for check in &checks {
-            match check.review() {
-                Ok(warnings) => parser.warnings.extend(warnings),
-                Err(why) => parser.problem_of("check", why),
-            }
-        }
+        let checks = parser.checks();
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
             || checks.iter().any(Check::is_secure)
             || alerts.iter().flat_map(|(first, _)| first.all()).any(|one| one.url().is_secure());
@@ -351,10 +351,6 @@ impl Parser<'_> {
                     // Some errors already contain advice.
                     let error = error.to_string();
                     let advice = match error {
-                        _ if value.starts_with('#') => {
-                            "the value includes a comment; put the comment on a line of its own"
-                                .to_owned()
-                        }
                         // A list without quotes is neither TOML nor JSON.
                         _ if value.matches('[').count() != value.matches(']').count() => {
                             "write a list as a,b without brackets".to_owned()
@@ -429,6 +425,25 @@ impl Parser<'_> {
             Ok(with_port.map_or_else(|_| Join::Host(target.host().to_owned()), Join::Target))
         });
         given.unwrap_or_else(|| Join::Host(reachable.to_string()))
+    }
+
+    fn checks(&mut self) -> Vec<Check> {
+        let mut all = Vec::new();
+        for name in ["check", ADDED_CHECKS] {
+            let mut checks = self.each(name, "write host, dns:NAME or tcp:HOST:PORT", parse::check);
+            checks.retain(|check| !all.contains(check));
+            all.extend(checks.iter().cloned());
+            if let Err(error) = Check::verify_all(&all) {
+                self.problem_of(name, error);
+            }
+            for check in &checks {
+                match check.review() {
+                    Ok(warnings) => self.warnings.extend(warnings),
+                    Err(why) => self.problem_of(name, why),
+                }
+            }
+        }
+        all
     }
 
     fn labels(&mut self) -> Labels {

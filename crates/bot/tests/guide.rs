@@ -37,6 +37,18 @@ fn hosts_are_set_up_by_two_commands_each_as_the_readme_says() {
 }
 
 #[test]
+fn one_command_on_each_host_sets_up_receivers_and_checks_in_any_order() {
+    let _turn = beside_others();
+    run("fleet", &[include_str!("guide/fleet.sh")], "the fleet is set up");
+}
+
+#[test]
+fn hosts_find_their_mesh_again_after_addresses_have_changed() {
+    let _turn = beside_others();
+    run("addresses", &[include_str!("guide/addresses.sh")], "all hosts are found");
+}
+
+#[test]
 fn hosts_that_no_other_can_dial_join_by_the_command_that_init_prints() {
     let _turn = beside_others();
     run("rules", &[include_str!("guide/rules.sh")], "the rules hold");
@@ -90,7 +102,7 @@ fn hosts_with_certificates_are_installed_and_change_their_secrets_as_the_manual_
 
 /// Runs commands on the machine of a user with three hosts, and expects the line `last`.
 fn run(name: &str, steps: &[&str], last: &str) {
-    if ["bash", "nsenter", "unshare"].iter().any(|name| program(name).is_none()) {
+    if ["bash", "nsenter", "setpriv", "unshare"].iter().any(|name| program(name).is_none()) {
         return;
     }
     let Some(lab) = Lab::build(3) else { return };

@@ -7,18 +7,40 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-/// Reads a regular file. If it is longer than `most` bytes, the result is one byte longer than
-/// `most`. A pipe or a device is an error, because its contents cannot be read again.
+/// The variable that names the directory with the copies of files that a service may not read.
+pub const COPIES: &str = "CANARY_COPIES";
+
+/// The name of the copy of a file in the directory of [`COPIES`]. A file beside the configuration
+/// keeps its name, like the files of tokens.
+pub fn copy_name(path: &Path) -> String {
+    let path = path.to_string_lossy();
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    match path.strip_prefix("/etc/canary-bot/") {
+        Some(name) if name.chars().all(is_plain) => name.to_owned(),
+        _ => format!("file-{:016x}", canary_core::stable_hash(path.bytes())),
+    }
+}
+
+/// Reads a regular file, or its copy if the file cannot be opened. If it is longer than `most`
+/// bytes, the result is one byte longer than `most`. A pipe or a device is an error, because its
+/// contents cannot be read again.
 pub fn read(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     // Opening a pipe without a writer would block forever.
     let nonblocking = rustix::fs::OFlags::NONBLOCK.bits() as i32;
-    let file = OpenOptions::new().read(true).custom_flags(nonblocking).open(path)?;
+    let opened = OpenOptions::new().read(true).custom_flags(nonblocking).open(path);
+    let file = opened.or_else(|error| open_copy(path).ok_or(error))?;
     if !file.metadata()?.is_file() {
         return Err(io::Error::other("it is no regular file"));
     }
     let mut bytes = Vec::new();
     File::take(file, most + 1).read_to_end(&mut bytes)?;
     Ok(bytes)
+}
+
+fn open_copy(path: &Path) -> Option<File> {
+    let copy = File::open(Path::new(&std::env::var_os(COPIES)?).join(copy_name(path))).ok()?;
+    // The copy of a missing file is a single line end.
+    (copy.metadata().ok()?.len() > 1).then_some(copy)
 }
 
 /// Why bytes are not valid text.

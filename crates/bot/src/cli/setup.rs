@@ -22,8 +22,17 @@ use crate::settings::flags::{self, FLAGS, Flag};
 use crate::settings::sources::{Given, Origin, SettingError, of_command_line};
 use crate::text::{rule_flag, shell_quoted};
 
-/// The settings that differ between hosts, or that a host needs in order to join.
-const SETTINGS: [&str; 10] = [
+/// The settings that differ between hosts, that a host needs in order to join, or that all hosts
+/// should share.
+const SETTINGS: [&str; 18] = [
+    "alert-url",
+    "alert-token-file",
+    "remote-write-url",
+    "remote-write-token-file",
+    "otlp-url",
+    "otlp-token-file",
+    "push-ca-cert-path",
+    "check",
     "label",
     "reach",
     "never",
@@ -38,9 +47,10 @@ const SETTINGS: [&str; 10] = [
 /// Most bytes that are searched for an invitation.
 const INPUT_BYTES_MAX: usize = 64 * 1024;
 const CTRL_C: u8 = 3;
-const AFTER_HELP: &str = "The command writes tokens and config.auto.toml to /etc/canary-bot, and starts the \
-    systemd service. Without systemd it prints the command that runs the bot. Run it again to change a setting: \
-    the others stay. If it fails, it undoes its changes.\n\n\
+const AFTER_HELP: &str = "The command writes tokens and settings to /etc/canary-bot, gives the systemd service \
+    copies of the files that the settings name, and starts it. Without systemd it prints the command that runs the bot. \
+    Run it again after a file has changed, or to change a setting: the others stay. An empty value removes a setting. \
+    --check adds to the checks of config.toml. If the command fails, it undoes its changes.\n\n\
     Exit codes: 0 the host is set up, 1 it is not, 2 usage or configuration error.";
 
 fn settings() -> impl Iterator<Item = &'static Flag> {
@@ -49,7 +59,11 @@ fn settings() -> impl Iterator<Item = &'static Flag> {
 
 pub(super) fn commands() -> [Command; 2] {
     // The service does not get the variables of this command, so it reads none.
-    let arg = |flag: &Flag| flag.arg().help(format!("{} [default: {}]", flag.help, flag.default));
+    let arg = |flag: &Flag| {
+        let help =
+            flag.help.replace("prefer the variable or the file", "it is stored for root alone");
+        flag.arg().help(format!("{help} [default: {}]", flag.default))
+    };
     let command = |name, about| {
         Command::new(name).about(about).args(settings().map(arg)).after_help(AFTER_HELP)
     };
@@ -57,9 +71,11 @@ pub(super) fn commands() -> [Command; 2] {
     [
         command("init", "Set up the first host of a mesh with TLS, and show the invitation for all others").arg(
             switch("print-invitation", "Write only the invitation to stdout, also if that is no terminal. It is a secret. On a host of a mesh, this changes nothing"),
+        ).arg(
+            switch("new-invitation", "Only write the invitation of a new mesh to stdout. With it, all hosts can be set up by the same join command").exclusive(true),
         ),
         command("join", "Set up this host as a member of a mesh, with the invitation that init shows")
-            .arg(hosts.help("Hosts of the mesh. One of them must answer, unless the rules let this host dial no other"))
+            .arg(hosts.help("Hosts of the mesh. One of them must answer, unless this host is among them, or the rules let this host dial no other"))
             .arg(option(
                 "invitation-file",
                 "PATH",
@@ -69,7 +85,14 @@ pub(super) fn commands() -> [Command; 2] {
 }
 
 pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    if matches.get_flag("new-invitation") {
+        let invitation = Invitation::generate().map_err(SetupError::Random)?;
+        print(|out| writeln!(out, "{}", invitation.reveal()))?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let flags = given(matches)?;
+    let is_shared = |flag: &Flag| matches!(flag.value_name, "URL" | "CHECK");
+    let has_shared = flags.iter().any(|(flag, _)| is_shared(flag));
     let only_prints = matches.get_flag("print-invitation") && flags.is_empty();
     if let Some(invitation) = only_prints.then(setup::current_invitation).flatten() {
         print(|out| writeln!(out, "{}", invitation.reveal()))?;
@@ -92,6 +115,9 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     if !rules.is_empty() {
         text += "Add the labels by which the rules name that host, as --label KEY=VALUE.\n";
     }
+    if has_shared {
+        text += "Add the same receivers and checks, and copy their files first.\n";
+    }
     let invitation = done.invitation.reveal();
     if matches.get_flag("print-invitation") {
         log::say(text.trim_end().to_owned());
@@ -113,7 +139,8 @@ pub(super) fn join(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let hosts = matches.get_many::<String>("host").into_iter().flatten();
     let hosts = hosts.map(|host| target(host)).collect::<Result<Vec<_>, _>>()?;
     let values = hosts.iter().map(ToString::to_string).collect();
-    flags.push(("target", Given { values, origin: Origin::Flag("target") }));
+    let targets = Given { values, origin: Origin::Flag("target") };
+    flags.extend(FLAGS.iter().find(|flag| flag.name == "target").map(|flag| (flag, targets)));
     let invitation = match Invitation::find(&input(matches)?) {
         // A host that has joined needs none.
         Err(InvitationError::Missing) if setup::is_set_up() => None,
@@ -132,11 +159,11 @@ pub(super) fn refuse_invitation(arguments: &[OsString]) -> Result<(), RunError> 
 }
 
 /// The settings on the command line, if the command may run.
-fn given(matches: &ArgMatches) -> Result<Vec<(&'static str, Given)>, SetupError> {
+fn given(matches: &ArgMatches) -> Result<Vec<(&'static Flag, Given)>, SetupError> {
     if !rustix::process::geteuid().is_root() {
         return Err(SetupError::NotRoot);
     }
-    Ok(settings().filter_map(|flag| Some((flag.name, of_command_line(flag, matches)?))).collect())
+    Ok(settings().filter_map(|flag| Some((flag, of_command_line(flag, matches)?))).collect())
 }
 
 /// A host with or without a port.
@@ -216,7 +243,7 @@ fn ask() -> io::Result<String> {
 }
 
 /// Describes the changes and the state of the mesh.
-fn report(Done { settings, written, status, .. }: &Done) -> String {
+fn report(Done { settings, written, has_started, status, .. }: &Done) -> String {
     for warning in &settings.warnings {
         log::say(format!("canary-bot: warning: {warning}"));
     }
@@ -224,6 +251,9 @@ fn report(Done { settings, written, status, .. }: &Done) -> String {
         true => "No file was changed.\n".to_owned(),
         false => written.iter().map(|path| format!("Wrote {path}\n")).collect(),
     };
+    if *has_started {
+        text += "Started the service.\n";
+    }
     let Some(status) = status else {
         let program = std::env::current_exe().unwrap_or_else(|_| "canary-bot".into());
         let run =

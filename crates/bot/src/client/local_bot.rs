@@ -78,7 +78,13 @@ pub(crate) fn settings() -> Result<Settings, String> {
 pub(crate) fn server(access: Access) -> Server {
     let mut problems = Vec::new();
     let sources = sources(&no_flags(), &mut problems);
-    let (api, unread) = Api::read(&sources);
+    let (mut api, unread) = Api::read(&sources);
+    // The health check of a container must not need the time for this.
+    if (access != Access::Open || Path::new(CONFIG).exists())
+        && let Some(address) = other_address(&api)
+    {
+        api.listen.set_ip(address);
+    }
     problems.extend(unread);
     // If the address of the bot is unknown, its token may belong to another server.
     let is_known = problems.is_empty();
@@ -196,6 +202,16 @@ fn endpoints(api: &Api, listeners: impl FnOnce() -> Vec<IpAddr>) -> Vec<Endpoint
     endpoints
 }
 
+/// The address of a running bot that has chosen another one than `api` says: routes change, and
+/// commands do not wait for a name server. Both ports must be open there.
+pub(crate) fn other_address(api: &Api) -> Option<IpAddr> {
+    let open = api.is_derived.then(|| listeners(api.listen.port()))?;
+    if open.is_empty() || open.contains(&api.listen.ip()) {
+        return None;
+    }
+    listeners(api.mesh_port).into_iter().find(|ip| open.contains(ip) && !ip.is_loopback())
+}
+
 /// The addresses of this host at which a process listens on a port.
 fn listeners(port: u16) -> Vec<IpAddr> {
     let mut found = Vec::new();
@@ -241,7 +257,13 @@ mod tests {
     use super::*;
 
     fn api(listen: &str, is_derived: bool) -> Api {
-        Api { listen: listen.parse().unwrap(), is_derived, certified: None, ca: Vec::new() }
+        Api {
+            listen: listen.parse().unwrap(),
+            is_derived,
+            mesh_port: 81,
+            certified: None,
+            ca: Vec::new(),
+        }
     }
 
     #[test]

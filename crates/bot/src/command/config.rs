@@ -7,6 +7,7 @@ use serde_json::json;
 use crate::AlertReceiver;
 use crate::command::list::List;
 use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS, with_headings};
+use crate::settings::sources::environment::ADDED_CHECKS;
 use crate::settings::sources::{Given, Sources};
 
 /// The text that replaces a secret.
@@ -46,14 +47,19 @@ pub(crate) fn sample() -> String {
 
 /// Every setting with its value and its source.
 pub(crate) fn list(sources: &Sources) -> List {
-    let entry = |flag: &Flag| {
-        let given = sources.get(flag.name);
+    let entry = |flag: &Flag, given: Option<&Given>| {
         let value = given.map_or_else(|| flag.default.to_owned(), |given| shown(flag, given));
         let origin = given.map_or_else(|| "default".to_owned(), |given| given.origin.to_string());
         let entry = json!({ "setting": flag.name, "value": value, "from": origin });
         (vec![flag.name.to_owned(), value, origin], entry)
     };
-    let (rows, entries): (Vec<_>, _) = FLAGS.iter().map(entry).unzip();
+    let mut all = Vec::new();
+    for flag in FLAGS {
+        all.push(entry(flag, sources.get(flag.name)));
+        let added = sources.get(ADDED_CHECKS).filter(|_| flag.name == "check");
+        all.extend(added.map(|added| entry(flag, Some(added))));
+    }
+    let (rows, entries): (Vec<_>, _) = all.into_iter().unzip();
     List::of(&["SETTING", "VALUE", "FROM"], rows.into_iter(), entries)
 }
 

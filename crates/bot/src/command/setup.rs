@@ -11,27 +11,31 @@ mod service;
 
 use std::io;
 use std::net::TcpListener;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use aws_lc_rs::digest::{Context, SHA256};
 use canary_core::{Failure, Target};
 use canary_net::Guard;
 use canary_node::{Prober, Unmeasured, WayBack};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
-use self::changes::Changes;
+use self::changes::{Changes, PRIVATE};
 pub(crate) use self::error::SetupError;
 use self::invitation::Invitation;
 use self::plan::Plan;
 pub(crate) use self::plan::{MESH_TOKEN, is_set_up};
 use self::service::Service;
 use crate::client::local_bot::{self, Access};
-use crate::command::inspect::{local, own_target, remedy, resolved};
+use crate::command::inspect::{is_own_target, local, own_target, remedy, resolved};
 use crate::command::required::{Directions, Required};
 use crate::command::status::Status;
 use crate::daemon::error::DaemonError;
 use crate::daemon::{described, log};
 use crate::settings::Settings;
+use crate::settings::api_address::Api;
+use crate::settings::flags::Flag;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::Given;
 use crate::settings::tokens::{Purpose, TokenSource};
@@ -39,6 +43,10 @@ use crate::text::printable;
 
 /// The variable that may hold the invitation.
 pub(crate) const VARIABLE: &str = "CANARY_INVITATION";
+/// Has a digest of the files that the service reads when it starts. If one of them has changed, so
+/// does this file, and the service is restarted. Only root may read it, or it would help to guess a
+/// password.
+const CHECKSUM: &str = "/etc/canary-bot/checksum";
 /// How long a host may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a host that restarts or is busy is tried again.
@@ -54,6 +62,8 @@ pub(crate) struct Done {
     pub(crate) invitation: Invitation,
     /// The files that were written.
     pub(crate) written: Vec<String>,
+    /// Whether the service was started, restarted or enabled.
+    pub(crate) has_started: bool,
     /// The state of the mesh. `None` without systemd: no bot was started.
     pub(crate) status: Option<Status>,
 }
@@ -69,7 +79,7 @@ pub(crate) fn current_invitation() -> Option<Invitation> {
 
 /// Sets up this host. Without `hosts` it is the first one of its mesh, or keeps its join targets.
 pub(crate) async fn run(
-    flags: Vec<(&'static str, Given)>,
+    flags: Vec<(&'static Flag, Given)>,
     hosts: &[Target],
     invitation: Option<Invitation>,
 ) -> Result<Done, SetupError> {
@@ -82,22 +92,20 @@ pub(crate) async fn run(
     if is_active && !is_set_up() {
         return Err(SetupError::Runs);
     }
-    let mut peers = Vec::new();
     for host in hosts {
-        match resolved(host.host(), host.port()).await {
-            Ok(addresses) => peers.extend(addresses),
-            Err(why) => log::say(format!("canary-bot: warning: {} {why}", host.host())),
+        if let Err(why) = resolved(host.host(), host.port()).await {
+            log::say(format!("canary-bot: warning: {} {why}", host.host()));
         }
     }
-    let Plan { settings, invitation, files } =
-        Plan::new(flags, invitation, &peers, service.is_some())?;
+    let Plan { mut settings, invitation, files, inputs } =
+        Plan::new(flags, invitation, service.is_some())?;
     let running = before.as_ref().map(|verdict| verdict.node.as_str());
     let running = running.or(is_active.then_some(settings.name.as_str()));
     check_ports(&settings, running.is_some())?;
     let guard = Secrets::load(&settings)?.1.mesh;
     // A change must not cut a member off.
-    let has_peer = check_hosts(&settings, &guard, hosts, running).await?
-        || before.as_ref().is_some_and(|verdict| verdict.pairs.ok > 0);
+    let is_member = before.as_ref().is_some_and(|verdict| verdict.pairs.ok > 0);
+    let has_peer = check_hosts(&settings, &guard, hosts, running, is_member).await? || is_member;
 
     let listen = |kind| signal(kind).map_err(DaemonError::Signal);
     let (mut interrupt, mut terminate, mut hangup) = (
@@ -113,9 +121,15 @@ pub(crate) async fn run(
                 .write(&path, &contents, mode)
                 .map_err(|error| SetupError::Write(path, error))?;
         }
+        changes
+            .write(Path::new(CHECKSUM), checksum(&inputs).as_bytes(), PRIVATE)
+            .map_err(|error| SetupError::Write(CHECKSUM.into(), error))?;
         let Some(service) = &service else { return Ok(None) };
         is_started = true;
         service.start(!changes.files().is_empty()).map_err(SetupError::Service)?;
+        if let Some(address) = local_bot::other_address(&Api::of(&settings)) {
+            settings = settings.clone().moved_to(address);
+        }
         check_own_port(&settings, &guard).await?;
         verdict(&settings, has_peer).await.map(Some)
     };
@@ -126,8 +140,10 @@ pub(crate) async fn run(
         _ = hangup.recv() => Err(SetupError::Interrupted),
     };
     let written = changes.files();
+    let was_ready = |service: &Service| service.was_active && service.was_enabled;
+    let has_started = service.as_ref().is_some_and(|of| !written.is_empty() || !was_ready(of));
     let error = match applied {
-        Ok(status) => return Ok(Done { settings, invitation, written, status }),
+        Ok(status) => return Ok(Done { settings, invitation, written, has_started, status }),
         Err(error) => Box::new(error),
     };
     let left = match service.filter(|_| is_started) {
@@ -139,6 +155,16 @@ pub(crate) async fn run(
     } else {
         SetupError::NotUndone(error, left)
     })
+}
+
+fn checksum(files: &[PathBuf]) -> String {
+    let mut digest = Context::new(&SHA256);
+    for path in files {
+        let contents = std::fs::read(path).unwrap_or_default();
+        digest.update(&contents.len().to_le_bytes());
+        digest.update(&contents);
+    }
+    format!("{:?}\n", digest.finish())
 }
 
 fn check_ports(settings: &Settings, is_running: bool) -> Result<(), SetupError> {
@@ -156,46 +182,89 @@ fn check_ports(settings: &Settings, is_running: bool) -> Result<(), SetupError> 
     Ok(())
 }
 
-/// Why a host cannot be joined, and whether that may pass: hosts are often set up at the same time.
-struct Obstacle(String, bool);
+/// Why a host cannot be joined.
+struct Obstacle {
+    why: String,
+    /// Hosts are often set up at the same time, so some obstacles pass.
+    may_pass: bool,
+    /// Whether no program answers there.
+    is_silent: bool,
+}
+
+impl Obstacle {
+    fn lasting(why: String) -> Self {
+        Self { why, may_pass: false, is_silent: false }
+    }
+
+    fn passing(why: String) -> Self {
+        Self { why, may_pass: true, is_silent: false }
+    }
+}
+
+/// A host that is no obstacle.
+enum Checked {
+    /// It has a required pair with this host, which works.
+    Partner,
+    /// It has no required pair with this host.
+    Unrelated,
+    /// It is this host.
+    Own,
+}
 
 /// Checks that this host and one of `hosts` reach each other, as far as the rules require that.
-/// Returns whether this host has a required pair with it. `running` is the name of the bot that runs here.
+/// Returns whether this host has a required pair with it. `running` is the name of the bot that runs
+/// here, and `is_member` is whether it has a peer.
+///
+/// A host that is among `hosts` may be the first one, so the others need not answer.
 async fn check_hosts(
     settings: &Settings,
     guard: &Guard,
     hosts: &[Target],
     running: Option<&str>,
+    is_member: bool,
 ) -> Result<bool, SetupError> {
     let due = Instant::now() + RETRY_TIME;
     loop {
-        let (mut failed, mut has_passed) = (Vec::new(), false);
+        let (mut failed, mut has_passed, mut is_listed) = (Vec::new(), false, false);
         for host in hosts {
             match check_host(settings, guard, host, running).await {
-                Ok(true) => return Ok(true),
-                Ok(false) => has_passed = true,
+                Ok(Checked::Partner) => return Ok(true),
+                Ok(Checked::Unrelated) => has_passed = true,
+                Ok(Checked::Own) => is_listed = true,
+                Err(obstacle) if obstacle.is_silent && is_own_target(host, settings).await => {
+                    is_listed = true;
+                }
                 Err(obstacle) => failed.push((host, obstacle)),
             }
         }
-        // An obstacle that stays says most.
-        match failed.into_iter().min_by_key(|(_, Obstacle(_, may_pass))| *may_pass) {
-            _ if has_passed => return Ok(false),
+        if has_passed || is_listed && is_member {
+            return Ok(false);
+        }
+        if is_listed && failed.iter().all(|(_, obstacle)| obstacle.is_silent) {
+            log::say(
+                "canary-bot: warning: no other host answers, so this one waits for them".to_owned(),
+            );
+            return Ok(false);
+        }
+        // An answer says more than silence, and an obstacle that stays says most.
+        match failed.into_iter().min_by_key(|(_, of)| (is_listed && of.is_silent, of.may_pass)) {
             None => return Ok(false),
-            Some((_, Obstacle(_, true))) if Instant::now() < due => sleep(RETRY_TIME / 8).await,
-            Some((host, Obstacle(why, _))) => {
+            Some((_, obstacle)) if obstacle.may_pass && Instant::now() < due => {
+                sleep(RETRY_TIME / 8).await;
+            }
+            Some((host, Obstacle { why, .. })) => {
                 return Err(SetupError::Join { host: host.to_string(), why });
             }
         }
     }
 }
 
-/// Returns false if `host` is the bot that runs here, or if no pair with it is required.
 async fn check_host(
     settings: &Settings,
     guard: &Guard,
     host: &Target,
     running: Option<&str>,
-) -> Result<bool, Obstacle> {
+) -> Result<Checked, Obstacle> {
     let (prober, required) = (Prober::new(ANSWER_TIMEOUT, guard.clone()), Required::of(settings));
     let answer = prober.measure(host).await;
     // A wrong invitation is a mistake with any rules.
@@ -208,12 +277,12 @@ async fn check_host(
             "canary-bot: warning: {host} does not answer, and the rules do not require that; give {} as a target to a host that must reach this one",
             own_target(settings)
         ));
-        return Ok(false);
+        return Ok(Checked::Unrelated);
     }
     let answer = answer.map_err(|Unmeasured { kind, detail, failure_detail }| {
         let remedy = match kind {
             Failure::Tls => {
-                "this must be the mesh port of a bot, and the invitation a current one of its mesh"
+                "this must be the mesh port of a bot, and the invitation a current one of its mesh: sudo canary-bot init --print-invitation prints it there"
             }
             _ => remedy(kind, failure_detail),
         };
@@ -222,12 +291,13 @@ async fn check_host(
             true => "; if the rules let this host dial only others, join one of those",
             false => "",
         };
-        Obstacle(format!("{detail}\n  -> {remedy}{hint}"), may_pass)
+        let is_silent = kind.is_silence() || kind == Failure::Dns;
+        Obstacle { why: format!("{detail}\n  -> {remedy}{hint}"), may_pass, is_silent }
     })?;
     if running == Some(answer.name.as_str()) {
-        return Ok(false);
+        return Ok(Checked::Own);
     }
-    let unknown = || Obstacle("it does not report its labels".to_owned(), true);
+    let unknown = || Obstacle::passing("it does not report its labels".to_owned());
     let Directions { there, back, refusal } =
         required.at(host, &prober).await.ok_or_else(unknown)?;
     let way = match running {
@@ -238,13 +308,14 @@ async fn check_host(
         None => {
             let builder = described(settings, guard.clone());
             let ways = builder.ways_back(std::slice::from_ref(host), 1).await;
-            ways.map_err(|error| Obstacle(canary_net::with_causes(&error), false))?.pop()
+            ways.map_err(|error| Obstacle::lasting(canary_net::with_causes(&error)))?.pop()
         }
     };
     let why = match way {
-        Some(WayBack::Works) | None => return Ok(there || back),
+        Some(WayBack::Works) | None if there || back => return Ok(Checked::Partner),
+        Some(WayBack::Works) | None => return Ok(Checked::Unrelated),
         Some(WayBack::Refused(why)) => {
-            return Err(Obstacle(format!("it does not admit this host: {why}"), true));
+            return Err(Obstacle::passing(format!("it does not admit this host: {why}")));
         }
         Some(WayBack::Fails(why)) => format!(
             "it does not reach this host at {}: {why}; open that port to the other hosts, or correct --listen-address or --join-address",
@@ -258,7 +329,7 @@ async fn check_host(
             format!("the node at {holder} is also named {}; give another --name", settings.name)
         }
     };
-    Err(Obstacle(why, false))
+    Err(Obstacle::lasting(why))
 }
 
 /// Checks that the service has the planned secret and TLS. Its variables may say otherwise.

@@ -21,6 +21,8 @@ pub(crate) struct Api {
     /// Whether the address is not configured. Then it is the address of the outbound route, if
     /// there is one now.
     pub(crate) is_derived: bool,
+    /// The port of the mesh.
+    pub(crate) mesh_port: u16,
     /// The host in its certificate, if it uses TLS.
     pub(crate) certified: Option<String>,
     /// The authorities that a client must trust in this case.
@@ -35,6 +37,7 @@ impl Api {
         let listen_ip = parser.address("listen-address");
         let api_ip = parser.address("api-address").or(listen_ip);
         let problems = std::mem::take(&mut parser.problems);
+        let mesh_port = parser.port("listen-port");
         let mode = parser.mode();
         let outbound = |parser: &mut Parser<'_>| own_address::address(&parser.seeds(mode));
         let ip = api_ip.unwrap_or_else(|| outbound(&mut parser));
@@ -50,8 +53,13 @@ impl Api {
             Some(_) => files.chain(parser.inline("ca-cert")).collect(),
             None => Vec::new(),
         };
-        let api =
-            Self { listen: SocketAddr::new(ip, port), is_derived: api_ip.is_none(), certified, ca };
+        let api = Self {
+            listen: SocketAddr::new(ip, port),
+            is_derived: api_ip.is_none(),
+            mesh_port,
+            certified,
+            ca,
+        };
         (api, problems)
     }
 
@@ -61,6 +69,7 @@ impl Api {
         Self {
             listen: settings.api_listen,
             is_derived: settings.derived.api,
+            mesh_port: settings.listen.port(),
             certified: is_secure.then(|| settings.join.host()),
             ca: if is_secure { settings.tls.ca.clone() } else { Vec::new() },
         }

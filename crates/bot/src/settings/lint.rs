@@ -7,7 +7,7 @@ use canary_net::tls::{ClientAuth, Materials, Mode};
 
 use super::Parser;
 use super::parse::unit_to_check;
-use crate::settings::flags::{FLAGS, FlagValues, SECRETS};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS};
 use crate::settings::sources::Origin;
 use crate::settings::text::{is_unreplaced, variable};
 use crate::settings::tokens::TokenSource;
@@ -51,6 +51,15 @@ impl Parser<'_> {
                 );
                 self.problem(&given, words);
             }
+            if given.values.iter().any(|value| has_comment(flag, value)) {
+                let words =
+                    "the value includes the text after #; put the comment on a line of its own";
+                // A bot that does not start shows no warnings.
+                match self.problems.is_empty() {
+                    true => self.warnings.push(format!("{}: {words}", given.origin)),
+                    false => self.problem(&given, words),
+                }
+            }
             let is_unexpanded = |url: &String| ["${", "$(", "{{"].iter().any(|at| url.contains(at));
             if flag.value_name == "URL" && given.values.iter().any(is_unexpanded) {
                 let words = "a variable in the URL is not expanded here; write its value";
@@ -92,7 +101,7 @@ impl Parser<'_> {
                     }
                     _ => None,
                 };
-                // In a rule, # begins the limits and not a comment.
+                // In a rule, # begins the limits.
                 let value = match value.split_once('#') {
                     Some((pairs, _)) if flag.value_name == "RULE" => pairs,
                     _ => value,
@@ -143,6 +152,19 @@ fn thousand(value: &str) -> Option<String> {
     Some(format!("{value} is read as {number}; write {whole}{rest} if you mean thousands"))
 }
 
+/// Whether a value, or an entry of a list, has a comment. Files of variables keep one at the end of
+/// a line.
+fn has_comment(flag: &Flag, value: &str) -> bool {
+    let begins_comment = |(at, _): (usize, &str)| match flag.value_name {
+        // The first # of a rule may begin its limits.
+        "RULE" if value.find('#') == Some(at) && value[at..].contains('=') => false,
+        "TOKEN" if at == 0 => false,
+        "PATH" if Path::new(value).exists() => false,
+        _ => at == 0 || value[..at].ends_with(char::is_whitespace),
+    };
+    value.match_indices('#').any(begins_comment)
+}
+
 /// The warning about a value, if there is one.
 fn lint(value: &str) -> Option<String> {
     if let Some(variable) = variable(value) {
@@ -152,11 +174,6 @@ fn lint(value: &str) -> Option<String> {
         return Some(format!(
             "{value:?} is a placeholder, which is not replaced here; write a value"
         ));
-    }
-    if value.contains(" #") {
-        return Some(
-            "the value includes the text after #; put the comment on a line of its own".to_owned(),
-        );
     }
     // Combining marks after a letter, if both also exist as a single character (Unicode NFD).
     let is_mark = |c: char| matches!(c, '\u{300}'..='\u{304}' | '\u{306}'..='\u{30c}' | '\u{327}' | '\u{328}');
@@ -169,10 +186,29 @@ fn lint(value: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::settings::Settings;
+    use crate::settings::sources::Sources;
+
+    #[test]
+    fn a_comment_is_found_after_the_value_of_every_setting() {
+        for flag in FLAGS.iter().filter(|flag| flag.name != "config") {
+            for comment in [" # first", "\t#first"] {
+                let value = if flag.has_default_value() { flag.default } else { "owl" };
+                let mut sources = Sources::default();
+                let line = format!("{}={value}{comment}", flag.variable());
+                sources.add_variables(Path::new("environment"), &line);
+                let said = match Settings::parse(&sources, Vec::new()) {
+                    Ok(settings) => settings.warnings,
+                    Err(problems) => problems.into_iter().map(|problem| problem.0).collect(),
+                };
+                assert!(said.concat().contains("put the comment on a line"), "{line}: {said:?}");
+            }
+        }
+    }
 
     #[test]
     fn only_unlikely_values_cause_a_warning() {
-        for value in ["owl # first", "Zu\u{308}rich", "$HOSTNAME", "a-%H", "zone=<zone>"] {
+        for value in ["Zu\u{308}rich", "$HOSTNAME", "a-%H", "zone=<zone>"] {
             assert!(lint(value).is_some(), "{value}");
         }
         for plain in ["owl", "Zürich", "owl#1", "नमस्ते"] {

@@ -1,7 +1,8 @@
 //! Collects settings: a flag overrides a variable, a variable overrides the file, and the file
 //! overrides the default.
 
-mod file;
+pub(crate) mod environment;
+pub(crate) mod file;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
+use self::environment::ADDED_CHECKS;
 use crate::settings::flags::{FLAGS, Flag, FlagValues};
 use crate::settings::text;
 use crate::settings::text::SourceKind;
@@ -62,6 +64,8 @@ pub(crate) struct Sources {
     excerpts: BTreeMap<&'static str, file::Excerpt>,
     /// Variables that are set to an empty value. They count as unset.
     empty: Vec<String>,
+    /// Whether `init` or `join` has written some of the settings.
+    pub(crate) is_set_up: bool,
     /// Warnings about values that are read differently from how they are written.
     pub(crate) warnings: Vec<String>,
 }
@@ -75,6 +79,7 @@ impl Sources {
     ) -> Self {
         let mut sources = Self::default();
         let variables = variables(environment, problems, &mut sources.empty);
+        sources.given.extend(added_checks(&variables).map(|given| (ADDED_CHECKS, given)));
         for flag in FLAGS {
             let given = of_command_line(flag, matches).or_else(|| of_environment(flag, &variables));
             if let Some(given) = given {
@@ -84,13 +89,40 @@ impl Sources {
         if let Some(path) =
             sources.given.get("config").and_then(|given| given.values.last()).map(PathBuf::from)
         {
+            let (written, variables) = (written_beside(&path), variables_beside(&path));
+            sources.is_set_up = written.exists();
+            // The service may not read this file, and gets the variables from systemd.
+            if sources.is_set_up
+                && let Ok(text) = file::read(&variables)
+            {
+                sources.add_variables(&variables, &text);
+            }
             sources.add_file(&path, problems);
-            let written = written_beside(&path);
-            if written.exists() {
+            if sources.is_set_up {
                 sources.add_file(&written, problems);
             }
         }
         sources
+    }
+
+    /// Adds the settings in a file of variables, except those that another source has set.
+    pub(crate) fn add_variables(&mut self, path: &Path, text: &str) {
+        let assignments = environment::assignments(text).into_iter();
+        let mut variables: BTreeMap<_, _> =
+            assignments.map(|one| (one.name.to_owned(), one.value)).collect();
+        variables.retain(|_, value| !value.is_empty());
+        let located = |given: Given| Given {
+            origin: Origin::Variable(format!("{} in {}", given.origin, path.display())),
+            ..given
+        };
+        for flag in FLAGS {
+            if let Some(given) = of_environment(flag, &variables) {
+                self.given.entry(flag.name).or_insert(located(given));
+            }
+        }
+        if let Some(given) = added_checks(&variables) {
+            self.given.entry(ADDED_CHECKS).or_insert(located(given));
+        }
     }
 
     /// Adds the settings of a file, except those that another source has set.
@@ -132,9 +164,19 @@ impl Sources {
 
     fn add_text(&mut self, path: &Path, text: &str, problems: &mut Vec<SettingError>) {
         for (flag, values, excerpt) in file::settings(path, text, problems, &mut self.warnings) {
-            if let Entry::Vacant(unset) = self.given.entry(flag.name) {
-                unset.insert(Given { values, origin: Origin::File(path.to_owned(), flag.name) });
-                self.excerpts.insert(flag.name, excerpt);
+            let origin = Origin::File(path.to_owned(), flag.name);
+            match self.given.entry(flag.name) {
+                Entry::Vacant(unset) => {
+                    unset.insert(Given { values, origin });
+                    self.excerpts.insert(flag.name, excerpt);
+                }
+                // A receiver that is left out would go unnoticed until an alert is missed.
+                Entry::Occupied(first) if self.is_set_up && flag.value_name == "URL" => {
+                    let first = &first.get().origin;
+                    self.warnings
+                        .push(format!("{origin} has no effect, because {first} goes first"));
+                }
+                Entry::Occupied(_) => {}
             }
         }
     }
@@ -162,6 +204,16 @@ pub(crate) fn written_beside(config: &Path) -> PathBuf {
     config.with_extension("auto.toml")
 }
 
+/// The file with the variables of the service.
+pub(crate) fn variables_beside(config: &Path) -> PathBuf {
+    config.with_file_name("environment")
+}
+
+fn added_checks(variables: &BTreeMap<String, String>) -> Option<Given> {
+    let values = text::entries("CHECK", variables.get(ADDED_CHECKS)?, SourceKind::Variable);
+    Some(Given { values, origin: Origin::Variable(ADDED_CHECKS.to_owned()) })
+}
+
 pub(crate) fn of_command_line(flag: &Flag, matches: &ArgMatches) -> Option<Given> {
     if matches.value_source(flag.name) != Some(ValueSource::CommandLine) {
         return None;
@@ -184,10 +236,10 @@ fn variables(
     let mut variables = BTreeMap::new();
     for (name, value) in environment {
         let name = name.to_string_lossy().into_owned();
-        if !name.starts_with(PREFIX) {
+        let is_known = known.contains(&name) || name == ADDED_CHECKS;
+        if !is_known && !name.starts_with(PREFIX) {
             continue;
         }
-        let is_known = known.contains(&name);
         let Ok(value) = value.into_string() else {
             problems.push(SettingError(format!(
                 "{name}: its value is no UTF-8 text; nothing of it is used"

@@ -52,6 +52,17 @@ scp() {
     done
 }
 
+files() { ssh "$1" 'find /etc /var/lib | sort; find /etc -type f -exec cksum {} + | sort'; }
+# fails HOST WORDS COMMAND: the command fails with these words, and changes no file.
+fails() {
+    local before
+    before=$(files "$1")
+    if (set +x && ssh "$1" "$3" >said 2>&1); then return 1; fi
+    cat said
+    grep -qF -- "$2" said
+    [ "$(files "$1")" = "$before" ]
+}
+
 # Waits until every host reports this.
 all_report() {
     local host begun=$SECONDS

@@ -1,16 +1,6 @@
 # shellcheck shell=bash disable=SC2154,SC2029
 # Follows hosts.sh. $package, $init and $join are the commands of the README.
 set -e
-files() { ssh "$1" 'find /etc /var/lib | sort; find /etc -type f -exec cksum {} + | sort'; }
-# fails HOST WORDS COMMAND: the command fails with these words, and changes no file.
-fails() {
-    local before
-    before=$(files "$1")
-    if (set +x && ssh "$1" "$3" >said 2>&1); then return 1; fi
-    cat said
-    grep -qF -- "$2" said
-    [ "$(files "$1")" = "$before" ]
-}
 
 ssh canary-1 'mkdir /etc/canary-bot && cd /etc/canary-bot && canary-bot token new api-token && canary-bot token new mesh-token'
 for host in canary-{1,2,3}; do ssh "$host" "$package"; done
@@ -26,6 +16,8 @@ if grep canary1_ said; then exit 1; fi
 ssh canary-2 'echo MESH_TLS=none >/run/variables'
 fails canary-2 'with shared TLS' "$join" <invitation
 ssh canary-2 rm /run/variables
+# On a slow machine, this refusal and the next ones would last long enough for an incident.
+ssh canary-1 systemctl restart canary-bot
 fails canary-2 'must be the mesh port' 'canary-bot join canary-1.example.net:8080' <invitation
 # A bot does not dial a failed address for a while, so this one must not be that of canary-3.
 fails canary-2 'does not reach this host' "canary-bot join $NETWORK.1 --join-address $NETWORK.3:8089" <invitation
@@ -38,6 +30,7 @@ own_token=$(ssh canary-2 cat /etc/canary-bot/api-token)
 # The input does not end, as with ssh.
 ssh canary-2 "$join" < <(cat invitation && exec sleep 30 >&1 2>&-) >said
 kill $!
+cat said
 grep -x 'All 2 nodes reach each other.' said
 CANARY_INVITATION=$(cat invitation) ssh canary-3 "$join" </dev/null
 check_mesh

@@ -5,6 +5,10 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+/// The modes of a file that only root may read, and of one for all users.
+pub(super) const PRIVATE: u32 = 0o600;
+pub(super) const PUBLIC: u32 = 0o644;
+
 /// The files and directories that were changed, in order.
 #[derive(Debug, Default)]
 pub(super) struct Changes(Vec<(PathBuf, Before)>);
@@ -14,12 +18,17 @@ enum Before {
     NoFile,
     NoDirectory,
     Contents(Vec<u8>),
+    Mode(Permissions),
 }
 
 impl Changes {
     /// Gives a file these contents. A new file gets `mode`, whatever the umask is: the service runs
-    /// as another user. An existing one keeps its owner and its mode.
+    /// as another user. An existing one keeps its owner, and its mode unless that exposes a secret.
     pub(super) fn write(&mut self, path: &Path, contents: &[u8], mode: u32) -> io::Result<()> {
+        if mode == PRIVATE && canary_net::files::exposed(path).is_some() {
+            self.0.push((path.to_owned(), Before::Mode(path.metadata()?.permissions())));
+            std::fs::set_permissions(path, Permissions::from_mode(mode))?;
+        }
         match std::fs::read(path) {
             Ok(before) if before == contents => Ok(()),
             Ok(before) => {
@@ -50,7 +59,9 @@ impl Changes {
     /// The files that were written.
     pub(super) fn files(&self) -> Vec<String> {
         let files = self.0.iter().filter(|(_, before)| !matches!(before, Before::NoDirectory));
-        files.map(|(path, _)| path.display().to_string()).collect()
+        let mut files: Vec<_> = files.map(|(path, _)| path.display().to_string()).collect();
+        files.dedup();
+        files
     }
 
     /// Restores everything. Returns the paths for which that failed.
@@ -60,6 +71,7 @@ impl Changes {
                 Before::NoFile => std::fs::remove_file(path),
                 Before::NoDirectory => std::fs::remove_dir(path),
                 Before::Contents(before) => replace(path, before),
+                Before::Mode(before) => std::fs::set_permissions(path, before.clone()),
             };
             undone.is_err()
         });

@@ -27,7 +27,7 @@ pub(crate) enum SetupError {
     #[error("{0} was not written by init or join, so it is not replaced; move it away")]
     Foreign(PathBuf),
     #[error(
-        "this host has another mesh token than the invitation. If the token was rotated, the invitation is outdated, and this host needs none. To move the host to another mesh, stop its bot, and remove {0} and the history in /var/lib/private/canary-bot"
+        "the invitation is outdated, or of another mesh than this host. A member needs no invitation, and hosts that were installed again need that of the members: sudo canary-bot init --print-invitation prints it on a member. Only if this host is in the wrong mesh, stop its bot, remove {0}, and run this command again"
     )]
     OtherMesh(&'static str),
     #[error("this host has no route to other hosts; set up its network, or give --listen-address")]

@@ -34,6 +34,12 @@ pub(crate) enum InvitationError {
 }
 
 impl Invitation {
+    /// The invitation of a new mesh. An error says why the system gives no random numbers.
+    pub(crate) fn generate() -> Result<Self, String> {
+        let token = || Token::generate().map_err(|error| error.to_string());
+        Ok(Self { mesh_token: token()?, api_token: token()? })
+    }
+
     /// The invitation as text. It is a secret.
     pub(crate) fn reveal(&self) -> String {
         let tokens = format!("{} {}", self.mesh_token.reveal(), self.api_token.reveal());

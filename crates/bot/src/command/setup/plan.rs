@@ -1,16 +1,21 @@
 //! The settings and the files that a host is to get. Making a plan changes nothing.
 
-use std::net::SocketAddr;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use canary_net::Token;
+use canary_net::origin::Origin as Url;
 
+use super::changes::{PRIVATE, PUBLIC};
 use super::error::SetupError;
 use super::invitation::Invitation;
 use super::service;
 use crate::client::local_bot::{CONFIG, TOKEN};
-use crate::settings::flags::{FLAGS, FlagValues};
-use crate::settings::sources::{Given, Origin, SettingError, Sources, written_beside};
+use crate::settings::flags::{FLAGS, Flag, FlagValues};
+use crate::settings::sources::environment::{ADDED_CHECKS, with_variable};
+use crate::settings::sources::{
+    Given, Origin, SettingError, Sources, file, variables_beside, written_beside,
+};
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::settings::{Settings, own_address};
 
@@ -26,6 +31,9 @@ const TOKEN_FILES: [(&str, &str); 3] = [
 ];
 /// The first line of the files that a later run may write again.
 const HEADER: &str = "# Written by canary-bot init or join.";
+/// The line of `config.auto.toml` that says that no address was found by the command itself.
+/// Released commands write the address of the moment, and not this line.
+const ONLY_GIVEN: &str = "# It has only the addresses that were given as flags.";
 /// The configuration file of the package, for a host without one.
 const SAMPLE: &str = include_str!("../../../../../deploy/systemd/config.toml");
 
@@ -37,10 +45,16 @@ pub(super) struct Plan {
     pub(super) invitation: Invitation,
     /// The paths, contents and modes of the files.
     pub(super) files: Vec<(PathBuf, Vec<u8>, u32)>,
+    /// The files that the user may change, and that the service reads only when it starts.
+    pub(super) inputs: Vec<PathBuf>,
 }
 
 fn auto() -> PathBuf {
     written_beside(Path::new(CONFIG))
+}
+
+fn environment() -> PathBuf {
+    variables_beside(Path::new(CONFIG))
 }
 
 /// Whether `init` or `join` has set up this host.
@@ -50,41 +64,147 @@ pub(crate) fn is_set_up() -> bool {
 
 impl Plan {
     /// `flags` replace the settings of an earlier run. Without an invitation, the host keeps its
-    /// tokens or gets new ones. `peers` are the addresses of the hosts to join.
+    /// tokens or gets new ones.
     pub(super) fn new(
-        flags: Vec<(&'static str, Given)>,
+        flags: Vec<(&'static Flag, Given)>,
         invitation: Option<Invitation>,
-        peers: &[SocketAddr],
         has_systemd: bool,
     ) -> Result<Self, SetupError> {
-        let mut files = Vec::new();
+        let (mut files, mut problems) = (Vec::new(), Vec::new());
         let invitation = plan_tokens(invitation, &mut files)?;
-        let (config, mut problems) = (Path::new(CONFIG), Vec::new());
+        if !Path::new(CONFIG).exists() {
+            files.push((CONFIG.into(), SAMPLE.into(), PUBLIC));
+        }
+        let mut stored = Stored::read(&mut problems)?;
+        stored.review_config(&mut problems);
+        let may_be_frozen =
+            stored.is_released && flags.iter().all(|(flag, _)| flag.name != "listen-address");
         let mut sources = Sources::default();
-        if config.exists() {
-            sources.add_file(config, &mut problems);
-        } else {
-            files.push((config.to_owned(), SAMPLE.into(), 0o644));
+        for (flag, given) in flags {
+            problems.extend(stored.set(flag, &given).err());
+            // Messages then name the flag, and not the file.
+            if !is_removal(&given) {
+                sources.set(if flag.name == "check" { ADDED_CHECKS } else { flag.name }, given);
+            }
+        }
+        stored.complete(&mut sources);
+        TOKEN_FILES.iter().for_each(|(name, _)| sources.forget(name));
+        let mut mesh_tokens = fixed("mesh-token", invitation.mesh_token.reveal());
+        // During a rotation the file has several, and other bots may use any of them.
+        let kept = tokens(MESH_TOKEN, Purpose::Mesh)?;
+        if !kept.is_empty() {
+            mesh_tokens.values = kept.iter().map(|token| token.reveal().to_owned()).collect();
+        }
+        sources.set("mesh-token", mesh_tokens);
+        sources.set("token", fixed("token", invitation.api_token.reveal()));
+        let named = named_files(&sources, &mut problems);
+        let mut settings = Settings::parse(&sources, problems).map_err(SetupError::Settings)?;
+        let is_written = sources.get("listen-address") == stored.written.get("listen-address");
+        if may_be_frozen && is_written && !settings.derived.listen && is_frozen(&settings) {
+            stored.written.forget("listen-address");
+            sources.forget("listen-address");
+            settings = Settings::parse(&sources, Vec::new()).map_err(SetupError::Settings)?;
+        }
+        let is_offline = settings.derived.listen && settings.listen.ip().is_loopback();
+        if is_offline && !own_address::any_on_loopback(&settings.seeds) {
+            return Err(SetupError::NoAddress);
         }
 
-        let mut written = Sources::default();
-        if is_ours(&auto())? {
-            written.add_file(&auto(), &mut problems);
+        files.push((auto(), toml(&stored.written).into(), PUBLIC));
+        if stored.has_new_variables {
+            files.push((environment(), stored.variables.into(), PRIVATE));
         }
-        let of = |name, value: &str| Given {
-            values: vec![value.to_owned()],
-            origin: Origin::Flag(name),
-        };
-        let fixed = TOKEN_FILES.into_iter().chain([("tls", "shared")]);
-        for (name, given) in fixed.map(|(name, value)| (name, of(name, value))).chain(flags) {
-            // The file of the user goes first, so this value would have no effect.
-            if sources.get(name).is_some_and(|theirs| theirs.values != given.values) {
-                problems.push(SettingError(format!(
-                    "{CONFIG} has another value for {name}, and this command does not change that file; remove the line"
-                )));
-            }
+        if has_systemd && !service::has_unit() {
+            let program = std::env::current_exe().unwrap_or_else(|_| "/usr/bin/canary-bot".into());
+            files.push((service::UNIT.into(), service::unit(&program).into(), PUBLIC));
+        }
+        if has_systemd || service::has_unit() {
+            own_text(Path::new(service::DROP_IN))?;
+            let text = format!("{HEADER}\n{}", service::drop_in(&named));
+            files.push((service::DROP_IN.into(), text.into(), PUBLIC));
+        }
+        let mut inputs = vec![CONFIG.into(), environment()];
+        inputs.extend(TOKEN_FILES.map(|(_, path)| PathBuf::from(path)));
+        inputs.extend(named);
+        Ok(Self { settings, invitation, files, inputs })
+    }
+}
+
+/// The settings in the files of this host.
+struct Stored {
+    /// Those of the user, which never change.
+    config: Sources,
+    /// Those of `config.auto.toml`, and whether a released command wrote them.
+    written: Sources,
+    is_released: bool,
+    /// The text of the file of variables, and whether a flag belongs there.
+    variables: String,
+    has_new_variables: bool,
+}
+
+impl Stored {
+    fn read(problems: &mut Vec<SettingError>) -> Result<Self, SetupError> {
+        let mut config = Sources::default();
+        match Path::new(CONFIG).exists() {
+            true => config.add_file(Path::new(CONFIG), problems),
+            false => config = Sources::of_text(Path::new(CONFIG), SAMPLE, problems),
+        }
+        let text = own_text(&auto())?;
+        let mut written = Sources::of_text(&auto(), &text, problems);
+        for (name, value) in TOKEN_FILES.into_iter().chain([("tls", "shared")]) {
+            let given = fixed(name, value);
+            problems.extend(contradiction(&config, name, &given).err());
             written.set(name, given);
         }
+        let (is_released, variables) = (!text.contains(ONLY_GIVEN), text_of(&environment())?);
+        Ok(Self { config, written, is_released, variables, has_new_variables: false })
+    }
+
+    /// Puts a flag into its file. A URL may contain a secret, so it becomes a variable.
+    fn set(&mut self, flag: &Flag, given: &Given) -> Result<(), SettingError> {
+        if flag.name == "check" {
+            self.set_variable(ADDED_CHECKS, &given.values);
+            return Ok(());
+        }
+        contradiction(&self.config, flag.name, given)?;
+        if flag.value_name == "URL" {
+            // A variable would hide later changes of the user's file.
+            let is_needless = is_removal(given) || self.config.get(flag.name).is_some();
+            let values = if is_needless { &[] } else { counted(flag, given) };
+            self.set_variable(&flag.variable(), values);
+            return Ok(());
+        }
+        let mut variables = Sources::default();
+        variables.add_variables(&environment(), &self.variables);
+        contradiction(&variables, flag.name, given)?;
+        match is_removal(given) {
+            true => self.written.forget(flag.name),
+            false => drop(self.written.set(flag.name, given.clone())),
+        }
+        Ok(())
+    }
+
+    fn set_variable(&mut self, name: &str, values: &[String]) {
+        self.variables = with_variable(&self.variables, name, values);
+        self.has_new_variables = environment().exists() || !self.variables.is_empty();
+    }
+
+    /// Adds the settings that `sources` lacks, in the order of the bot.
+    fn complete(&self, sources: &mut Sources) {
+        sources.is_set_up = true;
+        sources.set("tls", fixed("tls", "shared"));
+        sources.add_variables(&environment(), &self.variables);
+        for name in FLAGS.iter().map(|flag| flag.name) {
+            let stored = self.config.get(name).or(self.written.get(name));
+            if let (None, Some(given)) = (sources.get(name), stored) {
+                sources.set(name, given.clone());
+            }
+        }
+    }
+
+    /// Finds settings and files of the user that do not fit shared TLS.
+    fn review_config(&self, problems: &mut Vec<SettingError>) {
+        let sources = &self.config;
         if sources.get("mesh-token").is_some() {
             problems.push(SettingError(format!(
                 "{CONFIG} has a mesh-token of its own; remove the line"
@@ -101,50 +221,76 @@ impl Plan {
             let exposed = canary_net::files::exposed(Path::new(path));
             problems.extend(exposed.map(|why| SettingError(format!("{path}: {why}"))));
         }
-        for name in FLAGS.iter().map(|flag| flag.name) {
-            if let (None, Some(given)) = (sources.get(name), written.get(name)) {
-                sources.set(name, given.clone());
-            }
-        }
-        TOKEN_FILES.iter().for_each(|(name, _)| sources.forget(name));
-        let mut mesh_tokens = of("mesh-token", invitation.mesh_token.reveal());
-        // During a rotation the file has several, and other bots may use any of them.
-        let kept = tokens(MESH_TOKEN, Purpose::Mesh)?;
-        if !kept.is_empty() {
-            mesh_tokens.values = kept.iter().map(|token| token.reveal().to_owned()).collect();
-        }
-        sources.set("mesh-token", mesh_tokens);
-        sources.set("token", of("token", invitation.api_token.reveal()));
-        let mut settings = Settings::parse(&sources, problems).map_err(SetupError::Settings)?;
-
-        // A bot takes the address of its default route. There may be none, or the other hosts may
-        // be in another network.
-        if settings.derived.listen && !own_address::any_on_loopback(&settings.seeds) {
-            let mut address = own_address::address_towards(peers.iter().copied());
-            if address.is_loopback() {
-                address = own_address::address_in_any_network();
-            }
-            let is_default = peers.is_empty() && !settings.listen.ip().is_loopback();
-            if address.is_loopback() {
-                return Err(SetupError::NoAddress);
-            } else if !is_default && address != settings.listen.ip() {
-                written.set("listen-address", of("listen-address", &address.to_string()));
-                settings = settings.moved_to(address);
-            }
-        }
-        files.push((auto(), toml(&written).into(), 0o644));
-
-        if has_systemd && !service::has_unit() {
-            let program = std::env::current_exe().unwrap_or_else(|_| "/usr/bin/canary-bot".into());
-            files.push((service::UNIT.into(), service::unit(&program).into(), 0o644));
-        }
-        if has_systemd || service::has_unit() {
-            is_ours(Path::new(service::DROP_IN))?;
-            let text = format!("{HEADER}\n{}", service::CREDENTIALS);
-            files.push((service::DROP_IN.into(), text.into(), 0o644));
-        }
-        Ok(Self { settings, invitation, files })
     }
+}
+
+/// A setting that no user has given.
+fn fixed(name: &'static str, value: &str) -> Given {
+    Given { values: vec![value.to_owned()], origin: Origin::Flag(name) }
+}
+
+/// An empty value removes a setting.
+fn is_removal(given: &Given) -> bool {
+    given.values.iter().all(String::is_empty)
+}
+
+/// The values that count: all of a list, or else the last one.
+fn counted<'a>(flag: &Flag, Given { values, .. }: &'a Given) -> &'a [String] {
+    match flag.takes {
+        FlagValues::Many => values,
+        FlagValues::One | FlagValues::Switch => &values[values.len().saturating_sub(1)..],
+    }
+}
+
+/// Fails if a file of the user has another value. It goes first, so `given` would have no effect.
+fn contradiction(theirs: &Sources, name: &str, given: &Given) -> Result<(), SettingError> {
+    match theirs.get(name).filter(|theirs| theirs.values != given.values) {
+        Some(Given { origin, .. }) => Err(SettingError(format!(
+            "{origin} has another value, and this command does not change that line; remove it"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Whether the bot is better off without its listen address: it finds the same one by itself, or
+/// the address does not last.
+fn is_frozen(settings: &Settings) -> bool {
+    let address = settings.listen.ip();
+    !own_address::is_here(address)
+        || own_address::is_passing(address)
+        || !address.is_loopback() && address == own_address::searched(&settings.seeds)
+}
+
+/// The files that settings and the options of URLs name. The service gets a copy of each.
+fn named_files(sources: &Sources, problems: &mut Vec<SettingError>) -> BTreeSet<PathBuf> {
+    let mut files = BTreeSet::new();
+    for flag in FLAGS.iter().filter(|flag| !matches!(flag.name, "config" | "data-dir")) {
+        let added = sources.get(ADDED_CHECKS).filter(|_| flag.name == "check");
+        for given in sources.get(flag.name).into_iter().chain(added) {
+            let values = counted(flag, given).iter();
+            let paths: Vec<_> = values.flat_map(|value| paths_in(flag, value)).collect();
+            // The message has no path, because a user may have written the secret there.
+            if paths.iter().any(|path| !path.starts_with('/') || path.contains(char::is_control)) {
+                problems.push(SettingError(format!(
+                    "{}: the service runs in another directory; write the whole path of each file",
+                    given.origin
+                )));
+            }
+            files.extend(paths.into_iter().map(PathBuf::from));
+        }
+    }
+    // These are copies already.
+    files.retain(|path| !path.starts_with("/run/credentials"));
+    files
+}
+
+fn paths_in(flag: &Flag, value: &str) -> Vec<String> {
+    if flag.value_name == "PATH" {
+        return vec![value.to_owned()];
+    }
+    let Ok(url) = value.parse::<Url>() else { return Vec::new() };
+    let paths = ["token-file", "header-file"].into_iter().filter_map(|name| url.option(name));
+    paths.map(str::to_owned).collect()
 }
 
 /// Adds the files of tokens that are missing, and returns the invitation of this host's mesh.
@@ -164,31 +310,26 @@ fn plan_tokens(
     let has = |all: &[Token], one: &Token| all.iter().any(|token| token.reveal() == one.reveal());
     let line = |token: &Token| format!("{}\n", token.reveal()).into_bytes();
     if mesh.is_empty() {
-        files.push((MESH_TOKEN.into(), line(&invitation.mesh_token), 0o600));
+        files.push((MESH_TOKEN.into(), line(&invitation.mesh_token), PRIVATE));
     } else if !has(&mesh, &invitation.mesh_token) {
         return Err(SetupError::OtherMesh(MESH_TOKEN));
     }
     // The package makes a token on each host. It stays valid, and that of the mesh is added. A host
     // that is set up keeps its file: the token of the invitation may have been replaced on purpose.
     if api.is_empty() || !has(&api, &invitation.api_token) && !is_set_up() {
-        let mut text = std::fs::read(TOKEN).unwrap_or_default();
-        if !text.is_empty() && !text.ends_with(b"\n") {
-            text.push(b'\n');
-        }
-        files.push((TOKEN.into(), [text, line(&invitation.api_token)].concat(), 0o600));
+        files.push((TOKEN.into(), appended(TOKEN, line(&invitation.api_token))?, PRIVATE));
     }
     if tokens(OPERATOR_TOKEN, Purpose::Operator)?.is_empty() {
-        files.push((OPERATOR_TOKEN.into(), line(&new()?), 0o600));
+        files.push((OPERATOR_TOKEN.into(), line(&new()?), PRIVATE));
     }
     // The package lists the API token, because only it knows who made that file.
-    let listed = std::fs::read_to_string(ADOPTED).unwrap_or_default();
     let adopted: String = [MESH_TOKEN, OPERATOR_TOKEN]
         .into_iter()
         .filter(|path| Path::new(path).exists() && !auto().exists())
         .flat_map(|path| [path, "\n"])
         .collect();
     if !adopted.is_empty() {
-        files.push((ADOPTED.into(), (listed + &adopted).into(), 0o644));
+        files.push((ADOPTED.into(), appended(ADOPTED, adopted.into())?, PUBLIC));
     }
     Ok(invitation)
 }
@@ -200,17 +341,34 @@ fn tokens(path: &str, purpose: Purpose) -> Result<Vec<Token>, SetupError> {
     source.load().map_err(|why| SetupError::Settings(vec![SettingError(why)]))
 }
 
-/// Whether an earlier run wrote this file. It is an error if it exists and is another one.
-fn is_ours(path: &Path) -> Result<bool, SetupError> {
-    match std::fs::read(path) {
-        Ok(text) if text.starts_with(HEADER.as_bytes()) => Ok(true),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(false),
+/// The text of a file, as the bot reads it; empty if it does not exist.
+fn text_of(path: &Path) -> Result<String, SetupError> {
+    let text = if path.exists() { file::read(path) } else { Ok(String::new()) };
+    text.map_err(|why| {
+        SetupError::Settings(vec![SettingError(format!("{} {why}", path.display()))])
+    })
+}
+
+/// A file with further lines, in UTF-8.
+fn appended(path: &str, lines: Vec<u8>) -> Result<Vec<u8>, SetupError> {
+    let mut text = text_of(Path::new(path))?;
+    if !text.is_empty() && !text.ends_with('\n') {
+        text.push('\n');
+    }
+    Ok([text.into_bytes(), lines].concat())
+}
+
+/// The text of a file that an earlier run wrote. It is an error if the file is another one.
+fn own_text(path: &Path) -> Result<String, SetupError> {
+    let text = text_of(path)?;
+    match text.trim_start() {
+        start if start.is_empty() || start.starts_with(HEADER) => Ok(text),
         _ => Err(SetupError::Foreign(path.to_owned())),
     }
 }
 
 fn toml(settings: &Sources) -> String {
-    let mut text = format!("{HEADER} Settings in config.toml go before these.\n");
+    let mut text = format!("{HEADER} Settings in config.toml go before these.\n{ONLY_GIVEN}\n");
     for flag in FLAGS {
         let Some(Given { values, .. }) = settings.get(flag.name) else { continue };
         // JSON writes texts and lists as TOML does.

@@ -1,14 +1,18 @@
 //! The systemd service of the bot.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+
+use canary_net::files::{COPIES, copy_name};
 
 /// Where the unit goes if no package has installed one.
 pub(super) const UNIT: &str = "/etc/systemd/system/canary-bot.service";
 /// The drop-in that passes the secrets to the service, whose user cannot read their files. It also
 /// sets the TLS mode: if the file of the settings got lost, the bot would send the token in plain text.
 pub(super) const DROP_IN: &str = "/etc/systemd/system/canary-bot.service.d/init.conf";
-pub(super) const CREDENTIALS: &str = "[Service]
+const CREDENTIALS: &str = "[Service]
 Environment=MESH_TLS=shared
 LoadCredential=mesh-token:/etc/canary-bot/mesh-token
 Environment=MESH_MESH_TOKEN_FILE=/run/credentials/%n/mesh-token
@@ -21,7 +25,7 @@ const STATE: [&str; 2] = ["/var/lib/canary-bot", "/var/lib/private/canary-bot"];
 /// The state of the service before any change.
 #[derive(Debug)]
 pub(super) struct Service {
-    was_enabled: bool,
+    pub(super) was_enabled: bool,
     pub(super) was_active: bool,
     had_state: bool,
 }
@@ -39,6 +43,20 @@ pub(super) fn unit(program: &Path) -> String {
         .replace("ExecStart=/usr/bin/canary-bot", &format!("ExecStart=\"{program}\""))
 }
 
+/// The text of [`DROP_IN`] for a service that also needs copies of these files.
+pub(super) fn drop_in(files: &BTreeSet<PathBuf>) -> String {
+    let mut text = CREDENTIALS.to_owned();
+    if !files.is_empty() {
+        let _ = writeln!(text, "Environment={COPIES}=/run/credentials/%n");
+    }
+    for path in files {
+        let (name, path) = (copy_name(path), path.display().to_string().replace('%', "%%"));
+        // With a default, the service still starts after the file and its setting were removed.
+        let _ = writeln!(text, "SetCredential={name}:\\n\nLoadCredential={name}:{path}");
+    }
+    text
+}
+
 impl Service {
     /// `None` if systemd does not run this host. The test is that of sd_booted(3).
     pub(super) fn find() -> Option<Self> {
@@ -53,6 +71,8 @@ impl Service {
     pub(super) fn start(&self, has_changed: bool) -> Result<(), String> {
         systemctl("daemon-reload")?;
         systemctl("enable canary-bot")?;
+        // Systemd refuses to start a service that has failed too often.
+        let _ = systemctl("reset-failed canary-bot");
         systemctl(if has_changed { "restart canary-bot" } else { "start canary-bot" })
     }
 

@@ -34,7 +34,7 @@ impl Excerpt {
     }
 }
 
-pub(super) fn read(path: &Path) -> Result<String, String> {
+pub(crate) fn read(path: &Path) -> Result<String, String> {
     let unreadable = |error: std::io::Error| format!("cannot be read: {error}");
     // A pipe or a device has no size, and may have no end.
     let (file, mut bytes) = (std::fs::File::open(path).map_err(unreadable)?, Vec::new());

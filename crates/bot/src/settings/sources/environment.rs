@@ -1,0 +1,93 @@
+//! The file with the variables of the service, in the format of `EnvironmentFile` in
+//! systemd.exec(5). Only root can read it, so it has the settings that may contain secrets.
+
+use std::ops::Range;
+
+/// The variable with the checks that `init` and `join` add to those of all other sources. It is
+/// also their name among the settings.
+pub(crate) const ADDED_CHECKS: &str = "CANARY_ADDED_CHECKS";
+
+/// One `NAME=VALUE`.
+pub(super) struct Assignment<'a> {
+    pub(super) name: &'a str,
+    pub(super) value: String,
+    /// Its lines in the text.
+    span: Range<usize>,
+}
+
+pub(super) fn assignments(text: &str) -> Vec<Assignment<'_>> {
+    let (mut all, mut start) = (Vec::new(), 0);
+    while let Some(line) = text[start..].split_inclusive('\n').next() {
+        let mut end = start + line.len();
+        if let Some((name, _)) = line.split_once('=')
+            && !name.trim_start().starts_with(['#', ';'])
+        {
+            let mut rest = text[start + name.len() + 1..].trim_start_matches([' ', '\t']).chars();
+            let value = read_value(&mut rest);
+            end = text.len() - rest.as_str().len();
+            all.push(Assignment { name: name.trim(), value, span: start..end });
+        }
+        start = end;
+    }
+    all
+}
+
+/// Reads up to the first line end that is neither in quotes nor after a backslash.
+fn read_value(rest: &mut std::str::Chars<'_>) -> String {
+    let (mut value, mut quote) = (String::new(), None);
+    while let Some(c) = rest.next() {
+        match (c, quote) {
+            ('\n', None) => break,
+            ('"' | '\'', None) if value.is_empty() => quote = Some(c),
+            _ if quote == Some(c) => quote = None,
+            ('\\', None | Some('"')) => value.extend(rest.next().filter(|next| *next != '\n')),
+            _ => value.push(c),
+        }
+    }
+    value.trim_end().to_owned()
+}
+
+/// The text with these values for a variable, or without the variable if there are none. All other
+/// lines stay.
+pub(crate) fn with_variable(text: &str, name: &str, values: &[String]) -> String {
+    let list = serde_json::json!(values).to_string().replace('\'', "\\u0027");
+    let mut line = match values {
+        [] => String::new(),
+        [only] if !only.contains(['\'', ',', ';', ' ']) => format!("{name}='{only}'\n"),
+        _ => format!("{name}='{list}'\n"),
+    };
+    let mut new = text.to_owned();
+    // The last assignment counts, so the line takes its place.
+    for former in assignments(text).into_iter().rev().filter(|former| former.name == name) {
+        new.replace_range(former.span, &std::mem::take(&mut line));
+    }
+    if !line.is_empty() && !new.is_empty() && !new.ends_with('\n') {
+        new.push('\n');
+    }
+    new + &line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_variable_is_replaced_however_it_was_written_and_other_lines_stay() {
+        for (written, value) in [
+            ("A=x y\n", "x y"),
+            (" A = 'x y' \r\n", "x y"),
+            ("A=\"x\nB=\\\"y\\\"\"\n", "x\nB=\"y\""),
+            ("A=x \\\ny\n", "x y"),
+            ("A=first\nA=it's\n", "it's"),
+        ] {
+            let text = format!("# A=it's\n{written}B=1");
+            let all = assignments(&text);
+            assert_eq!(all[all.len() - 2].value, value, "{written:?}");
+            let new = with_variable(&text, "A", &["z".to_owned()]);
+            assert_eq!(new, "# A=it's\nA='z'\nB=1");
+            assert_eq!(with_variable(&text, "A", &[]), "# A=it's\nB=1");
+        }
+        let values = ["it's".to_owned(), "b".to_owned()];
+        assert_eq!(with_variable("B=1", "A", &values), "B=1\nA='[\"it\\u0027s\",\"b\"]'\n");
+    }
+}
