@@ -407,7 +407,9 @@ impl<W: Write> FindingWriter<'_, W> {
                 Ok(Err(Unmeasured { kind, .. }))
                     if kind == Failure::Refused && is_own_target(&target, settings).await =>
                 {
-                    self.note("target", format!("{target} is this bot, which does not run"))?;
+                    // The own name may lead to a loopback address, at which the bot does not listen.
+                    let state = if runs == Runs::Here { "" } else { ", which does not run" };
+                    self.note("target", format!("{target} is this bot{state}"))?;
                 }
                 Ok(Err(Unmeasured {
                     kind: kind @ (Failure::Refused | Failure::Timeout | Failure::Unreachable),

@@ -110,7 +110,7 @@ impl SmallFiles {
 }
 
 /// Replaces a file, so that a crash leaves the old or the new text.
-fn replace(path: &Path, text: &str) {
+pub(super) fn replace(path: &Path, text: &str) {
     let write = || -> io::Result<()> {
         let new = path.with_extension("new");
         let mut file = std::fs::File::create(&new)?;

@@ -6,15 +6,16 @@ use std::path::{Path, PathBuf};
 
 use canary_api::FileReview;
 use canary_core::stable_hash;
+use canary_net::files::copy_name;
 use canary_node::Check;
 
-use super::Settings;
 use super::flags::FLAGS;
-use super::sources::{Origin, Sources, written_beside};
+use super::sources::{Origin, Sources, variables_beside, written_beside};
+use super::{Settings, named_files};
 
 /// The advice for settings that work for a command, and not for the running bot.
 pub(crate) const UNREADABLE_REMEDY: &str = "the service has its own user and variables; \
-    give it a secret file by running `canary-bot join` or `init` again with this setting";
+    to give it a secret file, run `canary-bot join` or `init` again";
 
 /// The configuration file of a bot, and the settings with which the bot started.
 #[derive(Debug)]
@@ -37,17 +38,17 @@ impl ConfigFiles {
     /// `None` if the bot has no file that can be read again.
     pub(crate) fn of(sources: &Sources) -> Option<Self> {
         let path = std::path::absolute(sources.get("config")?.values.last()?).ok()?;
-        let handed_over = handed_over(&path);
+        let handed_over = handed_over(&path, sources);
         path.is_file().then(|| Self { path, started_with: sources.clone(), handed_over })
     }
 
     /// Reads the files again. This blocks for as long as their file system does.
     pub(crate) fn review(&self) -> FileReview {
-        let (mut sources, mut problems) = (Sources::default(), Vec::new());
+        let (mut sources, mut problems) = (self.started_with.clone(), Vec::new());
         for flag in FLAGS {
-            let given = self.started_with.get(flag.name);
-            if let Some(given) = given.filter(|given| !matches!(given.origin, Origin::File(..))) {
-                sources.set(flag.name, given.clone());
+            if sources.get(flag.name).is_some_and(|given| matches!(given.origin, Origin::File(..)))
+            {
+                sources.forget(flag.name);
             }
         }
         sources.add_file(&self.path, &mut problems);
@@ -62,7 +63,8 @@ impl ConfigFiles {
         };
         FileReview {
             path: Some(self.path.display().to_string()),
-            needs_restart: has_changed || handed_over(&self.path) != self.handed_over,
+            needs_restart: has_changed
+                || handed_over(&self.path, &self.started_with) != self.handed_over,
             errors: errors.iter().map(ToString::to_string).collect(),
         }
     }
@@ -72,20 +74,21 @@ fn values<'a>(sources: &'a Sources, name: &str) -> Option<&'a [String]> {
     sources.get(name).map(|given| given.values.as_slice())
 }
 
-/// The files beside the configuration from which systemd takes variables and credentials. It does so
-/// only when the service starts.
-fn handed_over(config: &Path) -> Vec<Option<Stamp>> {
-    let mut names = vec!["environment".into()];
-    if let Some(Ok(credentials)) = std::env::var_os("CREDENTIALS_DIRECTORY").map(std::fs::read_dir)
-    {
-        names.extend(credentials.flatten().map(|credential| credential.file_name()));
+/// The files from which systemd takes variables and credentials. It does so only when the service
+/// starts.
+fn handed_over(config: &Path, sources: &Sources) -> Vec<Option<Stamp>> {
+    let mut paths = BTreeSet::from([variables_beside(config)]);
+    if let Some(copies) = std::env::var_os("CREDENTIALS_DIRECTORY").map(PathBuf::from) {
+        let all = std::fs::read_dir(&copies).into_iter().flatten().flatten();
+        paths.extend(all.map(|copy| config.with_file_name(copy.file_name())));
+        let named = named_files::all(sources).into_iter().flat_map(|named| named.paths);
+        paths.extend(named.map(PathBuf::from).filter(|path| copies.join(copy_name(path)).exists()));
     }
-    names.sort_unstable();
-    let stamp = |name| {
-        let file = std::fs::metadata(config.with_file_name(name)).ok()?;
+    let stamp = |path| {
+        let file = std::fs::metadata(path).ok()?;
         Some(Stamp { modified: file.mtime(), modified_nanos: file.mtime_nsec(), bytes: file.len() })
     };
-    names.into_iter().map(stamp).collect()
+    paths.into_iter().map(stamp).collect()
 }
 
 impl Settings {

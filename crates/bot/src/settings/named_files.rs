@@ -1,0 +1,43 @@
+//! The files that settings and the options of URLs name.
+
+use canary_net::origin::Origin as Url;
+
+use super::flags::{FLAGS, Flag, FlagValues};
+use super::sources::environment::ADDED_CHECKS;
+use super::sources::{Given, Origin, Sources};
+
+/// The paths in one setting.
+pub(crate) struct NamedFiles<'a> {
+    pub(crate) origin: &'a Origin,
+    pub(crate) paths: Vec<String>,
+}
+
+/// The files that a bot reads, apart from its configuration and its data.
+pub(crate) fn all(sources: &Sources) -> Vec<NamedFiles<'_>> {
+    let mut all = Vec::new();
+    for flag in FLAGS.iter().filter(|flag| !matches!(flag.name, "config" | "data-dir")) {
+        let added = sources.get(ADDED_CHECKS).filter(|_| flag.name == "check");
+        for given in sources.get(flag.name).into_iter().chain(added) {
+            let paths = counted(flag, given).iter().flat_map(|value| paths_in(flag, value));
+            all.push(NamedFiles { origin: &given.origin, paths: paths.collect() });
+        }
+    }
+    all
+}
+
+/// The values that count: all of a list, or else the last one.
+pub(crate) fn counted<'a>(flag: &Flag, Given { values, .. }: &'a Given) -> &'a [String] {
+    match flag.takes {
+        FlagValues::Many => values,
+        FlagValues::One | FlagValues::Switch => &values[values.len().saturating_sub(1)..],
+    }
+}
+
+fn paths_in(flag: &Flag, value: &str) -> Vec<String> {
+    if flag.value_name == "PATH" {
+        return vec![value.to_owned()];
+    }
+    let Ok(url) = value.parse::<Url>() else { return Vec::new() };
+    let paths = ["token-file", "header-file"].into_iter().filter_map(|name| url.option(name));
+    paths.map(str::to_owned).collect()
+}
