@@ -48,3 +48,14 @@ async fn health_needs_no_token_and_follows_the_loop() {
     let (status, shown) = health("").await;
     assert!(status == StatusCode::OK && shown.contains("NOT_SERVING"), "{shown}");
 }
+
+#[tokio::test]
+async fn the_rows_of_a_list_of_samples_are_one_message() {
+    let api = Api::new();
+    let call = |kind, body| api.ask(post("/api.v1.ApiService/ListSamples", kind, body));
+    let all = api.get("/api/v1/samples").await;
+    let packed = bytes(call("application/proto", "").await).await;
+    let list: canary_rpc::messages::api::ListSampleResponse =
+        buffa::Message::decode_from_slice(&packed).unwrap();
+    assert_eq!(list.samples.len(), all["samples"].as_array().unwrap().len());
+}

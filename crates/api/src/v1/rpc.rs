@@ -44,10 +44,8 @@ impl ApiService {
         let turn = Arc::clone(&self.answers).acquire_owned().await;
         let snapshot = self.api.source.snapshot();
         // A blocking thread keeps the bot responsive.
-        let answer = tokio::task::spawn_blocking(move || {
-            let samples = samples(&snapshot)?;
-            Ok(hold(call.answer_or_json(&pb::ListSampleResponse { samples })?, turn))
-        });
+        let answer =
+            tokio::task::spawn_blocking(move || Ok(hold(samples(&snapshot, &call)?, turn)));
         answer.await.map_err(|_| ConnectError::new(ErrorCode::Unavailable, "the bot is leaving"))?
     }
 
@@ -70,26 +68,43 @@ impl Calls for ApiService {
     }
 }
 
-fn samples(snapshot: &Snapshot) -> Result<Vec<pb::Sample>, ConnectError> {
-    let mut all = Vec::new();
+/// Encodes one row at a time, because the samples need several times the memory of their bytes.
+fn samples(snapshot: &Snapshot, call: &Call) -> Result<Bytes, ConnectError> {
+    let (mut message, mut count) = (Vec::new(), 0);
     for row in 0..=snapshot.members.len() {
-        for sample in v1::samples_of(snapshot, row, 0..usize::MAX).0 {
-            if all.len() >= SAMPLES_MAX {
-                let words = format!(
-                    "there are more than {SAMPLES_MAX} samples, too many for one message; ask GET /api/v1/samples, which streams"
-                );
-                return Err(ConnectError::new(ErrorCode::ResourceExhausted, words));
+        let samples = v1::samples_of(snapshot, row, 0..usize::MAX).0;
+        count += samples.len();
+        if count > SAMPLES_MAX {
+            let words = format!(
+                "there are more than {SAMPLES_MAX} samples, too many for one message; ask GET /api/v1/samples, which streams"
+            );
+            return Err(ConnectError::new(ErrorCode::ResourceExhausted, words));
+        }
+        if samples.is_empty() {
+            continue;
+        }
+        let samples = samples.into_iter().map(|sample| pb::Sample {
+            from: sample.from.to_owned(),
+            to: sample.to.to_owned(),
+            r#type: sample.r#type.to_owned(),
+            value: sample.value,
+            ts: sample.ts,
+        });
+        let part = call.answer_or_json(&pb::ListSampleResponse { samples: samples.collect() })?;
+        // Protobuf joins the lists of messages that follow each other. JSON needs one array.
+        match part.strip_prefix(b"{\"samples\":[").filter(|_| !message.is_empty()) {
+            Some(rest) => {
+                message.truncate(message.len() - b"]}".len());
+                message.push(b',');
+                message.extend_from_slice(rest);
             }
-            all.push(pb::Sample {
-                from: sample.from.to_owned(),
-                to: sample.to.to_owned(),
-                r#type: sample.r#type.to_owned(),
-                value: sample.value,
-                ts: sample.ts,
-            });
+            None => message.extend_from_slice(&part),
         }
     }
-    Ok(all)
+    if message.is_empty() {
+        return call.answer_or_json(&pb::ListSampleResponse { samples: Vec::new() });
+    }
+    Ok(message.into())
 }
 
 /// Returns the services that need a token, and the health service. Health checks need no token,
