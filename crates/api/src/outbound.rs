@@ -261,7 +261,7 @@ impl Post<'_> {
         tokio::time::sleep(PROXY_PATIENCE).await;
         let addresses = Link::default().look_up(self.receiver).await.unwrap_or_default();
         if connect_first(&addresses).await.is_err() {
-            std::future::pending().await
+            std::future::pending::<()>().await;
         }
     }
 

@@ -158,7 +158,7 @@ async fn a_slow_question_delays_no_health_check_and_too_many_are_refused() {
 #[tokio::test]
 async fn an_incident_of_several_days_is_found_in_its_middle_with_its_end() {
     const DAY: u64 = 86_400;
-    let (api, time) = (api(), |days| crate::v2::time(ago(days * DAY)));
+    let (api, time) = (api(), |days| crate::json::time(ago(days * DAY)));
     let event = |closed: Option<String>| {
         let incident =
             json!({ "kind": "large_packets_lost", "since": time(6), "closed_at": closed });
@@ -234,7 +234,7 @@ fn api_after(meshes: &[Snapshot]) -> Api {
     let mut recorder = crate::v2::history::layout::LayoutRecorder::default();
     let notes = meshes.iter().filter_map(|mesh| recorder.observe(mesh)).map(Past::Event);
     let silence = json!({ "id": "1", "covers": ["zone=b"], "reason": "work", "by": "ops", "state": "active",
-        "from": crate::v2::time(ago(700)), "until": crate::v2::time(ago(540)) });
+        "from": crate::json::time(ago(700)), "until": crate::json::time(ago(540)) });
     let silence =
         stored(ago(700), json!({ "sequence": 1, "kind": "silence_set", "silence": silence }));
     api.mesh.past.lock().unwrap().extend(notes.chain([silence]));
@@ -315,7 +315,7 @@ async fn a_short_break_lowers_the_availability_of_its_pairs() {
     let api = api();
     for (seconds, kind) in [(1_000, "stalled"), (900, "process_paused")] {
         let location = json!({ "scope": "node", "label": null, "nodes": ["duck"] });
-        let found = json!({ "kind": kind, "location": location, "at": crate::v2::time(ago(seconds)),
+        let found = json!({ "kind": kind, "location": location, "at": crate::json::time(ago(seconds)),
             "length_seconds": 1.5, "summary": "" });
         let event = json!({ "sequence": seconds, "kind": "break", "break": found });
         api.mesh.past.lock().unwrap().push(stored(ago(seconds), event));

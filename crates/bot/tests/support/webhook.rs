@@ -105,6 +105,7 @@ fn receive(
     }
     store.lock().unwrap().push(message);
     let Answer { delay, status, body } = answer;
+    #[expect(clippy::disallowed_methods, reason = "this receiver is slow on purpose")]
     std::thread::sleep(delay);
     let response = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
     reader.get_mut().write_all(response.as_bytes()).ok()
