@@ -32,7 +32,7 @@ use canary_insight::{Assessment, DueAlert, Id, IncidentState, MessageKind};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::outbound::{FailureThrottle, Link, PostError};
+use crate::outbound::{CONNECT_TIMEOUT, FailureThrottle, Link, PostError};
 use crate::state::Api;
 use counts::AlertCounts;
 use deliveries::Deliveries;
@@ -132,7 +132,7 @@ impl Sender<'_> {
         let forgets = self.receiver.protocol == AlertProtocol::Alertmanager;
         // A program that embeds the bot may not have reviewed the options. Then the defaults apply.
         let filter = self.receiver.filter().unwrap_or_default();
-        let mut stored = Stored::parse(&source.read_file(&stored::file(share)), share);
+        let mut stored = Stored::parse(&source.read_file(&stored::file(self.receiver)), share);
         let mut planner = share.planner(forgets).with_filter(filter).with_stored(stored.alerts());
         let (mut waiting, mut dropped) = (0, 0);
         let mut look_up = Instant::now();
@@ -175,7 +175,7 @@ impl Sender<'_> {
             if let Some(alerts) = planner.open_alerts(&snapshot)
                 && let Some(text) = stored.update(alerts, &report.open, share)
             {
-                source.write_file(&stored::file(share), text);
+                source.write_file(&stored::file(self.receiver), text);
             }
             // All receivers count together.
             let before = std::mem::replace(&mut waiting, planner.waiting() as u64);
@@ -238,11 +238,14 @@ impl Sender<'_> {
         self.link.connects(&self.receiver.url, &self.receiver.tls).await
     }
 
-    /// Tells the other bots that a message takes long, so that they do not send it, too. A bot whose
-    /// deliveries fail must not hold them up. Never returns.
+    /// Tells the other bots that a message takes long, so that they do not send it, too. A bot that
+    /// cannot connect, or never gets an answer, must not hold them up. Never returns.
     async fn announce_wait(api: &Api, deliveries: &Deliveries, share: Share) -> Infallible {
-        tokio::time::sleep(SENDING_MAX).await;
-        deliveries.set_waiting(share.number(), deliveries.failure(share.number()).is_none());
+        let failure = deliveries.failure(share.number());
+        let may_be_connecting = failure == Some(DeliveryFailure::NoConnection);
+        let pause = if may_be_connecting { CONNECT_TIMEOUT + POLL_INTERVAL } else { SENDING_MAX };
+        tokio::time::sleep(pause).await;
+        deliveries.set_waiting(share.number(), failure != Some(DeliveryFailure::NoAnswer));
         deliveries.publish(&*api.source);
         std::future::pending().await
     }

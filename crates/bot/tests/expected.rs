@@ -114,7 +114,10 @@ fn a_host_that_stays_down_after_a_power_failure_is_reported() {
     let mut bots = mesh_of(&plans);
     let stored = |plan: &Plan| -> u64 {
         let files = std::fs::read_dir(directory.path(&plan.name)).into_iter().flatten().flatten();
-        files.map(|file| file.metadata().map_or(0, |data| data.len())).sum()
+        // The members are in the history, and not in the small files beside it.
+        let history =
+            files.filter(|file| file.path().extension().is_some_and(|of| of == "canary-history"));
+        history.map(|file| file.metadata().map_or(0, |data| data.len())).sum()
     };
     let before: Vec<_> = plans.iter().map(stored).collect();
     let is_stored = || plans.iter().zip(&before).all(|(plan, before)| stored(plan) > *before);

@@ -101,6 +101,39 @@ fn the_running_bot_refuses_a_secret_file_that_only_the_command_can_read() {
 }
 
 #[test]
+fn a_secret_file_that_disappears_is_reported_before_a_restart() {
+    let (directory, webhook) = (Directory::new(), Webhook::start());
+    let key = directory.write("key", "the-key-of-the-pager");
+    let config =
+        format!("alert-url = 'http://{}/hook'\nalert-token-file = '{key}'", webhook.address);
+    let mut plan = plans(1).remove(0);
+    plan.add(&["--config", &directory.write("config.toml", &config)]);
+    let bot = plan.start();
+    bot.wait_for_log(LIMIT, "started");
+    std::fs::remove_file(key).unwrap();
+    wait_for(&bot, &["would_not_start"]);
+}
+
+#[test]
+fn a_test_of_another_file_does_not_reach_the_receiver_of_the_running_bot() {
+    let (directory, webhooks) = (Directory::new(), [Webhook::start(), Webhook::start()]);
+    let [running, tried] =
+        [("config.toml", &webhooks[0]), ("new.toml", &webhooks[1])].map(|(name, webhook)| {
+            let mut plan = plans(1).remove(0);
+            plan.add(&[
+                "--config",
+                &directory.write(name, &format!("alert-url = 'http://{}/hook'", webhook.address)),
+            ]);
+            plan
+        });
+    let bot = running.start();
+    bot.wait_for_log(LIMIT, "started");
+    let tried = Plan { more: tried.more, ..running };
+    assert_exit(&on_host(&tried, &["alert", "test"]), 0, &["has sent the test itself"]);
+    assert_eq!(webhooks.map(|webhook| webhook.texts().len()), [0, 2]);
+}
+
+#[test]
 fn a_delivery_that_fails_is_known_to_every_bot_until_one_works() {
     let (directory, address) = (Directory::new(), free_port_at(own_address()));
     let config =

@@ -318,7 +318,8 @@ fn unmeasured(question: &Question<'_>, there: &History, gaps: &[Range<Wall>]) ->
         let minutes = there.samples.range(Minute::of(*stop).min(Minute::of(gap.start))..);
         let parts = minutes.flat_map(|(minute, _)| there.measured(*minute));
         let mut earlier = parts.take_while(|part| part.start < gap.start);
-        (!earlier.any(|part| part.start > *stop)).then_some(*stop)
+        let was_back = there.starts.iter().any(|start| stop < start && *start < gap.start);
+        (!was_back && !earlier.any(|part| part.start > *stop)).then_some(*stop)
     };
     let stops: Option<Vec<_>> = gaps.iter().map(stop_before).collect();
     let stop = stops.and_then(|stops| stops.last().copied());

@@ -234,6 +234,12 @@ fn a_plan_looks_forward_and_refuses_a_begin_with_two_meanings() {
         ("Fri 2026-12-31 22:00", "2h", "is a Thursday"),
         ("2027-03-28 02:30 Europe/Berlin", "2h", "the clocks change"),
         ("22:00", "1M", "1min for minutes"),
+        ("tonight 02:00", "2h", "2026-12-23 02:00:00"),
+        ("11pm tonight", "2d", "2026-12-22 23:00:00"),
+        ("midnight", "2h", "2026-12-23 00:00:00"),
+        ("tonight 02:00", "2d", "or 2026-12-23 02:00:00 UTC"),
+        ("tonight", "2d", "tomorrow 06:00"),
+        ("in 1M", "2h", "1min for minutes"),
         ("soon", "2h", "tomorrow 06:00"),
     ] {
         let read = when::period(length).and_then(|length| parse_ahead(text, length, NOW));

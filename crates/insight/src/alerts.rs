@@ -156,9 +156,11 @@ impl AlertScheduler {
         messages
     }
 
-    /// Takes over the alerts of the previous run, unless a bot has kept running since then.
+    /// Takes over the alerts of the previous run, unless another bot knows better: it has kept running
+    /// since then, or has started earlier and read its own file.
     fn restore(&mut self, stored: &OpenAlerts, senders: &Senders<'_>, started: Time) {
-        if senders.instances().any(|instance| stored.witnesses.contains(&instance)) {
+        let is_witness = |instance| stored.witnesses.contains(&instance);
+        if senders.instances().any(is_witness) || senders.has_earlier_run(ALERT_START) {
             return;
         }
         for id in &stored.incidents {
@@ -209,6 +211,8 @@ impl AlertScheduler {
             self.alerts.entry(incident.id).or_default();
         }
         let Some(alert) = self.alerts.get_mut(&incident.id) else { return };
+        let Now { time, wall } = assessment.now;
+        alert.end_if_restored_before(time.back(wall.since(incident.since)), time);
         if incident.silence.is_none() && incident.is_open() {
             alert.raise(self.filter.severity(incident), assessment.now.time);
         }

@@ -6,12 +6,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{NodeName, Reader, Row, RowEntry, Snapshot, Time, Topic, put_varint};
+use canary_core::{
+    NodeName, Reader, Record, Row, RowEntry, Snapshot, Time, Topic, Wall, put_varint,
+};
 
 pub use crate::facts::setup::{DeliveryFailure, ProblemKind, SetupProblem};
 
 /// A bot that claims to wait for a receiver for longer than this has stopped publishing.
 const WAITING_MAX: Duration = Duration::from_secs(150);
+/// A row of this age has all entries of its bot.
+const PUBLISHED_AFTER: Duration = Duration::from_secs(3);
 
 /// Digests of the settings that should be equal on all hosts, and the state of their files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,15 +105,23 @@ struct BotSetup<'a> {
     rules: Option<u32>,
     settings: Option<SettingsEntry>,
     failure: Option<DeliveryFailure>,
+    has_receiver: bool,
+    /// Whether its row would show a receiver by now.
+    has_published: bool,
 }
 
 impl<'a> BotSetup<'a> {
-    fn of(name: &'a NodeName, row: &Row, now: Time) -> Self {
+    fn of(node: &'a Record, row: &Row, now: Time) -> Self {
+        // Both times are of the clock of that bot.
+        let uptime = row.frame().wall().since(Wall::from_unix_millis(node.incarnation.0));
+        let (sent, settings) = (row.sent_alerts(), SettingsEntry::of(row));
         Self {
-            name,
-            receivers: row.sent_alerts().map(|sent| sent.receiver),
+            name: &node.name,
+            has_receiver: sent.is_some() || settings.is_some_and(|of| of.receivers != 0),
+            has_published: uptime >= PUBLISHED_AFTER || settings.is_some(),
+            receivers: sent.map(|sent| sent.receiver),
             rules: row.reach().map(|reach| reach.digest),
-            settings: SettingsEntry::of(row),
+            settings,
             failure: DeliveryEntry::of(row, now).and_then(|entry| entry.failure),
         }
     }
@@ -120,9 +132,9 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
     let now = snapshot.now.time;
     let mut bots = Vec::new();
     for member in snapshot.present().filter(|member| member.takes_part) {
-        bots.extend(member.row.as_ref().map(|row| BotSetup::of(&member.record.name, row, now)));
+        bots.extend(member.row.as_ref().map(|row| BotSetup::of(&member.record, row, now)));
     }
-    bots.extend(snapshot.own_row.as_ref().map(|row| BotSetup::of(&snapshot.me.name, row, now)));
+    bots.extend(snapshot.own_row.as_ref().map(|row| BotSetup::of(&snapshot.me, row, now)));
     bots.sort_unstable_by_key(|bot| bot.name);
 
     let would_not_start = |bot: &BotSetup<'_>| bot.settings.is_some_and(|of| of.would_not_start);
@@ -148,12 +160,15 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
 }
 
 fn of_receivers(bots: &[BotSetup<'_>]) -> (ProblemKind, Vec<NodeName>) {
-    let senders = names(bots, |bot| bot.receivers.is_some());
+    let senders = names(bots, |bot| bot.has_receiver);
+    let lacks_receiver = |bot: &BotSetup<'_>| !bot.has_receiver && bot.has_published;
+    let is_known = bots.iter().all(|bot| bot.has_receiver || bot.has_published);
     match senders.len() {
+        0 | 1 if !is_known => (ProblemKind::NoReceiver, Vec::new()),
         0 => (ProblemKind::NoReceiver, names(bots, |_| true)),
         1 if bots.len() > 1 => (ProblemKind::OneReceiver, senders),
         _ => {
-            let mut others = names(bots, |bot| bot.receivers.is_none());
+            let mut others = names(bots, lacks_receiver);
             others.extend(unusual(bots, |bot| bot.receivers));
             others.extend(unusual(bots, |bot| Some(bot.receivers.and(bot.settings)?.receivers)));
             others.sort_unstable();

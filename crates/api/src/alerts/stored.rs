@@ -4,33 +4,39 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use canary_core::Instance;
+use canary_core::{Instance, stable_hash};
 use canary_insight::{Id, IncidentState, OpenAlerts};
 use serde::{Deserialize, Serialize};
 
+use super::receiver::AlertReceiver;
 use super::share::Share;
 use crate::json::Incident;
 
 /// The contents of the file.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(super) struct Stored {
-    receivers: u64,
     /// See [`OpenAlerts`].
     witnesses: Vec<u64>,
     /// The incident of each open alert, if this bot has seen it.
     open: BTreeMap<u64, Option<Incident>>,
 }
 
-/// The name of the file.
-pub(super) fn file(share: Share) -> String {
-    format!("alerts-{}", share.id(Id(0)).0)
+/// The name of the file. It stays the same if other receivers are added or removed.
+pub(super) fn file(receiver: &AlertReceiver) -> String {
+    let key = receiver.url.option("token-file").unwrap_or_default();
+    format!("alerts-{:016x}", receiver.id() ^ stable_hash(key.bytes()))
 }
 
 impl Stored {
-    /// A file that is damaged, or was written for other receivers, has no alerts.
+    /// A damaged file has no alerts.
     pub(super) fn parse(text: &str, share: Share) -> Self {
-        let stored = serde_json::from_str::<Self>(text).ok();
-        stored.filter(|stored| stored.receivers == share.group).unwrap_or_default()
+        let Self { witnesses, open } = serde_json::from_str(text).unwrap_or_default();
+        // The receiver may have another share now.
+        let renumber = |(id, incident): (u64, Option<Incident>)| {
+            let exact = incident.as_ref().and_then(|of| u64::from_str_radix(&of.id, 16).ok());
+            (share.id(Id(exact.unwrap_or(id))).0, incident)
+        };
+        Self { witnesses, open: open.into_iter().map(renumber).collect() }
     }
 
     pub(super) fn alerts(&self) -> OpenAlerts {
@@ -59,7 +65,6 @@ impl Stored {
             }
             self.open.insert(id.0, incident);
         }
-        self.receivers = share.group;
         self.witnesses = alerts.witnesses.iter().map(|instance| instance.0).collect();
         has_changed.then(|| serde_json::to_string(self).ok())?
     }
@@ -105,8 +110,8 @@ mod tests {
         restored.describe(&mut orphan);
         assert_eq!((orphan.id, orphan.since), (incident.id, incident.since));
         assert_eq!(Incident::of(&orphan).headline, "A check failed: tcp:db:5432");
-        for (text, group) in [(&text[..], 2), (&text[1..], 1)] {
-            assert_eq!(Stored::parse(text, Share { group, ..share }).alerts().incidents, []);
-        }
+        assert_eq!(Stored::parse(&text[1..], share).alerts().incidents, []);
+        let only_receiver = Share { group: 2, number: None };
+        assert_eq!(Stored::parse(&text, only_receiver).alerts().incidents, [incident.id]);
     }
 }

@@ -95,9 +95,13 @@ pub(crate) async fn test_all(api: &Api, deliveries: &Deliveries) -> Vec<Receiver
         deliveries.set_failure(share.number(), result.as_ref().err().map(super::failure_of));
         ReceiverTest::of(receiver, result.map_err(|problem| problem.why))
     };
+    let shares: Vec<_> = deliveries.receivers.iter().flat_map(Share::all).collect();
     let mut tests = Vec::new();
-    for receiver in deliveries.receivers.iter().flat_map(Share::all) {
-        tests.push(test(receiver));
+    // The results have the order of the settings.
+    for receiver in deliveries.receivers.iter().flat_map(AlertReceiver::all) {
+        for share in shares.iter().filter(|(of, _)| std::ptr::eq(*of, receiver)) {
+            tests.push(test(*share));
+        }
     }
     futures_util::future::join_all(tests).await
 }

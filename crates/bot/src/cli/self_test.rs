@@ -13,13 +13,16 @@ use super::invocation::{FAILED, chosen, drive, print, refuse, request, server};
 use crate::client::local_bot::{self, Access};
 use crate::client::{AskError, Server};
 use crate::command::error::RunError;
+use crate::command::setup::uncopied_files;
 use crate::daemon::log;
 use crate::settings::Settings;
 use crate::settings::changes::UNREADABLE_REMEDY;
 use crate::settings::secrets::Secrets;
-use crate::settings::sources::{Origin, SettingError, Sources};
+use crate::settings::sources::{Given, Origin, SettingError, Sources};
 use crate::text::printable;
 
+/// A test with one of these flags is not about the running bot.
+const RECEIVER_SETTINGS: [&str; 3] = ["alert-url", "alert-token-file", "push-ca-cert-path"];
 /// The bot gives up a test before this command does.
 const ANSWER_TIMEOUT: Duration = TEST_TIMEOUT.saturating_add(Duration::from_secs(10));
 
@@ -27,8 +30,11 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
     let sources = local_bot::sources(matches, &mut problems);
     let settings = Settings::parse(&sources, problems);
-    if sources.get("alert-url").is_some_and(|given| matches!(given.origin, Origin::Flag(_))) {
-        return test_here(settings, "--alert-url is given");
+    let origin = |name| sources.get(name).map(|given| &given.origin);
+    for name in RECEIVER_SETTINGS {
+        if let Some(flag @ Origin::Flag(_)) = origin(name) {
+            return test_here(settings, &format!("{flag} is given"));
+        }
     }
     if chosen(matches, "server").is_some_and(|server| !server.is_empty()) {
         let server = server(matches, Access::Operate)?;
@@ -38,6 +44,9 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server =
         settings.as_ref().map_or_else(|_| local_bot::server(Access::Read), local_bot::described);
     match request(server.get(Setup::PATH)) {
+        Ok(setup) if is_for_another_bot(&sources, settings.as_ref().ok(), &setup) => {
+            test_here(settings, "the bot on this host runs with other settings than the given ones")
+        }
         Ok(setup) => test_at(server, &setup, settings.as_ref().ok()),
         Err(RunError::Ask(AskError::Nowhere { .. })) => {
             test_here(settings, "no bot runs on this host")
@@ -46,6 +55,24 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             test_here(settings, &format!("the bot on this host cannot be asked ({error})"))
         }
     }
+}
+
+/// Whether the user tries out another file, or receivers in a variable of the shell.
+fn is_for_another_bot(sources: &Sources, settings: Option<&Settings>, setup: &Setup) -> bool {
+    let here = settings.and_then(|settings| settings.alerts.as_ref()).map(|(all, _)| all);
+    let of_shell = |given: &Given| matches!(&given.origin, Origin::Variable(name) if std::env::var_os(name).is_some());
+    let has_other_file = sources.get("config").is_some() && !is_file_of(sources, setup);
+    let has_other_variable = sources.get("alert-url").is_some_and(of_shell)
+        && receivers_digest(here) != setup.receivers_digest;
+    has_other_file || has_other_variable
+}
+
+/// Whether a bot was started with the file of these settings.
+fn is_file_of(sources: &Sources, setup: &Setup) -> bool {
+    let given = sources.get("config").and_then(|given| given.values.last());
+    let real = |path: &str| Path::new(path).canonicalize().ok();
+    let used = setup.config_file.as_deref().and_then(real);
+    used.is_some() && used == real(given.map_or(local_bot::CONFIG, String::as_str))
 }
 
 /// Lets a running bot send the test. It fails, too, if that bot has other receivers than `settings`.
@@ -105,11 +132,12 @@ fn test_here(
         return Ok(refuse(&[SettingError(words)]));
     };
     let (mesh, name) = (&settings.config.mesh_name, &settings.name);
-    let mut has_all_accepted = true;
+    let mut tests = Vec::new();
     for receiver in receivers.all() {
         let result = drive(async { Ok(receiver.test(mesh, name, crate::VERSION).await) })?;
-        has_all_accepted &= show(&[ReceiverTest::of(receiver, result)])?;
+        tests.push(ReceiverTest::of(receiver, result));
     }
+    let has_all_accepted = show(&tests)?;
     log::say(format!(
         "canary-bot: {why}, so this command has sent the test itself; a bot may have another user, other files or another proxy"
     ));
@@ -118,8 +146,12 @@ fn test_here(
 
 /// Prints the answers, and returns whether all receivers have accepted the test.
 fn show(tests: &[ReceiverTest]) -> Result<bool, RunError> {
-    for ReceiverTest { receiver, answers, problem } in tests {
-        let url = printable(receiver);
+    for (ReceiverTest { receiver, answers, problem }, number) in tests.iter().zip(1..) {
+        let mut url = printable(receiver);
+        // The path of a URL may be a secret, and is not shown.
+        if tests.iter().filter(|other| other.receiver == *receiver).count() > 1 {
+            url = format!("{url} (receiver {number})");
+        }
         for (message, answer) in ["the test alert", "its end"].iter().zip(answers) {
             print(|out| writeln!(out, "{url} accepted {message}: {}", printable(answer)))?;
         }
@@ -135,7 +167,14 @@ fn show(tests: &[ReceiverTest]) -> Result<bool, RunError> {
 
 /// Ends the check of valid settings. If it `asks` the running bot, that one may still refuse them.
 pub(super) fn conclude_check(sources: &Sources, mut settings: Settings, asks: bool) -> ExitCode {
-    if asks && let Some(setup) = review_of_running(sources, &settings) {
+    let uncopied = if asks { uncopied_files(sources) } else { Vec::new() };
+    if !uncopied.is_empty() {
+        return refuse(&uncopied);
+    }
+    if asks
+        && let Ok(setup) = request(local_bot::described(&settings).get(Setup::PATH))
+        && is_file_of(sources, &setup)
+    {
         let refusal = |error: &String| {
             let error = printable(error);
             SettingError(format!(
@@ -155,13 +194,4 @@ pub(super) fn conclude_check(sources: &Sources, mut settings: Settings, asks: bo
     }
     log::say("canary-bot: the configuration works".to_owned());
     ExitCode::SUCCESS
-}
-
-/// The review of the running bot, if it was started with the file of these settings.
-fn review_of_running(sources: &Sources, settings: &Settings) -> Option<Setup> {
-    let given = sources.get("config").and_then(|given| given.values.last());
-    let checked = Path::new(given.map_or(local_bot::CONFIG, String::as_str)).canonicalize().ok()?;
-    let setup: Setup = request(local_bot::described(settings).get(Setup::PATH)).ok()?;
-    let used = Path::new(setup.config_file.as_ref()?).canonicalize().ok()?;
-    (used == checked).then_some(setup)
 }

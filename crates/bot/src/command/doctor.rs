@@ -78,6 +78,11 @@ impl<W: Write> FindingWriter<'_, W> {
         self.about_settings(&settings, &guard).map_err(RunError::Stdout)?;
         self.about_host(&settings).await.map_err(RunError::Stdout)?;
         let runs = self.about_ports(&settings, &guard).await.map_err(RunError::Stdout)?;
+        if runs == Runs::Nothing && super::setup::is_service_down() {
+            let remedy = "journalctl -u canary-bot says why; `sudo canary-bot init` starts it with its settings";
+            self.warn("service", "it is enabled, and does not run", remedy)
+                .map_err(RunError::Stdout)?;
+        }
         let known = rules::known_nodes(&settings, runs).await;
         let nodes =
             self.about_targets(&settings, &guard, runs, &known).await.map_err(RunError::Stdout)?;

@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use aws_lc_rs::digest::{Context, SHA256};
+use canary_api::json::Setup;
 use canary_core::{Failure, Target};
 use canary_net::Guard;
 use canary_node::{Prober, Unmeasured, WayBack};
@@ -25,8 +26,10 @@ use self::changes::{Changes, PRIVATE};
 pub(crate) use self::error::SetupError;
 use self::invitation::Invitation;
 use self::plan::Plan;
-pub(crate) use self::plan::{MESH_TOKEN, is_set_up};
+pub(crate) use self::plan::{MESH_TOKEN, is_set_up, uncopied_files};
 use self::service::Service;
+pub(crate) use self::service::is_service_down;
+use crate::client::AskError;
 use crate::client::local_bot::{self, Access};
 use crate::command::inspect::{is_own_target, local, own_target, remedy, resolved};
 use crate::command::required::{Directions, Required};
@@ -89,6 +92,8 @@ pub(crate) async fn run(
         true => local_bot::server(Access::Read).verdict(None).await.ok().map(|reply| reply.shape),
         false => None,
     };
+    let review = async { local_bot::server(Access::Read).get::<Setup>(Setup::PATH).await };
+    let is_outdated = is_active && review.await.is_ok_and(|setup| setup.needs_restart);
     if is_active && !is_set_up() {
         return Err(SetupError::Runs);
     }
@@ -126,7 +131,7 @@ pub(crate) async fn run(
             .map_err(|error| SetupError::Write(CHECKSUM.into(), error))?;
         let Some(service) = &service else { return Ok(None) };
         is_started = true;
-        service.start(!changes.files().is_empty()).map_err(SetupError::Service)?;
+        service.start(is_outdated || !changes.files().is_empty()).map_err(SetupError::Service)?;
         if let Some(address) = local_bot::other_address(&Api::of(&settings)) {
             settings = settings.clone().moved_to(address);
         }
@@ -141,7 +146,8 @@ pub(crate) async fn run(
     };
     let written = changes.files();
     let was_ready = |service: &Service| service.was_active && service.was_enabled;
-    let has_started = service.as_ref().is_some_and(|of| !written.is_empty() || !was_ready(of));
+    let has_started =
+        service.as_ref().is_some_and(|of| is_outdated || !written.is_empty() || !was_ready(of));
     let error = match applied {
         Ok(status) => return Ok(Done { settings, invitation, written, has_started, status }),
         Err(error) => Box::new(error),
@@ -366,6 +372,7 @@ async fn verdict(settings: &Settings, has_peer: bool) -> Result<Status, SetupErr
             }
             Ok((verdict, status)) if is_late || verdict.pairs.unknown == 0 => return Ok(status),
             Ok(_) => String::new(),
+            Err(AskError::Nowhere { .. }) => "the bot has ended after its start".to_owned(),
             Err(error) => canary_net::with_causes(&error),
         };
         if is_late {

@@ -4,13 +4,15 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use canary_net::{Alarm, LogThrottle};
-use canary_node::Reader;
+use canary_node::{Reader, Seed};
 use tracing::error;
 
 use crate::settings::{Join, Settings, own_address};
 
 /// How often the address of this host is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// For a bot without targets, so many of its former peers stand for them.
+const FORMER_PEERS_MAX: usize = 4;
 
 /// Waits until the bot should move to another address, if the operator configured none. If a
 /// configured address no longer exists, logs an error. This blocks its thread.
@@ -40,9 +42,13 @@ pub(super) async fn changed(settings: Settings, reader: Reader) -> IpAddr {
             continue;
         }
         let is_lost = is_gone || current.is_loopback() || own_address::is_passing(current);
-        let is_alone = reader.snapshot().present().next().is_none();
-        let found = if is_lost || is_alone && seeds.is_empty() {
+        let snapshot = reader.snapshot();
+        let is_alone = snapshot.present().next().is_none();
+        let found = if is_lost || seeds.is_empty() && snapshot.nodes().next().is_none() {
             Some(fresh(&settings))
+        } else if is_alone && seeds.is_empty() {
+            let former = snapshot.nodes().map(|node| Seed::Fixed(node.record.target.clone()));
+            own_address::towards_targets(&Vec::from_iter(former.take(FORMER_PEERS_MAX)))
         } else if is_alone {
             own_address::towards_targets(seeds).filter(|found| Some(*found) != unused.flatten())
         } else {

@@ -1,16 +1,18 @@
 //! Finds out whether the files of a running bot have other settings than those in force.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use canary_api::FileReview;
 use canary_core::stable_hash;
-use canary_net::files::copy_name;
+use canary_net::files::{self, copy_name};
 use canary_node::Check;
 
 use super::flags::FLAGS;
-use super::sources::{Origin, Sources, variables_beside, written_beside};
+use super::named_files::NamedFiles;
+use super::sources::{Origin, SettingError, Sources, variables_beside, written_beside};
 use super::{Settings, named_files};
 
 /// The advice for settings that work for a command, and not for the running bot.
@@ -24,6 +26,8 @@ pub(crate) struct ConfigFiles {
     started_with: Sources,
     /// The state of the files that systemd reads for the bot, at its start.
     handed_over: Vec<Option<Stamp>>,
+    /// The files that it could read then, each with whether it saw more than a copy.
+    readable: BTreeMap<PathBuf, bool>,
 }
 
 /// Shows a change of a file that the bot may not read.
@@ -39,7 +43,10 @@ impl ConfigFiles {
     pub(crate) fn of(sources: &Sources) -> Option<Self> {
         let path = std::path::absolute(sources.get("config")?.values.last()?).ok()?;
         let handed_over = handed_over(&path, sources);
-        path.is_file().then(|| Self { path, started_with: sources.clone(), handed_over })
+        let named = named_files::all(sources).into_iter().flat_map(|named| named.paths);
+        let readable = named.map(PathBuf::from).filter(|path| files::read(path, 0).is_ok());
+        let readable = readable.map(|path| (path.clone(), path.exists())).collect();
+        path.is_file().then(|| Self { path, started_with: sources.clone(), handed_over, readable })
     }
 
     /// Reads the files again. This blocks for as long as their file system does.
@@ -57,16 +64,37 @@ impl ConfigFiles {
         }
         let differs = |name| values(&sources, name) != values(&self.started_with, name);
         let has_changed = !problems.is_empty() || FLAGS.iter().any(|flag| differs(flag.name));
-        let errors = match has_changed {
+        let mut errors = match has_changed {
             true => Settings::parse(&sources, problems).err().unwrap_or_default(),
             false => Vec::new(),
         };
+        if errors.is_empty() {
+            errors = self.unreadable_files(&sources);
+        }
         FileReview {
             path: Some(self.path.display().to_string()),
             needs_restart: has_changed
                 || handed_over(&self.path, &self.started_with) != self.handed_over,
             errors: errors.iter().map(ToString::to_string).collect(),
         }
+    }
+
+    /// The files that the bot could read at its start, and could not read at the next one.
+    fn unreadable_files(&self, sources: &Sources) -> Vec<SettingError> {
+        let mut errors = Vec::new();
+        for NamedFiles { origin, paths } in named_files::all(sources) {
+            let needed =
+                paths.iter().map(Path::new).filter(|path| self.readable.contains_key(*path));
+            for path in needed {
+                // The bot still reads the copy of a file that is gone.
+                let is_gone = self.readable[path] && !path.exists();
+                let gone = is_gone.then(|| io::ErrorKind::NotFound.into());
+                if let Some(error) = files::read(path, 0).err().or(gone) {
+                    errors.push(SettingError(format!("{origin}: a file cannot be read: {error}")));
+                }
+            }
+        }
+        errors
     }
 }
 

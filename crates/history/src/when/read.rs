@@ -258,6 +258,8 @@ pub(super) fn words(text: &str) -> Vec<String> {
         let (hour, half) = word.split_at_checked(word.len().saturating_sub(2)).unwrap_or_default();
         let is_half = half == "am" || half == "pm";
         match (word, words.last_mut()) {
+            // With a day, it may be its begin or its end.
+            ("midnight", None) if lower.trim() == word => words.push("00:00".to_owned()),
             ("noon", _) => words.push("12:00".to_owned()),
             ("am" | "pm", Some(hour)) if part(hour, 12).is_some() => *hour += &format!(":00{half}"),
             _ if is_half && part(hour, 12).is_some() => words.push(format!("{hour}:00{half}")),
@@ -308,7 +310,8 @@ fn one(text: &str) -> Option<Written> {
         let has_year = words.iter().any(|word| year(word).is_some());
         words.extend(after.pop_if(|word| has_month && !has_year && year(word).is_some()));
         // Shorter words may be the names of nodes that follow in a command.
-        let is_day = |word: &mut &str| word.ends_with("day") || *word == "tomorrow";
+        let is_day =
+            |word: &mut &str| word.ends_with("day") || ["tomorrow", "tonight"].contains(word);
         words.extend(after.pop_if(is_day));
         match after[..] {
             [] => {}
@@ -339,6 +342,10 @@ fn one(text: &str) -> Option<Written> {
     }
     if words.len() > 1 && weekday(words[0]).is_some() {
         written.weekday = weekday(words.remove(0));
+    }
+    // The small hours of a night belong to the next day.
+    if words == ["tonight"] && written.time? < 12 * HOUR {
+        words.clear();
     }
     written.day = day(&words, &mut written.meanings)
         .filter(|day| *day != Day::Any || written.time.is_some())?;
@@ -386,7 +393,11 @@ fn relative(text: &str, meanings: &mut Option<String>) -> Option<Day> {
 
 /// Grafana and the settings read `1M` as a month. Without other units, it may also be a minute.
 pub(super) fn minutes_or_months(text: &str) -> Option<String> {
-    let text = text.trim().trim_start_matches(['+', '-']).trim_end_matches("ago");
+    let text = text
+        .trim()
+        .trim_start_matches("in ")
+        .trim_start_matches(['+', '-'])
+        .trim_end_matches("ago");
     let number: u32 = text.trim().strip_suffix('M')?.trim().parse().ok()?;
     Some(format!("write {number}min for minutes, or {number}mo for months"))
 }

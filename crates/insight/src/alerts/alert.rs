@@ -17,6 +17,8 @@ const REPEATERS: usize = 2;
 const BOTS_DIFFER_BY: Duration = Duration::from_secs(5);
 /// An alert is raised no sooner after its opening, so that other bots tell the two messages apart.
 const RAISED_AFTER: Duration = ALERT_TURN.saturating_add(BOTS_DIFFER_BY);
+/// A bot measures a fault that has outlasted its restart within this time.
+const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(12);
 
 /// The kind of a message about an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +67,8 @@ pub(super) struct AlertState {
     /// This bot tried to open the alert, and no bot has done so. It still opens it, and then ends it,
     /// if the incident is over: otherwise no person would learn of one that cut off the receiver.
     pub(super) is_owed: bool,
+    /// When this bot started, if it knows the alert only from its file and has not seen the incident.
+    restored_at: Option<Time>,
 }
 
 /// The position of this bot among those that could send a message about one incident.
@@ -192,6 +196,16 @@ impl AlertState {
             let at = started.back(ALERT_REMEMBERED);
             self.restart(LatestMessage { at, is_open: true, is_mine: false }, started);
             self.known_at = started;
+            self.restored_at = Some(started);
+        }
+    }
+
+    /// Ends a restored alert without a message if its fault began well after the restart. The file
+    /// may be outdated, and must not hide a new fault.
+    pub(super) fn end_if_restored_before(&mut self, fault_began: Time, now: Time) {
+        if self.restored_at.take().is_some_and(|at| fault_began.since(at) > FOUND_AGAIN_WITHIN) {
+            let at = fault_began.back(BOTS_DIFFER_BY);
+            self.restart(LatestMessage { at, is_open: false, is_mine: true }, now);
         }
     }
 

@@ -1,20 +1,20 @@
 //! The bots that send alerts to the same receiver, and their order for each incident.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use canary_core::{Instance, NodeName, SentAlert, SentAlerts, Snapshot, stable_hash};
+use canary_core::{Instance, NodeName, Record, SentAlert, SentAlerts, Snapshot, stable_hash};
 
 use crate::incident::Id;
 
 /// This bot, and the others that have the same receiver.
 pub(super) struct Senders<'a> {
-    me: &'a NodeName,
+    me: &'a Record,
     others: Vec<OtherSender<'a>>,
 }
 
 struct OtherSender<'a> {
-    name: &'a NodeName,
-    instance: Instance,
+    record: &'a Record,
     published: SentAlerts,
 }
 
@@ -25,16 +25,22 @@ impl<'a> Senders<'a> {
             if let Some(published) = member.row.as_ref().and_then(|row| row.sent_alerts())
                 && published.receiver == receiver
             {
-                let instance = member.record.instance;
-                others.push(OtherSender { name: &member.record.name, instance, published });
+                others.push(OtherSender { record: &member.record, published });
             }
         }
-        Self { me: &snapshot.me.name, others }
+        Self { me: &snapshot.me, others }
     }
 
     /// The present runs of the other bots.
     pub(super) fn instances(&self) -> impl Iterator<Item = Instance> {
-        self.others.iter().map(|other| other.instance)
+        self.others.iter().map(|other| other.record.instance)
+    }
+
+    /// Whether another bot has run for longer than this one by more than `lead`. An incarnation is the
+    /// time of a start in milliseconds.
+    pub(super) fn has_earlier_run(&self, lead: Duration) -> bool {
+        let limit = self.me.incarnation.0.saturating_sub(lead.as_millis() as u64);
+        self.others.iter().any(|other| other.record.incarnation.0 < limit)
     }
 
     /// The alerts that the other bots publish.
@@ -49,8 +55,8 @@ impl<'a> Senders<'a> {
 
     /// How many of the others come before this bot for one incident (rendezvous hashing).
     pub(super) fn rank(&self, incident: Id) -> usize {
-        let own = priority(self.me, incident);
-        self.others.iter().filter(|other| priority(other.name, incident) > own).count()
+        let own = priority(&self.me.name, incident);
+        self.others.iter().filter(|other| priority(&other.record.name, incident) > own).count()
     }
 }
 

@@ -645,6 +645,20 @@ fn an_alert_is_sent_once_and_gets_its_end_whichever_bots_restart() {
 }
 
 #[test]
+fn an_outdated_file_does_not_hide_a_fault_that_begins_after_the_restart() {
+    let mut play = Play::new(1, false);
+    play.show(true);
+    play.pass(60);
+    play.restart(0, play.open_alerts(0));
+    play.pass(30);
+    let since = play.now().wall;
+    let new =
+        [Arc::new(Incident { since, ..Incident::clone(&incident(true, Severity::Critical)) })];
+    let messages = play.next(&new, &[]);
+    assert_eq!(Vec::from_iter(messages.iter().map(|message| message.kind)), [Opened]);
+}
+
+#[test]
 fn a_bot_that_was_off_while_an_alert_ended_does_not_end_it_again() {
     let mut play = Play::new(3, false);
     play.show(true);

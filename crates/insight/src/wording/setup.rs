@@ -22,7 +22,8 @@ impl SetupProblem {
                  Run `canary-bot config check` there."
             ),
             ProblemKind::NeedsRestart => format!(
-                "The settings on {nodes} have changed, and are not in force. Restart the {bot}."
+                "The settings on {nodes} have changed, and are not in force. \
+                 Run `canary-bot config check` there, and restart the {bot}."
             ),
             ProblemKind::NoReceiver => "No bot has a receiver of alerts. Give all bots \
                 --alert-url, unless Prometheus alerts on their metrics."

@@ -1,6 +1,7 @@
 //! The settings and the files that a host is to get. Making a plan changes nothing.
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use canary_net::Token;
@@ -60,6 +61,28 @@ fn environment() -> PathBuf {
 /// Whether `init` or `join` has set up this host.
 pub(crate) fn is_set_up() -> bool {
     auto().exists() && Path::new(MESH_TOKEN).exists()
+}
+
+/// The files that only root can read, and of which the service would get no copy at its next start.
+pub(crate) fn uncopied_files(sources: &Sources) -> Vec<SettingError> {
+    let is_of_service = sources.get("config").is_none_or(|given| given.values == [CONFIG]);
+    let drop_in = std::fs::read_to_string(service::DROP_IN).ok();
+    let Some(drop_in) = drop_in.filter(|_| is_of_service) else { return Vec::new() };
+    let lacks_copy = |path: &String| {
+        let is_private =
+            std::fs::metadata(path).is_ok_and(|file| file.uid() == 0 && file.mode() & 0o044 == 0);
+        let is_copied = drop_in.contains(&format!(":{}\n", path.replace('%', "%%")));
+        is_private && !is_copied && path != TOKEN && !path.starts_with("/run/credentials")
+    };
+    let named = named_files::all(sources).into_iter();
+    let uncopied = named.filter(|named| named.paths.iter().any(lacks_copy));
+    let problem = |NamedFiles { origin, .. }| {
+        SettingError(format!(
+            "{origin} names a file that the service may not read, so it would not start; \
+             `sudo canary-bot init` gives it a copy, and keeps all settings"
+        ))
+    };
+    uncopied.map(problem).collect()
 }
 
 impl Plan {

@@ -19,6 +19,7 @@ Environment=MESH_MESH_TOKEN_FILE=/run/credentials/%n/mesh-token
 LoadCredential=operator-token:/etc/canary-bot/operator-token
 Environment=MESH_OPERATOR_TOKEN_FILE=/run/credentials/%n/operator-token
 ";
+const PACKAGED_UNIT: &str = include_str!("../../../../../deploy/systemd/canary-bot.service");
 /// The directories that systemd makes for the history. The first one is a link to the second one.
 const STATE: [&str; 2] = ["/var/lib/canary-bot", "/var/lib/private/canary-bot"];
 
@@ -39,13 +40,18 @@ pub(super) fn has_unit() -> bool {
 /// The unit of the package, for a program at another path.
 pub(super) fn unit(program: &Path) -> String {
     let program = program.display().to_string().replace('%', "%%");
-    include_str!("../../../../../deploy/systemd/canary-bot.service")
-        .replace("ExecStart=/usr/bin/canary-bot", &format!("ExecStart=\"{program}\""))
+    PACKAGED_UNIT.replace("ExecStart=/usr/bin/canary-bot", &format!("ExecStart=\"{program}\""))
 }
 
 /// The text of [`DROP_IN`] for a service that also needs copies of these files.
 pub(super) fn drop_in(files: &BTreeSet<PathBuf>) -> String {
     let mut text = CREDENTIALS.to_owned();
+    // A unit that an earlier release has written does not tell a restart from a stop.
+    if std::fs::read_to_string(UNIT).is_ok_and(|unit| !unit.contains("RuntimeDirectory=")) {
+        let is_lacking =
+            |line: &&str| line.starts_with("ExecStop=") || line.starts_with("RuntimeDirectory=");
+        text.extend(PACKAGED_UNIT.split_inclusive('\n').filter(is_lacking));
+    }
     if !files.is_empty() {
         let _ = writeln!(text, "Environment={COPIES}=/run/credentials/%n");
     }
@@ -55,6 +61,11 @@ pub(super) fn drop_in(files: &BTreeSet<PathBuf>) -> String {
         let _ = writeln!(text, "SetCredential={name}:\\n\nLoadCredential={name}:{path}");
     }
     text
+}
+
+/// Whether the service should run, and does not.
+pub(crate) fn is_service_down() -> bool {
+    Service::find().is_some_and(|service| service.was_enabled && !service.was_active)
 }
 
 impl Service {
