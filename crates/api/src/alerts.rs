@@ -32,7 +32,7 @@ use canary_insight::{Assessment, DueAlert, Id, IncidentState, MessageKind};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::outbound::{CONNECT_TIMEOUT, FailureThrottle, Link, PostError};
+use crate::outbound::{FailureThrottle, Link, PostError};
 use crate::state::Api;
 use counts::AlertCounts;
 use deliveries::Deliveries;
@@ -240,12 +240,16 @@ impl Sender<'_> {
 
     /// Tells the other bots that a message takes long, so that they do not send it, too. A bot that
     /// cannot connect, or never gets an answer, must not hold them up. Never returns.
-    async fn announce_wait(api: &Api, deliveries: &Deliveries, share: Share) -> Infallible {
-        let failure = deliveries.failure(share.number());
-        let may_be_connecting = failure == Some(DeliveryFailure::NoConnection);
-        let pause = if may_be_connecting { CONNECT_TIMEOUT + POLL_INTERVAL } else { SENDING_MAX };
-        tokio::time::sleep(pause).await;
-        deliveries.set_waiting(share.number(), failure != Some(DeliveryFailure::NoAnswer));
+    async fn announce_wait(
+        api: &Api,
+        deliveries: &Deliveries,
+        share: Share,
+        may_arrive: bool,
+    ) -> Infallible {
+        // After a failure, the other bots are about to try again, too.
+        let has_failed = deliveries.failure(share.number()).is_some();
+        tokio::time::sleep(if has_failed { POLL_INTERVAL } else { SENDING_MAX }).await;
+        deliveries.set_waiting(share.number(), may_arrive);
         deliveries.publish(&*api.source);
         std::future::pending().await
     }
@@ -297,6 +301,13 @@ impl Sender<'_> {
             self.next = Instant::now() + pause;
             return Sent::Paused(pause);
         }
+        let may_arrive = match self.failure() {
+            Some(DeliveryFailure::NoAnswer) => false,
+            Some(DeliveryFailure::NoConnection) => {
+                tokio::time::timeout(POLL_INTERVAL, self.connects()).await == Ok(true)
+            }
+            _ => true,
+        };
         let page = receiver.page().or_else(|| self.own_page(snapshot));
         let from = Reporter {
             checks: snapshot.checks().into_keys().collect(),
@@ -306,7 +317,7 @@ impl Sender<'_> {
         };
         let answer = tokio::select! {
             answer = receiver.send(message, &from, api.version, &mut self.link) => answer,
-            never = Self::announce_wait(api, deliveries, share) => match never {},
+            never = Self::announce_wait(api, deliveries, share, may_arrive) => match never {},
         };
         let was_failing = self.failure().is_some();
         self.set_failure(answer.as_ref().err().map(failure_of));

@@ -21,7 +21,7 @@ use tokio::time::{timeout, timeout_at};
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time to resolve a name, to connect, and to open a tunnel and TLS.
-pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time to read a file with credentials.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// A proxy that has not answered after this time may not reach the receiver.

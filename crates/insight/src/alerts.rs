@@ -160,7 +160,7 @@ impl AlertScheduler {
     /// since then, or has started earlier and read its own file.
     fn restore(&mut self, stored: &OpenAlerts, senders: &Senders<'_>, started: Time) {
         let is_witness = |instance| stored.witnesses.contains(&instance);
-        if senders.instances().any(is_witness) || senders.has_earlier_run(ALERT_START) {
+        if senders.instances().any(is_witness) || senders.has_earlier_run(ALERT_START / 2) {
             return;
         }
         for id in &stored.incidents {
@@ -212,7 +212,8 @@ impl AlertScheduler {
         }
         let Some(alert) = self.alerts.get_mut(&incident.id) else { return };
         let Now { time, wall } = assessment.now;
-        alert.end_if_restored_before(time.back(wall.since(incident.since)), time);
+        let began = time.back(wall.since(incident.since));
+        alert.end_if_outdated(began, self.started.unwrap_or(time), time);
         if incident.silence.is_none() && incident.is_open() {
             alert.raise(self.filter.severity(incident), assessment.now.time);
         }

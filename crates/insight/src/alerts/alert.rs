@@ -67,8 +67,8 @@ pub(super) struct AlertState {
     /// This bot tried to open the alert, and no bot has done so. It still opens it, and then ends it,
     /// if the incident is over: otherwise no person would learn of one that cut off the receiver.
     pub(super) is_owed: bool,
-    /// When this bot started, if it knows the alert only from its file and has not seen the incident.
-    restored_at: Option<Time>,
+    /// Whether the alert may come from a file, and this bot has not seen its incident.
+    may_be_outdated: bool,
 }
 
 /// The position of this bot among those that could send a message about one incident.
@@ -187,6 +187,8 @@ impl AlertState {
             let is_raised = self.is_open() && sent.is_open;
             self.restart(LatestMessage { at: sent.at, is_open: sent.is_open, is_mine: false }, now);
             self.severity_sent = if is_raised { Some(Severity::Critical) } else { self.severity };
+            let is_restored = now.since(sent.at) >= ALERT_REMEMBERED;
+            self.may_be_outdated = sent.is_open && !sent.is_seen && is_restored;
         }
     }
 
@@ -196,14 +198,15 @@ impl AlertState {
             let at = started.back(ALERT_REMEMBERED);
             self.restart(LatestMessage { at, is_open: true, is_mine: false }, started);
             self.known_at = started;
-            self.restored_at = Some(started);
+            self.may_be_outdated = true;
         }
     }
 
     /// Ends a restored alert without a message if its fault began well after the restart. The file
     /// may be outdated, and must not hide a new fault.
-    pub(super) fn end_if_restored_before(&mut self, fault_began: Time, now: Time) {
-        if self.restored_at.take().is_some_and(|at| fault_began.since(at) > FOUND_AGAIN_WITHIN) {
+    pub(super) fn end_if_outdated(&mut self, fault_began: Time, started: Time, now: Time) {
+        let is_new = fault_began.since(started) > FOUND_AGAIN_WITHIN;
+        if std::mem::take(&mut self.may_be_outdated) && is_new {
             let at = fault_began.back(BOTS_DIFFER_BY);
             self.restart(LatestMessage { at, is_open: false, is_mine: true }, now);
         }
