@@ -27,12 +27,16 @@ addEnv: []
 # Bots of other clusters or sites to join, such as other.example.net:8081.
 externalPeers: []
 # Services outside the mesh that all bots measure. host: cluster DNS, the API server, Services, kube-proxy and the gateway.
-# Others are dns:NAME, tcp:HOST:PORT, URLs and closed:HOST:PORT. An empty list turns this off.
+# Others are dns:NAME, ping:HOST, tcp:HOST:PORT, URLs and closed:HOST:PORT. An empty list turns this off.
 checks: [host]
 # Pairs that must work, such as "role=spoke->role=hub" or "same:zone". Other pairs are not dialled. If it is empty, all must work.
 reach: []
 # Pairs that must not work, such as "tier=web->tier=db" or "tier=web->tier=db:5432". It wins over reach.
 never: []
+# Further networks to measure, as NAME=PREFIX, such as "storage=10.5.0.0/24". A pod needs an address in each.
+networks: []
+# Measure both IPv4 and IPv6 in a cluster that has both. The family of the pod's first address is the main network.
+dualStack: false
 # Address family to listen on: IPv4 or IPv6 (which listens on both where the node does).
 ipFamily: IPv4
 # Label every bot with the zone and the region of its node. It needs permission to read nodes. If it is off, the bots

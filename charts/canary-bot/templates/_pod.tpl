@@ -40,7 +40,14 @@ spec:
   {{- with .Values.priorityClassName }}
   priorityClassName: {{ . | quote }}
   {{- end }}
-  {{- with .Values.podSecurityContext }}
+  {{- $security := deepCopy (default dict .Values.podSecurityContext) }}
+  {{- $sysctls := default list $security.sysctls }}
+  {{- $pings := contains "ping:" (lower (toJson (list .Values.checks .Values.mesh))) }}
+  {{- /* Kubernetes lists this setting as safe. It concerns only the network of the pod. */}}
+  {{- if and $pings (not .Values.hostNetwork) (not (contains "ping_group_range" (toJson $sysctls))) }}
+  {{- $_ := set $security "sysctls" (append $sysctls (dict "name" "net.ipv4.ping_group_range" "value" "0 2147483647")) }}
+  {{- end }}
+  {{- with $security }}
   securityContext:
     {{- toYaml . | nindent 4 }}
   {{- end }}

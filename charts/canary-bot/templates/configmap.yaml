@@ -18,6 +18,12 @@
 {{- $_ := set $public $name (join "," $rules) }}
 {{- end }}
 {{- end }}
+{{- $networks := concat (default list .Values.networks) (ternary (list "ipv4=0.0.0.0/0" "ipv6=::/0") list (default false .Values.dualStack)) }}
+{{- if and $networks (hasKey $public "MESH_NETWORK") }}
+{{- fail "mesh.MESH_NETWORK is set beside networks or dualStack: remove one of them" }}
+{{- else if $networks }}
+{{- $_ := set $public "MESH_NETWORK" (join "," $networks) }}
+{{- end }}
 {{- /* Released bots refuse MESH_ variables that they do not know, so these have another prefix. */}}
 {{- if include "canary-bot.expectsNodes" . }}
 {{- $_ := set $public "CANARY_DAEMON_SET" (printf "%s/%s" .Release.Namespace (include "canary-bot.fullname" .)) }}

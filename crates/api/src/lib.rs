@@ -31,7 +31,7 @@ pub use metrics::push::{Push, PushProtocol};
 pub use permit::Permit;
 pub use server::serve::serve;
 pub use source::{
-    DetailFuture, FileReview, HistoryState, Messages, PeerMark, Recalled, Recalling, Removing,
-    Routing, Source, Summarizing, Transport,
+    DetailFuture, FileReview, HistoryState, Messages, NetworkSource, PeerMark, Recalled, Recalling,
+    Removing, Routing, Source, Summarizing, Transport,
 };
 pub use v2::{OPENAPI, marks, missing_events, open_at_end};

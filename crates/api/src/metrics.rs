@@ -25,7 +25,9 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use canary_core::{BUCKETS_SECONDS, Histogram, MemberView, NodeName, Pair, Snapshot, Status};
+use canary_core::{
+    BUCKETS_SECONDS, Histogram, MemberView, NodeName, Pair, ServiceCheck, Snapshot, Status,
+};
 use canary_insight::Assessment;
 use canary_insight::silences::Silence;
 use canary_net::Guard;
@@ -250,6 +252,12 @@ const PARTS: &[(Range, Wanted, Write)] = &[
     (Range::Whole, always, |scrape, _, out| of_mesh::planned(scrape, out)),
     (Range::Whole, always, |scrape, _, out| of_bot::bot(scrape, out)),
 ];
+
+/// The label `check`, and the label `name` if the check has one.
+fn check_labels(check: &ServiceCheck) -> Vec<(&'static str, &str)> {
+    let name = check.name().map(|name| ("name", name));
+    [("check", check.without_name())].into_iter().chain(name).collect()
+}
 
 fn always(_: &Metrics) -> bool {
     true

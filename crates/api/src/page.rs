@@ -34,7 +34,7 @@ macro_rules! parts {
 const PARTS: &[(&str, &str)] = parts![
     "address.js" "app.css" "app.js" "bar.js" "board.js" "bot.js" "chart.js" "check.js" "checks.js"
     "colours.js" "dom.js" "earlier.js" "errors.js" "failures.js" "follow.js" "grid.js" "happened.js"
-    "headline.js" "icon.svg" "incidents.js" "layout.js" "matrix.js" "missing.js" "names.js"
+    "headline.js" "icon.svg" "incidents.js" "layout.js" "matrix.js" "missing.js" "names.js" "networks.js"
     "node.js" "others.js" "paint.js" "pair.js" "panel.js" "places.js" "recent.js" "record.js"
     "picture.js" "report.js" "route.js" "selection.js" "signin.js" "strip.js" "table.js" "timeline.js"
     "pulse.js" "uplot.css" "uplot.js" "rules.js" "setup.js" "verdict.js" "words.js" "wrapped.js"

@@ -93,6 +93,10 @@ pub trait Source: Send + Sync + 'static {
     fn add_silence(&self, silence: Silence) {
         drop(silence);
     }
+    /// The further networks of the bot, by name.
+    fn networks(&self) -> Vec<(String, NetworkSource)> {
+        Vec::new()
+    }
     /// The breaks and facts of the pulse.
     fn pulse(&self) -> Arc<canary_insight::pulse::View> {
         Arc::default()
@@ -102,6 +106,23 @@ pub trait Source: Send + Sync + 'static {
     /// Returns the marks that other bots sent since the last call.
     fn peer_marks(&self) -> Vec<PeerMark> {
         Vec::new()
+    }
+}
+
+/// Where the data of a further network comes from.
+#[derive(Clone)]
+pub enum NetworkSource {
+    /// Its own bot.
+    Own(Arc<dyn Source>),
+    /// The main network stands for it.
+    Main,
+    /// This host takes no part in it.
+    Absent,
+}
+
+impl std::fmt::Debug for NetworkSource {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("NetworkSource")
     }
 }
 

@@ -50,6 +50,8 @@ pub(crate) struct Server {
     warnings: Vec<String>,
     /// The longest time until a response is complete.
     timeout: Duration,
+    /// The further network that all requests are about.
+    network: Option<String>,
 }
 
 /// An address at which a bot may listen.
@@ -143,6 +145,7 @@ impl Server {
             ca: Vec::new(),
             warnings: Vec::new(),
             timeout: TIMEOUT,
+            network: None,
         }
     }
 
@@ -209,6 +212,19 @@ impl Server {
     #[must_use]
     pub(crate) fn with_warnings(self, warnings: Vec<String>) -> Self {
         Self { warnings, ..self }
+    }
+
+    /// Selects a further network.
+    #[must_use]
+    pub(crate) fn in_network(self, network: Option<&str>) -> Self {
+        Self { network: network.map(str::to_owned), ..self }
+    }
+
+    /// Adds the selected network to a path or a URL.
+    pub(crate) fn with_network(&self, path: String) -> String {
+        let Some(network) = &self.network else { return path };
+        let mark = if path.contains('?') { '&' } else { '?' };
+        format!("{path}{mark}network={}", encoded(network))
     }
 
     /// Waits longer for responses.
@@ -454,7 +470,7 @@ impl Server {
             DialError::Tls { source, .. } => AskError::Tls { url: url(), why: source },
             DialError::Http { source, .. } => broken(source.into()),
         })?;
-        let path = format!("{}{path}", origin.path().trim_end_matches('/'));
+        let path = self.with_network(format!("{}{path}", origin.path().trim_end_matches('/')));
         let mut request =
             Request::builder().method(method).uri(path).header(header::HOST, origin.authority());
         if let Some(token) = self.token.as_ref().filter(|_| endpoint.gets_token) {

@@ -9,6 +9,7 @@ pub(crate) mod history;
 mod join_targets;
 pub(crate) mod kept;
 pub(crate) mod log;
+pub(crate) mod networks;
 pub(crate) mod restarts;
 pub(crate) mod setup;
 pub(crate) mod silences;
@@ -32,6 +33,7 @@ use tracing::{error, info, warn};
 
 use self::cluster::Kubernetes;
 use self::error::DaemonError;
+use self::networks::Addresses;
 use crate::Content;
 use crate::settings::changes::ConfigFiles;
 use crate::settings::secrets::{Receivers, Secrets, SecretsError};
@@ -52,9 +54,10 @@ pub(crate) enum Ended {
 /// Why one run of the bot ended.
 enum Stop {
     Ended(Ended),
-    /// The address of this host has changed.
+    /// An address of this host has changed.
     Moved {
-        address: IpAddr,
+        /// `None` if it is the one in a further network.
+        address: Option<IpAddr>,
         members: MemberList,
     },
 }
@@ -90,7 +93,7 @@ pub(crate) async fn run(
     if settings.checks.is_empty()
         && std::env::var("CANARY_CHECK").is_ok_and(|check| check == "host")
     {
-        settings.checks.push(canary_node::Check::Host);
+        settings.checks.push(canary_node::Check::Host.into());
     }
     let cluster = tokio::select! {
         cluster = Kubernetes::start(settings.kubernetes_node.take(), &mut settings.labels) => cluster,
@@ -98,13 +101,24 @@ pub(crate) async fn run(
         _ = signals.interrupt.recv() => return Ok(Ended::Well),
     };
     let mut former_members = None;
+    let mut addresses = Addresses::stored(settings.content.history.directory.as_deref());
     loop {
-        match run_at(settings.clone(), files.clone(), former_members, &cluster, &mut signals)
-            .await?
+        addresses = addresses.updated(&settings);
+        match run_at(
+            settings.clone(),
+            files.clone(),
+            former_members,
+            &addresses,
+            &cluster,
+            &mut signals,
+        )
+        .await?
         {
             Stop::Ended(ended) => return Ok(ended),
             Stop::Moved { address, members } => {
-                settings = settings.moved_to(address);
+                if let Some(address) = address {
+                    settings = settings.moved_to(address);
+                }
                 former_members = Some(members);
             }
         }
@@ -116,6 +130,7 @@ async fn run_at(
     settings: Settings,
     files: Option<Arc<ConfigFiles>>,
     former_members: Option<MemberList>,
+    addresses: &Addresses,
     cluster: &Kubernetes,
     signals: &mut Signals,
 ) -> Result<Stop, DaemonError> {
@@ -134,7 +149,8 @@ async fn run_at(
     let builder = builder.platform(cluster.platform());
     let builder =
         builder.checks_worked(kept::worked(settings.content.history.directory.as_deref()));
-    let mut bot = builder.checks(settings.checks.clone(), checks_trusted).start().await?;
+    let builder = builder.check_settings(settings.checks.clone(), checks_trusted);
+    let (mut bot, mut bots, further) = networks::start(builder, &settings, addresses).await?;
     if let Some(members) = former_members.filter(|_| !is_stored) {
         let reader = bot.reader();
         tokio::task::spawn_blocking(move || reader.restore(members));
@@ -155,6 +171,7 @@ async fn run_at(
         version = crate::VERSION,
         "started"
     );
+    addresses.log(&again);
     let is_closed = has_mesh_token || (mode == Mode::Mutual && client_auth == ClientAuth::Required);
     if !is_closed {
         warn!(
@@ -180,6 +197,7 @@ async fn run_at(
         guards.api,
         Content { pushes, alerts, operators: guards.operators, ..settings.content },
         Some(reviews),
+        further,
         stop.clone(),
     );
     let mut serving = run_apart("api", serving).map_err(DaemonError::Thread)?;
@@ -196,27 +214,37 @@ async fn run_at(
     let storing = join_targets::store(again.clone(), bot.reader());
     let storing = stop.clone().run_until_cancelled_owned(storing);
     run_apart("join targets", storing).map(drop).map_err(DaemonError::Thread)?;
-    let moving = stop.clone().run_until_cancelled_owned(address::changed(again, bot.reader()));
+    let moved_further = addresses.clone().changed(again.clone());
+    let moved = address::changed(again, bot.reader());
+    let moving = stop.clone().run_until_cancelled_owned(async {
+        tokio::select! {
+            address = moved => Some(address),
+            () = moved_further => None,
+        }
+    });
     let mut moving = run_apart("address", moving).map_err(DaemonError::Thread)?;
-    let leave = async |bot: Bot| {
+    let leave = async |bot: Bot, bots: Vec<Bot>| {
         let will_return = systemd::will_return();
         info!(will_return, "leaving the mesh");
         systemd::stopping();
-        say_goodbye(bot, will_return).await
+        say_goodbye(bot, bots, will_return).await
     };
     let end = tokio::select! {
-        _ = signals.terminate.recv() => leave(bot).await,
-        _ = signals.interrupt.recv() => leave(bot).await,
+        _ = signals.terminate.recv() => leave(bot, bots).await,
+        _ = signals.interrupt.recv() => leave(bot, bots).await,
         end = bot.ended() => end,
+        () = networks::any_ended(&mut bots) => return Err(DaemonError::Died("network")),
         _ = &mut serving => return Err(DaemonError::Died("api")),
         _ = &mut watching => return Err(DaemonError::Died("secrets")),
         moved = &mut moving => {
             let address = moved.ok().flatten().ok_or(DaemonError::Died("address"))?;
+            if let Some(address) = address {
             warn!(from = %me.target, to = %address, "this host has another address: the bot starts again there");
+            }
             let members = bot.snapshot().member_list();
             // Peers that are still reachable learn that the bot leaves. The others find the new
             // incarnation by themselves.
-            say_goodbye(bot, true).await;
+            say_goodbye(bot, bots, true).await;
             stop.cancel();
             let _ = serving.await;
             return Ok(Stop::Moved { address, members });
@@ -243,12 +271,13 @@ async fn run_at(
     }
 }
 
-/// Leaves the mesh. The others miss a bot that `will_return` if it does not.
-async fn say_goodbye(bot: Bot, will_return: bool) -> End {
+/// Leaves the mesh on all networks. The others miss a bot that `will_return` if it does not.
+async fn say_goodbye(bot: Bot, further: Vec<Bot>, will_return: bool) -> End {
     if let Some(entry) = RowEntry::new(Topic::Returning, vec![1]).filter(|_| will_return) {
         bot.reader().publish_entry(entry, false);
     }
-    bot.leave().await
+    let further: tokio::task::JoinSet<_> = further.into_iter().map(Bot::leave).collect();
+    tokio::join!(bot.leave(), further.join_all()).0
 }
 
 /// A builder for the bot with these settings.

@@ -7,6 +7,7 @@ pub(crate) mod directory;
 pub(crate) mod flags;
 mod lint;
 pub(crate) mod named_files;
+pub(crate) mod networks;
 mod output;
 pub(crate) mod own_address;
 mod parse;
@@ -28,7 +29,7 @@ use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Val
 use canary_net::IpNet;
 use canary_net::origin::Origin;
 use canary_net::tls::{Materials, PlainText};
-use canary_node::{Check, Protocol, Seed};
+use canary_node::{Check, CheckSetting, Protocol, Seed};
 
 use crate::settings::directory::test_directory;
 use crate::settings::sources::environment::ADDED_CHECKS;
@@ -100,9 +101,11 @@ pub(crate) struct Settings {
     /// Where alerts are sent, with the credentials for it.
     pub(crate) alerts: Option<(AlertReceiver, TokenSource)>,
     /// Services outside the mesh that this bot measures.
-    pub(crate) checks: Vec<Check>,
+    pub(crate) checks: Vec<CheckSetting>,
     /// Which nodes must reach each other, and which must not.
     pub(crate) rules: Rules,
+    /// The further networks that this bot measures.
+    pub(crate) networks: Vec<networks::Network>,
     /// The authorities to trust at all of these; the system's authorities if empty.
     pub(crate) push_trust: Materials,
     pub(crate) log: LogSettings,
@@ -221,9 +224,10 @@ impl Settings {
         let content = parser.content();
         let (destinations, alerts) = (parser.destinations(), parser.alerts());
         let rules = parser.rules();
+        let networks = parser.networks();
         let checks = parser.checks();
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
-            || checks.iter().any(Check::is_secure)
+            || checks.iter().filter_map(CheckSetting::check).any(Check::is_secure)
             || alerts.iter().flat_map(|(first, _)| first.all()).any(|one| one.url().is_secure());
         let push_trust = parser.push_trust(is_secure);
         let protocol = parser.choice("mesh-protocol", |value| value.parse().ok());
@@ -276,6 +280,7 @@ impl Settings {
                 alerts,
                 checks,
                 rules,
+                networks,
                 push_trust,
                 log,
                 dry_run,
@@ -429,16 +434,17 @@ impl Parser<'_> {
         given.unwrap_or_else(|| Join::Host(reachable.to_string()))
     }
 
-    fn checks(&mut self) -> Vec<Check> {
+    fn checks(&mut self) -> Vec<CheckSetting> {
         let mut all = Vec::new();
         for name in ["check", ADDED_CHECKS] {
-            let mut checks = self.each(name, "write host, dns:NAME or tcp:HOST:PORT", parse::check);
+            let mut checks =
+                self.each(name, "write host, dns:NAME, ping:HOST or tcp:HOST:PORT", parse::check);
             checks.retain(|check| !all.contains(check));
             all.extend(checks.iter().cloned());
-            if let Err(error) = Check::verify_all(&all) {
+            if let Err(error) = CheckSetting::verify_all(&all) {
                 self.problem_of(name, error);
             }
-            for check in &checks {
+            for check in checks.iter().filter_map(CheckSetting::check) {
                 match check.review() {
                     Ok(warnings) => self.warnings.extend(warnings),
                     Err(why) => self.problem_of(name, why),

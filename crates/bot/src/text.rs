@@ -1,5 +1,7 @@
 //! Texts and times from a bot, as a terminal shows them.
 
+use std::time::Duration;
+
 use canary_api::json::{Break, Incident, Verdict};
 use canary_core::reach::Rule;
 use canary_history::when;
@@ -104,6 +106,14 @@ pub(crate) fn evidence_beside<'a>(incident: &'a Incident, verdict: &Verdict) -> 
 
 /// Whether the evidence of an incident describes a break.
 pub(crate) fn has_break(incident: &Incident, found: &Break) -> bool {
+    /// The first probe of a pair fails within this time after a break.
+    const FOUND_WITHIN: Duration = Duration::from_secs(10);
+    // If names have addresses in both networks, the main one may have held its connections there.
+    if incident.network.is_some() {
+        let times = [&found.at, &incident.since].map(|at| humantime::parse_rfc3339_weak(at));
+        let [Ok(at), Ok(since)] = times else { return false };
+        return at <= since + FOUND_WITHIN && since <= at + FOUND_WITHIN;
+    }
     match &incident.parts {
         Some(parts) => parts.breaks.contains(&found.at),
         None => sentences::evidence_has_break(&incident.evidence, &found.summary),

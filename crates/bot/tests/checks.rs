@@ -151,7 +151,9 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     eventually!(patience(MINUTE * 2), fails, "{:#?}", states(&bots[0]));
     only(&bots, &[format!("{server} has failed for all 3 hosts")]);
     lab.cut(4, true);
-    only(&bots, &[format!("the gateway {gateway} has failed for all 3 hosts")]);
+    // The name server has failed before the gateway, and still does.
+    let both = [server, format!("the gateway {gateway}")];
+    only(&bots, &both.map(|check| format!("{check} has failed for all 3 hosts")));
 }
 
 #[test]
@@ -273,4 +275,43 @@ fn a_certificate_that_expires_soon_and_one_that_has_expired_are_reported() {
             format!("{expired} has failed for all 2 hosts"),
         ],
     );
+}
+
+#[test]
+fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(4) else { return };
+    let mut checks = vec![format!("ping:{}#size=1472&name=switch", lab.address(4))];
+    for number in 101..=140 {
+        let (host, address) = (&lab.hosts[3], lab.address(number));
+        assert!(ip(&format!("-n {host} addr add {address}/24 dev {}i4", lab.bridge)));
+        checks.push(format!("ping:{address}#name=camera-{number}"));
+    }
+    let start = |number| lab.start_with(number, &["--check".to_owned(), checks.join(",")]);
+    let bots: Vec<_> = (1..=3).map(start).collect();
+    let is_forbidden = || bots[0].ask(&["checks"]).1.contains("the kernel forbids ping");
+    eventually!(patience(MINUTE), is_forbidden, "{}", bots[0].ask(&["checks"]).1);
+    only(&bots, &["no host has been able to measure camera-101".to_owned()]);
+
+    for host in &lab.hosts[..3] {
+        let script = "echo 0 0 > /proc/sys/net/ipv4/ping_group_range";
+        let mut shell = std::process::Command::new("ip");
+        assert!(
+            shell.args(["netns", "exec", host, "sh", "-c", script]).status().unwrap().success()
+        );
+    }
+    let all_work = || states(&bots[0]).values().filter(|state| *state == "ok 3").count() == 41;
+    eventually!(patience(MINUTE), all_work, "{:#?}", states(&bots[0]));
+    assert!(bots[0].ask(&["checks"]).1.contains("camera-140"));
+    only(&bots, &[]);
+
+    lab.cut(4, true);
+    only(&bots, &["41 checks (".to_owned()]);
+    lab.cut(4, false);
+    assert!(
+        lab.narrow(1, 4, 1400, true)
+            && lab.narrow(2, 4, 1400, true)
+            && lab.narrow(3, 4, 1400, true)
+    );
+    only(&bots, &[format!("switch ({}) has failed for all 3 hosts", lab.address(4))]);
 }

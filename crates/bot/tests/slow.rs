@@ -13,6 +13,7 @@ mod guide;
 mod local_bot;
 mod logs;
 mod mixed;
+mod networks;
 mod old_bots;
 mod old_bots_load;
 mod packets;

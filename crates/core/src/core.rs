@@ -8,6 +8,7 @@
 mod exchange;
 pub(crate) mod freshness;
 mod housekeeping;
+mod members;
 mod probe;
 mod reach;
 mod route;
@@ -38,8 +39,7 @@ use crate::limits::{
 };
 use crate::measure::dead_dials::dial_dead;
 use crate::measure::schedule::{Schedule, TurnReason};
-use crate::membership::member_list::MemberList;
-use crate::membership::{Listing, Membership, NotRemoved};
+use crate::membership::Membership;
 use crate::message::{Answer, Exchange, Request, Response};
 use crate::never::NeverTests;
 use crate::publisher::{NotExpected, Publisher};
@@ -297,49 +297,6 @@ impl Core {
             cx.call(peer, CallPurpose::Leave, Request::Exchange(Box::new(exchange)), LEAVE_TIME);
         }
         self.finish_leaving();
-    }
-
-    /// Removes a dead node from the mesh, on every bot, on behalf of an operator. The node comes
-    /// back if it runs again. `by` identifies who removed it.
-    ///
-    /// # Errors
-    ///
-    /// If there is no such node, or it is not dead.
-    pub fn remove_node(&mut self, name: &NodeName, by: &str, now: Now) -> Result<(), NotRemoved> {
-        self.take_input(None, now);
-        let removed = self.membership.remove_node(name, by, &mut self.cx);
-        self.follow();
-        removed
-    }
-
-    /// Replaces the labels of this bot.
-    pub fn handle_labels(&mut self, labels: Labels, now: Now) {
-        self.take_input(None, now);
-        if self.cx.record().labels != labels {
-            self.membership.relabel(self.cx.record().incarnation, labels, &mut self.cx);
-            self.follow();
-        }
-    }
-
-    /// Replaces the targets at which this bot joins. Its own address may be among them.
-    pub fn handle_seeds(&mut self, targets: Vec<Target>, now: Now) {
-        self.take_input(None, now);
-        self.membership.set_targets(targets, &mut self.cx);
-    }
-
-    /// Replaces the addresses that DNS lists for the names among the targets. Call it whenever all
-    /// of these names were resolved.
-    pub fn handle_listings(&mut self, listings: Vec<Listing>, now: Now) {
-        self.take_input(None, now);
-        self.membership.set_listings(listings, &mut self.cx);
-    }
-
-    /// Handles the members that this bot stored before it was restarted. A node that does not come
-    /// back is then reported as missing, even if all bots were restarted at once.
-    pub fn handle_stored(&mut self, list: MemberList, now: Now) {
-        self.take_input(None, now);
-        self.membership.restore(list, &mut self.cx);
-        self.follow();
     }
 
     /// Handles the result of a probe that [`Output::Probe`] ordered.

@@ -95,6 +95,7 @@ pub use row::cell::{Cell, Failure, PackError, Reader, State, put_varint};
 pub use row::entries::{RowEntry, Topic};
 pub use row::latency_code::{JitterCode, LatencyCode};
 pub use row::notes::CheckNote;
+pub use row::ping_loss;
 pub use row::roster::{PackedRoster, Roster, RosterId};
 pub use row::route::ecmp_ports::{FailingPorts, PortResult, PortShare};
 pub use row::route::trace::{DatedTrace, Flow, Hop, NoTrace, Route, Trace, TraceEnd};

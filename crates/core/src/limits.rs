@@ -113,13 +113,17 @@ pub const SENT_ALERTS_MAX: usize = 64;
 #[doc(hidden)]
 pub const ENTRY_BYTES_MAX: usize = 16 * 1024;
 /// Service checks of one bot. Each takes about 40 bytes in the rows of the bots that measure it,
-/// and 5 in all others.
-pub const SERVICE_CHECKS_MAX: usize = 32;
+/// and 5 in all others. It leaves 200 devices of a site room for other checks.
+pub const SERVICE_CHECKS_MAX: usize = 256;
+/// The checks of a row that released bots read.
+pub const RELEASED_CHECKS_MAX: usize = 32;
+/// The longest time for which Linux takes a silent neighbour for reachable: 45 s, and 8 s of probes.
+pub const NEIGHBOUR_KEPT_MAX: Duration = Duration::from_secs(55);
 /// Longest text of a service check in bytes: a URL with a path fits.
 pub const SERVICE_CHECK_BYTES_MAX: usize = 200;
 /// Different service checks of all bots that are shown. Each host may have checks of its own, such
 /// as those of its gateway.
-pub const SERVICE_CHECKS_LISTED_MAX: usize = 512;
+pub const SERVICE_CHECKS_LISTED_MAX: usize = 1024;
 /// Rows and rosters in one exchange, in bytes. The rest of [`EXCHANGE_BYTES_MAX`] is for records,
 /// the digest and framing.
 pub const EXCHANGE_CONTENT_BYTES_MAX: usize = 320 * 1024;

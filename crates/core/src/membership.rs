@@ -12,6 +12,7 @@ mod missing;
 pub(crate) mod missing_list;
 mod name_conflicts;
 mod removal;
+mod roll;
 mod row_names;
 mod seeds;
 mod stored_members;
@@ -56,6 +57,8 @@ pub(crate) struct Membership {
     ends: Ends,
     /// Members from before the last restart of this bot.
     stored: Stored,
+    /// Nodes that another mesh lists for this one.
+    roll: roll::Roll,
     /// Whether peers need a mesh token or a certificate.
     are_credentials_required: bool,
 }
@@ -70,6 +73,7 @@ impl Membership {
             listings: Listings::default(),
             ends: Ends::default(),
             stored: Stored::default(),
+            roll: roll::Roll::default(),
             are_credentials_required: false,
         }
     }

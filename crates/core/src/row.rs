@@ -7,6 +7,7 @@ pub(crate) mod columns;
 pub(crate) mod entries;
 pub(crate) mod latency_code;
 pub(crate) mod notes;
+pub mod ping_loss;
 pub(crate) mod roster;
 pub(crate) mod route;
 pub(crate) mod section;

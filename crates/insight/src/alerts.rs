@@ -234,8 +234,9 @@ impl AlertScheduler {
     /// The message about an incident that this bot has to send now.
     fn message(&mut self, incident: &Arc<IncidentState>, round: &Round<'_>) -> Option<DueAlert> {
         let now = round.assessment.now.time;
+        let id = self.without_receiver(incident.id);
         let role = SenderRole {
-            rank: round.senders.rank(self.without_receiver(incident.id)).min(ALERT_TURNS_MAX),
+            rank: round.senders.rank(id, incident.network.as_deref()).min(ALERT_TURNS_MAX),
             receiver_forgets: self.forgets,
             is_seen_by_others: round.seen_by_others.contains(&incident.id),
         };
@@ -349,7 +350,9 @@ impl AlertScheduler {
         let mut alerted = round.assessment.incidents().filter(|other| self.is_open(other));
         !self.filter.wait.is_zero()
             && alerted.any(|other| {
-                other.culprit == incident.culprit && other.pairs.overlap(&incident.pairs)
+                is_same_network(other, incident)
+                    && other.culprit == incident.culprit
+                    && other.pairs.overlap(&incident.pairs)
             })
     }
 
@@ -367,7 +370,8 @@ impl AlertScheduler {
         let mut successors = BTreeMap::new();
         for old in assessment.closed.iter().filter(|old| old.is_replaced && self.is_open(old)) {
             let all = assessment.incidents().map(|new| &**new);
-            let mut candidates = all.filter(|new| !new.is_replaced && !self.is_open(new));
+            let mut candidates = all
+                .filter(|new| !new.is_replaced && !self.is_open(new) && is_same_network(old, new));
             // The alert about short outages may be less severe than their incident.
             let severity = self.alerts.get(&old.id).and_then(|alert| alert.severity);
             let old_facts = FaultFacts {
@@ -411,7 +415,7 @@ impl AlertScheduler {
         let mut alerts = Vec::new();
         for (id, alert) in &self.alerts {
             let Some(latest) = alert.latest else { continue };
-            if latest.is_mine || senders.rank(self.without_receiver(*id)) < ALERT_KEEPERS {
+            if latest.is_mine || senders.rank(self.without_receiver(*id), None) < ALERT_KEEPERS {
                 let is_seen = alert.seen_since.is_some();
                 alerts.push(SentAlert {
                     incident: id.0,
@@ -518,6 +522,7 @@ fn orphan(id: Id, known_until: Wall) -> IncidentState {
         checks: Vec::new(),
         reopened: 0,
         silence: None,
+        network: None,
         text: wording::orphan(),
     }
 }
@@ -529,8 +534,13 @@ fn still_fails(incident: &IncidentState, assessment: &Assessment) -> bool {
     }
     // The other incident opens some seconds later.
     let is_recent = incident.closed > Some(assessment.now.wall.back(ALERT_REPLACED));
-    let mut open = assessment.open.iter().map(|other| FaultFacts::from(&**other));
-    is_recent || open.any(|other| is_same_fault(Link::StillFailing, incident.into(), other))
+    let mut open = assessment.open.iter().filter(|other| is_same_network(other, incident));
+    is_recent
+        || open.any(|other| is_same_fault(Link::StillFailing, incident.into(), (&**other).into()))
+}
+
+fn is_same_network(one: &IncidentState, other: &IncidentState) -> bool {
+    one.network == other.network
 }
 
 /// Lets a message keep its identity at the receiver, and say what is known now.

@@ -41,6 +41,25 @@ pub struct Assessment {
     pub coverage: Coverage,
     /// The rules of this bot, and how far they are known to hold.
     pub reach: Arc<ReachState>,
+    /// The further network that it is about. `None` for the main network.
+    pub network: Option<String>,
+    /// All further networks of this bot.
+    pub networks: Vec<NetworkState>,
+}
+
+/// One further network in brief.
+#[derive(Clone, Debug)]
+pub struct NetworkState {
+    /// Its name.
+    pub name: String,
+    /// Its prefix.
+    pub prefix: String,
+    /// The address of this host in it. `None` if it takes no part.
+    pub address: Option<String>,
+    /// Whether this bot knows of no problem in it.
+    pub is_green: bool,
+    /// Its state in one sentence.
+    pub summary: String,
 }
 
 impl Assessment {

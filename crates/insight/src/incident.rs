@@ -57,6 +57,8 @@ pub struct IncidentState {
     pub reopened: u32,
     /// The reason, the author and the end of the silence that covers it, if there is one.
     pub silence: Option<String>,
+    /// The further network that it is about, if it is listed among the incidents of the main one.
+    pub network: Option<String>,
     /// The incident in words.
     pub text: IncidentText,
 }
@@ -113,6 +115,8 @@ pub struct SummaryParts {
     pub summary_without_silence: Option<String>,
     /// When the breaks began that the evidence describes.
     pub breaks: Vec<Wall>,
+    /// The further network that the headline names.
+    pub network: Option<String>,
 }
 
 /// A hash of the culprit and its problem.

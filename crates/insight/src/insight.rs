@@ -113,7 +113,7 @@ impl Insight {
         findings.add(self.silent_joiners.findings(findings.all(), &self.tracker, snapshot));
         findings.add(restarts::findings(findings.all(), snapshot));
         findings.add(self.reach.findings(findings.all(), &self.matrix, &self.tracker, snapshot));
-        findings.add(self.services.findings(findings.all(), snapshot));
+        findings.add(self.services.findings(findings.all(), &self.tracker, snapshot));
         findings.add(self.clusters.findings(findings.all(), snapshot));
         findings.add(self.pulses.findings(&self.matrix, &self.tracker, snapshot));
         findings
@@ -169,6 +169,8 @@ impl Insight {
             sight: tally.sight,
             coverage: tally.coverage,
             reach,
+            network: None,
+            networks: Vec::new(),
         }
     }
 }

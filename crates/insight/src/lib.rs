@@ -59,6 +59,7 @@ mod incident;
 mod insight;
 pub mod limits;
 mod model;
+pub mod networks;
 mod pace;
 pub mod pulse;
 pub mod reach;
@@ -66,6 +67,7 @@ pub mod recorded;
 pub mod released;
 mod reported;
 pub mod restarts;
+pub mod roll;
 mod route;
 mod same_fault;
 mod search;
@@ -77,7 +79,7 @@ mod verdict;
 mod wording;
 
 pub use alerts::{AlertFilter, AlertScheduler, DueAlert, MessageKind, OpenAlerts};
-pub use assessment::{Assessment, WaitingFinding};
+pub use assessment::{Assessment, NetworkState, WaitingFinding};
 pub use facts::Hold;
 pub use facts::coverage::{Coverage, Sight};
 pub use incident::{

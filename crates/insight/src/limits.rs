@@ -182,5 +182,7 @@ pub(crate) const SKEW_LASTS_MIN: Duration = Duration::from_secs(3600);
 
 /// Quorums whose majority a sentence names. Each takes ten words, and hosts choose their labels.
 pub(crate) const QUORUMS_LISTED: usize = 4;
+/// Checks that a culprit or the evidence of an incident lists.
+pub(crate) const CHECKS_LISTED: usize = 8;
 /// Names that a sentence lists before it counts the rest.
 pub(crate) const NAMES_LISTED: usize = 3;

@@ -78,6 +78,8 @@ impl Report {
             closed: self.closed.iter().map(|incident| incident.to_state()).collect(),
             waiting: Vec::new(),
             reach: Arc::default(),
+            network: None,
+            networks: Vec::new(),
             events: self.events.iter().map(Event::to_inner).collect(),
             sight: self.sight,
             coverage: self.coverage,
@@ -159,6 +161,7 @@ impl Incident {
 
     fn to_state(&self) -> Arc<IncidentState> {
         Arc::new(IncidentState {
+            network: None,
             id: self.id,
             kind: self.kind,
             subkind: self.subkind,

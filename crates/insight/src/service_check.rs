@@ -10,9 +10,11 @@ mod column;
 mod crossing;
 mod failing;
 mod finding;
+mod gateways;
 mod lasting;
 mod needs;
 mod repairs;
+mod together;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,6 +32,7 @@ use crate::facts::{Doubt, Hold, Remark};
 use crate::finding::{Finding, Key, Knowledge, SourceOutput};
 use crate::incident::IncidentState;
 use crate::limits::CHECKS_READ;
+use crate::tracker::Tracker;
 
 /// All checks, with their results.
 type CheckResults = BTreeMap<ServiceCheck, CheckedBy>;
@@ -42,9 +45,12 @@ pub(crate) struct ServiceFaults {
     columns: BTreeMap<ServiceCheck, CheckColumn>,
     cluster: ClusterChecks,
     lasting: LastingProblems,
+    groups: together::Groups,
     /// When all results were read last.
     read_at: Option<Time>,
     due: Vec<DueFinding>,
+    /// The checks of the due findings of the previous observation.
+    were_due: BTreeSet<ServiceCheck>,
 }
 
 /// The latest finding about failing checks that nothing holds.
@@ -80,7 +86,12 @@ struct CheckInputs<'a> {
 
 impl ServiceFaults {
     /// The findings about services. `faults` are the findings of earlier sources.
-    pub(crate) fn findings(&mut self, faults: &[Finding], snapshot: &Snapshot) -> SourceOutput {
+    pub(crate) fn findings(
+        &mut self,
+        faults: &[Finding],
+        tracker: &Tracker,
+        snapshot: &Snapshot,
+    ) -> SourceOutput {
         let now = snapshot.now.time;
         let mut output = SourceOutput::default();
         let cut_off: Vec<_> = faults.iter().filter_map(crossing::cut_off_hosts).collect();
@@ -89,20 +100,19 @@ impl ServiceFaults {
         if self.needs_reading(snapshot) {
             let mut checks = snapshot.checks();
             self.cluster.prepare(&mut checks, faults, snapshot, &mut output);
+            gateways::discard_remembered(&mut checks);
             self.read(&checks, snapshot);
             output.findings.extend(self.due.iter().map(|due| due.finding.clone()));
             let inputs = CheckInputs { checks: &checks, faults, cut_off: &cut_off, snapshot };
-            self.add_failing(inputs, &mut output);
+            self.add_failing(inputs, tracker, &mut output);
         }
         output.knowledge.extend(self.cluster.knowledge(snapshot));
         output.findings.extend(self.lasting.expiring().cloned());
         // A bot whose own network was broken lately gets no results.
         if !self.repairs.was_cut_off(&snapshot.me.name) {
-            for (check, finding) in self.lasting.unmeasured() {
-                if !is_due(&self.due, check) {
-                    output.findings.push(finding.clone());
-                }
-            }
+            output
+                .findings
+                .extend(self.lasting.unmeasured(|check| !is_due(&self.due, check), snapshot));
         }
         output
     }
@@ -129,11 +139,17 @@ impl ServiceFaults {
             }
         }
         self.lasting.read(checks, snapshot);
+        self.were_due = self.due.iter().flat_map(|due| &due.checks).cloned().collect();
         self.due.retain(|due| due.lost_results(checks));
     }
 
     /// Adds a finding for each cause of failing checks that no other fault explains.
-    fn add_failing(&mut self, inputs: CheckInputs<'_>, output: &mut SourceOutput) {
+    fn add_failing(
+        &mut self,
+        inputs: CheckInputs<'_>,
+        tracker: &Tracker,
+        output: &mut SourceOutput,
+    ) {
         let CheckInputs { checks, snapshot, .. } = inputs;
         let mut failing = Vec::new();
         for (check, column) in &self.columns {
@@ -146,11 +162,17 @@ impl ServiceFaults {
         let lacking = LackingHosts::new(&failing, checks);
         output.knowledge.extend(knowledge_of_names(&lacking.names, snapshot));
         let mut causes: BTreeMap<Key, Vec<&FailingCheck<'_>>> = BTreeMap::new();
+        let is_resumed = |check: &ServiceCheck| tracker.is_resumed(&Key::checks(check));
+        self.groups.update(&failing, |check| self.were_due.contains(check), is_resumed);
+        let servers = finding::Servers::new(&failing, checks, snapshot);
         for one in &failing {
-            if one.follows_from_other(&lacking, &failing) {
+            // A check that was known to fail while its gateway worked keeps its incident.
+            let follows_gateway = !self.were_due.contains(one.check) && one.lacks_gateway(&lacking);
+            if follows_gateway || one.follows_from_other(&lacking, &failing) {
                 explained.push(one.check.clone());
             } else if !is_due(&self.due, one.check) {
-                causes.entry(finding::key(one, checks, snapshot)).or_default().push(one);
+                let leader = self.groups.leader(one.check);
+                causes.entry(finding::key(one, leader, &servers)).or_default().push(one);
             }
         }
         causes.retain(|key, _| self.due.iter().all(|due| due.finding.key != *key));
@@ -177,7 +199,7 @@ impl ServiceFaults {
         inputs: CheckInputs<'_>,
     ) -> Finding {
         let CheckInputs { checks, snapshot, .. } = inputs;
-        let mut finding = finding::from_checks(key, together, checks, snapshot.now);
+        let mut finding = finding::from_checks(key, together, checks, snapshot);
         if !together.iter().any(|one| self.repairs.fails_after_repair(one, checks, snapshot)) {
             finding.hold(Hold::MayBeRepaired);
         }

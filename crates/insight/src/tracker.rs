@@ -89,6 +89,11 @@ impl Tracker {
         findings.any(|finding| finding.cause.is_none() && finding.pairs.cover(pairs))
     }
 
+    /// Whether this key had an open incident when the bot stopped a moment ago.
+    pub(crate) fn is_resumed(&self, key: &Key) -> bool {
+        self.before_restart.contains_key(&key.id())
+    }
+
     /// Whether the finding with this key has an open incident.
     pub(crate) fn is_open(&self, key: &Key) -> bool {
         self.tracked.get(key).is_some_and(|tracked| tracked.incident.is_some())

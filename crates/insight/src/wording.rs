@@ -7,6 +7,7 @@ mod cluster;
 mod doubt;
 mod headline;
 mod hold;
+pub(crate) mod networks;
 mod node;
 mod pairs;
 mod phrase;

@@ -206,11 +206,46 @@ fn what_follows_from_a_failure_opens_no_incident_of_its_own() {
     let failure = Some(Failure::Dns);
     snapshot.join_failures.push(JoinFailure { target, failure, since });
     assert_eq!(outside.insight.observe(&snapshot).open.len(), 1);
+    // The name server has failed before the gateway, so its incident stays.
+    let report = outside.watch(60, &checks, |_, _| TIMEOUT);
+    let mut summaries: Vec<_> = report.open.iter().map(|open| &open.summary[..15]).collect();
+    summaries.sort_unstable();
+    assert_eq!(summaries, ["the gateway 10.", "the name server"]);
+
     // If the gateway is the cause, everything behind it fails as well.
+    let mut outside = Outside::new(4, 0);
+    outside.watch(10, &checks, |_, _| WORKS);
     let report = outside.watch(40, &checks, |_, _| TIMEOUT);
-    let report =
-        if report.open.len() > 1 { outside.watch(20, &checks, |_, _| TIMEOUT) } else { report };
     assert!(only(&report).summary.starts_with("the gateway 10.0.0.1"), "{}", report.verdict);
+}
+
+#[test]
+fn devices_that_fail_together_stay_one_incident_while_they_return_one_by_one() {
+    let checks = ["ping:10.0.0.51", "ping:10.0.0.52", "ping:10.0.0.53"];
+    let mut outside = Outside::new(3, 0);
+    outside.watch(10, &checks, |_, _| WORKS);
+    let id = only(&outside.watch(40, &checks, |_, _| TIMEOUT)).id;
+    for back in 1..checks.len() {
+        let state = |_, text: &str| if checks[..back].contains(&text) { WORKS } else { TIMEOUT };
+        let report = outside.watch(200, &checks, state);
+        assert_eq!(only(&report).id, id);
+        assert!(!only(&report).summary.contains("10.0.0.51"), "{}", report.verdict);
+    }
+}
+
+#[test]
+fn a_restart_does_not_join_the_incidents_of_devices_that_failed_apart() {
+    let checks = ["ping:10.0.0.51", "ping:10.0.0.52"];
+    let mut outside = Outside::new(3, 0);
+    outside.watch(10, &checks, |_, _| WORKS);
+    outside.watch(60, &checks, |_, text| if text == checks[1] { TIMEOUT } else { WORKS });
+    let before = outside.watch(60, &checks, |_, _| TIMEOUT);
+    assert_eq!(before.open.len(), 2);
+
+    let mut outside = Outside::new(3, 0);
+    let open = before.open.iter().map(|incident| (incident.id, incident.since));
+    outside.insight.resume(open.collect(), outside.lab.second().now);
+    assert_eq!(outside.watch(40, &checks, |_, _| TIMEOUT).open.len(), 2);
 }
 
 #[test]

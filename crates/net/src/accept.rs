@@ -29,7 +29,7 @@ use ipnet::IpNet;
 use rustls::ServerConfig;
 use rustls::pki_types::UnixTime;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -42,7 +42,7 @@ use crate::Boxed;
 use crate::alarm::aligned;
 use crate::arrival::timestamp_arrivals;
 use crate::http_stream::HttpStream;
-use crate::listener::Listener;
+use crate::listener::{Door, Listener};
 use crate::live::Live;
 use crate::log_throttle::LogThrottle;
 use crate::quota::{Full, Quota};
@@ -248,10 +248,10 @@ const HANDSHAKE_RECORD: u8 = 22;
 /// How often an HTTP/2 client gets a ping, and how long it may take to answer.
 const PING: (Duration, Duration) = (Duration::from_secs(20), Duration::from_secs(10));
 
-/// Serves `service` on `listener` until `stop`. Open requests may then continue for a while, before
+/// Serves `service` at `door` until `stop`. Open requests may then continue for a while, before
 /// the remaining connections are closed.
 pub fn serve(
-    listener: TcpListener,
+    door: impl Into<Door>,
     port_tls: PortTls,
     limits: Limits,
     stats: Arc<Stats>,
@@ -260,10 +260,11 @@ pub fn serve(
     service: Service,
 ) -> Boxed<()> {
     let BeforeHttp { shortcut, takeover } = before_http.into();
-    if shortcut.is_some() {
-        timestamp_arrivals(&listener);
+    let door = door.into();
+    if let (Some(_), Door::Socket(listener)) = (&shortcut, &door) {
+        timestamp_arrivals(listener);
         if port_tls.current().is_none() {
-            acknowledge_with_answers(&listener);
+            acknowledge_with_answers(listener);
         }
     }
     let port = Arc::new(Port {
@@ -279,17 +280,17 @@ pub fn serve(
         service,
         has_browsers: matches!(port_tls, PortTls::Api(_)),
     });
-    boxed_accept(port, listener, port_tls)
+    boxed_accept(port, door, port_tls)
 }
 
 /// Not generic, so that the HTTP server is compiled in this crate alone.
 #[inline(never)]
-fn boxed_accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) -> Boxed<()> {
-    Box::pin(accept(port, listener, port_tls))
+fn boxed_accept(port: Arc<Port>, door: Door, port_tls: PortTls) -> Boxed<()> {
+    Box::pin(accept(port, door, port_tls))
 }
 
-async fn accept(port: Arc<Port>, listener: TcpListener, port_tls: PortTls) {
-    let listener = match Listener::new(listener) {
+async fn accept(port: Arc<Port>, door: Door, port_tls: PortTls) {
+    let mut listener = match Listener::new(door) {
         Ok(listener) => listener,
         Err(error) => return error!(%error, "cannot wait for connections"),
     };

@@ -31,6 +31,7 @@ mod quota;
 mod rates;
 mod refused_clients;
 mod shortcut;
+mod switch;
 mod takeover;
 pub mod tls;
 pub mod token;
@@ -42,7 +43,7 @@ pub use alarm::Alarm;
 pub use calls::refused_call;
 pub use failures::Failures;
 pub use http_stream::{COALESCED_BYTES_MAX, FirstError, HttpStream};
-pub use listener::bind;
+pub use listener::{Door, bind, bind_absent};
 pub use live::Live;
 pub use lock::lock;
 pub use log_throttle::LogThrottle;
@@ -50,6 +51,7 @@ pub use quota::{Full, Held, MeterError, Metered, Quota, QuotaPermit, Refusal, Re
 pub use rates::Rates;
 pub use refused_clients::{RefusedClient, RefusedClients};
 pub use shortcut::{SHORTCUT_BYTES_MAX, Shortcut};
+pub use switch::{Preamble, Switch};
 pub use takeover::{BeforeHttp, Taken, Takeover};
 pub use token::{Token, TokenError, Tokens};
 

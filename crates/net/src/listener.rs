@@ -12,12 +12,29 @@ use socket2::Socket;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 
 /// Listens at an address, without blocking. `::` takes IPv4 too, whatever the default of the host is.
 pub fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
+    listen(open(address)?, address)
+}
+
+/// The same for an address that this host may not have now.
+pub fn bind_absent(address: SocketAddr) -> io::Result<std::net::TcpListener> {
+    let socket = open(address)?;
+    // This option also holds for IPv6.
+    #[cfg(target_os = "linux")]
+    socket.set_freebind_v4(true)?;
+    listen(socket, address)
+}
+
+fn open(address: SocketAddr) -> io::Result<Socket> {
+    Socket::new(socket2::Domain::for_address(address), socket2::Type::STREAM, None)
+}
+
+fn listen(socket: Socket, address: SocketAddr) -> io::Result<std::net::TcpListener> {
     /// The kernel lowers it to its own limit.
     const BACKLOG: i32 = 4096;
-    let socket = Socket::new(socket2::Domain::for_address(address), socket2::Type::STREAM, None)?;
     if address.is_ipv6() {
         socket.set_only_v6(false)?;
     }
@@ -28,21 +45,59 @@ pub fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     Ok(socket.into())
 }
 
-/// A listening socket.
+/// Where the connections of a port come from.
 #[derive(Debug)]
-pub(crate) struct Listener(AsyncFd<Socket>);
+pub enum Door {
+    /// Its own socket.
+    Socket(TcpListener),
+    /// A [`crate::Switch`].
+    Lane(mpsc::Receiver<(TcpStream, SocketAddr)>),
+}
+
+impl From<TcpListener> for Door {
+    fn from(listener: TcpListener) -> Self {
+        Self::Socket(listener)
+    }
+}
+
+/// A door that is ready to accept.
+#[derive(Debug)]
+pub(crate) enum Listener {
+    Socket(Listening),
+    Lane(mpsc::Receiver<(TcpStream, SocketAddr)>),
+}
 
 impl Listener {
-    #[expect(unsafe_code, reason = "the runtime has no safe way to wait for any socket")]
-    pub(crate) fn new(listener: TcpListener) -> io::Result<Self> {
-        let socket = Socket::from(listener.into_std()?);
-        // SAFETY: a `Socket` owns its descriptor, and this type never replaces the socket.
-        Ok(Self(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE) }?))
+    pub(crate) fn new(door: Door) -> io::Result<Self> {
+        match door {
+            Door::Socket(listener) => Listening::new(listener).map(Self::Socket),
+            Door::Lane(lane) => Ok(Self::Lane(lane)),
+        }
     }
 
     /// Returns the next connection, which does not block, and the address of its client.
-    pub(crate) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
-        std::future::poll_fn(|cx| self.poll_accept(cx)).await
+    pub(crate) async fn accept(&mut self) -> io::Result<(TcpStream, SocketAddr)> {
+        match self {
+            Self::Socket(socket) => std::future::poll_fn(|cx| socket.poll_accept(cx)).await,
+            Self::Lane(lane) => match lane.recv().await {
+                Some(accepted) => Ok(accepted),
+                // The switch ends only with the bot.
+                None => std::future::pending().await,
+            },
+        }
+    }
+}
+
+/// A listening socket.
+#[derive(Debug)]
+pub(crate) struct Listening(AsyncFd<Socket>);
+
+impl Listening {
+    #[expect(unsafe_code, reason = "the runtime has no safe way to wait for any socket")]
+    fn new(listener: TcpListener) -> io::Result<Self> {
+        let socket = Socket::from(listener.into_std()?);
+        // SAFETY: a `Socket` owns its descriptor, and this type never replaces the socket.
+        Ok(Self(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE) }?))
     }
 
     fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<(TcpStream, SocketAddr)>> {

@@ -1,50 +1,50 @@
 //! The public API: a builder, and a handle to a running bot.
 
+mod networks;
+mod reader;
 mod way_back;
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use canary_core::reach::Rules;
 use canary_core::{
-    Config, ConfigError, Core, Labels, MemberList, MemberView, NoTrace, NodeName, NotRemoved,
-    Release, Response, Route, RowEntry, SentAlerts, ServiceCheck, Snapshot, Target, TargetError,
+    Config, ConfigError, Core, Labels, NodeName, Release, ServiceCheck, Snapshot, Target,
+    TargetError,
 };
 use canary_net::tls::Set;
-use canary_net::{Boxed, Guard, Live};
+use canary_net::{Boxed, Door, Guard, Live};
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::{CancellationToken, DropGuard};
+use tracing::Instrument as _;
 
 use crate::channels::{Command, End, Identity};
 use crate::clock;
 use crate::clock::StallWatch;
 use crate::cluster::Platform;
 use crate::connect::resolve::Resolver;
+use crate::connect::via::Via;
 use crate::discovery::{Seed, discover};
 use crate::driver::{Driver, NodeStats, Parts};
-use crate::history::{Historian, Mark, Recall};
 use crate::old_bots::{self, Bridge, Protocol};
 use crate::prober::Prober;
-use crate::query::history::{RecallError, Recaller};
-use crate::query::pair_details::{DescribeError, Described, Describer};
-use crate::service_check::{Check, Checker};
+use crate::query::history::Recaller;
+use crate::query::pair_details::Describer;
+use crate::service_check::Checker;
+use crate::service_check::setting::{Check, CheckSetting};
 use crate::transport::traffic::Traffic;
 use crate::transport::{IncomingRequest, Links, MeshService, serve};
 
+pub use reader::Reader;
 pub use way_back::WayBack;
 
 /// Most requests of peers that wait for the driver. Further requests are refused and counted.
 const ARRIVALS_WAITING_MAX: usize = 1024;
 /// Most commands that wait for the driver. Discovery and the handle send only a few.
 const COMMANDS_WAITING_MAX: usize = 16;
-
-/// How long a user waits for a route. Each node on the way of the request has a shorter timeout.
-const ROUTE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Why a bot did not start.
 #[derive(Debug, thiserror::Error)]
@@ -93,10 +93,11 @@ pub struct Builder {
     config: Config,
     guard: Guard,
     protocol: Protocol,
-    checks: Vec<Check>,
+    checks: Vec<CheckSetting>,
     checks_trust: Live<Set>,
     platform: watch::Receiver<Platform>,
     checks_worked: Vec<ServiceCheck>,
+    via: Option<Via>,
 }
 
 impl Builder {
@@ -228,7 +229,13 @@ impl Builder {
     /// Services outside the mesh that this bot measures, and the settings for `https`. Bots with the
     /// same check share the work. Default: none.
     #[must_use]
-    pub fn checks(mut self, checks: Vec<Check>, trust: Live<Set>) -> Self {
+    pub fn checks(self, checks: Vec<Check>, trust: Live<Set>) -> Self {
+        self.check_settings(checks.into_iter().map(CheckSetting::from).collect(), trust)
+    }
+
+    /// Like [`Self::checks`], with checks by ping and names.
+    #[must_use]
+    pub fn check_settings(mut self, checks: Vec<CheckSetting>, trust: Live<Set>) -> Self {
         (self.checks, self.checks_trust) = (checks, trust);
         self
     }
@@ -253,7 +260,7 @@ impl Builder {
     /// its handle is dropped.
     pub async fn start(self) -> Result<Bot, StartError> {
         let (listener, address, core) = self.open().await?;
-        Ok(self.assemble(listener, address, core))
+        Ok(self.assemble(listener.into(), address, core))
     }
 
     /// Opens the mesh port, and creates the core for it.
@@ -275,11 +282,12 @@ impl Builder {
     }
 
     /// Connects the parts of a bot, and starts its tasks.
-    fn assemble(self, listener: TcpListener, address: SocketAddr, core: Core) -> Bot {
+    fn assemble(self, door: Door, address: SocketAddr, core: Core) -> Bot {
         let host_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let target = &core.record().target;
         let names = vec![self.name.as_str().to_owned(), host_name, target.host().to_owned()];
-        let resolver = Resolver::new(target, address.ip()).listening_at(address, names);
+        let mut resolver = Resolver::new(target, address.ip()).listening_at(address, names);
+        resolver.via = self.via;
         // Channels between the parts.
         let (me, me_seen) = watch::channel(Identity::of(&core));
         let (snapshots, snapshot) = watch::channel(Arc::new(core.snapshot(clock::now())));
@@ -333,7 +341,7 @@ impl Builder {
         });
         let (guard, counted) = (self.guard.clone(), Arc::clone(&port));
         let serving =
-            serve(listener, Arc::clone(&service), old_bots, pulse, guard, counted, stop.clone());
+            serve(door, Arc::clone(&service), old_bots, pulse, guard, counted, stop.clone());
         tasks.spawn(named("mesh port", serving));
         let watching = Arc::clone(&stalls);
         tasks.spawn(named("stall watch", async move { watching.watch().await }));
@@ -378,8 +386,8 @@ impl Builder {
             refused_pause: crate::driver::refused_clients::pause(self.config.join_interval),
             tasks,
         });
-        let driving = tokio::spawn(drive(driver, stop.clone()));
-        Bot { address, reader, driving, _stop: stop.drop_guard() }
+        let driving = tokio::spawn(drive(driver, stop.clone()).in_current_span());
+        Bot { address, reader, driving, stop: stop.clone(), _stop: stop.drop_guard() }
     }
 
     /// The bridge to old bots, if this bot speaks their protocol.
@@ -468,147 +476,6 @@ fn named(
     })
 }
 
-/// Read access to a running bot. Cheap to clone.
-#[derive(Clone, Debug)]
-pub struct Reader {
-    snapshot: watch::Receiver<Arc<Snapshot>>,
-    commands: mpsc::Sender<Command>,
-    stats: NodeStats,
-    describer: Describer,
-    recaller: Recaller,
-    is_idle_test_due: Arc<AtomicBool>,
-}
-
-impl Reader {
-    /// The latest snapshot.
-    pub fn snapshot(&self) -> Arc<Snapshot> {
-        Arc::clone(&self.snapshot.borrow())
-    }
-
-    /// Time since the latest snapshot. If it is more than a few seconds, the bot is stuck.
-    pub fn snapshot_age(&self) -> Duration {
-        clock::now().time.since(self.snapshot.borrow().now.time)
-    }
-
-    /// Details of a pair that only its source node has. The bot requests them from that node over
-    /// the mesh, or returns a result that is a moment old. For a pair whose source is this bot, use
-    /// the snapshot.
-    ///
-    /// # Errors
-    ///
-    /// If the source is an old bot, if it did not answer, or if too many such requests
-    /// are under way.
-    pub async fn describe(
-        &self,
-        source: &MemberView,
-        target: &NodeName,
-    ) -> Result<Described, DescribeError> {
-        let me = self.snapshot.borrow().me.instance;
-        self.describer.describe(me, source, target).await
-    }
-
-    /// Whether the bot has ended. The latest snapshot stays available.
-    pub fn is_over(&self) -> bool {
-        self.snapshot.has_changed().is_err()
-    }
-
-    /// Sets the history that answers the requests of other bots. Only the first call has an effect.
-    #[doc(hidden)]
-    pub fn answer_from(&self, historian: Arc<dyn Historian>) {
-        self.stats.service.answer_from(historian);
-    }
-
-    /// Requests recorded measurements from another bot. The answer is a segment of its history.
-    ///
-    /// # Errors
-    ///
-    /// If the bot has no history, or did not answer.
-    #[doc(hidden)]
-    pub async fn recall(
-        &self,
-        member: &MemberView,
-        request: Recall,
-    ) -> Result<Vec<u8>, RecallError> {
-        let me = self.snapshot.borrow().me.instance;
-        self.recaller.recall(me, member, request).await
-    }
-
-    /// Sends a mark to another bot.
-    ///
-    /// # Errors
-    ///
-    /// If the bot has no history, or did not answer.
-    #[doc(hidden)]
-    pub async fn mark(&self, member: &MemberView, mark: Mark) -> Result<(), RecallError> {
-        let me = self.snapshot.borrow().me.instance;
-        self.recaller.mark(me, member, mark).await
-    }
-
-    /// Finds the route from one node to another. The source traces it, which takes some seconds at
-    /// most. If this bot does not reach the source, it asks through another node.
-    ///
-    /// # Errors
-    ///
-    /// If the source traces no routes, is busy, or did not answer.
-    pub async fn route(&self, source: NodeName, target: NodeName) -> Result<Route, NoTrace> {
-        let (reply, answer) = oneshot::channel();
-        let command = Command::FindRoute { source, target, reply };
-        self.commands.try_send(command).map_err(|_| NoTrace::Busy)?;
-        match tokio::time::timeout(ROUTE_TIMEOUT, answer).await {
-            Ok(Ok(Ok(Response::Route(route)))) => route.map(|route| *route),
-            Ok(_) => Err(NoTrace::Failed("this bot is ending".to_owned())),
-            Err(_) => Err(NoTrace::Failed("there was no answer in time".to_owned())),
-        }
-    }
-
-    /// Removes a dead node from the mesh, on every bot: it is no longer reported as missing. `by`
-    /// names the person or tool that removes it. If the node's bot runs again, the node returns.
-    ///
-    /// # Errors
-    ///
-    /// If there is no such node, or if it is alive.
-    pub async fn remove(&self, name: NodeName, by: String) -> Result<(), NotRemoved> {
-        let (reply, answer) = oneshot::channel();
-        let command = Command::Remove { name, by, reply };
-        self.commands.send(command).await.map_err(|_| NotRemoved::Busy)?;
-        answer.await.unwrap_or(Err(NotRemoved::Busy))
-    }
-
-    /// Passes the members that this bot stored before it was restarted. A node that does not come
-    /// back is then reported as missing, even if all bots were restarted at once. This call blocks
-    /// its thread, which must not be one of the runtime.
-    #[doc(hidden)]
-    pub fn restore(&self, members: MemberList) {
-        // If the driver has ended, nothing needs them.
-        let _ = self.commands.blocking_send(Command::Stored(members));
-    }
-
-    /// Publishes which alerts a receiver has, so that other bots do not send them as well. Returns
-    /// false if the bot is too busy.
-    #[doc(hidden)]
-    pub fn publish_sent_alerts(&self, alerts: SentAlerts) -> bool {
-        self.commands.try_send(Command::SentAlerts(alerts)).is_ok()
-    }
-
-    /// Replaces the entry of one topic in the bot's row. An urgent one reaches the other bots
-    /// within seconds. Returns false if the bot is too busy.
-    #[doc(hidden)]
-    pub fn publish_entry(&self, entry: RowEntry, is_urgent: bool) -> bool {
-        self.commands.try_send(Command::Publish { entry, is_urgent }).is_ok()
-    }
-
-    /// Lets the pulse look for the idle timeout of its path again.
-    #[doc(hidden)]
-    pub fn test_idle_timeout(&self) {
-        self.is_idle_test_due.store(true, Ordering::Relaxed);
-    }
-
-    /// Counters of the transport.
-    pub fn stats(&self) -> &NodeStats {
-        &self.stats
-    }
-}
-
 /// A running bot. Dropping the handle stops the bot without notice to its peers. They detect that
 /// as they detect a crash.
 #[derive(Debug)]
@@ -616,6 +483,8 @@ pub struct Bot {
     address: SocketAddr,
     reader: Reader,
     driving: JoinHandle<End>,
+    /// Cancelled when the bot has ended.
+    stop: CancellationToken,
     _stop: DropGuard,
 }
 
@@ -640,6 +509,7 @@ impl Bot {
             protocol: Protocol::default(),
             checks: Vec::new(),
             checks_worked: Vec::new(),
+            via: None,
             checks_trust: Live::default(),
             platform: watch::channel(Platform::default()).1,
         }

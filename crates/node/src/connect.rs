@@ -6,6 +6,7 @@ pub(crate) mod failure;
 pub(crate) mod resolve;
 pub(crate) mod tcp_info;
 pub(crate) mod tls;
+pub(crate) mod via;
 
 use std::future::Future;
 use std::io;
@@ -18,6 +19,8 @@ use std::time::{Duration, Instant};
 use canary_core::Flow;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpStream;
+
+use self::via::Via;
 
 /// Bytes of data in a small packet. Every host accepts this size (RFC 9293 section 3.7.1).
 pub(crate) const SMALL_SEGMENT: u16 = 536;
@@ -47,7 +50,7 @@ impl LatestFlow {
 /// Connects to the first address that answers, and returns how long this one attempt took. If none
 /// answers, returns the first failure. The caller limits the time.
 pub(crate) async fn connect_any(addresses: &[SocketAddr]) -> io::Result<(TcpStream, Duration)> {
-    connect_with(addresses, None, &LatestFlow::default()).await
+    connect_with(addresses, None, None, &LatestFlow::default()).await
 }
 
 /// The same, with a limit for the bytes of a TCP segment in both directions. It notes each attempt
@@ -55,10 +58,11 @@ pub(crate) async fn connect_any(addresses: &[SocketAddr]) -> io::Result<(TcpStre
 pub(crate) async fn connect_with(
     addresses: &[SocketAddr],
     segment_max: Option<u16>,
+    via: Option<Via>,
     flow: &LatestFlow,
 ) -> io::Result<(TcpStream, Duration)> {
     if let [address] = addresses {
-        return connect(*address, segment_max, flow.clone()).await;
+        return connect(*address, segment_max, via, flow.clone()).await;
     }
     let mut waiting = by_turns(addresses).into_iter();
     let mut attempts: Vec<Attempt> = Vec::new();
@@ -66,7 +70,7 @@ pub(crate) async fn connect_with(
     loop {
         match waiting.next() {
             Some(address) => {
-                attempts.push(Box::pin(connect(address, segment_max, flow.clone())));
+                attempts.push(Box::pin(connect(address, segment_max, via, flow.clone())));
             }
             None if attempts.is_empty() => {
                 return Err(first_failure.unwrap_or_else(|| io::ErrorKind::NotFound.into()));
@@ -110,10 +114,14 @@ fn by_turns(addresses: &[SocketAddr]) -> Vec<SocketAddr> {
 async fn connect(
     address: SocketAddr,
     segment_max: Option<u16>,
+    via: Option<Via>,
     flow: LatestFlow,
 ) -> io::Result<(TcpStream, Duration)> {
     let socket = open(address)?;
     socket.set_tcp_nodelay(true)?;
+    if let Some(via) = via {
+        via.bind(&socket, 0)?;
+    }
     if let Some(segment_max) = segment_max {
         limit_segments(&socket, segment_max)?;
     }
@@ -127,6 +135,9 @@ async fn connect(
     }
     let took = begun.elapsed();
     complete_handshake(&stream);
+    if let Some(via) = via {
+        via.introduce(&stream)?;
+    }
     Ok((stream, took))
 }
 
@@ -145,12 +156,19 @@ pub(crate) fn open(address: SocketAddr) -> io::Result<Socket> {
 
 /// Opens a socket that only tests the way of a flow. It has the flow's source port unless that is 0.
 /// It ends by a reset, so that neither kernel keeps the ports, and they can be used again at once.
-pub(crate) fn open_from(Flow { source_port, target }: Flow) -> io::Result<Socket> {
+pub(crate) fn open_from(
+    Flow { source_port, target }: Flow,
+    via: Option<Via>,
+) -> io::Result<Socket> {
     let socket = open(target)?;
     socket.set_linger(Some(Duration::ZERO))?;
     if source_port != 0 {
         socket.set_reuse_address(true)?;
-        socket.bind(&SocketAddr::new(any_address(target), source_port).into())?;
+    }
+    match via {
+        Some(via) => via.bind(&socket, source_port)?,
+        None if source_port == 0 => {}
+        None => socket.bind(&SocketAddr::new(any_address(target), source_port).into())?,
     }
     Ok(socket)
 }

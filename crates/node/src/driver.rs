@@ -317,6 +317,7 @@ impl Driver {
             }
             Command::Pending(pending) => self.parts.core.handle_pending(pending, clock::now()),
             Command::Stored(list) => self.parts.core.handle_stored(list, clock::now()),
+            Command::Roll(nodes) => self.parts.core.handle_roll(nodes, clock::now()),
             Command::Remove { name, by, reply } => {
                 // The caller may have gone away.
                 let _ = reply.send(self.parts.core.remove_node(&name, &by, clock::now()));

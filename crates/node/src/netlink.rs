@@ -6,6 +6,7 @@ use std::io::{self, Read as _};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use canary_net::IpNet;
 use socket2::{Domain, Socket, Type};
 
 // The numbers of linux/netlink.h, linux/rtnetlink.h and linux/neighbour.h.
@@ -29,6 +30,7 @@ const RTA_VIA: u16 = 18;
 const RT_SCOPE_UNIVERSE: u8 = 0;
 const IFA_ADDRESS: u16 = 1;
 const IFA_LOCAL: u16 = 2;
+const IFA_F_TEMPORARY_DADFAILED_DEPRECATED_TENTATIVE: u8 = 0x69;
 const NDA_DST: u16 = 1;
 const NUD_INCOMPLETE_FAILED: u16 = 0x21;
 const NUD_REACHABLE_STALE_DELAY_PROBE: u16 = 0x1e;
@@ -53,13 +55,33 @@ pub(crate) fn default_routes() -> io::Result<Vec<Route>> {
     dump(RTM_GETROUTE, route)
 }
 
+/// An address of this host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OwnAddress {
+    /// The address, with the length of its prefix.
+    pub network: IpNet,
+    /// Whether it can be used now and is meant to stay, unlike a temporary IPv6 address.
+    pub is_lasting: bool,
+}
+
 /// The addresses of this host, without those of loopback and the link-local ones. This blocks.
-pub(crate) fn addresses() -> io::Result<Vec<IpAddr>> {
+///
+/// # Errors
+///
+/// If the system is not Linux, or if the process may not ask the kernel.
+pub fn own_addresses() -> io::Result<Vec<OwnAddress>> {
     dump(RTM_GETADDR, |message| {
-        let [_, _, _, RT_SCOPE_UNIVERSE] = bytes(message, 0)? else { return None };
+        let [_, length, flags, RT_SCOPE_UNIVERSE] = bytes(message, 0)? else { return None };
         let attributes = message.get(8..)?;
         // On a point-to-point link, `IFA_ADDRESS` is that of the other end.
-        ip(attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?)
+        let address =
+            ip(attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?)?;
+        let is_lasting = match address {
+            IpAddr::V4(address) => !address.is_link_local() && !address.is_loopback(),
+            IpAddr::V6(_) => flags & IFA_F_TEMPORARY_DADFAILED_DEPRECATED_TENTATIVE == 0,
+        };
+        Some(OwnAddress { network: IpNet::new(address, length).ok()?, is_lasting })
     })
 }
 

@@ -10,22 +10,23 @@ pub(crate) mod closed;
 mod cluster;
 mod dns;
 mod host;
+mod ping;
 mod problem;
+pub(crate) mod setting;
 mod url;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::str::FromStr;
-use std::sync::{Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use canary_core::limits::SERVICE_CHECKS_MAX;
+use canary_core::limits::{NEIGHBOUR_KEPT_MAX, SERVICE_CHECKS_MAX};
 use canary_core::{
-    CheckNote, CheckReport, Failure, PlannedCheck, RowEntry, ServiceCheck, Target, TargetError,
+    CheckNote, CheckReport, Failure, PlannedCheck, RowEntry, ServiceCheck, Target, ping_loss,
 };
-use canary_net::origin::{Origin, OriginError};
-use canary_net::outbound::{self, Proxy};
+use canary_net::origin::Origin;
+use canary_net::outbound::Proxy;
 use canary_net::tls::Set;
 use canary_net::{Live, LogThrottle};
 use tokio::io::AsyncReadExt as _;
@@ -37,11 +38,13 @@ use crate::cluster::{Part, Platform};
 use crate::connect::connect_any;
 use crate::connect::resolve::Resolver;
 use crate::netlink;
-use address_policy::{Forbidden, Purpose, allow};
+use address_policy::{Purpose, allow};
 use blocking::Blocking;
 use closed::is_closed;
-use host::{Gateway, HostConfig, NAME_SERVERS_MAX, ResolverConfig};
+use host::{Gateway, HostConfig, ResolverConfig};
+use ping::{Losses, Ping};
 use problem::{MeasureError, addresses, allowed, works};
+use setting::{Check, CheckSetting, Checked, MYSQL_WARNING, text_of};
 use url::Request;
 
 /// How long a connection to a port may take.
@@ -53,143 +56,14 @@ const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(4);
 const HOST_INTERVAL: Duration = Duration::from_secs(30);
 /// If something is missing in it, it is read again after this time. Another program may be writing it.
 const HOST_REPEAT: Duration = Duration::from_secs(1);
-/// The places that `host` takes: for a gateway, an API server and the name servers. Further gateways
-/// take places that are free.
-const HOST_CHECKS_MAX: usize = 2 + NAME_SERVERS_MAX;
 /// A packet to this port of a gateway makes the kernel ask for its hardware address. The port is
 /// reserved for packets without an answer (RFC 863).
 const DISCARD_PORT: u16 = 9;
 /// How long to wait for an error after this packet.
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(1);
-/// The port of MySQL, and how long to wait for its greeting at another port.
-const MYSQL_PORT: u16 = 3306;
+const PING_FORBIDDEN: &str = "the kernel forbids ping; `canary-bot doctor` says how to allow it";
+/// How long to wait for the greeting of MySQL.
 const GREETING_TIMEOUT: Duration = Duration::from_millis(200);
-const MYSQL_WARNING: &str = "MySQL and MariaDB count each measurement as a broken login, and block this host after max_connect_errors of them; set host_cache_size=0 on the server, or check another port";
-
-/// A setting that adds checks of services outside the mesh.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Check {
-    /// The name servers and the default gateways of this host and, in Kubernetes, the API server.
-    Host,
-    /// A name that the name servers of this host must know.
-    Dns(String),
-    /// A port that must accept connections.
-    Tcp(Target),
-    /// A port that must not accept connections.
-    Closed(Target),
-    /// A URL that must be answered with a status from 200 to 399. Its fragment has options, as in
-    /// `#status=401&timeout=10s&token-file=PATH&header-file=PATH`.
-    Http(Box<Origin>),
-}
-
-/// Why a text is no [`Check`].
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CheckError {
-    /// It has none of the forms.
-    #[error(
-        "it is no check; write host, dns:NAME, tcp:HOST:PORT, closed:HOST:PORT, or a URL with http or https"
-    )]
-    Form,
-    /// The name of a `dns:` check is no domain name.
-    #[error("it has no domain name; write dns:NAME, such as dns:db.example.net")]
-    Name,
-    /// The target of a `tcp:` or `closed:` check is invalid.
-    #[error("{0}")]
-    Target(TargetError),
-    /// The URL is invalid.
-    #[error("{0}")]
-    Url(OriginError),
-    /// The text is too long, or has invisible characters.
-    #[error(transparent)]
-    Text(#[from] canary_core::CheckTextError),
-    /// The address is not allowed.
-    #[error("{0}; choose another address")]
-    Forbidden(Forbidden),
-}
-
-/// Why a bot cannot have all of these checks.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ChecksError {
-    /// There are too many.
-    #[error(
-        "there are {count} checks, and a bot has at most {SERVICE_CHECKS_MAX}; remove some (host counts as {HOST_CHECKS_MAX})"
-    )]
-    Many {
-        /// How many there are.
-        count: usize,
-    },
-    /// Two URLs have the same text, because it has no query.
-    #[error(
-        "two URLs differ only in their query or options, and both are shown as {0}; use another path"
-    )]
-    Alike(String),
-}
-
-impl FromStr for Check {
-    type Err = CheckError;
-
-    fn from_str(text: &str) -> Result<Self, CheckError> {
-        if text.eq_ignore_ascii_case("host") {
-            return Ok(Self::Host);
-        }
-        // Options are not published, so their length does not count.
-        text.split('#').next().unwrap_or(text).parse::<ServiceCheck>()?;
-        let (scheme, rest) = text.split_once(':').ok_or(CheckError::Form)?;
-        let target = || rest.parse::<Target>().map_err(CheckError::Target);
-        let (check, host) = match scheme.to_ascii_lowercase().as_str() {
-            "dns" if host::is_name(rest) => (Self::Dns(rest.to_ascii_lowercase()), String::new()),
-            "dns" => return Err(CheckError::Name),
-            "tcp" => (Self::Tcp(target()?), target()?.host().to_owned()),
-            "closed" => (Self::Closed(target()?), target()?.host().to_owned()),
-            "http" | "https" => {
-                let origin: Origin = text.parse().map_err(CheckError::Url)?;
-                let host = origin.host().to_owned();
-                (Self::Http(Box::new(origin)), host)
-            }
-            _ => return Err(CheckError::Form),
-        };
-        address_policy::allow_host(&host).map_err(CheckError::Forbidden)?;
-        // This text may be longer than the given one.
-        Service::Given(check.clone()).text().parse::<ServiceCheck>()?;
-        Ok(check)
-    }
-}
-
-impl Check {
-    /// Whether it needs authorities to trust.
-    pub fn is_secure(&self) -> bool {
-        matches!(self, Self::Http(origin) if origin.is_secure())
-    }
-
-    /// Verifies its options and the files that they name, and returns warnings.
-    ///
-    /// # Errors
-    ///
-    /// If an option cannot work. The text says why.
-    pub fn review(&self) -> Result<Vec<String>, String> {
-        match self {
-            Self::Http(url) => Request::of(url).map(|_| outbound::warnings(url, &url::OPTIONS)),
-            Self::Tcp(target) if target.port() == MYSQL_PORT => {
-                Ok(vec![format!("tcp:{target}: {MYSQL_WARNING}")])
-            }
-            _ => Ok(Vec::new()),
-        }
-    }
-
-    /// Verifies that a bot can have all of these checks.
-    pub fn verify_all(checks: &[Self]) -> Result<(), ChecksError> {
-        let mut texts = BTreeMap::new();
-        for check in checks {
-            let text = Service::Given(check.clone()).text();
-            if *texts.entry(text.clone()).or_insert(check) != check {
-                return Err(ChecksError::Alike(text));
-            }
-        }
-        let of_host = if checks.contains(&Self::Host) { HOST_CHECKS_MAX - 1 } else { 0 };
-        let count = texts.len() + of_host;
-        if count > SERVICE_CHECKS_MAX { Err(ChecksError::Many { count }) } else { Ok(()) }
-    }
-}
 
 /// A service to measure.
 #[derive(Clone, Debug)]
@@ -199,21 +73,26 @@ enum Service {
     ApiServer(SocketAddr),
     Cluster(Part),
     Given(Check),
+    Device(Ping),
 }
 
 impl Service {
-    /// The text by which all bots know it. It has no query, which may contain a key.
+    fn of(setting: &CheckSetting) -> Self {
+        match &setting.checked {
+            Checked::Service(check) => Self::Given(check.clone()),
+            Checked::Device(ping) => Self::Device(ping.clone()),
+        }
+    }
+
+    /// The text by which all bots know it, without options.
     fn text(&self) -> String {
         match self {
             Self::Gateway(gateway) => format!("gateway:{}", gateway.address),
             Self::NameServer(address) => format!("name-server:{}", address.ip()),
             Self::ApiServer(address) => format!("api-server:{address}"),
             Self::Cluster(part) => cluster::describe(part).0,
-            Self::Given(Check::Host) => "host".to_owned(),
-            Self::Given(Check::Dns(name)) => format!("dns:{name}"),
-            Self::Given(Check::Tcp(target)) => format!("tcp:{target}"),
-            Self::Given(Check::Closed(target)) => format!("closed:{target}"),
-            Self::Given(Check::Http(origin)) => origin.to_string(),
+            Self::Given(check) => text_of(check),
+            Self::Device(ping) => format!("ping:{}", ping.target.host()),
         }
     }
 
@@ -224,7 +103,7 @@ impl Service {
             Self::NameServer(server) => {
                 !host.resolver.has_servers && !host.resolver.servers.contains(server)
             }
-            Self::ApiServer(_) | Self::Cluster(_) | Self::Given(_) => false,
+            Self::ApiServer(_) | Self::Cluster(_) | Self::Given(_) | Self::Device(_) => false,
         }
     }
 }
@@ -232,15 +111,16 @@ impl Service {
 /// The services that this bot measures.
 #[derive(Debug)]
 pub(crate) struct Checker {
-    given: Vec<Check>,
+    given: Vec<CheckSetting>,
     resolver: Resolver,
     /// The authorities to trust at `https`.
     trust: Live<Set>,
-    known: Mutex<Known>,
+    known: Mutex<Arc<Known>>,
     platform: Mutex<Platform>,
     cluster: cluster::Cluster,
-    /// The gateways that have answered a packet, and the ports that have greeted as MySQL.
-    answering: Mutex<BTreeSet<ServiceCheck>>,
+    /// When each gateway last answered a packet, and when a port last greeted as MySQL.
+    answered: Mutex<BTreeMap<ServiceCheck, Instant>>,
+    losses: Mutex<BTreeMap<ServiceCheck, Losses>>,
     /// Limits the warnings about each check.
     warned: Mutex<BTreeMap<ServiceCheck, LogThrottle>>,
     /// The services of this host that worked in the previous run of the bot.
@@ -265,10 +145,10 @@ struct Known {
 }
 
 impl Checker {
-    pub(crate) fn new(given: Vec<Check>, trust: Live<Set>) -> Self {
+    pub(crate) fn new(given: Vec<CheckSetting>, trust: Live<Set>) -> Self {
         // Names of checks do not influence what this bot reports about its own look-ups.
         let resolver = Resolver::for_checks();
-        let (known, platform, cluster, answering, warned, worked, notes, commands) =
+        let (known, platform, cluster, answered, losses, warned, worked, notes, commands) =
             Default::default();
         Self {
             given,
@@ -277,7 +157,8 @@ impl Checker {
             known,
             platform,
             cluster,
-            answering,
+            answered,
+            losses,
             warned,
             worked,
             notes,
@@ -309,12 +190,6 @@ impl Checker {
                 host = read().await;
             }
             *canary_net::lock(&self.platform) = platform.borrow_and_update().clone();
-            let addresses = tokio::task::spawn_blocking(netlink::addresses).await;
-            if let Ok(Ok(addresses)) = addresses
-                && let Some(entry) = canary_core::addresses::entry(&addresses)
-            {
-                let _ = commands.send(Command::Publish { entry, is_urgent: false }).await;
-            }
             let planned = self.plan(host);
             if planned != sent {
                 sent.clone_from(&planned);
@@ -330,10 +205,8 @@ impl Checker {
 
     /// Replaces the services by those that this host relies on now.
     fn plan(&self, host: HostConfig) -> Vec<PlannedCheck> {
-        let named = self.given.iter().filter(|check| **check != Check::Host);
-        let mut services: Vec<_> =
-            named.map(|check| (Service::Given(check.clone()), false)).collect();
-        if self.given.contains(&Check::Host) {
+        let mut services = Vec::new();
+        if self.given.contains(&Check::Host.into()) {
             let servers = host.resolver.servers.iter().copied().map(Service::NameServer);
             let implied = servers.chain(host.api_server.map(Service::ApiServer));
             let implied = implied.chain(host.gateways().into_iter().map(Service::Gateway));
@@ -350,9 +223,13 @@ impl Checker {
         }
         let mut known = Known { host, ..Known::default() };
         let mut planned = Vec::new();
-        for (service, is_implied) in services {
+        let given = self.given.iter().filter(|setting| setting.check() != Some(&Check::Host));
+        let given = given.map(|setting| (setting.to_string(), Service::of(setting), false));
+        let found =
+            services.into_iter().map(|(found, is_implied)| (found.text(), found, is_implied));
+        for (text, service, is_implied) in given.chain(found) {
             // The parser of the settings has checked the text.
-            let Ok(check) = service.text().parse::<ServiceCheck>() else { continue };
+            let Ok(check) = text.parse::<ServiceCheck>() else { continue };
             if known.services.len() < SERVICE_CHECKS_MAX && !known.services.contains_key(&check) {
                 known.services.insert(check.clone(), service);
                 let is_implied = is_implied && !self.worked.contains(&check);
@@ -361,14 +238,14 @@ impl Checker {
         }
         canary_net::lock(&self.warned).retain(|check, _| known.services.contains_key(check));
         canary_net::lock(&self.notes).retain(|check, _| known.services.contains_key(check));
-        canary_net::lock(&self.answering).retain(|check| known.services.contains_key(check));
-        *canary_net::lock(&self.known) = known;
+        canary_net::lock(&self.answered).retain(|check, _| known.services.contains_key(check));
+        *canary_net::lock(&self.known) = Arc::new(known);
         planned
     }
 
     /// Measures one service. `None` if this host cannot do that, or if it has no such check.
     pub(crate) async fn measure(&self, check: &ServiceCheck) -> Option<CheckReport> {
-        let known = canary_net::lock(&self.known).clone();
+        let known = Arc::clone(&canary_net::lock(&self.known));
         let service = known.services.get(check)?;
         let mut details = Details::default();
         let measured = if service.is_lost(&known.host) {
@@ -382,6 +259,8 @@ impl Checker {
                 Err(MeasureError::Explained(Failure::Tls | Failure::Protocol | Failure::Dns, why)),
                 _,
             ) => why.split(" (").next(),
+            (Err(MeasureError::Explained(_, why)), Service::Device(_)) => Some(why.as_str()),
+            (Err(MeasureError::PingForbidden), _) => Some(PING_FORBIDDEN),
             (Err(MeasureError::Misconfigured(_)), _) => {
                 Some("its address is not allowed, or its file cannot be read")
             }
@@ -403,6 +282,13 @@ impl Checker {
                 Some(failed(failure))
             }
             Err(MeasureError::NotTried) => None,
+            Err(MeasureError::PingForbidden) => {
+                static LINES: LogThrottle = LogThrottle::new();
+                if LINES.allows().is_some() {
+                    tracing::warn!("checks by ping are not measured: {PING_FORBIDDEN}");
+                }
+                None
+            }
             Err(MeasureError::Misconfigured(why)) => {
                 self.warn(check, "a check is not measured; correct --check", why);
                 None
@@ -463,8 +349,7 @@ impl Checker {
             Service::Given(Check::Dns(name)) => dns::resolves(name, resolver).await,
             Service::Given(Check::Tcp(target)) => {
                 let (stream, took) = self.connect(target, details).await?;
-                if is_mysql(stream).await && canary_net::lock(&self.answering).insert(check.clone())
-                {
+                if is_mysql(stream).await && self.note_answer(check).is_none() {
                     self.warn(check, "a check may lock this host out", MYSQL_WARNING.to_owned());
                 }
                 Ok(works(Some(took)))
@@ -483,7 +368,41 @@ impl Checker {
                 measured
             }
             Service::Given(Check::Host) => Err(MeasureError::NotTried),
+            Service::Device(ping) => self.ping(check, ping, details).await,
         }
+    }
+
+    /// Notes that a service has answered, and returns when it did so before.
+    fn note_answer(&self, check: &ServiceCheck) -> Option<Instant> {
+        canary_net::lock(&self.answered).insert(check.clone(), Instant::now())
+    }
+
+    async fn ping(
+        &self,
+        check: &ServiceCheck,
+        ping: &Ping,
+        details: &mut Details,
+    ) -> Result<CheckReport, MeasureError> {
+        let (host, target) = (ping.target.host(), &ping.target);
+        let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
+        // A row need not repeat an address that the text of the check has.
+        if host.parse::<IpAddr>().is_err() {
+            details.addresses = found.iter().map(SocketAddr::ip).collect();
+        }
+        let mut losses = canary_net::lock(&self.losses).get(check).cloned().unwrap_or_default();
+        let had_loss = losses.total().lost > 0;
+        let measured = ping.measure(&allowed(&found, host)?, &mut losses).await;
+        let is_news = had_loss || losses.total().lost > 0;
+        let all = &mut *canary_net::lock(&self.losses);
+        all.insert(check.clone(), losses);
+        if is_news
+            && let Some(commands) = self.commands.get()
+            && let Some(entry) = ping_loss::entry(all.iter().map(|(check, of)| (check, of.total())))
+        {
+            // If the driver is busy, the next measurement publishes it.
+            let _ = commands.try_send(Command::Publish { entry, is_urgent: false });
+        }
+        measured
     }
 
     /// The request of a URL. Its files may be on a mount that hangs.
@@ -518,6 +437,10 @@ impl Checker {
         let Gateway { address, interface, .. } = gateway;
         let to = host::on_link(address, DISCARD_PORT, interface);
         allow(to, Purpose::Gateway)?;
+        if let Some(took) = ping::answers(to).await {
+            self.note_answer(check);
+            return Ok(works(Some(took)));
+        }
         let begun = Instant::now();
         let sent = async {
             let socket = match to {
@@ -534,18 +457,21 @@ impl Checker {
         if let Ok(Ok(_) | Err(io::ErrorKind::ConnectionRefused)) =
             answer.map(|sent| sent.map_err(|error| error.kind()))
         {
-            canary_net::lock(&self.answering).insert(check.clone());
+            self.note_answer(check);
             return Ok(works(Some(begun.elapsed())));
         }
         let asked =
             self.blocking.run(check, move || netlink::neighbour_answers(address, interface));
+        let answered_at = canary_net::lock(&self.answered).get(check).copied();
         match asked.await.ok_or(MeasureError::NotTried)? {
+            // It has just fallen silent, and the kernel may only remember its hardware address.
+            Some(true) if answered_at.is_some_and(|at| at.elapsed() < NEIGHBOUR_KEPT_MAX) => {
+                Err(MeasureError::NotTried)
+            }
             Some(true) => Ok(works(None)),
             Some(false) => Err(MeasureError::Failed(Failure::Unreachable)),
             // The kernel does not ask it, so silence only shows something if it has answered before.
-            None if canary_net::lock(&self.answering).contains(check) => {
-                Err(MeasureError::Failed(Failure::Timeout))
-            }
+            None if answered_at.is_some() => Err(MeasureError::Failed(Failure::Timeout)),
             None => Err(MeasureError::NotTried),
         }
     }

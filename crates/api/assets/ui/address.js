@@ -4,6 +4,7 @@ import { METRICS } from "./matrix.js";
 import { SPANS } from "./timeline.js";
 
 const DEFAULTS = {
+  network: null,
   metric: "change",
   view: "matrix",
   group: null,

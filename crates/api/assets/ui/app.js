@@ -20,6 +20,7 @@ import { PulseView } from "./pulse.js";
 import { ReportView } from "./report.js";
 import { FaultView } from "./route.js";
 import { RulesView } from "./rules.js";
+import { NetworksView } from "./networks.js";
 import { SetupView } from "./setup.js";
 import { SignIn } from "./signin.js";
 import { StripView } from "./strip.js";
@@ -53,6 +54,7 @@ class Page {
     new PairPanel(this),
     new NodePanel(this),
     new IncidentsView(this),
+    new NetworksView(this),
     new SetupView(this),
     new RulesView(this),
     new MissingView(this),

@@ -93,6 +93,8 @@ export class Bot {
     wait();
     // The address of the page may contain a password for a proxy. Browsers refuse such requests.
     const url = new URL(path, `${location.origin}${location.pathname}`);
+    const network = new URLSearchParams(location.search).get("network");
+    if (network) url.searchParams.set("network", network);
     const fixed = { cache: "no-cache", credentials: "same-origin", redirect: "manual" };
     const parts = [];
     try {

@@ -9,16 +9,19 @@ const ROWS_MAX = 200;
 const COLUMNS_MAX = 32;
 
 const isFailed = (result) => result?.state === "failed";
+const label = ({ check, name }) => (name ? `${name} (${check})` : check);
 
 /** How a check fails on one host. */
-function failure({ kind }, { status, failure }) {
+function failure({ kind }, { status, failure, reason }) {
+  if (reason) return reason;
   if (status) return `status ${status}`;
   return kind === "closed" ? "open" : failure;
 }
 
 /** The state of a service in words, and the class of its colour. */
 function words(check) {
-  const { state, results } = check;
+  const { state, results, loss_ratio: loss } = check;
+  if (state === "ok" && loss >= 0.005) return [`works, loses ${Math.round(loss * 100)} %`, "dim"];
   if (state === "ok") return ["works", "dim"];
   if (state !== "failed") return ["not measured", "warn"];
   const failed = results.filter(isFailed);
@@ -80,7 +83,7 @@ export class ChecksView extends CardView {
       "tr",
       {},
       this.#showsHosts && element("td", { class: "number dim", text: `[${column + 1}]` }),
-      element("td", { class: "address", text: check.check, title }),
+      element("td", { class: "address", text: label(check), title }),
       element("td", { class: "number", text: duration(check.rtt_seconds) }),
       element("td", { class: type, text }),
     );
@@ -102,8 +105,13 @@ export class ChecksView extends CardView {
         element("th", { scope: "row", text: node }),
         ...checks.map((check, column) => element("td", cell(check, results[column]))),
       );
-    const heading = ({ check }, column) =>
-      element("th", { scope: "col", class: "number", title: check, text: `[${column + 1}]` });
+    const heading = (check, column) =>
+      element("th", {
+        scope: "col",
+        class: "number",
+        title: label(check),
+        text: `[${column + 1}]`,
+      });
     const corner = element("th", { scope: "col", text: "Host" });
     const head = element("thead", {}, element("tr", {}, corner, ...checks.map(heading)));
     const body = element("tbody", {}, ...hosts.slice(0, ROWS_MAX).map(line));

@@ -52,10 +52,10 @@ impl<'a> Reporter<'a> {
     /// The link to an incident on the page.
     pub(super) fn link(&self, incident: &IncidentState) -> Option<String> {
         let page = self.page.as_ref()?;
-        Some(if incident.id == TEST {
-            page.clone()
-        } else {
-            format!("{page}?incident={}", incident.id)
+        Some(match &incident.network {
+            _ if incident.id == TEST => page.clone(),
+            Some(network) => format!("{page}?incident={}&network={network}", incident.id),
+            None => format!("{page}?incident={}", incident.id),
         })
     }
 
@@ -64,7 +64,7 @@ impl<'a> Reporter<'a> {
     pub(super) fn plain(&self, text: &str) -> String {
         let is_check = |colon: usize| {
             let start = text[..colon].trim_end_matches(|c: char| c.is_ascii_alphabetic()).len();
-            self.checks.iter().any(|check| text[start..].starts_with(check.as_str()))
+            self.checks.iter().any(|check| text[start..].starts_with(check.without_name()))
         };
         let is_www = |dot: usize| {
             let before = text[..dot].to_ascii_lowercase();
@@ -205,6 +205,7 @@ pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> DueAlert {
         way: None,
         checks: Vec::new(),
         silence: None,
+        network: None,
         text: IncidentText {
             summary,
             evidence: vec!["canary-bot alert test was run".to_owned()],

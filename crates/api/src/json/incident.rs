@@ -88,6 +88,10 @@ pub struct Incident {
     /// not planned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planned: Option<String>,
+    /// The further network that the incident is about. Absent if it is about the network of the
+    /// request. Only a request for its own network lists its pairs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub network: Option<String>,
     /// Parts of the texts, for programs that write their own. Absent if an earlier release has
     /// recorded the incident.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -28,6 +28,9 @@ pub struct Node {
     pub since: Option<String>,
     /// The address at which other nodes reach this node.
     pub target: String,
+    /// Up to 16 addresses of its host. Absent if it publishes none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub addresses: Vec<String>,
     pub labels: BTreeMap<String, String>,
     /// The release that the node runs. Null for an old (Go) bot, and before the first results of
     /// the node.

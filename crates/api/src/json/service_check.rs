@@ -14,11 +14,14 @@ pub struct Checks {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[cfg_attr(test, schema(as = ServiceCheck))]
 pub struct Check {
-    /// The check as `--check` has it, without the query of a URL. The checks of `--check host` begin
+    /// The check as `--check` has it, without the query of a URL and the name. The checks of `--check host` begin
     /// with `gateway:`, `name-server:` and `api-server:`.
     pub check: String,
-    /// `gateway`, `name_server`, `api_server`, `dns`, `tcp`, `closed` or `http`. Later releases add
-    /// kinds.
+    /// The name from `#name=`. Absent if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// `gateway`, `name_server`, `api_server`, `dns`, `ping`, `tcp`, `closed` or `http`. Later
+    /// releases add kinds.
     pub kind: String,
     /// `ok`, `failed` if the service fails for any node, or `not_measured` if no node has a recent
     /// result.
@@ -30,12 +33,28 @@ pub struct Check {
     /// Nodes without a recent result. While a service works, three nodes of each zone measure it for
     /// all.
     pub not_measured: usize,
+    /// Why one of these nodes cannot measure it. Absent if none gives a reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_measured_reason: Option<String>,
     /// The median time until the answer. Null if there was none.
     pub rtt_seconds: Option<f64>,
+    /// The mean of `loss_ratio` in the results. Absent if they have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub loss_ratio: Option<f64>,
     /// When the certificate of the service expires. Null if it has none.
     pub certificate_expires_at: Option<String>,
     /// The results, failures first.
     pub results: Vec<CheckOnNode>,
+}
+
+impl Check {
+    /// The check for people: its name first.
+    pub fn label(&self) -> String {
+        match &self.name {
+            Some(name) => format!("{name} ({})", self.check),
+            None => self.check.clone(),
+        }
+    }
 }
 
 /// The latest result of a check on one node.
@@ -52,6 +71,12 @@ pub struct CheckOnNode {
     pub status: Option<u16>,
     /// The time until the answer. Null if there was none.
     pub rtt_seconds: Option<f64>,
+    /// The share of the echo requests of the last two minutes that got no answer. Only for `ping`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub loss_ratio: Option<f64>,
+    /// Why a `ping` check fails although its device answers. Absent otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
     /// Since when the service has worked, or failed.
     pub since: String,
     /// How long ago it was measured.

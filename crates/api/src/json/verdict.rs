@@ -50,12 +50,33 @@ pub struct Verdict {
     /// neither `healthy` nor `green`. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub setup_problems: Option<Vec<SetupProblem>>,
+    /// The further network that this verdict is about. Absent for the main network, whose sentence
+    /// and incidents include all others.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub network: Option<String>,
+    /// The further networks of the answering bot. Absent if it has none, and with `at`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub networks: Vec<Network>,
     /// The id of the incident that the sentence `verdict` describes. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quoted_incident: Option<String>,
     /// The silence that this sentence names, as in `planned` of an incident. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quoted_silence: Option<String>,
+}
+
+/// A further network. The parameter `network=NAME` selects it on every path.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Network {
+    pub name: String,
+    pub prefix: String,
+    /// The address of the answering bot in it. Null if its host takes no part.
+    pub address: Option<String>,
+    /// Whether the answering bot knows of no problem in it.
+    pub green: bool,
+    /// Its state in one sentence.
+    pub summary: String,
 }
 
 /// Services outside the mesh, by state.

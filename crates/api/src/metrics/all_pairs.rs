@@ -21,7 +21,7 @@ use http::{HeaderMap, StatusCode, header};
 
 use crate::metrics::exposition::Exposition;
 use crate::metrics::format::Form;
-use crate::metrics::{END, Exporter, gauges};
+use crate::metrics::{END, Exporter, check_labels, gauges};
 use crate::pair_matrix::{Cell, PairMatrix};
 
 /// The number of pairs in one piece of the response, which is about 60 kB.
@@ -160,7 +160,9 @@ impl Mesh {
             let failed = by.results.iter().filter(|(_, result)| result.state.is_failed()).count();
             let ok = by.results.len() - failed;
             [("ok", ok), ("failed", failed), ("not_measuring", by.others.len())].map(
-                |(state, count)| (vec![("check", check.as_str()), ("state", state)], count as f64),
+                |(state, count)| {
+                    ([check_labels(check), vec![("state", state)]].concat(), count as f64)
+                },
             )
         });
         let help = "Nodes that have a check of a service outside the mesh, by its state for them. While a service works, most nodes leave it to three of their zone and are not_measuring.";
@@ -172,7 +174,8 @@ impl Mesh {
         let failed = all().filter(|(_, result)| result.state.is_failed());
         let results = failed.chain(all().filter(|(_, result)| !result.state.is_failed()));
         let series = results.take(self.results_max).map(|(source, result)| {
-            let labels = vec![("source", source.name.as_str()), ("check", result.check.as_str())];
+            let labels =
+                [vec![("source", source.name.as_str())], check_labels(&result.check)].concat();
             (labels, f64::from(u8::from(!result.state.is_failed())))
         });
         let help = "1 if a service outside the mesh works for a node, 0 if it fails; at most --metrics-pairs-max series, failures first.";

@@ -3,12 +3,12 @@
 
 use std::time::UNIX_EPOCH;
 
-use canary_core::{BUCKETS_SECONDS, CheckState, Snapshot};
+use canary_core::{BUCKETS_SECONDS, CheckResult, CheckState, Snapshot, ping_loss};
 use canary_insight::pulse::{BreakKind, FactKind};
 use canary_net::Guard;
 
 use super::of_mesh::described;
-use super::{Scrape, counters, gauges, histograms};
+use super::{Scrape, check_labels, counters, gauges, histograms};
 use crate::HistoryState;
 use crate::alerts::counts::AlertCounts;
 use crate::metrics::exposition::{Exposition, Kind};
@@ -86,7 +86,7 @@ fn pulse(Scrape { pulse, snapshot, .. }: &Scrape, out: &mut Exposition) {
 /// The checks of services outside the mesh that this bot measures itself.
 fn checks(snapshot: &Snapshot, out: &mut Exposition) {
     let checks = snapshot.own_row.as_ref().and_then(|row| row.checks()).unwrap_or_default();
-    let labels = |at: usize| vec![("check", checks.results[at].check.as_str())];
+    let labels = |at: usize| check_labels(&checks.results[at].check);
     let states = checks.results.iter().map(|result| result.state).enumerate();
     let ok = states.clone().filter_map(|(at, state)| match state {
         CheckState::Unmeasured => None,
@@ -100,6 +100,13 @@ fn checks(snapshot: &Snapshot, out: &mut Exposition) {
     });
     let help = "Time until a service outside the mesh answered the latest check of this bot.";
     gauges(out, "canary_check_duration", help, Some("seconds"), took);
+    let measured = checks.results.iter().filter(|result| result.state != CheckState::Unmeasured);
+    let loss = measured.filter_map(|CheckResult { check, .. }| {
+        Some((check_labels(check), ping_loss::ratio(snapshot.own_row.as_ref()?, check)?))
+    });
+    let help =
+        "Share of the echo requests of a ping check that got no answer in the last two minutes.";
+    gauges(out, "canary_check_loss", help, Some("ratio"), loss);
 }
 
 fn history(history: &HistoryState, out: &mut Exposition) {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, State};
-use axum::middleware::{from_fn_with_state, map_response};
+use axum::middleware::{from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get};
 use axum::{Extension, Json, Router};
@@ -16,7 +16,7 @@ use crate::metrics::{self, Exporter, all_pairs};
 use crate::page::Listed;
 use crate::server::parts::Parts;
 use crate::server::refusals::{Dialect, Refusal};
-use crate::server::{auth, request_counts, turns};
+use crate::server::{auth, networks, request_counts, turns};
 use crate::state::{Api, STUCK_AFTER};
 use crate::v1::{self, rpc};
 use crate::{page, v2};
@@ -83,7 +83,7 @@ pub(crate) fn router(parts: Parts) -> Router {
     let (calls, health) = rpc::services(&api);
     let in_turn = from_fn_with_state(turns::Turns::default(), turns::take);
     let behind_token = |dialect, routes: Router<Arc<Api>>| {
-        let routes = routes.layer(in_turn.clone());
+        let routes = routes.layer(in_turn.clone()).layer(from_fn(networks::refuse_unavailable));
         routes.layer(from_fn_with_state((Arc::clone(&api), dialect), auth::require_token))
     };
     let mut listed = Vec::new();

@@ -10,11 +10,12 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
+use super::networks::Routers;
 use super::parts::Parts;
 use super::routes::router;
 use crate::config::Config;
 use crate::metrics::push;
-use crate::source::Source;
+use crate::source::{NetworkSource, Source};
 use crate::{alerts, v2};
 
 /// The API port may use one in this many of the file descriptors that the process may open.
@@ -86,10 +87,21 @@ pub async fn serve(
     let port = Arc::new(Stats::default());
     let port_tls = PortTls::Api(config.guard.tls.clone());
     let limits = port_limits(Arc::clone(&config.guard.proxies));
-    let live = Arc::new(v2::live::Live::default());
-    let watching = canary_net::spawn(watch(Arc::clone(&live), Arc::clone(&source), stop.clone()));
-    let pushes = config.content.pushes.clone();
-    let parts = Parts::new(config, source, live, Arc::clone(&port));
+    let mut watching = Vec::new();
+    let mut start = |config: Config, source: Arc<dyn Source>| {
+        let live = Arc::new(v2::live::Live::default());
+        watching.push(canary_net::spawn(watch(
+            Arc::clone(&live),
+            Arc::clone(&source),
+            stop.clone(),
+        )));
+        Parts::new(config, source, live, Arc::clone(&port))
+    };
+    let (pushes, networks) = (config.content.pushes.clone(), source.networks());
+    // Only the main network sends metrics and alerts.
+    let mut silent = config.clone();
+    (silent.content.pushes, silent.content.alerts) = (Vec::new(), None);
+    let parts = start(config, source);
     let mut pushing = tokio::task::JoinSet::new();
     for (push, counts) in pushes.into_iter().zip(parts.exporter.pushes.iter()) {
         let push: Boxed<_> = Box::pin(push::run(
@@ -110,20 +122,27 @@ pub async fn serve(
         ));
         pushing.spawn(alerts);
     }
-    let router = router(parts);
+    let main = router(parts);
+    let routes = |(name, network)| match network {
+        NetworkSource::Own(source) => (name, Some(router(start(silent.clone(), source)))),
+        NetworkSource::Main => (name, Some(main.clone())),
+        NetworkSource::Absent => (name, None),
+    };
+    let routers = Routers { further: networks.into_iter().map(routes).collect(), main };
     let service = move |mut request: Accepted| {
         let peer = request
             .extensions()
             .get::<Peer>()
             .map_or_else(|| SocketAddr::from(([0, 0, 0, 0], 0)), |peer| peer.0);
         request.extensions_mut().insert(ConnectInfo(peer));
-        let answer = router.clone().oneshot(request.map(axum::body::Body::new));
+        let mut request = request.map(axum::body::Body::new);
+        let answer = routers.select(&mut request).oneshot(request);
         async { answer.await.unwrap_or_else(|never| match never {}) }
     };
     let service = canary_net::service(service);
     canary_net::accept::serve(listener, port_tls, limits, port, stop, None, service).await;
     // The push tasks end by themselves soon after the stop.
     pushing.join_all().await;
-    // Its last records must reach the history before that is closed.
-    let _ = watching.await;
+    // Their last records must reach the histories before these are closed.
+    futures_util::future::join_all(watching).await;
 }

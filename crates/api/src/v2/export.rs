@@ -78,6 +78,10 @@ async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Proble
     let snapshot = reading.source.snapshot();
     let now = snapshot.now.wall;
     let (episode, mut records, namesakes) = find(&reading, &id, at).await?;
+    if let Some(network) = &episode.incident.network {
+        let detail = format!("this incident is on the network {network}; add --network {network}");
+        return Err(Problem::not_found(detail));
+    }
     let (since, until) = (episode.since, episode.until.unwrap_or(now));
     let traced = route_of(&records, &episode, now)
         .and_then(|route| Some([route.source.parse().ok()?, route.target.parse().ok()?]));

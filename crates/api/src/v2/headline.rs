@@ -27,6 +27,7 @@ impl Incident {
             side_may_be_down: parts.side_may_be_down,
             found: parts.found,
             summary_without_silence: parts.summary_without_silence,
+            network: self.network.clone(),
             ..SummaryParts::default()
         }
     }
@@ -53,6 +54,7 @@ impl Incident {
         incident.since = when::parse(&self.since, incident.since).ok()?;
         incident.text.summary = format!("{} {}", self.summary, incident.text.summary);
         incident.text.parts = self.summary_parts();
+        incident.network.clone_from(&self.network);
         Some(())
     }
 

@@ -203,7 +203,7 @@ impl Asked {
         let kind = |episode: &Episode| {
             let kind = kind_for(episode, [&source, &target], is_one_way, &snapshot, &layout);
             match episode.scattered() {
-                _ if !is_required => None,
+                _ if !is_required || episode.incident.network.is_some() => None,
                 // It may be about other pairs, so it neither blames nor acquits this one.
                 Some(Subkind::LimitExceeded) => kind.and(Some(IncidentKind::LowLoss)),
                 Some(_) => kind.filter(|_| has_failed),

@@ -84,6 +84,7 @@ impl Node {
             visible: true,
             version: release(snapshot.own_row.as_deref()),
             certificate_expires_at: expiry(snapshot.own_row.as_deref()),
+            addresses: addresses(snapshot.own_row.as_deref()),
             ..Self::of(&snapshot.me)
         }
     }
@@ -107,6 +108,7 @@ impl Node {
             version: release(member.row.as_deref()),
             certificate_expires_at: expiry(member.row.as_deref()),
             reached: Some(Measured::of(&matrix.reached(member))),
+            addresses: addresses(member.row.as_deref()),
             ..Self::of(&member.record)
         }
     }
@@ -118,6 +120,7 @@ impl Node {
             state: Status::Alive.as_str().to_owned(),
             since: None,
             target: record.target.to_string(),
+            addresses: Vec::new(),
             labels: labels_of(record),
             version: None,
             incarnation: record.incarnation.0,
@@ -134,6 +137,10 @@ impl Node {
 
 fn release(row: Option<&Row>) -> Option<String> {
     Some(row?.frame().release()?.to_string())
+}
+
+fn addresses(row: Option<&Row>) -> Vec<String> {
+    row.into_iter().flat_map(canary_core::addresses::of_host).map(|one| one.to_string()).collect()
 }
 
 fn expiry(row: Option<&Row>) -> Option<String> {

@@ -5,13 +5,18 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
-use canary_core::{CheckResult, CheckState, CheckedBy, Record, ServiceCheck, Snapshot};
+use canary_core::{
+    CheckResult, CheckState, CheckedBy, Failure, Record, Row, ServiceCheck, Snapshot, ping_loss,
+};
 use http::HeaderMap;
 
 use super::response::answer;
 use super::views::time;
 use crate::json::{Check, CheckOnNode, Checks};
 use crate::state::Api;
+
+/// In a large mesh, nearly all nodes leave a check to others. So many are asked for a reason.
+const REASONS_READ_MAX: usize = 8;
 
 impl CheckOnNode {
     fn of(record: &Record, result: &CheckResult, snapshot: &Snapshot) -> Self {
@@ -20,7 +25,14 @@ impl CheckOnNode {
             CheckState::Failed(failure) => Some(failure.as_str().to_owned()),
             CheckState::Ok(_) | CheckState::Unmeasured => None,
         };
+        let row = row_of(record, snapshot);
+        let loss_ratio = row.and_then(|row| ping_loss::ratio(row, &result.check));
+        let is_impaired =
+            loss_ratio.is_some() && result.state == CheckState::Failed(Failure::Other);
+        let note = row.filter(|_| is_impaired).and_then(|row| row.check_note(&result.check));
         Self {
+            loss_ratio,
+            reason: note.and_then(|note| note.reason),
             node: record.name.to_string(),
             state: if failure.is_some() { "failed" } else { "ok" }.to_owned(),
             failure,
@@ -29,6 +41,13 @@ impl CheckOnNode {
             since: time(now.wall.back(now.time.since(result.since))),
             age_seconds: now.time.since(result.at).as_secs_f64(),
         }
+    }
+}
+
+fn row_of<'a>(record: &Record, snapshot: &'a Snapshot) -> Option<&'a Row> {
+    match snapshot.member(&record.name) {
+        Some(member) if record.name != snapshot.me.name => member.row.as_deref(),
+        _ => snapshot.own_row.as_deref(),
     }
 }
 
@@ -52,8 +71,17 @@ impl Check {
             .map(|(record, result)| CheckOnNode::of(record, result, snapshot))
             .collect();
         results.sort_by_key(|result| result.failure.is_none());
+        let losses: Vec<_> = results.iter().filter_map(|result| result.loss_ratio).collect();
+        let reason = |node: &Arc<Record>| {
+            let reason = row_of(node, snapshot)?.check_note(check)?.reason?;
+            Some(format!("{}: {reason}", node.name))
+        };
         Self {
-            check: check.to_string(),
+            not_measured_reason: by.others.iter().take(REASONS_READ_MAX).find_map(reason),
+            check: check.without_name().to_owned(),
+            name: check.name().map(str::to_owned),
+            loss_ratio: (!losses.is_empty())
+                .then(|| losses.iter().sum::<f64>() / losses.len() as f64),
             kind: check.kind().as_str().to_owned(),
             state: match (failed, ok) {
                 (0, 0) => "not_measured",

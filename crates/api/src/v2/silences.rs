@@ -12,6 +12,7 @@ use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::response::Response;
 use canary_core::Wall;
 use canary_history::when;
+use canary_insight::networks;
 use canary_insight::silences::{
     self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node,
 };
@@ -69,9 +70,14 @@ pub(super) async fn set(
     let invalid = |detail: String| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, detail);
     let (snapshot, now) = (api.source.snapshot(), api.source.report().now);
     let checks = snapshot.checks();
+    let report = api.source.report();
     let exists = |entry: &str| {
+        // A list shows the entry for one network with a suffix.
+        let mut further = report.networks.iter().filter(|_| report.network.is_none());
+        let bare = further.find_map(|of| entry.strip_suffix(&networks::only_in(&of.name, "")));
+        let entry = bare.unwrap_or(entry);
         nodes(&snapshot).any(|node| covers_node(entry, node))
-            || checks.keys().any(|check| check.as_str() == entry)
+            || checks.keys().any(|check| check.is_called(entry))
     };
     // A silence with a typing error would let the alerts through.
     if let Some(entry) = covers.iter().find(|entry| !exists(entry)) {
@@ -95,6 +101,10 @@ pub(super) async fn set(
     let from = now.time + begin.since(now.wall);
     let until = (from + length).back(now.wall.since(begin));
     let id = fastrand::u32(..);
+    let covers = match &report.network {
+        Some(network) => covers.iter().map(|entry| networks::only_in(network, entry)).collect(),
+        None => covers,
+    };
     let silence = silences::Silence { id, covers, reason, by, from, until, ended: None };
     if !silence.has_valid_texts() {
         return Err(invalid(format!(

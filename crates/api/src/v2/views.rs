@@ -11,7 +11,8 @@ use canary_core::{
 use canary_insight::reach::ReachState;
 use canary_insight::setup::{self, ProblemKind};
 use canary_insight::{
-    Assessment, Change, Culprit as Blamed, Group as Nodes, Kind, Severity, Subkind, SummaryParts,
+    Assessment, Change, Culprit as Blamed, Group as Nodes, Kind, NetworkState, Severity, Subkind,
+    SummaryParts,
 };
 #[cfg(test)]
 use utoipa::IntoResponses;
@@ -22,7 +23,7 @@ use crate::HistoryState;
 pub(crate) use crate::json::time;
 use crate::json::{
     CheckCounts, Coverage, Culprit, Event, ExplainedPairs, Gap, Gone, Group, Incident,
-    IncidentCounts, IncidentParts, Measured, NodeCounts, OrNewer, PairCounts, RuleState,
+    IncidentCounts, IncidentParts, Measured, Network, NodeCounts, OrNewer, PairCounts, RuleState,
     RulesState, SetupProblem, Verdict, WaitingFinding,
 };
 use crate::pair_matrix::{Cell, MeasuredTime};
@@ -141,7 +142,10 @@ impl Verdict {
             reach: Some(&*report.reach)
                 .filter(|reach| **reach != ReachState::default())
                 .map(RulesState::of),
-            setup_problems: Some(SetupProblem::all(snapshot)).filter(|all| !all.is_empty()),
+            setup_problems: Some(SetupProblem::all(snapshot))
+                .filter(|all| !all.is_empty() && report.network.is_none()),
+            network: report.network.clone(),
+            networks: report.networks.iter().cloned().map(Network::of).collect(),
             quoted_incident: report.quoted.map(|id| id.to_string()),
             quoted_silence: report.silence.clone(),
         }
@@ -150,6 +154,12 @@ impl Verdict {
     /// Adds the state of the history.
     pub(super) fn with_history(self, history: HistoryState) -> Self {
         Self { history_problem: history.trouble, ..self }
+    }
+}
+
+impl Network {
+    fn of(NetworkState { name, prefix, address, is_green, summary }: NetworkState) -> Self {
+        Self { name, prefix, address, green: is_green, summary }
     }
 }
 
@@ -253,7 +263,10 @@ impl Event {
 
 impl Incident {
     pub(crate) fn of(incident: &canary_insight::IncidentState) -> Self {
-        let pairs = &incident.pairs;
+        let network = incident.network.clone();
+        // Clients would take them for pairs of the main network.
+        let none = canary_insight::Pairs::default();
+        let pairs = if network.is_some() { &none } else { &incident.pairs };
         let mut shape = Self {
             id: incident.id.to_string(),
             kind: incident.kind_name().to_owned(),
@@ -281,6 +294,7 @@ impl Incident {
             advice: incident.text.advice.clone(),
             reopened: incident.reopened,
             planned: incident.silence.clone(),
+            network,
             parts: Some(IncidentParts::new(&incident.text.parts)),
         };
         shape.write_headline(false);

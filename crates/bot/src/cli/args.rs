@@ -4,7 +4,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Arg, Command, value_parser};
 
 use crate::cli::history::{at, period};
-use crate::cli::shared_args::{form_args, group, option, pair, server_args, switch};
+use crate::cli::shared_args::{form_args, group, network_args, option, pair, server_args, switch};
 use crate::cli::{history, pulse, reach, setup, silences};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
@@ -70,7 +70,7 @@ fn status() -> Command {
         "Require at least this many nodes that are alive and visible [default with --wait: 2]";
     Command::new("status")
         .about("Show the state of the mesh: the verdict, the counts and every open incident")
-        .args(server_args())
+        .args(network_args())
         .arg(at().conflicts_with_all(["wait", "nodes"]))
         .arg(option("wait", "TIME", wait).value_parser(time))
         .arg(option("nodes", "NUMBER", nodes).value_parser(value_parser!(u32).range(1..)))
@@ -89,7 +89,7 @@ fn routing() -> Command {
         .about("Show which routers packets pass between two nodes, and where they end")
         .args(pair())
         .arg(switch("json", "Write JSON"))
-        .args(server_args())
+        .args(network_args())
         .after_help(
             "Both nodes trace their direction now. The bots need no privileges for this, but Linux.\n\n\
              Exit codes: 0 packets arrive, 1 the request to the bot failed, 2 usage error, \
@@ -212,8 +212,9 @@ fn bots(text: &str) -> Result<u64, String> {
 /// The commands that send requests to a bot, besides `status`.
 fn asking() -> [Command; 7] {
     let command = |name: &'static str, about: &'static str| {
-        Command::new(name).about(about).args(server_args())
+        Command::new(name).about(about).args(network_args())
     };
+    let of_bot = |name, about| Command::new(name).about(about).args(server_args());
     let one_of = |name: &'static str, help: &'static str, values: &'static [&'static str]| {
         option(name, name.to_uppercase(), help).value_parser(PossibleValuesParser::new(values))
     };
@@ -238,7 +239,7 @@ fn asking() -> [Command; 7] {
             .arg(metric())
             .arg(at())
             .arg(switch("json", "Write JSON")),
-        command("checks", "List the checks of services outside the mesh, such as name servers")
+        of_bot("checks", "List the checks of services outside the mesh, such as name servers")
             .args(form_args()),
         command("events", "List events of nodes, paths and incidents, and marks")
             .args(form_args())
@@ -249,7 +250,7 @@ fn asking() -> [Command; 7] {
             .arg(at())
             .arg(switch("once", "Print everything once, and exit"))
             .arg(switch("json", "Write everything once as JSON, and exit")),
-        command(
+        of_bot(
             "check",
             "Check that one bot works, for health checks of containers. Ignores other bots",
         )

@@ -3,11 +3,13 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
+use canary_api::json::Verdict;
 use canary_history::Answer;
 use clap::{Arg, ArgMatches, Command};
 
 use crate::cli::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};
-use crate::cli::shared_args::{option, pair, server_args, switch};
+use crate::cli::shared_args::{network_args, option, pair, server_args, switch};
+use crate::client::Server;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::command::history::PairPast;
@@ -36,7 +38,7 @@ fn history() -> Command {
         .args(pair())
         .args(period())
         .arg(switch("json", "Write JSON"))
-        .args(server_args())
+        .args(network_args())
         .after_help(
             "Examples:\n  canary-bot history payments-7 db-1 --from 02:40 --to 02:55\n  \
              canary-bot history payments-7 db-1 --from -2h\n  \
@@ -60,7 +62,7 @@ fn report() -> Command {
         .arg(month.conflicts_with_all(["from", "to"]))
         .args(period())
         .args([switch("json", "Write JSON").conflicts_with("csv"), switch("csv", "Write CSV")])
-        .args(server_args())
+        .args(network_args())
         .after_help(
             "Without a period, the report is about the last 24 hours.\n\n\
              Examples:\n  canary-bot report zone=a zone=b --month 2026-11\n  \
@@ -79,7 +81,7 @@ fn export() -> Command {
         .arg(at().help(format!(
             "Take the latest incident with this id that had begun at this time, {TIME}"
         )))
-        .args(server_args())
+        .args(network_args())
         .after_help("Example:\n  canary-bot export 42ceebe991fc33d1 > incident.html")
 }
 
@@ -113,11 +115,26 @@ fn run_history(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let past = request(PairPast::of(&server, pair, from, to))?;
     let is_json = matches.get_flag("json");
     print(|out| if is_json { past.write_json(out) } else { past.write(room(), out) })?;
+    name_other_networks(&server);
     Ok(match past.cause() {
         Answer::NotNetwork => ExitCode::SUCCESS,
         Answer::Network => ExitCode::from(UNHEALTHY),
         Answer::Unknown => ExitCode::from(UNKNOWN),
     })
+}
+
+/// Says on stderr which networks an answer about the main one leaves out.
+fn name_other_networks(server: &Server) {
+    let Ok(Verdict { network: None, networks, .. }) = request(server.get("/api/v2/verdict")) else {
+        return;
+    };
+    for network in networks {
+        let name = printable(&network.name);
+        let _ = writeln!(
+            io::stderr(),
+            "canary-bot: this leaves out the network {name}; to see it, add --network {name}"
+        );
+    }
 }
 
 fn run_report(matches: &ArgMatches) -> Result<ExitCode, RunError> {
@@ -130,6 +147,7 @@ fn run_report(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         (_, true) => report.write_csv(out),
         _ => report.write(room(), out),
     })?;
+    name_other_networks(&server);
     Ok(if report.is_unknown() { ExitCode::from(UNKNOWN) } else { ExitCode::SUCCESS })
 }
 

@@ -71,6 +71,8 @@ pub(super) fn server(matches: &ArgMatches, access: Access) -> Result<Server, Ask
         Some(path) => server.trusting(vec![Material::File(path.into())]),
         None => server,
     };
+    let network = matches.try_get_one::<String>("network").ok().flatten();
+    let server = server.in_network(network.map(|name| name.trim()));
     match path {
         Some(path) => server.with_token_from(path),
         None => Ok(server),

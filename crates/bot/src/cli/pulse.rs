@@ -8,7 +8,7 @@ use clap::{ArgMatches, Command};
 use http::{Method, StatusCode};
 
 use crate::cli::invocation::{print, request, room, server};
-use crate::cli::shared_args::{server_args, switch};
+use crate::cli::shared_args::{network_args, switch};
 use crate::client::Reply;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
@@ -23,7 +23,7 @@ pub(super) fn command() -> Command {
             "Look for the idle timeout of this bot's path now, instead of once a day",
         ))
         .arg(switch("json", "Write JSON"))
-        .args(server_args())
+        .args(network_args())
         .after_help("Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.")
 }
 

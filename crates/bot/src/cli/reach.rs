@@ -8,7 +8,7 @@ use clap::{ArgMatches, Command};
 use serde_json::Value;
 
 use crate::cli::invocation::{UNKNOWN, node_name, print, request, room, server};
-use crate::cli::shared_args::{pair, server_args, switch};
+use crate::cli::shared_args::{network_args, pair, switch};
 use crate::client::Reply;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
@@ -30,7 +30,7 @@ pub(super) fn command() -> Command {
         .about("Show which nodes must reach each other: all rules, or those of two nodes")
         .args([source.requires("target"), target])
         .arg(switch("json", "Write JSON").global(true))
-        .args(server_args().map(|arg| arg.global(true)))
+        .args(network_args().map(|arg| arg.global(true)))
         .subcommand(suggest)
         // A node may have that name.
         .disable_help_subcommand(true)

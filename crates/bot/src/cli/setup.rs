@@ -24,7 +24,7 @@ use crate::text::{rule_flag, shell_quoted};
 
 /// The settings that differ between hosts, that a host needs in order to join, or that all hosts
 /// should share.
-const SETTINGS: [&str; 18] = [
+const SETTINGS: [&str; 19] = [
     "alert-url",
     "alert-token-file",
     "remote-write-url",
@@ -34,6 +34,7 @@ const SETTINGS: [&str; 18] = [
     "push-ca-cert-path",
     "check",
     "label",
+    "network",
     "reach",
     "never",
     "name",
@@ -107,6 +108,7 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         "" => String::new(),
         name => format!(" --mesh-name {}", shell_quoted(name)),
     };
+    mesh.extend(done.settings.networks.iter().map(|network| format!(" --network {network}")));
     let rules = done.settings.rules.all();
     mesh.extend(rules.iter().map(|rule| format!(" {}", rule_flag(rule))));
     let own = own_target(&done.settings).to_string();

@@ -42,6 +42,14 @@ pub(super) fn server_args() -> [Arg; 3] {
     ]
 }
 
+/// The same, and the flag that selects a network.
+pub(super) fn network_args() -> [Arg; 4] {
+    let [server, token, ca] = server_args();
+    let help =
+        "Further network to use, by its name in the bot's --network [default: the main network]";
+    [option("network", "NAME", help), server, token, ca]
+}
+
 /// The two nodes of a pair.
 pub(super) fn pair() -> [Arg; 2] {
     let node = |name: &'static str| Arg::new(name).required(true).value_name(name.to_uppercase());

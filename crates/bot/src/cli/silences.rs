@@ -10,7 +10,7 @@ use http::{Method, StatusCode};
 use serde_json::json;
 
 use crate::cli::invocation::{author, chosen, form, print, request, room, server};
-use crate::cli::shared_args::{form_args, option, server_args, switch};
+use crate::cli::shared_args::{form_args, network_args, option, server_args, switch};
 use crate::client::Reply;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
@@ -36,7 +36,7 @@ pub(super) fn command() -> Command {
         .arg(option("for", "TIME", "How long it lasts, such as 2h. At most 7 days").required(true))
         .arg(option("from", "TIME", from).allow_hyphen_values(true))
         .args([until, by(), switch("json", "Write JSON")])
-        .args(server_args())
+        .args(network_args())
         .subcommands([
             Command::new("list")
                 .about("List the silences that are active or scheduled")

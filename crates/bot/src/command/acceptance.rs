@@ -37,6 +37,11 @@ pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, 
         }
         missing.extend(reach.problems.iter().map(|problem| format!("rules: {problem}")));
     }
+    // The verdict of one further network also lists the others.
+    let is_asked = |name: &String| verdict.network.as_ref().is_none_or(|asked| asked == name);
+    for network in verdict.networks.iter().filter(|of| !of.green && is_asked(&of.name)) {
+        missing.push(format!("network: {}", network.summary));
+    }
     for incident in status.incidents().iter().filter(|incident| blocks(incident)) {
         missing.push(format!("incident {} is open: {}", incident.id, incident.headline));
     }

@@ -2,7 +2,9 @@
 //! correct problems.
 
 mod findings;
+mod networks;
 mod packets;
+mod ping;
 mod pulse;
 mod route;
 mod rules;
@@ -77,6 +79,7 @@ impl<W: Write> FindingWriter<'_, W> {
         let guard = guards.mesh;
         self.about_settings(&settings, &guard).map_err(RunError::Stdout)?;
         self.about_host(&settings).await.map_err(RunError::Stdout)?;
+        self.about_ping(&settings).map_err(RunError::Stdout)?;
         let runs = self.about_ports(&settings, &guard).await.map_err(RunError::Stdout)?;
         if runs == Runs::Nothing && super::setup::is_service_down() {
             let remedy = "journalctl -u canary-bot says why; `sudo canary-bot init` starts it with its settings";
@@ -530,6 +533,7 @@ impl<W: Write> FindingWriter<'_, W> {
         if let Ok(pulse) = server.get("/api/v2/pulse").await {
             self.about_pulse(&pulse)?;
         }
+        self.about_networks(&server).await?;
         self.about_setup(&server).await?;
         self.clock(&server.get("/api/v2/nodes?limit=10000").await.map(offsets).unwrap_or_default())
     }

@@ -42,7 +42,7 @@ impl PairPast {
             [("source", Some(&*source)), ("target", Some(&*target)), ("from", from), ("to", to)];
         let reply: Reply<PairHistory> =
             server.reply(&query("/api/v2/history", &parameters)).await?;
-        Ok(Self { page: page(&server.url(), &reply.shape), reply })
+        Ok(Self { page: server.with_network(page(&server.url(), &reply.shape)), reply })
     }
 
     pub(crate) fn cause(&self) -> Answer {

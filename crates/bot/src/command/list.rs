@@ -138,14 +138,20 @@ impl List {
                 let how = match result.status {
                     Some(status) => format!("status {status}"),
                     None if check.kind == "closed" => "open".to_owned(),
-                    None => or_unknown(result.failure.as_deref()),
+                    None => or_unknown(result.reason.as_deref().or(result.failure.as_deref())),
                 };
                 format!("{} ({how})", result.node)
             };
             let failed = check.results.iter().filter(|result| result.state == "failed");
-            let failed = failed.map(failure).collect::<Vec<_>>().join(", ");
+            let mut what = failed.map(failure).collect::<Vec<_>>().join(", ");
+            if let Some(loss) = check.loss_ratio.filter(|loss| *loss > 0.0 && what.is_empty()) {
+                what = format!("{:.1} % of the packets are lost", loss * 100.0);
+            }
+            if what.is_empty() {
+                what = check.not_measured_reason.clone().unwrap_or_default();
+            }
             let total = or_dash(check.rtt_seconds.map(duration));
-            vec![check.check.clone(), check.state.replace('_', " "), hosts, total, failed]
+            vec![check.label(), check.state.replace('_', " "), hosts, total, what]
         };
         let columns = &["CHECK", "STATE", "WORKS FOR", "TOTAL", "WHAT"];
         Ok(Self::of(columns, checks.iter().map(row), entries(json, "checks")))

@@ -191,6 +191,9 @@ impl Status {
             writeln!(out, "coverage   {}", printable(&coverage.summary))?;
         }
         self.write_rules(out)?;
+        for network in verdict.networks.iter().filter(|_| verdict.network.is_none()) {
+            writeln!(out, "network    {}", printable(&network.summary))?;
+        }
         if let Some(older) = Older::of_verdict(verdict) {
             writeln!(out, "unknown    {older}")?;
         }

@@ -5,22 +5,26 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use canary_api::{
-    Content, DetailFuture, FileReview, HistoryState, Messages, PeerMark, Recalled, Recalling,
-    Removing, Routing, Source, Summarizing, Transport,
+    Content, DetailFuture, FileReview, HistoryConfig, HistoryState, Messages, NetworkSource,
+    PeerMark, Recalled, Recalling, Removing, Routing, Source, Summarizing, Transport,
 };
 use canary_core::{MemberView, NodeName, NotRemoved, RowEntry, SentAlerts, Snapshot};
 use canary_history::{Minute, StoredEvent, Summary, Wanted};
 use canary_insight::Assessment;
+use canary_insight::networks::silences_in;
 use canary_insight::restarts::Restarts;
+use canary_insight::roll::NETWORKS_MAX;
 use canary_insight::silences::Silence;
 use canary_net::{Boxed, Guard};
 use canary_node::{Direction, Kind, Reader};
 use tokio::net::TcpListener;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::daemon::diagnosis::{Explained, explain};
 use crate::daemon::history::Archive;
 use crate::daemon::kept::{self, SmallFiles};
+use crate::daemon::networks::{Further, call_roll};
 use crate::daemon::restarts;
 use crate::daemon::setup::Reviews;
 
@@ -34,16 +38,17 @@ pub async fn serve_api(
     content: Content,
     stop: CancellationToken,
 ) {
-    serve_with_reviews(reader, listener, guard, content, None, stop).await;
+    serve_with_reviews(reader, listener, guard, content, None, Vec::new(), stop).await;
 }
 
-/// Like [`serve_api`], for a bot that may have configuration files.
+/// Like [`serve_api`], for a bot that may have configuration files and further networks.
 pub(crate) async fn serve_with_reviews(
     reader: Reader,
     listener: std::net::TcpListener,
     guard: Guard,
     content: Content,
     reviews: Option<Reviews>,
+    further: Vec<Further>,
     stop: CancellationToken,
 ) {
     // A listener belongs to the runtime that polls it. So it is registered here, no matter where it
@@ -56,7 +61,7 @@ pub(crate) async fn serve_with_reviews(
                 return;
             }
         };
-    let (explained, explaining) = explain(reader.clone(), stop.clone());
+    let (explained, explaining) = explain(reader.clone(), further, stop.clone());
     let serving = serve(reader, explained, listener, guard, content, reviews, stop.clone());
     tokio::pin!(serving);
     tokio::select! {
@@ -85,13 +90,6 @@ pub(crate) async fn serve(
 ) {
     let files = SmallFiles::new(content.history.directory.as_deref());
     canary_net::lock(&explained.maintenance).keep_in(files.clone());
-    let archive = match Archive::start(reader.clone(), &content.history, explained.clone()) {
-        Ok(archive) => Some(archive),
-        Err(error) => {
-            tracing::error!(%error, "no history is recorded, because its thread cannot be started");
-            None
-        }
-    };
     let facts = kept::follow(reader.clone(), guard.tls.clone(), files.clone());
     let facts = stop.clone().run_until_cancelled_owned(facts);
     canary_net::spawn(async { facts.await.unwrap_or_default() });
@@ -99,32 +97,49 @@ pub(crate) async fn serve(
     let following =
         restarts::follow(reader.clone(), Arc::clone(&restarts), files.clone(), stop.clone());
     let following = tokio::spawn(following);
-    let config = canary_api::Config { guard, content, version: crate::VERSION };
-    let source = ReaderSource {
-        reader,
-        explained,
-        archive: archive.clone(),
-        restarts,
-        reviews,
-        files: files.clone(),
-    };
-    let serving = canary_api::serve(listener, config, Arc::new(source), stop);
-    match archive.clone() {
-        None => serving.await,
-        Some(archive) => tokio::select! {
-            () = serving => {}
-            () = Arc::clone(&archive).follow_marks() => {}
-            () = Arc::clone(&archive).complete_copies() => {}
-            () = archive.restore() => {}
-        },
+    let mut source = ReaderSource::new(reader, explained, &content.history);
+    (source.restarts, source.reviews, source.files) = (restarts, reviews, files.clone());
+    let (mut archives, mut tasks) = (Vec::from_iter(source.archive.clone()), JoinSet::new());
+    for (Further { network, is_main, reader }, explained) in source.explained.networks.clone() {
+        let Some((reader, explained)) = reader.zip(explained) else {
+            let of = if is_main { NetworkSource::Main } else { NetworkSource::Absent };
+            source.networks.push((network.name, of));
+            continue;
+        };
+        tasks.spawn(call_roll(network.name.clone(), source.reader.clone(), reader.clone()));
+        let own =
+            ReaderSource::new(reader, explained, &history_of(&network.name, &content.history));
+        archives.extend(own.archive.clone());
+        source.networks.push((network.name, NetworkSource::Own(Arc::new(own))));
     }
-    if let Some(archive) = archive {
+    for archive in &archives {
+        tasks.spawn(Arc::clone(archive).follow_marks());
+        tasks.spawn(Arc::clone(archive).complete_copies());
+        tasks.spawn(Arc::clone(archive).restore());
+    }
+    let config = canary_api::Config { guard, content, version: crate::VERSION };
+    tokio::select! {
+        () = canary_api::serve(listener, config, Arc::new(source), stop) => {}
+        // None of them ends unless it fails.
+        Some(_) = tasks.join_next() => {}
+    }
+    drop(tasks);
+    for archive in archives {
         archive.close().await;
     }
     let _ = following.await;
     files.flush().await;
 }
 
+/// The history of a further network has a folder and a size of its own.
+fn history_of(network: &str, main: &HistoryConfig) -> HistoryConfig {
+    HistoryConfig {
+        directory: main.directory.as_ref().map(|path| path.join(format!("network-{network}"))),
+        bytes_max: main.bytes_max / NETWORKS_MAX as u64,
+    }
+}
+
+/// The data of one network.
 struct ReaderSource {
     reader: Reader,
     explained: Explained,
@@ -132,6 +147,25 @@ struct ReaderSource {
     restarts: Arc<Mutex<Restarts>>,
     reviews: Option<Reviews>,
     files: SmallFiles,
+    networks: Vec<(String, NetworkSource)>,
+}
+
+impl ReaderSource {
+    /// Starts to record the history.
+    fn new(reader: Reader, explained: Explained, history: &HistoryConfig) -> Self {
+        let archive = Archive::start(reader.clone(), history, explained.clone()).inspect_err(|error| {
+            tracing::error!(%error, "no history is recorded, because its thread cannot be started");
+        });
+        Self {
+            reader,
+            explained,
+            archive: archive.ok(),
+            restarts: Arc::default(),
+            reviews: None,
+            files: SmallFiles::default(),
+            networks: Vec::new(),
+        }
+    }
 }
 
 impl Source for ReaderSource {
@@ -231,7 +265,15 @@ impl Source for ReaderSource {
     }
 
     fn silences(&self) -> Vec<Silence> {
-        canary_net::lock(&self.explained.maintenance).silences.all()
+        let all = canary_net::lock(&self.explained.maintenance).silences.all();
+        match &self.explained.report().network {
+            Some(network) => silences_in(network, &all),
+            None => all,
+        }
+    }
+
+    fn networks(&self) -> Vec<(String, NetworkSource)> {
+        self.networks.clone()
     }
 
     fn add_silence(&self, silence: Silence) {

@@ -1,77 +1,38 @@
 //! Analyses the snapshots of one bot, and logs each incident once.
 
+mod networks;
+mod reports;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use canary_core::{Time, Wall};
-use canary_insight::{Assessment, Change, Id, IncidentEvent, Insight, assess, limits, pulse};
+use canary_core::Time;
+use canary_insight::{Change, IncidentEvent, Insight, assess, limits, pulse};
 use canary_net::Alarm;
-use canary_net::clock::{self, cpu_time};
+use canary_net::clock::cpu_time;
 use canary_node::Reader;
-use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
+use self::networks::Networks;
+pub(crate) use self::reports::Explained;
+use self::reports::Reports;
+use crate::daemon::networks::Further;
 use crate::daemon::silences::Maintenance;
 
-/// A green report expires if the next one is this late.
-const LATE_MAX: Duration = Duration::from_secs(5);
 /// A problem of the rules is logged once it has lasted this long. Shorter ones are usual while bots
 /// start, or get new rules one after the other.
 const RULE_PROBLEM_LASTS_MIN: Duration = Duration::from_secs(30);
 
-/// The latest report about the mesh of one bot. Clones read the same report.
-#[derive(Clone, Debug)]
-pub(crate) struct Explained {
-    reports: watch::Receiver<Latest>,
-    former: Arc<Mutex<Option<Former>>>,
-    pub(crate) maintenance: Arc<Mutex<Maintenance>>,
-}
-
-/// A report, and the planned pause until the next one.
-#[derive(Debug)]
-struct Latest {
-    report: Arc<Assessment>,
-    pulse: Arc<pulse::View>,
-    pause: Duration,
-}
-
-impl Latest {
-    /// The report as it holds at a later time.
-    fn at(&self, now: Time) -> Arc<Assessment> {
-        let age = now.since(self.report.now.time);
-        if self.report.is_green && age > self.pause.max(limits::OBSERVE_INTERVAL) + LATE_MAX {
-            return Arc::new(self.report.outdated(age));
-        }
-        Arc::clone(&self.report)
-    }
-}
-
-/// The incidents that were open when the bot stopped, and when each began.
-type Former = BTreeMap<Id, Wall>;
-
-impl Explained {
-    /// The latest report. It is not green if the bot has stood still since.
-    pub(crate) fn report(&self) -> Arc<Assessment> {
-        self.reports.borrow().at(clock::now().time)
-    }
-
-    /// The latest breaks and facts of the pulse.
-    pub(crate) fn pulse(&self) -> Arc<pulse::View> {
-        Arc::clone(&self.reports.borrow().pulse)
-    }
-
-    /// Continues with the incidents that were open when the bot stopped.
-    pub(crate) fn resume(&self, former: Former) {
-        *canary_net::lock(&self.former) = Some(former);
-    }
-}
-
 /// Analyses the snapshots of the bot behind `reader`, in its own task, until `stop`. If the task
 /// ends earlier, it has failed, and its latest report is outdated.
-pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, JoinHandle<()>) {
+pub(crate) fn explain(
+    reader: Reader,
+    further: Vec<Further>,
+    stop: CancellationToken,
+) -> (Explained, JoinHandle<()>) {
     let mut insight = Insight::new();
     let snapshot = reader.snapshot();
     let mut first = assess(&mut insight, &snapshot);
@@ -79,17 +40,9 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
     let mut maintenance = Maintenance::default();
     maintenance.follow(&reader, &snapshot, &mut first);
     let maintenance = Arc::new(Mutex::new(maintenance));
-    let (reports, latest) = watch::channel(Latest {
-        report: Arc::new(first),
-        pulse: insight.pulse(),
-        pause: Duration::ZERO,
-    });
-    let explained = Explained {
-        reports: latest,
-        former: Arc::default(),
-        maintenance: Arc::clone(&maintenance),
-    };
-    let former = Arc::clone(&explained.former);
+    let (mut networks, of_networks) = Networks::new(further, &snapshot, &first, &maintenance);
+    let (reports, mut explained) = Reports::new(first, &maintenance);
+    explained.networks = of_networks;
     let task = tokio::spawn(async move {
         let mut said = 0;
         let mut rule_problems = RuleProblems::default();
@@ -107,18 +60,20 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
             }
             let (begun, used) = (Instant::now(), cpu_time());
             let snapshot = reader.snapshot();
-            if let Some(former) = canary_net::lock(&former).take() {
+            if let Some(former) = reports.take_former() {
                 insight.resume(former, snapshot.now);
             }
             let mut report = assess(&mut insight, &snapshot);
             canary_net::lock(&maintenance).follow(&reader, &snapshot, &mut report);
+            let silences = || canary_net::lock(&maintenance).silences.all();
+            networks.follow(&reader, &snapshot, &mut report, silences, pause);
             for event in report.events.iter().filter(|event| event.sequence > said) {
                 say(event);
             }
             for problem in rule_problems.due(&report.reach.problems, snapshot.now.time) {
                 warn!("rules: {problem}");
             }
-            let logged = reports.borrow().pulse.breaks.last().map_or(0, |last| last.number);
+            let logged = reports.latest_break();
             for found in insight.pulse().breaks.iter().filter(|found| {
                 found.number > logged && found.kind != pulse::BreakKind::ProcessPaused
             }) {
@@ -126,11 +81,7 @@ pub(crate) fn explain(reader: Reader, stop: CancellationToken) -> (Explained, Jo
             }
             pause = canary_insight::pause_after(cpu_time().saturating_sub(used), begun.elapsed());
             said = report.events.last().map_or(said, |event| event.sequence);
-            reports.send_replace(Latest {
-                report: Arc::new(report),
-                pulse: insight.pulse(),
-                pause,
-            });
+            reports.publish(report, insight.pulse(), pause);
         }
     });
     (explained, task)
@@ -181,41 +132,13 @@ mod tests {
 
     #[test]
     fn a_problem_of_the_rules_is_logged_once_after_it_has_lasted() {
-        let (start, mut problems) = (clock::now().time, RuleProblems::default());
+        let (start, mut problems) = (canary_net::clock::now().time, RuleProblems::default());
         let current = ["A rule matches no node.".to_owned()];
         // The second, and how many problems exist and are logged then.
         let steps = [(0, 1, 0), (20, 0, 0), (21, 1, 0), (50, 1, 0), (51, 1, 1), (99, 1, 0)];
         for (second, existing, logged) in steps {
             let due = problems.due(&current[..existing], start + Duration::from_secs(second));
             assert_eq!(due.len(), logged, "after {second} s");
-        }
-    }
-
-    #[test]
-    fn a_green_verdict_expires_if_the_next_one_is_late() {
-        let (now, secs) = (clock::now(), Duration::from_secs);
-        for (pause, age, is_green) in
-            [(0, 5, true), (0, 20, false), (30, 34, true), (30, 36, false)]
-        {
-            let report = Assessment {
-                now,
-                verdict: "All 2 nodes reach each other.".to_owned(),
-                is_green: true,
-                quoted: None,
-                silence: None,
-                waiting: Vec::new(),
-                reach: Arc::default(),
-                open: Vec::new(),
-                closed: Vec::new(),
-                events: Vec::new(),
-                sight: canary_insight::Sight::default(),
-                coverage: canary_insight::Coverage::default(),
-            };
-            let latest =
-                Latest { report: Arc::new(report), pulse: Arc::default(), pause: secs(pause) };
-            let report = latest.at(now.time + secs(age));
-            assert_eq!(report.is_green, is_green, "{age} s after a pause of {pause} s");
-            assert_eq!(report.verdict.contains("this bot was paused"), !is_green);
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Follows facts about a bot that change rarely: the services of its host that have worked, which
-//! its next run expects, and the lifetime of its certificate, which other bots need.
+//! its next run expects, and its addresses and the lifetime of its certificate, which other bots need.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -15,6 +15,8 @@ use canary_node::Reader;
 const FILE: &str = "services";
 /// Shorter than the time after which an expiring certificate becomes an incident.
 const INTERVAL: Duration = Duration::from_secs(3);
+/// The addresses are read once in so many intervals.
+const ADDRESS_ROUNDS: u32 = 10;
 /// How long a bot that ends waits for its disk.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// More than the alerts of the largest mesh need.
@@ -29,7 +31,10 @@ pub(crate) fn worked(directory: Option<&Path>) -> Vec<ServiceCheck> {
 pub(crate) async fn follow(reader: Reader, tls: Live<Set>, files: SmallFiles) {
     let (mut stored, mut published) = (worked(files.directory.as_deref()), None);
     let mut alarm = Alarm::default();
-    loop {
+    for round in (0..ADDRESS_ROUNDS).cycle() {
+        if round == 0 {
+            publish_addresses(&reader);
+        }
         let lifetime = tls.get().own.as_ref().map(Facts::lifetime);
         let entry = lifetime.filter(|_| lifetime != published).and_then(RowEntry::of_certificate);
         if entry.is_some_and(|entry| reader.publish_entry(entry, false)) {
@@ -46,6 +51,15 @@ pub(crate) async fn follow(reader: Reader, tls: Live<Set>, files: SmallFiles) {
             stored = listed;
         }
         alarm.tick(INTERVAL).await;
+    }
+}
+
+/// The kernel answers at once.
+fn publish_addresses(reader: &Reader) {
+    let own = canary_node::own_addresses().unwrap_or_default();
+    let addresses: Vec<_> = own.iter().map(|own| own.network.addr()).collect();
+    if let Some(entry) = canary_core::addresses::entry(&addresses) {
+        reader.publish_entry(entry, false);
     }
 }
 

@@ -47,6 +47,7 @@ impl Services {
                         (true, _) => Cell::Ok(result.rtt_seconds),
                         (false, Some(status)) => Cell::Failed(format!("HTTP{status}")),
                         _ if check.kind == "closed" => Cell::Failed("open".to_owned()),
+                        _ if result.reason.is_some() => Cell::Failed("loss".to_owned()),
                         _ => Cell::Failed(or_unknown(result.failure.as_deref())),
                     };
             }
@@ -55,7 +56,7 @@ impl Services {
         rows.sort_by_key(|(_, cells)| {
             std::cmp::Reverse(cells.iter().filter(|cell| matches!(cell, Cell::Failed(_))).count())
         });
-        Self { checks: checks.iter().map(|check| printable(&check.check)).collect(), rows }
+        Self { checks: checks.iter().map(|check| printable(&check.label())).collect(), rows }
     }
 
     pub(crate) fn is_empty(&self) -> bool {

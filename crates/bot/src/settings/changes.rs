@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use canary_api::FileReview;
 use canary_core::stable_hash;
 use canary_net::files::{self, copy_name};
-use canary_node::Check;
+use canary_node::{Check, CheckSetting};
 
 use super::flags::FLAGS;
 use super::named_files::NamedFiles;
@@ -122,16 +122,10 @@ fn handed_over(config: &Path, sources: &Sources) -> Vec<Option<Stamp>> {
 impl Settings {
     /// A digest of the checks. Their order, and the paths of their secret files, do not count.
     pub(crate) fn checks_digest(&self) -> u32 {
-        let text = |check: &Check| match check {
-            Check::Http(url) => {
-                let options = url.options().filter(|(name, _)| !name.ends_with("-file"));
-                let options: BTreeMap<_, _> = options.collect();
-                format!("{url} {options:?}")
-            }
-            Check::Host => "host".to_owned(),
-            Check::Dns(name) => format!("dns {name}"),
-            Check::Tcp(target) => format!("tcp {target}"),
-            Check::Closed(target) => format!("closed {target}"),
+        let text = |setting: &CheckSetting| {
+            let Some(Check::Http(url)) = setting.check() else { return setting.to_string() };
+            let options = url.options().filter(|(name, _)| !name.ends_with("-file"));
+            format!("{setting} {:?}", BTreeMap::from_iter(options))
         };
         let texts: BTreeSet<_> = self.checks.iter().map(text).collect();
         // 0 sorts first, so a tie between bots with checks and bots without names the latter.

@@ -185,6 +185,13 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Maximum size of the history, such as 500MB. The oldest measurements are removed first",
     ),
     many(
+        "network",
+        "NAME=PREFIX",
+        "none",
+        "Further network to measure, such as storage=10.5.0.0/24 or ipv6=::/0. A host without an address in it takes no part. \
+         Give all bots the same networks",
+    ),
+    many(
         "reach",
         "RULE",
         "all pairs",
@@ -203,8 +210,8 @@ pub(crate) const FLAGS: &[Flag] = &[
         "CHECK",
         "none",
         "Service outside the mesh to measure: host (the name servers and the default gateways of this host and, in Kubernetes, the API server), \
-         dns:NAME, tcp:HOST:PORT, a URL with http or https, or closed:HOST:PORT for a port that must not accept connections. Options of a URL \
-         follow a #, as in #status=401&timeout=10s&token-file=PATH&header-file=PATH",
+         dns:NAME, ping:HOST, tcp:HOST:PORT, a URL with http or https, or closed:HOST:PORT for a port that must not accept connections. Options \
+         follow a #: #name=printer-2 for any of these, #size=1472 for a ping, and for a URL #status=401&timeout=10s&token-file=PATH&header-file=PATH",
     ),
     one(
         "remote-write-url",
@@ -366,7 +373,7 @@ const HEADINGS: &[(&str, &str)] = &[
     ("target", "Mesh"),
     ("api-address", "API"),
     ("data-dir", "History"),
-    ("reach", "Which nodes must reach each other"),
+    ("network", "Which nodes must reach each other"),
     ("check", "Checks of services outside the mesh"),
     ("remote-write-url", "Sending metrics"),
     ("alert-url", "Alerts"),

@@ -1,13 +1,18 @@
 //! Finds the address at which others reach this host. The kernel looks up the route, and nothing is
 //! sent.
 
-use std::net::{IpAddr, Ipv6Addr, SocketAddr, ToSocketAddrs as _, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _, UdpSocket};
 use std::time::Duration;
 
 use canary_node::Seed;
 
 /// How long the names of the targets may take. A silent name server must not keep a bot down.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
+/// Documentation addresses (RFC 5737, RFC 3849): no host has them, and they take the default route.
+const FAR_AWAY: [IpAddr; 2] = [
+    IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)),
+    IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1)),
+];
 // Flags of an IPv6 address, from linux/if_addr.h.
 const TEMPORARY: u32 = 0x01;
 const DEPRECATED: u32 = 0x20;
@@ -16,10 +21,12 @@ const TENTATIVE: u32 = 0x40;
 /// The address from which this host reaches its targets, or else other hosts in general. It is a
 /// loopback address if there is no route. Names are not resolved.
 pub(crate) fn address(targets: &[Seed]) -> IpAddr {
-    // Documentation addresses (RFC 5737, RFC 3849): no host has them, and they take the default
-    // route.
-    let anybody = [IpAddr::from([192, 0, 2, 1]), IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1])];
-    towards(numeric(targets).chain(anybody)).unwrap_or(IpAddr::from([127, 0, 0, 1]))
+    towards(numeric(targets).chain(FAR_AWAY)).unwrap_or(IpAddr::from([127, 0, 0, 1]))
+}
+
+/// The address from which this host reaches other hosts in general, by IPv4 or by IPv6.
+pub(crate) fn of_default_route(is_ipv4: bool) -> Option<IpAddr> {
+    towards(FAR_AWAY.into_iter().filter(|address| address.is_ipv4() == is_ipv4))
 }
 
 /// Like [`address`], but it also resolves names, and needs no default route. This may wait for a

@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
 use std::time::Duration;
 
-use canary_core::Target;
+use canary_core::{CheckKind, ServiceCheck, Target};
 use canary_net::IpNet;
 use canary_net::origin::OriginError;
-use canary_node::{Check, Seed};
+use canary_node::{CheckSetting, Seed};
 
 use crate::settings::flags;
 use crate::settings::text::{trimmed, unquoted};
@@ -137,21 +137,24 @@ pub(super) fn seed(text: &str) -> Result<Seed, String> {
 }
 
 /// Parses a check of a service outside the mesh.
-pub(super) fn check(text: &str) -> Result<Check, String> {
+pub(super) fn check(text: &str) -> Result<CheckSetting, String> {
     if has_login(text) {
         return Err("it has a user or a password; put them into a file, and add #token-file=PATH to the URL".to_owned());
     }
     let (scheme, rest) = text.split_once(':').unwrap_or_default();
     match scheme.to_ascii_lowercase().as_str() {
-        "tcp" | "closed" | "dns" if rest.starts_with("//") => return Err("remove //".to_owned()),
+        "tcp" | "closed" | "dns" | "ping" if rest.starts_with("//") => {
+            return Err("remove //".to_owned());
+        }
         "dns" if rest.contains(':') => return Err("remove the port, and write dns:NAME".to_owned()),
+        "icmp" => return Err("write ping:HOST".to_owned()),
         _ => {}
     }
-    let check = text.parse::<Check>().map_err(|error| error.to_string())?;
-    match &check {
-        Check::Tcp(target) | Check::Closed(target) => check_host(target.host())?,
-        Check::Http(origin) => check_host(origin.host())?,
-        Check::Host | Check::Dns(_) => {}
+    let check = text.parse::<CheckSetting>().map_err(|error| error.to_string())?;
+    if let Ok(published) = check.to_string().parse::<ServiceCheck>()
+        && published.kind() != CheckKind::Dns
+    {
+        check_host(published.host())?;
     }
     Ok(check)
 }

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 use canary_api::{AlertReceiver, Push};
 use canary_net::tls::{Materials, PlainText, Set, TlsError};
 use canary_net::{Alarm, Guard, Live, Reloads, Tokens};
-use canary_node::Check;
+use canary_node::{Check, CheckSetting};
 use tokio::signal::unix::Signal;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
@@ -203,10 +203,11 @@ impl Secrets {
 
         let what = "authorities for receivers of metrics and alerts";
         let trusted = secrets.add_set(what, &settings.push_trust, Materials::load)?;
-        let checks_trust = match settings.checks.iter().any(Check::is_secure) {
-            true => &settings.push_trust,
-            false => &Materials::default(),
-        };
+        let checks_trust =
+            match settings.checks.iter().filter_map(CheckSetting::check).any(Check::is_secure) {
+                true => &settings.push_trust,
+                false => &Materials::default(),
+            };
         // Checked URLs may be public, even if the receivers have an authority of their own.
         let what = "authorities for checked URLs";
         let checks_trusted = secrets.add_set(what, checks_trust, Materials::load_with_system)?;

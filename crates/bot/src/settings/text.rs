@@ -112,7 +112,7 @@ fn is_next(kind: &str, written: &str, rest: &str) -> bool {
         // A URL may contain commas and semicolons.
         "URL" | "CHECK" if entry.contains("://") => {
             let next = next.trim_matches(['"', '\'']).to_ascii_lowercase();
-            let starts = ["http://", "https://", "dns:", "tcp:", "closed:"];
+            let starts = ["http://", "https://", "dns:", "ping:", "tcp:", "closed:"];
             let is_in_query = || !written.ends_with(char::is_whitespace) && entry.contains('?');
             next == "host" && !is_in_query() || starts.iter().any(|start| next.starts_with(start))
         }

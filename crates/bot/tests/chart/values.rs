@@ -36,6 +36,27 @@ fn settings(manifests: &[Value]) -> BTreeMap<String, String> {
 }
 
 #[test]
+fn one_value_turns_on_both_families_and_ping_is_allowed_only_if_a_check_needs_it() {
+    if !tools_are_there() {
+        return;
+    }
+    let sysctls = |all: &[Value]| {
+        of_kind(all, "DaemonSet")[0]["spec"]["template"]["spec"]["securityContext"]["sysctls"]
+            .clone()
+    };
+    let plain = manifests("networks: []");
+    assert!(!settings(&plain).contains_key("MESH_NETWORK") && sysctls(&plain).is_null());
+
+    let all =
+        manifests("{dualStack: true, networks: [storage=10.5.0.0/24], checks: ['ping:10.0.0.1']}");
+    let networks = &settings(&all)["MESH_NETWORK"];
+    assert_eq!(networks, "storage=10.5.0.0/24,ipv4=0.0.0.0/0,ipv6=::/0");
+    let (works, why) = said(bot_command().arg("--dry-run").env("MESH_NETWORK", networks));
+    assert!(works, "{why}");
+    assert_eq!(sysctls(&all)[0]["name"], "net.ipv4.ping_group_range");
+}
+
+#[test]
 fn rules_reach_the_bot_and_helm_test_can_be_the_acceptance_test() {
     if !tools_are_there() {
         return;

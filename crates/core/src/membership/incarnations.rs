@@ -213,7 +213,7 @@ impl Membership {
     }
 
     /// Replaces the held incarnation of a name by another one.
-    fn begin_incarnation(
+    pub(super) fn begin_incarnation(
         &mut self,
         slot: Slot,
         record: Arc<Record>,

@@ -193,7 +193,7 @@ impl Membership {
     }
 
     /// Asks some stored nodes to admit this bot.
-    fn ask_stored(&mut self, nodes: &[(Arc<Record>, Time)], cx: &mut Context) {
+    pub(super) fn ask_stored(&mut self, nodes: &[(Arc<Record>, Time)], cx: &mut Context) {
         let known = nodes.iter().filter(|(record, _)| !record.target.is_unknown());
         let dialled: Vec<_> = known.filter(|(record, _)| cx.members.dials(record)).collect();
         for (record, _) in dialled.into_iter().take(ASKED_MAX) {

@@ -35,6 +35,10 @@ pub enum Topic {
     Restarts,
     /// The addresses of the host.
     Addresses,
+    /// The packets that ping checks have lost.
+    PingLoss,
+    /// The further networks in which the source takes part.
+    Networks,
 }
 
 /// The packed data of one topic.

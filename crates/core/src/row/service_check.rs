@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::identity::{NodeName, is_invisible};
-use crate::limits::{SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
+use crate::limits::{RELEASED_CHECKS_MAX, SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
 use crate::row::cell::{Failure, PackError, Reader, TICK, put_varint};
 use crate::row::{Frame, Row};
 use crate::util::hash::stable_hash;
@@ -44,10 +44,13 @@ pub enum CheckKind {
     Node,
     /// A kind of a later release.
     Other,
+    /// A device that must answer ping.
+    Ping,
 }
 
 /// The schemes of all kinds. The text of a check begins with one of them.
-const SCHEMES: [(&str, CheckKind); 13] = [
+const SCHEMES: [(&str, CheckKind); 14] = [
+    ("ping:", CheckKind::Ping),
     ("service:", CheckKind::Service),
     ("node-port:", CheckKind::NodePort),
     ("kube-proxy:", CheckKind::KubeProxy),
@@ -80,12 +83,13 @@ impl CheckKind {
             Self::DnsPod => "dns_pod",
             Self::Node => "node",
             Self::Other => "other",
+            Self::Ping => "ping",
         }
     }
 }
 
 /// A check of a service outside the mesh, such as `tcp:db.example:5432`. Bots with the same text
-/// have the same check.
+/// have the same check. Options that belong to it follow a `#`, its name last.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ServiceCheck(Arc<str>);
 
@@ -124,10 +128,33 @@ impl ServiceCheck {
 
     /// The service: its address or name, or the whole URL.
     pub fn service(&self) -> &str {
+        let text = self.0.split('#').next().unwrap_or_default();
         match self.kind() {
-            CheckKind::Http | CheckKind::Other => &self.0,
-            _ => self.0.split_once(':').map_or(&*self.0, |(_, service)| service),
+            CheckKind::Http | CheckKind::Other => text,
+            _ => text.split_once(':').map_or(text, |(_, service)| service),
         }
+    }
+
+    /// The name that the operator gave it.
+    pub fn name(&self) -> Option<&str> {
+        let (_, options) = self.0.split_once('#')?;
+        options.rsplit('&').next()?.strip_prefix("name=").filter(|name| !name.is_empty())
+    }
+
+    /// The text without its name.
+    pub fn without_name(&self) -> &str {
+        let option = self.name().map_or(0, |name| "#name=".len() + name.len());
+        &self.0[..self.0.len() - option]
+    }
+
+    /// Its name, or else its text.
+    pub fn title(&self) -> &str {
+        self.name().unwrap_or(&self.0)
+    }
+
+    /// Whether a person may mean it by this text.
+    pub fn is_called(&self, text: &str) -> bool {
+        [self.as_str(), self.title(), self.without_name()].contains(&text)
     }
 
     /// The host of the service: a name, or an address without brackets.
@@ -263,7 +290,12 @@ impl HostChecks {
     /// of the check and, if it is measured, the result. Later releases may append to an entry.
     pub(crate) fn pack(&self, now: Time) -> Vec<u8> {
         let mut packed = Vec::new();
-        let results = self.results.iter().map(|result| result.pack(now));
+        let mut results: Vec<_> = self.results.iter().collect();
+        if results.len() > RELEASED_CHECKS_MAX {
+            // Released bots must see a fault, and then its repair.
+            results.sort_by_key(|result| (!result.state.is_failed(), !result.has_recovered));
+        }
+        let results = results.into_iter().map(|result| result.pack(now));
         let others = self.others.iter().map(|id| id.0.to_le_bytes().to_vec());
         for entry in results.chain(others).take(SERVICE_CHECKS_MAX) {
             put_varint(&mut packed, entry.len() as u64);
@@ -432,7 +464,7 @@ mod tests {
         hidden[last] = b'\n';
         hidden.insert(0, hidden.len() as u8);
         assert_eq!(HostChecks::unpack(&hidden, at(100)), HostChecks::default());
-        let many = HostChecks { others: vec![checks.others[0]; 99], ..HostChecks::default() };
+        let many = HostChecks { others: vec![checks.others[0]; 999], ..HostChecks::default() };
         let read = HostChecks::unpack(&many.pack(at(1)), at(1));
         assert_eq!(read.others.len(), SERVICE_CHECKS_MAX);
     }

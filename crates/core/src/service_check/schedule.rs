@@ -4,7 +4,7 @@
 //! any bot, all bots measure it. Then the results show where the fault is. Each bot itself measures
 //! the gateway and the name servers of its host.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -175,13 +175,12 @@ impl ServiceChecks {
         let zone = me.labels.value(ZONE);
         let mut others = vec![OtherBots::default(); self.checks.len()];
         let own_weights: Vec<_> = self.checks.iter().map(|own| weight(&me.name, own.id)).collect();
+        let indexes: BTreeMap<_, _> = self.checks.iter().map(|own| own.id).zip(0_usize..).collect();
         for (record, row) in rows {
             let is_same_zone = record.labels.value(ZONE) == zone;
             let Some((packed, _)) = row.packed_checks() else { continue };
             for theirs in entries(packed) {
-                let Some(index) = self.checks.iter().position(|own| own.id == theirs.id) else {
-                    continue;
-                };
+                let Some(&index) = indexes.get(&theirs.id) else { continue };
                 let others = &mut others[index];
                 others.bots += 1;
                 others.fails |= theirs.fails();

@@ -3,9 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use canary_core::{Instance, NodeName, Record, SentAlert, SentAlerts, Snapshot, stable_hash};
+use canary_core::{
+    Instance, MemberView, NodeName, Record, SentAlert, SentAlerts, Snapshot, stable_hash,
+};
 
 use crate::incident::Id;
+use crate::roll::takes_part;
 
 /// This bot, and the others that have the same receiver.
 pub(super) struct Senders<'a> {
@@ -14,7 +17,7 @@ pub(super) struct Senders<'a> {
 }
 
 struct OtherSender<'a> {
-    record: &'a Record,
+    member: &'a MemberView,
     published: SentAlerts,
 }
 
@@ -25,7 +28,7 @@ impl<'a> Senders<'a> {
             if let Some(published) = member.row.as_ref().and_then(|row| row.sent_alerts())
                 && published.receiver == receiver
             {
-                others.push(OtherSender { record: &member.record, published });
+                others.push(OtherSender { member, published });
             }
         }
         Self { me: &snapshot.me, others }
@@ -33,14 +36,14 @@ impl<'a> Senders<'a> {
 
     /// The present runs of the other bots.
     pub(super) fn instances(&self) -> impl Iterator<Item = Instance> {
-        self.others.iter().map(|other| other.record.instance)
+        self.others.iter().map(|other| other.member.record.instance)
     }
 
     /// Whether another bot has run for longer than this one by more than `lead`. An incarnation is the
     /// time of a start in milliseconds.
     pub(super) fn has_earlier_run(&self, lead: Duration) -> bool {
         let limit = self.me.incarnation.0.saturating_sub(lead.as_millis() as u64);
-        self.others.iter().any(|other| other.record.incarnation.0 < limit)
+        self.others.iter().any(|other| other.member.record.incarnation.0 < limit)
     }
 
     /// The alerts that the other bots publish.
@@ -53,10 +56,13 @@ impl<'a> Senders<'a> {
         self.sent().filter(|alert| alert.is_seen).map(|alert| Id(alert.incident)).collect()
     }
 
-    /// How many of the others come before this bot for one incident (rendezvous hashing).
-    pub(super) fn rank(&self, incident: Id) -> usize {
+    /// How many of the others come before this bot for one incident (rendezvous hashing). Only the
+    /// bots in a further `network` can see its incidents.
+    pub(super) fn rank(&self, incident: Id, network: Option<&str>) -> usize {
         let own = priority(&self.me.name, incident);
-        self.others.iter().filter(|other| priority(&other.record.name, incident) > own).count()
+        let others = self.others.iter().map(|other| other.member);
+        let before = others.filter(|other| priority(&other.record.name, incident) > own);
+        before.filter(|other| network.is_none_or(|network| takes_part(other, network))).count()
     }
 }
 

@@ -7,8 +7,8 @@ use canary_core::{Failure, NodeName, ServiceCheck, Wall};
 pub(crate) enum CheckProblem {
     /// Checks fail for one cause.
     Failing(FailingChecks),
-    /// No host has a result of this check. One of them may know why.
-    Unmeasured { check: ServiceCheck, reason: Option<String> },
+    /// No host has a result of these checks. One of them may know why.
+    Unmeasured { checks: Vec<ServiceCheck>, reason: Option<String> },
     /// The certificate of the service expires soon.
     CertificateExpires(Wall),
 }
@@ -18,7 +18,7 @@ impl CheckProblem {
     pub(crate) fn checks(&self) -> Vec<ServiceCheck> {
         match self {
             Self::Failing(failing) => failing.all.iter().map(|one| one.check.clone()).collect(),
-            Self::Unmeasured { check, .. } => vec![check.clone()],
+            Self::Unmeasured { checks, .. } => checks.clone(),
             Self::CertificateExpires(_) => Vec::new(),
         }
     }
@@ -48,7 +48,7 @@ pub(crate) struct CheckFailure {
     pub(crate) failure: Failure,
     /// The HTTP status.
     pub(crate) status: Option<u16>,
-    /// Why its TLS handshake fails.
+    /// Why it fails, if the kind of failure does not show that.
     pub(crate) reason: Option<String>,
 }
 

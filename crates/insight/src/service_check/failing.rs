@@ -34,7 +34,7 @@ pub(super) struct FailingCheck<'a> {
     pub(super) failure: Failure,
     /// The HTTP status.
     pub(super) status: Option<u16>,
-    /// Why its TLS handshake fails.
+    /// Why it fails, if the kind of failure does not show that.
     pub(super) reason: Option<String>,
     /// Why its harm is no reason for an incident. Only a check that fails at times has one.
     pub(super) hold: Option<Hold>,
@@ -68,8 +68,11 @@ impl<'a> FailingCheck<'a> {
         });
         let failure = FailureCount::by_frequency(kinds).first()?.failure;
         let mut reason = None;
-        if matches!(check.kind(), CheckKind::Http | CheckKind::Tcp)
-            && matches!(failure, Failure::Tls | Failure::Protocol | Failure::Dns)
+        // Such a device answers, but loses packets or large ones.
+        let is_impaired = check.kind() == CheckKind::Ping && failure == Failure::Other;
+        if is_impaired
+            || matches!(check.kind(), CheckKind::Http | CheckKind::Tcp | CheckKind::Ping)
+                && matches!(failure, Failure::Tls | Failure::Protocol | Failure::Dns)
         {
             reason = hosts.iter().find_map(|host| note(host.record, check, snapshot)?.reason);
         }
@@ -80,7 +83,7 @@ impl<'a> FailingCheck<'a> {
         Some(Self {
             hold: Hold::for_harm(&harm, Tolerance::WAN)
                 .filter(|_| !is_outage && is_line_suspect(check, by, failure)),
-            fails_often: is_outage || harm.is_critical(),
+            fails_often: !is_impaired && (is_outage || harm.is_critical()),
             check,
             column,
             measured,

@@ -1,51 +1,69 @@
 //! Joins failing checks by their cause, and makes one finding of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use canary_core::{CheckKind, NodeName, Now, ServiceCheck, Snapshot};
+use canary_core::{CheckKind, NodeName, ServiceCheck, Snapshot};
 
 use super::CheckResults;
 use super::failing::FailingCheck;
-use super::lasting::note;
+use super::lasting::{culprit_of, note};
 use crate::facts::service_check::{
     CheckFailure, CheckProblem, FailingChecks, RecentResults, Scope,
 };
 use crate::facts::{Doubt, Hold, Statement};
 use crate::finding::{Finding, Key, wall};
 use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
-use crate::limits::{CHECKS_MISSING_MAX, LASTS_MIN, RESOLVING_HOSTS_MAX};
+use crate::limits::{LASTS_MIN, RESOLVING_HOSTS_MAX};
 use crate::model::MODEL;
 
-/// Checks with the same key have one cause.
-pub(super) fn key(failing: &FailingCheck<'_>, checks: &CheckResults, snapshot: &Snapshot) -> Key {
+/// Checks with the same key have one cause. A check that fell silent together with others has the
+/// key of their `leader`.
+pub(super) fn key(
+    failing: &FailingCheck<'_>,
+    leader: Option<&ServiceCheck>,
+    servers: &Servers<'_>,
+) -> Key {
     match (&failing.scope, failing.kind()) {
         (Scope::Host, _) => Key::checks(&failing.hosts[0].record.name),
         (Scope::Label(label), _) => Key::checks(label),
         (Scope::Service | Scope::AtTimes, CheckKind::NameServer) => Key::name_servers(),
         (Scope::Way, CheckKind::NameServer) => Key::way_to_name_servers(),
-        _ => Key::checks(first_of_server(failing, checks, snapshot)),
+        _ => {
+            // A server that answers may fail for each of its names for another reason.
+            let is_dead = !failing.is_answered() && !failing.lacks_name();
+            Key::checks(servers.first_of(leader.unwrap_or(failing.check), is_dead))
+        }
     }
 }
 
-/// The first of all checks that connect to the same server.
-fn first_of_server<'a>(
-    failing: &FailingCheck<'a>,
-    checks: &'a CheckResults,
-    snapshot: &Snapshot,
-) -> &'a ServiceCheck {
-    let own = failing.check;
-    if !is_connection(own) {
-        return own;
+/// The checks that connect to a server, each with its addresses.
+#[derive(Default)]
+pub(super) struct Servers<'a>(BTreeMap<&'a ServiceCheck, BTreeSet<IpAddr>>);
+
+impl<'a> Servers<'a> {
+    /// It is empty if no check is `failing`.
+    pub(super) fn new(
+        failing: &[FailingCheck<'_>],
+        checks: &'a CheckResults,
+        snapshot: &Snapshot,
+    ) -> Self {
+        if failing.is_empty() {
+            return Self::default();
+        }
+        let connecting = checks.keys().filter(|check| is_connection(check));
+        Self(connecting.map(|check| (check, addresses(check, checks, snapshot))).collect())
     }
-    // A server that answers may fail for each of its names for another reason.
-    let is_dead = !failing.is_answered() && !failing.lacks_name();
-    let own_addresses = addresses(own, checks, snapshot);
-    let first = checks.keys().filter(|other| is_connection(other)).find(|other| {
-        other.host() == own.host()
-            || is_dead && !own_addresses.is_disjoint(&addresses(other, checks, snapshot))
-    });
-    first.unwrap_or(own)
+
+    /// The first of all checks that connect to the same server.
+    fn first_of<'b>(&'b self, own: &'b ServiceCheck, is_dead: bool) -> &'b ServiceCheck {
+        let Some(own_addresses) = self.0.get(own) else { return own };
+        let host = own.host();
+        let first = self.0.iter().find(|(other, addresses)| {
+            other.host() == host || is_dead && !own_addresses.is_disjoint(addresses)
+        });
+        first.map_or(own, |(first, _)| first)
+    }
 }
 
 /// Whether a check connects to its host, so that it fails if that host is down.
@@ -65,8 +83,9 @@ pub(super) fn from_checks(
     key: Key,
     together: &[&FailingCheck<'_>],
     checks: &CheckResults,
-    now: Now,
+    snapshot: &Snapshot,
 ) -> Finding {
+    let now = snapshot.now;
     let facts = facts(together);
     let since = together.iter().map(|one| one.since).min().unwrap_or(now.time);
     let culprit = culprit(together, &facts.hosts);
@@ -88,9 +107,14 @@ pub(super) fn from_checks(
     };
     // Without these results, a fault of the service looks like one of the first hosts that measured
     // it, or the cause was not measured yet.
-    let lacks_results =
-        together.iter().any(|one| one.missing > 0 || one.may_follow_from_other(checks));
-    if lacks_results && now.time.since(since) < CHECKS_MISSING_MAX {
+    let lacks_results = |one: &FailingCheck<'_>| {
+        one.missing > 0
+            || one.may_follow_from_other(checks)
+            || one.has_silent_gateway(checks)
+            || one.awaits_devices(checks)
+    };
+    let lasted = now.time.since(since);
+    if together.iter().any(|one| lasted < one.wait_max(checks, snapshot) && lacks_results(one)) {
         finding.hold(Hold::ResultsMissing);
     }
     let beyond_chance: Vec<_> = together.iter().filter(|one| one.is_beyond_chance()).collect();
@@ -121,10 +145,7 @@ fn culprit(together: &[&FailingCheck<'_>], hosts: &[NodeName]) -> Culprit {
             is_rest: false,
             nodes: hosts.to_vec(),
         }),
-        _ => {
-            let checks: Vec<_> = together.iter().map(|one| one.check.as_str()).collect();
-            Culprit::Target(checks.join(", "))
-        }
+        _ => culprit_of(together.iter().map(|one| one.check)),
     }
 }
 

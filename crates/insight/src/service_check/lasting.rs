@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{CheckNote, CheckedBy, Record, ServiceCheck, Snapshot, Time};
+use canary_core::{CheckKind, CheckNote, CheckedBy, Record, ServiceCheck, Snapshot, Time};
 
 use super::CheckResults;
 use crate::expiry;
@@ -12,7 +12,7 @@ use crate::facts::Statement;
 use crate::facts::service_check::CheckProblem;
 use crate::finding::{Finding, Key, wall};
 use crate::incident::{Culprit, Kind, Severity, Subkind};
-use crate::limits::{LASTS_MIN, SETUP_LASTS_MIN};
+use crate::limits::{CHECKS_LISTED, LASTS_MIN, NAMES_LISTED, SETUP_LASTS_MIN};
 
 /// A check without any result is an incident after this time. Each host has tried several times.
 const UNMEASURED_MAX: Duration = Duration::from_secs(60);
@@ -38,8 +38,8 @@ pub(super) struct LastingProblems {
     expiring: BTreeMap<ServiceCheck, Finding>,
     /// Since when each check has had no result.
     unmeasured_since: BTreeMap<ServiceCheck, Time>,
-    /// The findings of those that have had none for too long.
-    unmeasured: BTreeMap<ServiceCheck, Finding>,
+    /// Those that have had none for too long, by the reason that a host gives.
+    unmeasured: BTreeMap<Option<String>, Vec<ServiceCheck>>,
 }
 
 impl LastingProblems {
@@ -63,8 +63,7 @@ impl LastingProblems {
                 let reason = by.others.iter().find_map(|host| note(host, check, snapshot)?.reason);
                 let limit = if reason.is_some() { UNMEASURABLE_MAX } else { UNMEASURED_MAX };
                 if now.since(since) >= limit {
-                    let finding = unmeasured(check, reason, since, snapshot);
-                    self.unmeasured.insert(check.clone(), finding);
+                    self.unmeasured.entry(reason).or_default().push(check.clone());
                 }
             }
         }
@@ -74,25 +73,48 @@ impl LastingProblems {
         self.expiring.values()
     }
 
-    pub(super) fn unmeasured(&self) -> &BTreeMap<ServiceCheck, Finding> {
-        &self.unmeasured
+    /// The findings about the `wanted` checks that have no result. Many with one reason are one, and
+    /// so are all pings that the kernel forbids.
+    pub(super) fn unmeasured(
+        &self,
+        wanted: impl Fn(&ServiceCheck) -> bool,
+        snapshot: &Snapshot,
+    ) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for (reason, checks) in &self.unmeasured {
+            let checks: Vec<_> = checks.iter().filter(|check| wanted(check)).cloned().collect();
+            let is_one_fault = checks.len() > NAMES_LISTED
+                || checks.len() > 1 && checks.iter().all(|check| check.kind() == CheckKind::Ping);
+            let together = if is_one_fault { checks.len() } else { 1 };
+            for checks in checks.chunks(together) {
+                let since =
+                    checks.iter().filter_map(|check| self.unmeasured_since.get(check)).min();
+                let problem =
+                    CheckProblem::Unmeasured { checks: checks.to_vec(), reason: reason.clone() };
+                findings.push(Finding {
+                    key: Key::checks(&checks[0]),
+                    subkind: Some(Subkind::CheckFailed),
+                    since: since.map(|since| wall(*since, snapshot.now)),
+                    lasts_min: LASTS_MIN,
+                    ..Finding::new(
+                        Kind::TargetUnanswered,
+                        culprit_of(checks),
+                        Statement::Check(problem),
+                    )
+                });
+            }
+        }
+        findings
     }
 }
 
-fn unmeasured(
-    check: &ServiceCheck,
-    reason: Option<String>,
-    since: Time,
-    snapshot: &Snapshot,
-) -> Finding {
-    let statement = Statement::Check(CheckProblem::Unmeasured { check: check.clone(), reason });
-    Finding {
-        key: Key::checks(check),
-        subkind: Some(Subkind::CheckFailed),
-        since: Some(wall(since, snapshot.now)),
-        lasts_min: LASTS_MIN,
-        ..Finding::new(Kind::TargetUnanswered, Culprit::Target(check.to_string()), statement)
-    }
+/// Blames checks by their names. It is the label of an alert, so many are only counted.
+pub(super) fn culprit_of<'a>(checks: impl IntoIterator<Item = &'a ServiceCheck>) -> Culprit {
+    let titles: Vec<_> = checks.into_iter().map(ServiceCheck::title).collect();
+    Culprit::Target(match titles.len() {
+        ..=CHECKS_LISTED => titles.join(", "),
+        all => format!("{} and {} more", titles[..NAMES_LISTED].join(", "), all - NAMES_LISTED),
+    })
 }
 
 fn expiring(check: &ServiceCheck, by: &CheckedBy, snapshot: &Snapshot) -> Option<Finding> {
@@ -112,6 +134,6 @@ fn expiring(check: &ServiceCheck, by: &CheckedBy, snapshot: &Snapshot) -> Option
         },
         since: Some(expires.back(expiry::warning(lifetime))),
         lasts_min: SETUP_LASTS_MIN,
-        ..Finding::new(Kind::CertificateExpiring, Culprit::Target(check.to_string()), statement)
+        ..Finding::new(Kind::CertificateExpiring, culprit_of([check]), statement)
     })
 }

@@ -71,12 +71,14 @@ impl FailingCheck<'_> {
         }
     }
 
-    /// Whether it only fails because its hosts lack something, or because its name is not found.
-    pub(super) fn follows_from_other(&self, lacking: &LackingHosts<'_>, failing: &[Self]) -> bool {
+    /// Whether the failing gateway of its hosts can be the cause.
+    pub(super) fn lacks_gateway(&self, lacking: &LackingHosts<'_>) -> bool {
         let needs_gateway = self.kind() != CheckKind::Gateway && !self.is_answered();
-        if needs_gateway && self.names().all(|host| lacking.gateway.contains(host)) {
-            return true;
-        }
+        needs_gateway && self.names().all(|host| lacking.gateway.contains(host))
+    }
+
+    /// Whether it only fails because names are not resolved, or because its name is not found.
+    pub(super) fn follows_from_other(&self, lacking: &LackingHosts<'_>, failing: &[Self]) -> bool {
         // An unanswered look-up must not explain itself.
         let nameless =
             if self.kind() == CheckKind::Dns { &lacking.name_server } else { &lacking.names };

@@ -65,6 +65,12 @@ impl SilenceMarker {
                 wording::add_to_incident(silence, &mut incident.text);
             }
         }
+        // A planned incident must not hide another one.
+        if open.iter().position(|incident| incident.silence.is_none()) > Some(0) {
+            open.sort_by_key(|incident| incident.silence.is_some());
+            *verdict = crate::wording::verdict::worst_of(&open[0], open.len() - 1);
+            assessment.quoted = Some(open[0].id);
+        }
         if let Some(silence) = open.first().and_then(|first| first.silence.as_ref())
             && open.iter().all(|incident| incident.silence.is_some())
         {
@@ -172,7 +178,7 @@ impl<'a> SilencedPart<'a> {
 
     /// Whether a check is covered, runs on a covered node, or fails only for such nodes.
     fn has_check(&self, check: &ServiceCheck, by: &CheckedBy) -> bool {
-        if self.has_entry(check.as_str()) || self.has_host(check.host()) {
+        if self.entries().any(|entry| check.is_called(entry)) || self.has_host(check.host()) {
             return true;
         }
         let hosts = by.results.iter().map(|(host, _)| host).chain(&by.others);

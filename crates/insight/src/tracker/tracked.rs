@@ -206,6 +206,7 @@ impl TrackedFinding {
             checks: finding.checks(),
             reopened: self.returns.reopened,
             silence: None,
+            network: None,
             text: wording::describe(finding, self.since, self.returns.reopened, now),
         }
     }

@@ -42,9 +42,11 @@ impl Headline<'_> {
             Some(subkind) => self.describe_subkind(subkind, &names, tense),
             None => self.describe_kind(self.kind?, &names, tense),
         };
+        let network = self.parts.network.as_deref().map(on_network).unwrap_or_default();
         if let Some(loss) = &self.parts.loss {
-            return Some(format!("About {loss} {} lost", tense.verb("are", "were")));
+            return Some(format!("About {loss} {} lost{network}", tense.verb("are", "were")));
         }
+        text += &network;
         // A sentence begins with a capital letter, unless it begins with a name.
         if matches!(self.culprit, Culprit::Groups { from, .. } if from.label.is_some() || from.is_rest)
         {
@@ -142,6 +144,11 @@ impl Headline<'_> {
             Subkind::CheckFailed => format!("A check {}: {who}", tense.verb("fails", "failed")),
         }
     }
+}
+
+/// The words that name a further network.
+pub(super) fn on_network(network: &str) -> String {
+    format!(" on the network {network}")
 }
 
 fn is_mutual(culprit: &Culprit) -> bool {

@@ -9,17 +9,19 @@ use crate::facts::service_check::{
     CheckFailure, CheckProblem, CheckRemark, ClusterPart, FailingChecks, RecentResults, Scope,
 };
 use crate::incident::Culprit;
+use crate::limits::CHECKS_LISTED;
 
 pub(super) fn describe(problem: &CheckProblem, culprit: &Culprit) -> Draft {
     match problem {
         CheckProblem::Failing(checks) => failing(checks),
-        CheckProblem::Unmeasured { check, reason } => {
+        CheckProblem::Unmeasured { checks, reason } => {
+            let has = inflect(checks.len(), "has", "have");
             let mut draft = Draft::new(
-                format!("no host has been able to measure {check}"),
+                format!("no host has been able to measure {culprit}"),
                 "it is not known whether it works; look at the check",
             );
             draft.detail = reason.clone().unwrap_or_default();
-            draft.with_evidence(format!("{check} has no result on any host"))
+            draft.with_evidence(format!("{culprit} {has} no result on any host"))
         }
         CheckProblem::CertificateExpires(at) => certificate_expires(culprit, *at),
     }
@@ -58,11 +60,15 @@ fn failing(checks: &FailingChecks) -> Draft {
         format!("{} {have} {happened}{at_times} for {}", subject(&checks.all), hosts(checks));
     let mut draft = Draft::new(head, advice(checks));
     draft.detail = detail(first);
-    for one in &checks.all {
+    for one in checks.all.iter().take(CHECKS_LISTED) {
         let CheckFailure { check, failing, measured, .. } = one;
         draft
             .evidence
             .push(format!("{check} fails for {failing} of {measured} hosts: {}", detail(one)));
+    }
+    if checks.all.len() > CHECKS_LISTED {
+        let more = count(checks.all.len() - CHECKS_LISTED, "more check");
+        draft.evidence.push(format!("`canary-bot checks` lists {more}"));
     }
     if let Some(RecentResults { failed, all }) = checks.at_times {
         let check = &first.check;
@@ -81,14 +87,27 @@ fn subject(all: &[CheckFailure]) -> String {
         format!("the name servers {}", names.join(", "))
     } else if all.iter().all(|one| one.check.host() == first.host()) {
         format!("{} of {}", count(all.len(), "check"), first.host())
+    } else if are_devices(all) {
+        let titles = all.iter().map(|one| one.check.title());
+        format!("{} ({})", count(all.len(), "check"), list(titles))
     } else {
         count(all.len(), "check")
     }
 }
 
+/// Whether the checks are of several hosts, among which is one that is measured by ping.
+fn are_devices(all: &[CheckFailure]) -> bool {
+    all.iter().any(|one| one.check.kind() == CheckKind::Ping)
+        && all.iter().any(|one| one.check.host() != all[0].check.host())
+}
+
 fn service(check: &ServiceCheck) -> String {
     let service = check.service();
+    if let Some(name) = check.name() {
+        return format!("{name} ({service})");
+    }
     match (check.kind(), check.node()) {
+        (CheckKind::Ping, _) => format!("the ping to {service}"),
         (CheckKind::Gateway, _) => format!("the gateway {service}"),
         (CheckKind::NameServer, _) => format!("the name server {service}"),
         (CheckKind::ApiServer, _) => format!("the API server {service}"),
@@ -142,6 +161,9 @@ fn advice(checks: &FailingChecks) -> String {
     let first = &checks.all[0];
     let advice = match checks.scope {
         Scope::Host if first.measured != 1 => return format!("look at {}", checks.hosts[0]),
+        Scope::Service if are_devices(&checks.all) => {
+            "they failed together; look at the gateway or the switch in front of them"
+        }
         Scope::Host | Scope::Service => service_advice(first),
         Scope::AtTimes => {
             "it works in between; look at the service, and at a load balancer in front of it"
@@ -162,6 +184,7 @@ fn service_advice(one: &CheckFailure) -> &'static str {
         (CheckKind::Dns, Failure::Dns) => "the name servers work and do not know the name",
         (_, Failure::Dns) => "look at its name",
         (_, Failure::Tls) => "look at its certificate",
+        (CheckKind::Ping, Failure::Other) => "it is up; look at the links to it",
         _ if one.reason.is_some() => "look at its settings for TLS",
         (_, Failure::Protocol) => "it answers with an error",
         _ if one.measured == 1 => "it is down, or the network of this host is",

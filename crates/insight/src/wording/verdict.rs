@@ -10,6 +10,7 @@ use super::reported::join_problem;
 use crate::facts::cluster::Problem;
 use crate::facts::coverage::{Coverage, Sight};
 use crate::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
+use crate::incident::IncidentState;
 
 /// The verdict, why the nodes of a cluster are not known for sure, and the first problem of the
 /// rules.
@@ -31,6 +32,17 @@ pub(crate) fn outdated(age: Duration) -> String {
         "No fault is known, but the results are {} old: this bot was paused or had no CPU time.",
         rounded_time(age)
     )
+}
+
+/// A verdict that quotes one of several incidents.
+pub(crate) fn worst_of(first: &IncidentState, more: usize) -> String {
+    match more {
+        0 => first.text.summary.clone(),
+        _ => {
+            let are = inflect(more, "is", "are");
+            format!("{} There {are} {}.", first.text.summary, count(more, "more incident"))
+        }
+    }
 }
 
 fn sentence(verdict: &Verdict, now: Wall) -> String {

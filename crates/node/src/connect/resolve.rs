@@ -16,6 +16,8 @@ use canary_core::Target;
 use dns_lookup::LookupErrorKind;
 use tokio::sync::{Semaphore, oneshot, watch};
 
+use super::via::Via;
+
 /// Most concurrent look-ups that are younger than [`SLOW`]. Further ones wait. None of them
 /// occupies its place for longer than that.
 const QUICK_MAX: usize = 32;
@@ -121,6 +123,8 @@ struct Lane {
 pub(crate) struct Resolver {
     lane: Arc<Lane>,
     shared: Arc<Shared>,
+    /// Set for the bot of a further network. Every connection to a peer needs it.
+    pub(crate) via: Option<Via>,
 }
 
 #[derive(Debug, Default)]
@@ -172,7 +176,7 @@ impl Resolver {
 
     fn with(is_local: bool) -> Self {
         let shared = Shared { is_local, ..Shared::default() };
-        Self { lane: Lane::new(QUICK_MAX, true), shared: Arc::new(shared) }
+        Self { lane: Lane::new(QUICK_MAX, true), shared: Arc::new(shared), via: None }
     }
 
     /// Sets the address at which the mesh port of this bot listens, and the names of its host.
@@ -184,7 +188,7 @@ impl Resolver {
     /// Returns a resolver for names that do not belong to a known member. However long its look-ups
     /// take, they do not delay those of other names.
     pub(crate) fn for_untrusted(&self) -> Self {
-        Self { lane: Lane::new(UNTRUSTED_QUICK_MAX, true), shared: Arc::clone(&self.shared) }
+        Self { lane: Lane::new(UNTRUSTED_QUICK_MAX, true), ..self.clone() }
     }
 
     /// Replaces the list of targets that the operator configured.

@@ -18,6 +18,7 @@ use tokio_util::either::Either;
 use super::{ProbeError, Progress};
 use crate::connect::failure::connect_error_source;
 use crate::connect::resolve::Resolver;
+use crate::connect::via::Via;
 use crate::connect::{LatestFlow, connect_with, tcp_info, tls};
 
 /// The target of a probe, and its addresses.
@@ -32,6 +33,7 @@ pub(super) struct ProbeTarget<'a> {
     pub(super) client: Option<Arc<rustls::ClientConfig>>,
     /// The latest attempt to connect.
     pub(super) flow: LatestFlow,
+    pub(super) via: Option<Via>,
 }
 
 impl<'a> ProbeTarget<'a> {
@@ -44,13 +46,13 @@ impl<'a> ProbeTarget<'a> {
         let addresses = resolver.resolve(target, timeout).await?;
         let is_address = target.host().parse::<std::net::IpAddr>().is_ok();
         let resolve = if is_address { Duration::ZERO } else { begun.elapsed() };
-        Ok(Self::at(target, addresses, resolve))
+        Ok(Self { resolve, ..Self::at(target, addresses, resolver.via) })
     }
 
     /// A target whose addresses are known.
-    pub(super) fn at(target: &'a Target, addresses: Vec<SocketAddr>, resolve: Duration) -> Self {
-        let flow = LatestFlow::default();
-        Self { target, addresses, resolve, segment_max: None, client: None, flow }
+    pub(super) fn at(target: &'a Target, addresses: Vec<SocketAddr>, via: Option<Via>) -> Self {
+        let (resolve, flow) = (Duration::ZERO, LatestFlow::default());
+        Self { target, addresses, resolve, segment_max: None, client: None, flow, via }
     }
 
     pub(super) async fn dial(
@@ -65,7 +67,7 @@ impl<'a> ProbeTarget<'a> {
 
     /// Connects, and returns the connection and the time that this took.
     pub(super) async fn connect(&self) -> Result<(TcpStream, Duration), ProbeError> {
-        connect_with(&self.addresses, self.segment_max, &self.flow)
+        connect_with(&self.addresses, self.segment_max, self.via, &self.flow)
             .await
             .map_err(|error| ProbeError::caused_by(connect_error_source(&error), &error))
     }
@@ -107,12 +109,11 @@ pub(crate) async fn open(
     target: &Target,
     addresses: Vec<SocketAddr>,
     segment_max: u16,
+    via: Option<Via>,
     guard: &Guard,
 ) -> Option<Dialled> {
-    let peer = ProbeTarget {
-        segment_max: Some(segment_max),
-        ..ProbeTarget::at(target, addresses, Duration::ZERO)
-    };
+    let peer =
+        ProbeTarget { segment_max: Some(segment_max), ..ProbeTarget::at(target, addresses, via) };
     let (stream, connect) = peer.connect().await.ok()?;
     peer.secure(stream, connect, guard).await.ok()
 }

@@ -68,7 +68,7 @@ pub(super) async fn fast_probe_full_packet(
     let dialled = secured.map_err(|_| unanswered(true))??;
     *progress = Progress::FastProbe;
     let watched = socket2::SockRef::from(dialled.socket()).try_clone()?;
-    let request = encode_request(peer, guard, &dialled, Some(room(&dialled)));
+    let request = encode_request(peer, guard, &dialled, Some(room(peer, &dialled)));
     let request = request.ok_or_else(|| unanswered(false))?;
     let mut exchanged = pin!(exchange(peer, dialled, request));
     let answer = match timeout(ack_timeout(), &mut exchanged).await {
@@ -91,10 +91,14 @@ pub(super) fn shows_slow_handshake(timing: &Timing) -> bool {
 }
 
 /// The number of bytes with which a request fills one packet.
-fn room(dialled: &Dialled) -> usize {
+fn room(peer: &ProbeTarget<'_>, dialled: &Dialled) -> usize {
     let data_max = tcp_info::segments(dialled.socket()).map_or(0, |segments| segments.data_max);
-    let records = if dialled.tls.is_some() { RECORD_BYTES } else { 0 };
-    data_max.saturating_sub(records).min(canary_net::SHORTCUT_BYTES_MAX)
+    let other = match (dialled.tls, peer.via) {
+        (Some(_), _) => RECORD_BYTES,
+        (None, Some(_)) => canary_net::Preamble::BYTES,
+        (None, None) => 0,
+    };
+    data_max.saturating_sub(other).min(canary_net::SHORTCUT_BYTES_MAX)
 }
 
 /// With `reset`, closing the socket resets the connection. Otherwise the kernel would send a lost
@@ -113,7 +117,7 @@ pub(super) async fn deliver(peer: &ProbeTarget<'_>, guard: &Guard, bytes: Option
     let Some(packet) = packet_bytes(&stream) else { return Sent::Unknown };
     let sending = async {
         let mut dialled = peer.secure(stream, connect, guard).await?;
-        let bytes = bytes.unwrap_or_else(|| room(&dialled));
+        let bytes = bytes.unwrap_or_else(|| room(peer, &dialled));
         let request = encode_request(peer, guard, &dialled, Some(bytes)).unwrap_or_default();
         dialled.stream.write_all(&request).await?;
         dialled.stream.flush().await?;

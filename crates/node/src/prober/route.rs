@@ -97,6 +97,7 @@ mod system {
 
     use super::super::route::ecmp::FINISH_TIMEOUT;
     use super::*;
+    use crate::connect::via::Via;
     use crate::connect::{any_address, begin, open_from};
 
     /// After this many routers in a row that did not answer, one last packet goes the whole way.
@@ -149,7 +150,7 @@ mod system {
                 true => (TTL, last_patience),
                 false => (hops.len() as u32 + 1, patience),
             };
-            match send(&mut flow, ttl, patience).await? {
+            match send(&mut flow, peer.via, ttl, patience).await? {
                 Reply::Connected(stream) => {
                     finish(stream).await;
                     break TraceEnd::Reached;
@@ -187,7 +188,8 @@ mod system {
             && silent > 0
             && begun.elapsed() + patience + FINISH_TIMEOUT * 2 < TIMEOUT
             && let Ok(Reply::Connected(stream)) =
-                send(&mut Flow { source_port: 0, target }, answered as u32 + 1, patience).await
+                send(&mut Flow { source_port: 0, target }, peer.via, answered as u32 + 1, patience)
+                    .await
         {
             finish(stream).await;
             hops.truncate(answered);
@@ -208,8 +210,13 @@ mod system {
 
     /// Sends one packet that ends after `ttl` hops, and sets the source port of `flow` to the one
     /// that was used.
-    async fn send(flow: &mut Flow, ttl: u32, patience: Duration) -> io::Result<Reply> {
-        let started = match start(flow, ttl) {
+    async fn send(
+        flow: &mut Flow,
+        via: Option<Via>,
+        ttl: u32,
+        patience: Duration,
+    ) -> io::Result<Reply> {
+        let started = match start(flow, via, ttl) {
             // The port is in use, for example by the connection that failed.
             Err(error)
                 if flow.source_port != 0
@@ -219,7 +226,7 @@ mod system {
                     ) =>
             {
                 flow.source_port = 0;
-                start(flow, ttl)?
+                start(flow, via, ttl)?
             }
             started => started?,
         };
@@ -242,9 +249,9 @@ mod system {
     }
 
     /// Begins to connect. An answer may arrive while this runs.
-    fn start(flow: &Flow, ttl: u32) -> io::Result<Result<TcpStream, Reply>> {
+    fn start(flow: &Flow, via: Option<Via>, ttl: u32) -> io::Result<Result<TcpStream, Reply>> {
         let target = flow.target;
-        let socket = open_from(*flow)?;
+        let socket = open_from(*flow, via)?;
         match target {
             SocketAddr::V4(_) => setsockopt(&socket, Ipv4RecvErr, &true)?,
             SocketAddr::V6(_) => setsockopt(&socket, Ipv6RecvErr, &true)?,

@@ -264,7 +264,7 @@ async fn a_busy_target_with_tls_does_not_look_like_lost_packets() {
     let guard = mutual();
     let bot = bot(guard.clone()).await;
     let target = peer(bot.address()).target;
-    let peer = ProbeTarget::at(&target, vec![bot.address()], Duration::ZERO);
+    let peer = ProbeTarget::at(&target, vec![bot.address()], None);
     let mut dialled = peer.dial(&guard, &mut Progress::Dialling).await.unwrap();
     dialled.stream.write_all(b"a request").await.unwrap();
     dialled.stream.flush().await.unwrap();

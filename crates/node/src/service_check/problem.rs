@@ -19,6 +19,8 @@ pub(super) enum MeasureError {
     Explained(Failure, String),
     /// This host could not try, or the service has too many clients to answer this one.
     NotTried,
+    /// The kernel does not let this bot send ping.
+    PingForbidden,
     /// The address is not allowed, or a file of the check cannot be read.
     Misconfigured(String),
 }

@@ -1,5 +1,6 @@
 //! Tests of the settings of checks, and of their measurements.
 #![allow(clippy::unwrap_used)]
+use super::setting::ChecksError;
 use super::*;
 use tokio::io::AsyncWriteExt as _;
 
@@ -33,6 +34,32 @@ fn a_check_is_read_and_its_text_has_no_secrets() {
     }
 }
 
+#[test]
+fn a_setting_may_be_a_ping_and_have_a_name() {
+    for (text, shown, title, host) in [
+        ("PING:Printer.example", "ping:printer.example", "ping:printer.example", "printer.example"),
+        ("ping:[FD00:0::1]#name=a#size=1452", "ping:fd00::1#size=1452&name=a", "a", "fd00::1"),
+        ("tcp:[fd00::1]:22#name=Büro", "tcp:[fd00::1]:22#name=Büro", "Büro", "fd00::1"),
+        ("https://a/b?key=1#name=pay&status=401", "https://a/b#name=pay", "pay", "a"),
+    ] {
+        let check = text.parse::<CheckSetting>().unwrap().to_string();
+        let check: ServiceCheck = check.parse().unwrap();
+        assert_eq!((check.as_str(), check.title(), check.host()), (shown, title, host));
+    }
+    for (text, why) in [
+        ("ping:", "write ping:HOST"),
+        ("ping:10.0.0.9:80", "without a port"),
+        ("ping:224.0.0.1", "not the address of a host"),
+        ("ping:a#size=70000", "#size=1472"),
+        ("ping:a#name=a,b", "#name=printer-2"),
+        ("tcp:a:1#size=1", "unknown option"),
+        ("host#name=a", "unknown option"),
+    ] {
+        let error = text.parse::<CheckSetting>().unwrap_err().to_string();
+        assert!(error.contains(why), "{text}: {error}");
+    }
+}
+
 #[tokio::test]
 async fn only_planned_checks_are_measured() {
     let checker = Checker::new(vec!["tcp:localhost:1".parse().unwrap()], Live::default());
@@ -61,11 +88,11 @@ fn checks_that_would_be_dropped_are_refused() {
     };
     let ports = |count: usize| (1..=count).map(|port| format!("tcp:db:{port}"));
     let host = || std::iter::once("host".to_owned());
-    assert_eq!(verify(&ports(32).chain(ports(1)).collect::<Vec<_>>()), Ok(()));
-    assert_eq!(verify(&ports(27).chain(host()).collect::<Vec<_>>()), Ok(()));
-    let many = Err(ChecksError::Many { count: 33 });
-    assert_eq!(verify(&ports(33).collect::<Vec<_>>()), many);
-    assert_eq!(verify(&ports(28).chain(host()).collect::<Vec<_>>()), many);
+    assert_eq!(verify(&ports(256).chain(ports(1)).collect::<Vec<_>>()), Ok(()));
+    assert_eq!(verify(&ports(251).chain(host()).collect::<Vec<_>>()), Ok(()));
+    let many = Err(ChecksError::Many { count: 257 });
+    assert_eq!(verify(&ports(257).collect::<Vec<_>>()), many);
+    assert_eq!(verify(&ports(252).chain(host()).collect::<Vec<_>>()), many);
     let url = |query| format!("https://pay.example/health?{query}");
     let alike = Err(ChecksError::Alike("https://pay.example/health".to_owned()));
     assert_eq!(verify(&[url("a"), url("b")]), alike);
@@ -74,7 +101,7 @@ fn checks_that_would_be_dropped_are_refused() {
 
 #[tokio::test]
 async fn a_host_that_loses_its_gateway_and_name_servers_reports_them_as_failed() {
-    let checker = Checker::new(vec![Check::Host], Live::default());
+    let checker = Checker::new(vec![Check::Host.into()], Live::default());
     let plan = |gateway: Option<Ipv4Addr>, server: Option<&str>| {
         let resolver = ResolverConfig::parse(&format!("nameserver {}", server.unwrap_or_default()));
         let route = |gateway: Ipv4Addr| {

@@ -23,7 +23,7 @@ use crate::connect::failure::{ErrorSource, error_source};
 use crate::connect::resolve::Resolver;
 
 /// The options that a URL may have.
-pub(super) const OPTIONS: [&str; 4] = ["status", "timeout", "token-file", "header-file"];
+pub(super) const OPTIONS: [&str; 5] = ["name", "status", "timeout", "token-file", "header-file"];
 /// The default timeout, and the longest one. The next result must come before the last one is too old.
 const TIMEOUTS: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(20));
 /// After this time without an answer through the proxy, a direct connection is tried as well.

@@ -422,7 +422,7 @@ impl Links {
             })?;
         let flow = LatestFlow::default();
         let segment_max = self.loses_large(target).then_some(SMALL_SEGMENT);
-        let connecting = connect_with(&addresses, segment_max, &flow);
+        let connecting = connect_with(&addresses, segment_max, resolver.via, &flow);
         let Ok(connected) = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await else {
             return Err(late(target, CONNECT_TIMEOUT));
         };

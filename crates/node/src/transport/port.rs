@@ -16,7 +16,6 @@ use canary_rpc::{AnswerBody, Service};
 use http::{HeaderMap, Response, header};
 use http_body_util::{Either, Empty};
 use hyper::body::Body as _;
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tower_service::Service as _;
 
@@ -63,7 +62,7 @@ fn limits(proxies: Arc<[IpNet]>) -> canary_net::Limits {
 
 /// Serves the mesh port until `stop`: `mesh.v2` and, with `old_bots`, the Go program's.
 pub(crate) async fn serve(
-    listener: TcpListener,
+    door: impl Into<canary_net::Door>,
     service: Arc<MeshService>,
     old_bots: Option<Arc<dyn OldBotCalls>>,
     pulse: Option<(&'static [u8], Takeover)>,
@@ -82,7 +81,7 @@ pub(crate) async fn serve(
     });
     let known = Arc::clone(&port);
     let serving = canary_net::accept::serve(
-        listener,
+        door,
         port_tls,
         limits,
         stats,

@@ -331,7 +331,7 @@ impl Past {
     /// Whether the incident is about pairs that fail, and all of them with a record worked.
     fn contradicts(&self, Episode { incident, .. }: &Episode) -> bool {
         let is_failing = incident.known_kind().is_some_and(|kind| FAILING.contains(&kind));
-        if !is_failing || incident.subkind.is_some() {
+        if !is_failing || incident.subkind.is_some() || incident.network.is_some() {
             return false;
         }
         let index =
@@ -415,6 +415,8 @@ impl Past {
             checks: None,
             reach: None,
             setup_problems: None,
+            network: None,
+            networks: Vec::new(),
             quoted_incident: self.open.first().map(|first| first.incident.id.clone()),
             quoted_silence: self.open.first().and_then(Episode::quoted_silence),
         }

@@ -251,7 +251,7 @@ async fn make(
         quality.figures();
     let (mut incidents, incident_gaps) =
         incidents_of(reading, period, &witnesses(&sides, period)).await;
-    incidents.retain(|episode| concerns(episode, &sides));
+    incidents.retain(|episode| episode.incident.network.is_none() && concerns(episode, &sides));
     if up > 0 && down == 0 && figures.ways.iter().all(|way| way.failures == 0) {
         incidents.retain(|of| of.scattered().is_none_or(|kind| kind == Subkind::LimitExceeded));
     }

@@ -28,7 +28,7 @@ impl Prober {
         source_ports: &[u16],
         patience: Duration,
     ) -> Vec<PortResult> {
-        let peer = ProbeTarget::at(target, vec![address], Duration::ZERO);
+        let peer = ProbeTarget::at(target, vec![address], self.resolver.via);
         let attempts = source_ports.iter().map(|source_port| {
             self.try_port(Flow { source_port: *source_port, target: address }, &peer, patience)
         });
@@ -41,7 +41,7 @@ impl Prober {
         peer: &ProbeTarget<'_>,
         patience: Duration,
     ) -> io::Result<PortResult> {
-        let stream = begin(open_from(flow)?, flow.target)?;
+        let stream = begin(open_from(flow, peer.via)?, flow.target)?;
         let source_port = stream.local_addr()?.port();
         let error = match tokio::time::timeout(patience, stream.writable()).await {
             Ok(_) => stream.take_error()?.map(|error| error.kind()),
@@ -65,6 +65,9 @@ impl Prober {
     ) {
         if self.guard.tls.get().client.is_none() || SockRef::from(&stream).set_linger(None).is_err()
         {
+            return;
+        }
+        if peer.via.is_some_and(|via| via.introduce(&stream).is_err()) {
             return;
         }
         let probing = async {

@@ -10,6 +10,8 @@ use tokio::net::TcpStream;
 use tokio::sync::{mpsc, watch};
 
 use super::super::pb;
+use tokio::net::TcpListener;
+
 use super::*;
 use crate::Bot;
 use crate::channels::Identity;

@@ -1,0 +1,115 @@
+//! The further networks of a host, and its address in each.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::str::FromStr;
+
+use canary_insight::roll::NETWORKS_MAX;
+use canary_net::IpNet;
+use canary_node::OwnAddress;
+
+use super::{Parser, own_address, parse};
+
+const NAME_BYTES_MAX: usize = 20;
+/// Selects the main network in commands and in the API.
+const MAIN: &str = "main";
+
+/// One `--network`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Network {
+    pub(crate) name: String,
+    pub(crate) prefix: IpNet,
+}
+
+impl FromStr for Network {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (name, prefix) = text.split_once('=').ok_or("it has no name")?;
+        let (name, prefix) = (name.trim().to_ascii_lowercase(), prefix.trim());
+        let is_valid = |sign: u8| sign.is_ascii_alphanumeric() || b"-_".contains(&sign);
+        if name.is_empty() || name.len() > NAME_BYTES_MAX || !name.bytes().all(is_valid) {
+            return Err(format!("a name has at most {NAME_BYTES_MAX} letters, digits, - or _"));
+        }
+        if name == MAIN {
+            return Err("this is the name of the network of --join-address; choose another".into());
+        }
+        if !prefix.contains('/') {
+            return Err("the prefix has no length".to_owned());
+        }
+        let prefix = parse::network(&prefix.replace(['[', ']'], ""))?.trunc();
+        let is_local = match prefix.addr() {
+            IpAddr::V4(first) => first.is_loopback() || first.is_link_local(),
+            IpAddr::V6(first) => first.is_loopback() || first.is_unicast_link_local(),
+        };
+        if is_local {
+            return Err("a bot uses no loopback or link-local address; give another prefix".into());
+        }
+        Ok(Self { name, prefix })
+    }
+}
+
+impl fmt::Display for Network {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.name, self.prefix)
+    }
+}
+
+impl Network {
+    /// The address of this host in the network. It stays the `former` one unless that is gone and
+    /// there is another. So a lost address is a fault, and no goodbye.
+    pub(crate) fn address(&self, own: &[OwnAddress], former: Option<IpAddr>) -> Option<IpAddr> {
+        let lasting = own.iter().filter(|own| own.is_lasting).map(|own| own.network.addr());
+        let usable: Vec<_> = lasting.filter(|address| self.prefix.contains(address)).collect();
+        if former.is_some_and(|former| usable.contains(&former)) {
+            return former;
+        }
+        // A wide prefix also has the bridges of containers, which the default route avoids.
+        let outbound = own_address::of_default_route(self.prefix.addr().is_ipv4());
+        outbound.filter(|address| usable.contains(address)).or(usable.first().copied()).or(former)
+    }
+
+    /// Whether it is a whole family of addresses, which the main network at `host` measures already.
+    pub(crate) fn is_main(&self, host: &str) -> bool {
+        self.prefix.prefix_len() == 0
+            && host.parse().is_ok_and(|address: IpAddr| self.prefix.contains(&address))
+    }
+}
+
+impl Parser<'_> {
+    pub(super) fn networks(&mut self) -> Vec<Network> {
+        let remedy = "write NAME=PREFIX, such as storage=10.5.0.0/24 or ipv6=::/0";
+        let mut networks = self.each("network", remedy, Network::from_str);
+        networks.sort_by(|one, other| one.name.cmp(&other.name));
+        networks.dedup();
+        if let Some([twice, _]) = networks.windows(2).find(|two| two[0].name == two[1].name) {
+            let name = &twice.name;
+            self.problem_of("network", format!("{name} has two prefixes; give each its own name"));
+        }
+        if networks.len() > NETWORKS_MAX {
+            self.problem_of("network", format!("give at most {NETWORKS_MAX} networks"));
+        }
+        networks
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ordinary_spellings_are_read_and_useless_prefixes_are_refused() {
+        for (text, read) in [
+            ("storage=10.5.0.0/24", "storage=10.5.0.0/24"),
+            ("Ceph_Back = 10.5.0.17/24", "ceph_back=10.5.0.0/24"),
+            ("ipv6=[::]/0", "ipv6=::/0"),
+        ] {
+            assert_eq!(text.parse().map(|of: Network| of.to_string()).as_deref(), Ok(read));
+        }
+        for text in
+            ["10.5.0.0/24", "a b=::/0", "main=::/0", "x=10.5.0.1", "x=fe80::/64", "x=eth1/2"]
+        {
+            assert!(text.parse::<Network>().is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Tests further networks with real packets. Each host has a second address, and its firewall cuts
+//! that network alone.
+
+#![cfg(target_os = "linux")]
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::support::lab::{Lab, inside, ip};
+use crate::support::pki::Directory;
+use crate::support::webhook::Webhook;
+use crate::support::{Bot, beside_others, eventually, get_json, patience, secs};
+
+const LIMIT: Duration = secs(90);
+const STORAGE: &str = "storage=198.19.5.0/24";
+
+fn set_address(lab: &Lab, number: u8, action: &str, prefix: &str) {
+    let (host, device) = (&lab.hosts[usize::from(number) - 1], format!("{}i{number}", lab.bridge));
+    let length = if prefix.contains(':') { "64 nodad" } else { "24" };
+    assert!(ip(&format!("-n {host} addr {action} {prefix}{number}/{length} dev {device}")));
+}
+
+fn start(lab: &Lab, number: u8, flags: &[&str]) -> Bot {
+    lab.start_with(number, &Vec::from_iter(flags.iter().map(ToString::to_string)))
+}
+
+fn summaries(bot: &Bot) -> Vec<String> {
+    bot.incidents().iter().map(|open| open["summary"].as_str().unwrap().to_owned()).collect()
+}
+
+/// Waits until all these bots have one open incident, with this summary.
+fn wait_for_incident(bots: &[Bot], summary: &str) {
+    let has_it = |bot: &Bot| matches!(&summaries(bot)[..], [only] if only.starts_with(summary));
+    eventually!(patience(LIMIT), || bots.iter().all(has_it), "{}", bots[0].verdict());
+}
+
+/// Waits until all these bots are green, and measure so many nodes on a network.
+fn wait_for_green(bots: &[Bot], network: &str, nodes: usize) {
+    let is_green = |bot: &Bot| {
+        let own = get_json(bot.api(), &format!("/api/v2/verdict?network={network}"));
+        own.is_some_and(|own| own["pairs"]["ok"] == nodes * (nodes - 1))
+            && bot.verdict()["green"] == true
+    };
+    eventually!(patience(LIMIT), || bots.iter().all(is_green), "{}", bots[0].verdict());
+}
+
+#[test]
+fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(4) else { return };
+    (1..=3).for_each(|number| set_address(&lab, number, "add", "198.19.5."));
+    let directory = Directory::new();
+    let start = |number: u8| {
+        start(
+            &lab,
+            number,
+            &["--network", STORAGE, "--data-dir", &directory.path(&number.to_string())],
+        )
+    };
+    let mut bots: Vec<_> = (1..=4).map(start).collect();
+    wait_for_green(&bots[..3], "storage", 3);
+    let (works, text) = bots[3].ask(&["matrix", "--network", "storage"]);
+    assert!(!works && text.contains("has no address in the network storage"), "{text}");
+
+    set_address(&lab, 3, "del", "198.19.5.");
+    let summary = "host-3 is unreachable on the network storage; its main network works";
+    wait_for_incident(&bots[..3], summary);
+    assert_eq!(bots[0].verdict()["pairs"]["failed"], 0, "the main network is as before");
+    assert!(bots[0].ask(&["pairs", "--network", "storage"]).1.contains("failed"));
+    eventually!(patience(LIMIT), || bots[3].verdict()["green"] == false, "{}", bots[3].verdict());
+
+    // The bots that start later have never reached it there.
+    for bot in &mut bots {
+        bot.signal("TERM");
+        assert!(bot.ended(LIMIT).is_some());
+    }
+    std::fs::remove_dir_all(directory.path("1")).unwrap();
+    let bots: Vec<_> = (1..=4).map(start).collect();
+    wait_for_incident(&bots[..3], summary);
+    set_address(&lab, 3, "add", "198.19.5.");
+    wait_for_green(&bots[..3], "storage", 3);
+}
+
+#[test]
+fn a_network_that_has_never_worked_fails_the_acceptance_test_and_is_one_incident() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    for (number, host) in (1..).zip(&lab.hosts) {
+        set_address(&lab, number, "add", "198.19.5.");
+        assert!(inside(host, "iptables -A INPUT -s 198.19.5.0/24 -j DROP"));
+    }
+    let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &["--network", STORAGE])).collect();
+    let (has_passed, text) = bots[0].ask(&["status", "--wait", "8s", "--nodes", "3"]);
+    assert!(!has_passed && text.contains("network storage"), "{text}");
+    wait_for_incident(&bots, "None of 3 hosts reaches another on the network storage");
+    let ids: BTreeSet<_> = bots.iter().map(|bot| bot.incidents()[0]["id"].to_string()).collect();
+    assert_eq!(ids.len(), 1);
+    lab.hosts.iter().for_each(|host| assert!(inside(host, "iptables -F INPUT")));
+    wait_for_green(&bots, "storage", 3);
+}
+
+#[test]
+fn a_host_that_dies_on_all_networks_is_one_incident_and_one_alert() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    (1..=3).for_each(|number| set_address(&lab, number, "add", "fd00:5::"));
+    let webhook = Webhook::start_at(lab.address(254), None);
+    let (directory, url) = (Directory::new(), format!("http://{}/hook#wait=0s", webhook.address));
+    let token = directory.write("mesh-token", "0123456789abcdef0123456789abcdef");
+    // One listener serves both networks.
+    let flags = ["--network", "ipv6=::/0", "--listen-address", "::", "--alert-url", &url];
+    let start = |number: u8| {
+        let address = lab.address(number).to_string();
+        let more = ["--tls", "shared", "--mesh-token-file", &token, "--join-address", &address];
+        start(&lab, number, &[&flags[..], &more].concat())
+    };
+    let bots: Vec<_> = (1..=3).map(start).collect();
+    wait_for_green(&bots, "ipv6", 3);
+
+    lab.cut(3, true);
+    wait_for_incident(&bots[..2], "host-3 has been unreachable");
+    // A fault of only the further network takes longer, so the first one would show by then.
+    assert!(inside(&lab.hosts[1], "ip -6 route add prohibit fd00:5::1/128"));
+    let of_ipv6 = |open: &Value| open["network"] == "ipv6";
+    eventually!(
+        patience(LIMIT),
+        || bots[0].incidents().iter().any(of_ipv6),
+        "{}",
+        bots[0].verdict()
+    );
+    assert_eq!(bots[0].incidents().len(), 2, "{:?}", summaries(&bots[0]));
+    let about_host = |text: &&String| text.contains("host-3");
+    eventually!(
+        patience(LIMIT),
+        || webhook.texts().iter().any(|text| text.contains("network ipv6")),
+        "no alert"
+    );
+    assert_eq!(webhook.texts().iter().filter(about_host).count(), 1, "{:?}", webhook.texts());
+}

@@ -1,0 +1,298 @@
+//! The settings of checks, and their texts.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::IpAddr;
+use std::str::FromStr;
+
+use canary_core::limits::SERVICE_CHECKS_MAX;
+use canary_core::{ServiceCheck, Target, TargetError};
+use canary_net::origin::{Origin, OriginError};
+use canary_net::outbound;
+
+use super::address_policy::{self, Forbidden};
+use super::host::{self, NAME_SERVERS_MAX};
+use super::ping::Ping;
+use super::url::{self, Request};
+
+/// The most data that an echo request over IPv4 can have.
+const PING_BYTES_MAX: u16 = 65_507;
+const MYSQL_PORT: u16 = 3306;
+/// The places that `host` takes: for a gateway, an API server and the name servers. Further gateways
+/// take places that are free.
+const HOST_CHECKS_MAX: usize = 2 + NAME_SERVERS_MAX;
+pub(super) const MYSQL_WARNING: &str = "MySQL and MariaDB count each measurement as a broken login, and block this host after max_connect_errors of them; set host_cache_size=0 on the server, or check another port";
+
+/// A setting that adds checks of services outside the mesh.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Check {
+    /// The name servers and the default gateways of this host and, in Kubernetes, the API server.
+    Host,
+    /// A name that the name servers of this host must know.
+    Dns(String),
+    /// A port that must accept connections.
+    Tcp(Target),
+    /// A port that must not accept connections.
+    Closed(Target),
+    /// A URL that must be answered with a status from 200 to 399. Its fragment has options, as in
+    /// `#status=401&timeout=10s&token-file=PATH&header-file=PATH`.
+    Http(Box<Origin>),
+}
+
+/// Why a text is no [`Check`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CheckError {
+    /// It has none of the forms.
+    #[error(
+        "it is no check; write host, dns:NAME, ping:HOST, tcp:HOST:PORT, closed:HOST:PORT, or a URL with http or https"
+    )]
+    Form,
+    /// The name of a `dns:` check is no domain name.
+    #[error("it has no domain name; write dns:NAME, such as dns:db.example.net")]
+    Name,
+    /// The target of a `tcp:` or `closed:` check is invalid.
+    #[error("{0}")]
+    Target(TargetError),
+    /// The URL is invalid.
+    #[error("{0}")]
+    Url(OriginError),
+    /// The text is too long, or has invisible characters.
+    #[error(transparent)]
+    Text(#[from] canary_core::CheckTextError),
+    /// The address is not allowed.
+    #[error("{0}; choose another address")]
+    Forbidden(Forbidden),
+}
+
+/// Why a bot cannot have all of these checks.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ChecksError {
+    /// There are too many.
+    #[error(
+        "there are {count} checks, and a bot has at most {SERVICE_CHECKS_MAX}; remove some (host counts as {HOST_CHECKS_MAX})"
+    )]
+    Many {
+        /// How many there are.
+        count: usize,
+    },
+    /// Two URLs have the same text, because it has no query.
+    #[error(
+        "two URLs differ only in their query or options, and both are shown as {0}; give each a #name=NAME"
+    )]
+    Alike(String),
+}
+
+impl FromStr for Check {
+    type Err = CheckError;
+
+    fn from_str(text: &str) -> Result<Self, CheckError> {
+        if text.eq_ignore_ascii_case("host") {
+            return Ok(Self::Host);
+        }
+        // Options are not published, so their length does not count.
+        text.split('#').next().unwrap_or(text).parse::<ServiceCheck>()?;
+        let (scheme, rest) = text.split_once(':').ok_or(CheckError::Form)?;
+        let target = || rest.parse::<Target>().map_err(CheckError::Target);
+        let (check, host) = match scheme.to_ascii_lowercase().as_str() {
+            "dns" if host::is_name(rest) => (Self::Dns(rest.to_ascii_lowercase()), String::new()),
+            "dns" => return Err(CheckError::Name),
+            "tcp" => (Self::Tcp(target()?), target()?.host().to_owned()),
+            "closed" => (Self::Closed(target()?), target()?.host().to_owned()),
+            "http" | "https" => {
+                let origin: Origin = text.parse().map_err(CheckError::Url)?;
+                let host = origin.host().to_owned();
+                (Self::Http(Box::new(origin)), host)
+            }
+            _ => return Err(CheckError::Form),
+        };
+        address_policy::allow_host(&host).map_err(CheckError::Forbidden)?;
+        // This text may be longer than the given one.
+        text_of(&check).parse::<ServiceCheck>()?;
+        Ok(check)
+    }
+}
+
+impl Check {
+    /// Whether it needs authorities to trust.
+    pub fn is_secure(&self) -> bool {
+        matches!(self, Self::Http(origin) if origin.is_secure())
+    }
+
+    /// Verifies its options and the files that they name, and returns warnings.
+    ///
+    /// # Errors
+    ///
+    /// If an option cannot work. The text says why.
+    pub fn review(&self) -> Result<Vec<String>, String> {
+        match self {
+            Self::Http(url) => Request::of(url).map(|_| outbound::warnings(url, &url::OPTIONS)),
+            Self::Tcp(target) if target.port() == MYSQL_PORT => {
+                Ok(vec![format!("tcp:{target}: {MYSQL_WARNING}")])
+            }
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Verifies that a bot can have all of these checks.
+    pub fn verify_all(checks: &[Self]) -> Result<(), ChecksError> {
+        CheckSetting::verify_all(&Vec::from_iter(checks.iter().cloned().map(CheckSetting::from)))
+    }
+}
+
+/// The text by which all bots know a check. It has no query, which may contain a key.
+pub(super) fn text_of(check: &Check) -> String {
+    match check {
+        Check::Host => "host".to_owned(),
+        Check::Dns(name) => format!("dns:{name}"),
+        Check::Tcp(target) => format!("tcp:{target}"),
+        Check::Closed(target) => format!("closed:{target}"),
+        Check::Http(origin) => origin.to_string(),
+    }
+}
+
+/// One value of `--check`. It can say more than [`Check`], which the library has released.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckSetting {
+    pub(super) checked: Checked,
+    name: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Checked {
+    Service(Check),
+    Device(Ping),
+}
+
+/// Why a text is no [`CheckSetting`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum CheckSettingError {
+    /// The part before the options is invalid.
+    #[error(transparent)]
+    Check(#[from] CheckError),
+    /// The host of a `ping:` check is invalid.
+    #[error("it has no host; write ping:HOST with a name or an address, and without a port")]
+    Host,
+    /// The size of a `ping:` check is invalid.
+    #[error(
+        "size is no number of bytes up to {PING_BYTES_MAX}; write #size=1472 for an MTU of 1500"
+    )]
+    Size,
+    /// The name is invalid.
+    #[error("a name has only letters, digits and the signs - _ . /; write #name=printer-2")]
+    Name,
+    /// This kind of check does not have an option.
+    #[error(
+        "it has an unknown option; ping: has name and size, host has none, the others have name"
+    )]
+    Option,
+}
+
+impl From<Check> for CheckSetting {
+    fn from(check: Check) -> Self {
+        Self { checked: Checked::Service(check), name: None }
+    }
+}
+
+impl FromStr for CheckSetting {
+    type Err = CheckSettingError;
+
+    fn from_str(text: &str) -> Result<Self, CheckSettingError> {
+        let (address, options) = text.split_once('#').unwrap_or((text, ""));
+        let checked = match address.split_once(':') {
+            Some((scheme, host)) if scheme.eq_ignore_ascii_case("ping") => device(host)?,
+            _ if address.contains("://") => Checked::Service(text.parse()?),
+            _ => Checked::Service(address.parse()?),
+        };
+        let mut setting = Self { checked, name: None };
+        for option in options.split(['&', '#']).filter(|option| !option.is_empty()) {
+            setting.set(option)?;
+        }
+        setting.to_string().parse::<ServiceCheck>().map_err(CheckError::Text)?;
+        Ok(setting)
+    }
+}
+
+fn device(host: &str) -> Result<Checked, CheckSettingError> {
+    let bare = host.trim_start_matches('[').trim_end_matches(']');
+    // All spellings of an address or a name must give one check.
+    let host = match bare.parse::<IpAddr>() {
+        Ok(address) => address.to_canonical().to_string(),
+        Err(_) if host::is_name(host) => host.to_ascii_lowercase(),
+        Err(_) => return Err(CheckSettingError::Host),
+    };
+    address_policy::allow_host(&host).map_err(CheckError::Forbidden)?;
+    let target = Target::new(&host, 1).map_err(|_| CheckSettingError::Host)?;
+    Ok(Checked::Device(Ping { target, size: None }))
+}
+
+impl fmt::Display for CheckSetting {
+    /// The text by which all bots know it.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut separator = '#';
+        match &self.checked {
+            Checked::Service(check) => f.write_str(&text_of(check))?,
+            Checked::Device(Ping { target, size }) => {
+                write!(f, "ping:{}", target.host())?;
+                if let Some(size) = size {
+                    write!(f, "#size={size}")?;
+                    separator = '&';
+                }
+            }
+        }
+        self.name.iter().try_for_each(|name| write!(f, "{separator}name={name}"))
+    }
+}
+
+impl CheckSetting {
+    fn set(&mut self, option: &str) -> Result<(), CheckSettingError> {
+        let (key, value) = option.split_once('=').unwrap_or((option, ""));
+        match (key, &mut self.checked) {
+            (_, Checked::Service(Check::Host)) => return Err(CheckSettingError::Option),
+            ("name", _) => {
+                let is_plain = |sign: char| {
+                    !sign.is_ascii() || sign.is_alphanumeric() || "-_./".contains(sign)
+                };
+                if value.is_empty() || !value.chars().all(is_plain) {
+                    return Err(CheckSettingError::Name);
+                }
+                self.name = Some(value.to_owned());
+            }
+            ("size", Checked::Device(ping)) => {
+                let size = value.parse().ok().filter(|size| *size <= PING_BYTES_MAX);
+                ping.size = Some(size.ok_or(CheckSettingError::Size)?);
+            }
+            // A URL reads its other options itself.
+            (_, Checked::Service(Check::Http(_))) => {}
+            _ => return Err(CheckSettingError::Option),
+        }
+        Ok(())
+    }
+
+    /// The check, unless it is one by ping.
+    pub fn check(&self) -> Option<&Check> {
+        match &self.checked {
+            Checked::Service(check) => Some(check),
+            Checked::Device(_) => None,
+        }
+    }
+
+    /// Whether it sends ping.
+    pub fn is_ping(&self) -> bool {
+        self.check().is_none()
+    }
+
+    /// Verifies that a bot can have all of these checks.
+    pub fn verify_all(settings: &[Self]) -> Result<(), ChecksError> {
+        let mut texts = BTreeMap::new();
+        for setting in settings {
+            let text = setting.to_string();
+            if *texts.entry(text.clone()).or_insert(setting) != setting {
+                return Err(ChecksError::Alike(text));
+            }
+        }
+        let has_host = settings.contains(&Check::Host.into());
+        let count = texts.len() + if has_host { HOST_CHECKS_MAX - 1 } else { 0 };
+        if count > SERVICE_CHECKS_MAX { Err(ChecksError::Many { count }) } else { Ok(()) }
+    }
+}
