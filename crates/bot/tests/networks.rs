@@ -68,6 +68,8 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     let summary = "host-3 is unreachable on the network storage; its main network works";
     wait_for_incident(&bots[..3], summary);
     assert_eq!(bots[0].verdict()["pairs"]["failed"], 0, "the main network is as before");
+    let infos = bots[0].series("canary_incident_info");
+    assert!(infos.iter().any(|(labels, _)| labels.contains("host-3 on the network storage")));
     assert!(bots[0].ask(&["pairs", "--network", "storage"]).1.contains("failed"));
     eventually!(patience(LIMIT), || bots[3].verdict()["green"] == false, "{}", bots[3].verdict());
 

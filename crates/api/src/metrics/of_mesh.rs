@@ -147,7 +147,7 @@ pub(super) fn incidents(scrape: &Scrape, out: &mut Exposition) {
     let infos: Vec<_> = report
         .open
         .iter()
-        .map(|incident| (incident, incident.id.to_string(), culprit(incident)))
+        .map(|incident| (incident, incident.id.to_string(), culprit(incident) + &network(incident)))
         .collect();
     let infos = infos.iter().map(|(incident, id, culprit)| {
         let (kind, severity) = (incident.kind_name(), incident.severity.as_str());
@@ -168,6 +168,11 @@ pub(super) fn incidents(scrape: &Scrape, out: &mut Exposition) {
         None,
         infos,
     );
+}
+
+/// Follows the culprit, so that no rule of Prometheus takes the host itself for unreachable.
+fn network(incident: &IncidentState) -> String {
+    incident.network.as_ref().map(|name| format!(" on the network {name}")).unwrap_or_default()
 }
 
 /// The silences, and the incidents and nodes that they cover.
