@@ -68,7 +68,8 @@ const FAULTS: &[Fault] = &[
         kind: "group_lossy",
         cause: |zones, _| {
             let source = zones.network(0);
-            let drop = "-m statistic --mode random --probability 0.2 -j DROP";
+            // A fifth would be close to the tolerated loss, where the time to an incident is chance.
+            let drop = "-m statistic --mode random --probability 0.35 -j DROP";
             rule(zones.routers()[1], &format!("FORWARD -s {source} -p tcp --syn {drop}"));
             Expected {
                 says: vec![vec!["new connections takes over a second".to_owned()]],
