@@ -555,6 +555,9 @@ impl Core {
         match fact {
             Fact::Added { slot, has_answered } => {
                 publisher.member_added(slot, has_answered, cx);
+                if has_answered {
+                    gossip.seek_watcher(cx);
+                }
                 gossip.spread_record(slot, cx);
                 schedule.give_turn(slot, TurnReason::New, cx);
             }

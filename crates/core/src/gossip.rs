@@ -75,6 +75,8 @@ pub(crate) struct Gossip {
     other_role_cursor: Instance,
     /// When the next digest to a crowded partner is due.
     hub_digest_at: Time,
+    /// How many watchers got the latest call.
+    watchers_called: usize,
 }
 
 impl Gossip {
@@ -99,6 +101,7 @@ impl Gossip {
             cursor: InstanceRange::ALL.low(),
             other_role_cursor: InstanceRange::ALL.low(),
             hub_digest_at: now,
+            watchers_called: 0,
         }
     }
 
@@ -200,6 +203,7 @@ impl Gossip {
             let index = cx.rng.usize(..=self.partners.len());
             self.partners.insert(index, slot);
         }
+        self.seek_watcher(cx);
         self.schedule_push(cx);
     }
 

@@ -172,6 +172,21 @@ fn every_bot_names_a_dead_spoke_within_20_seconds_whether_or_not_the_hubs_dial_i
 }
 
 #[test]
+fn a_host_that_only_dials_out_and_dies_right_after_its_start_is_named_as_soon() {
+    let mut mesh = Mesh::settled(HUBS, "*->role=hub");
+    for name in ["spoke5", "spoke6", "spoke7"] {
+        mesh.add(name);
+        mesh.run(2);
+        mesh.world.silence(mesh.id(name), true);
+        mesh.run(20);
+        let open = mesh.open("hub1");
+        assert!(open.iter().any(|incident| incident.contains(name)), "{name}: {open:?}");
+        mesh.world.silence(mesh.id(name), false);
+        mesh.run(60);
+    }
+}
+
+#[test]
 fn each_spoke_says_that_it_is_cut_off_from_the_hubs_if_both_die() {
     for stated in ["role=hub<->*", "*->role=hub"] {
         let mut mesh = Mesh::settled(HUBS, stated);

@@ -13,11 +13,24 @@ use crate::message::{Exchange, InstanceRange};
 use crate::util::hash::rendezvous;
 
 impl Gossip {
+    /// Calls a new partner at once if this bot lacks a watcher. Until then, its death would be
+    /// noticed late.
+    pub(crate) fn seek_watcher(&self, cx: &mut Context) {
+        if self.watchers_called < WATCHERS && !cx.members.rules().is_empty() {
+            cx.deadlines.timers.set_earlier(Timer::Watch, cx.now.time);
+        }
+    }
+
     /// Calls the watchers, and sets the time of the next call.
     pub(crate) fn call_watchers(&mut self, may_exchange: bool, cx: &mut Context) {
-        let pause = WATCH_INTERVAL.mul_f64(0.9 + 0.1 * cx.rng.f64());
-        cx.deadlines.timers.set(Timer::Watch, cx.now.time + pause);
-        if !may_exchange {
+        let watchers = if may_exchange { watchers(cx) } else { Vec::new() };
+        // Bots that start together must not go on calling at the same time.
+        let has_new_watcher = watchers.len() > self.watchers_called;
+        let random = cx.rng.f64();
+        let share = if has_new_watcher { random } else { 0.9 + 0.1 * random };
+        cx.deadlines.timers.set(Timer::Watch, cx.now.time + WATCH_INTERVAL.mul_f64(share));
+        self.watchers_called = watchers.len();
+        if watchers.is_empty() {
             return;
         }
         let mut exchange = Exchange {
@@ -31,7 +44,7 @@ impl Gossip {
         let suspects = exchange.suspicions.iter().map(|suspicion| suspicion.instance);
         let suspects = suspects.filter_map(|instance| cx.members.of_instance(instance));
         exchange.entries.extend(suspects.filter_map(|slot| self.entry(slot, cx)));
-        for watcher in watchers(cx) {
+        for watcher in watchers {
             self.send_exchange(watcher, exchange.clone(), Leg::Push, cx);
         }
     }
