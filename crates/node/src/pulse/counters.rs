@@ -10,6 +10,8 @@ use canary_core::pulse::{Counter, Rise};
 use super::kernel;
 use crate::netlink;
 
+/// Entries expire all the time, so a table that drops connections may lack a few when it is read.
+const FULL_PERCENT: u64 = 99;
 const INTERFACES: &str = "/sys/class/net";
 /// A host may have a virtual interface for each container.
 const INTERFACES_MAX: usize = 16;
@@ -50,18 +52,29 @@ struct Interface {
 impl Counters {
     /// The next reading, and the counters that rose since this one.
     pub(super) fn read_again(self, now: Time) -> (Self, Vec<Rise>) {
+        self.read_from(Path::new("/proc"), now)
+    }
+
+    fn read_from(self, proc: &Path, now: Time) -> (Self, Vec<Rise>) {
         let interfaces =
             if self.readings.is_multiple_of(LISTED_EVERY) { interfaces() } else { self.interfaces };
-        let values = read(&interfaces);
+        let mut values = read(proc, &interfaces);
+        let table = ["count", "max"].map(|of| {
+            number(proc.join(format!("sys/net/netfilter/nf_conntrack_{of}"))).unwrap_or(0)
+        });
+        // Some kernels, such as those of Ubuntu, do not show the drops. There the readings that find
+        // the table full are counted instead.
+        if !values.contains_key(&(Counter::ConntrackFull, 0)) {
+            let [used, size] = table;
+            let is_full = size > 0 && used * 100 >= size * FULL_PERCENT;
+            let key = (Counter::ConntrackFull, 1);
+            let before = self.values.get(&key).copied().unwrap_or(0);
+            values.insert(key, before + u64::from(is_full));
+        }
         let rise = |counter: Counter| {
             let all = values.range((counter, 0)..=(counter, u64::MAX));
             let by = all.filter_map(|(key, value)| value.checked_sub(*self.values.get(key)?)).sum();
-            let table = || {
-                ["count", "max"].map(|of| {
-                    number(format!("/proc/sys/net/netfilter/nf_conntrack_{of}")).unwrap_or(0)
-                })
-            };
-            let table = if by > 0 && counter == Counter::ConntrackFull { table() } else { [0; 2] };
+            let table = if counter == Counter::ConntrackFull { table } else { [0; 2] };
             (by > 0).then_some(Rise { counter, since: self.at, until: now, by, table })
         };
         let rises = Counter::ALL.into_iter().filter_map(rise).collect();
@@ -89,7 +102,7 @@ fn interfaces() -> Vec<Interface> {
 }
 
 /// The counters that can be read.
-fn read(interfaces: &[Interface]) -> BTreeMap<(Counter, u64), u64> {
+fn read(proc: &Path, interfaces: &[Interface]) -> BTreeMap<(Counter, u64), u64> {
     let [conntrack, arp, ndisc, softnet, netstat, snmp] = [
         "stat/nf_conntrack",
         "stat/arp_cache",
@@ -98,7 +111,7 @@ fn read(interfaces: &[Interface]) -> BTreeMap<(Counter, u64), u64> {
         "netstat",
         "snmp",
     ]
-    .map(|name| text(format!("/proc/net/{name}")).unwrap_or_default());
+    .map(|name| text(proc.join("net").join(name)).unwrap_or_default());
     let mut values = vec![
         (Counter::ConntrackFull, 0, table_full(&conntrack)),
         (Counter::ConntrackRace, 0, column(&conntrack, "insert_failed")),
@@ -179,5 +192,41 @@ mod tests {
         assert_eq!(table_full(""), None);
         let snmp = "Icmp: InCsumErrors\nIcmp: 9\nTcp: MaxConn InCsumErrors\nTcp: -1 4\n";
         assert_eq!(field(snmp, "Tcp:", "InCsumErrors"), Some(4));
+    }
+
+    #[test]
+    fn a_full_table_of_connections_is_found_with_and_without_its_statistics() {
+        let proc = std::env::temp_dir().join(format!("canary-counters-{}", std::process::id()));
+        let write = |name: &str, text: &str| {
+            let path = proc.join(name);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+        };
+        let mut counters = Counters::default();
+        // The entries of the table, its size, its drops, and whether it is reported as full.
+        for (used, size, drops, is_full) in [
+            (0, 0, None, false),
+            (900, 1000, None, false),
+            (1000, 1000, None, true),
+            (995, 1000, None, true),
+            (10, 1000, None, false),
+            (10, 0, None, false),
+            (1000, 1000, Some(7), false),
+            (1000, 1000, Some(7), false),
+            (900, 1000, Some(8), true),
+        ] {
+            write("sys/net/netfilter/nf_conntrack_count", &format!("{used}\n"));
+            write("sys/net/netfilter/nf_conntrack_max", &format!("{size}\n"));
+            if let Some(drops) = drops {
+                let statistics = format!("insert_failed drop early_drop\n0 {drops} 0\n");
+                write("net/stat/nf_conntrack", &statistics);
+            }
+            let (next, rises) = counters.read_from(&proc, Time::default());
+            counters = next;
+            let rise = rises.iter().find(|rise| rise.counter == Counter::ConntrackFull);
+            let expected = is_full.then_some([used, size]);
+            assert_eq!(rise.map(|rise| rise.table), expected, "{used} of {size}, {drops:?} drops");
+        }
+        std::fs::remove_dir_all(&proc).unwrap();
     }
 }
