@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -223,6 +224,56 @@ fn the_static_program_loads_no_module_that_the_host_names_for_look_ups() {
     assert_eq!(ends(&with), Some(0));
     let build = read("deploy/build");
     assert!(build.contains("deploy/hosts.c"), "the program that is handed out lacks it");
+}
+
+/// A linker whose programs crash if it gets the option in `CRASHES_WITH`. Others are scripts, so
+/// that the test needs no static C library.
+const LINKER: &str = r#"#!/bin/sh
+case "$*" in *"$CRASHES_WITH"*) action='kill -KILL $$' ;; *) action='echo runs' ;; esac
+while [ "$1" != -o ]; do shift; done
+printf '#!/bin/sh\n%s\n' "$action" >"$2" && chmod +x "$2"
+"#;
+
+#[test]
+fn the_build_hands_out_only_a_program_that_runs() {
+    let _turn = beside_others();
+    if !cfg!(target_env = "gnu") {
+        return skip("the static program needs glibc");
+    }
+    let folder = Directory::new();
+    for name in ["deploy", "src"] {
+        std::fs::create_dir(folder.0.join(name)).unwrap();
+    }
+    for name in ["deploy/build", "deploy/target.sh", "deploy/hosts.c"] {
+        std::fs::write(folder.0.join(name), read(name)).unwrap();
+    }
+    let package = "name = 'canary-bot'\nversion = '0.0.0'";
+    let profile = "[profile.dist]\ninherits = 'dev'";
+    folder.write("Cargo.toml", &format!("[package]\n{package}\n{profile}\n[workspace]\n"));
+    folder.write("Cargo.lock", &format!("version = 4\n[[package]]\n{package}\n"));
+    folder.write("src/main.rs", "fn main() {}");
+    let linker = folder.write("linker", LINKER);
+    std::fs::set_permissions(&linker, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let cpu = std::env::consts::ARCH.to_uppercase();
+
+    // The last one affects the real program, and no trial.
+    for (option, is_built) in
+        [("--pack-dyn-relocs", true), ("-static-pie", true), ("/dist/deps/", false)]
+    {
+        let target = Directory::new();
+        let mut build = Command::new("bash");
+        build.arg(folder.0.join("deploy/build")).env("CARGO_TARGET_DIR", &target.0);
+        build.env(format!("CARGO_TARGET_{cpu}_UNKNOWN_LINUX_GNU_LINKER"), &linker);
+        let output = build.env("CRASHES_WITH", option).output().unwrap();
+        let log = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.success(), is_built, "{option}: {log}");
+        if is_built {
+            let path = String::from_utf8(output.stdout).unwrap();
+            assert!(said(&mut Command::new(path.trim())).0, "{option}: {log}");
+        } else {
+            assert!(log.contains("does not run"), "{log}");
+        }
+    }
 }
 
 #[test]
