@@ -271,7 +271,7 @@ spec:
         sidecar.istio.io/inject: "false"
       annotations:
         # A change of the settings restarts the pods; nothing else does.
-        checksum/config: 1dcca8b82ab26edcd9ce57ce3847cb5b98cc5f92ce3b6f3d67364033c5d71f54
+        checksum/config: 0f291fdfdc9ba47e9df9eb6c8a2f635b9b4473520e0c4e517b41120d2989c3aa
         checksum/secret: 01ba4719c80b6fe911b091a7c05124b64eeece964e09c058ef8f9805daca546b
         linkerd.io/inject: disabled
     spec:
