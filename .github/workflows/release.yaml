@@ -24,15 +24,27 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: azure/setup-helm@v4
-      - run: cargo install --locked cargo-deb@3.8.0 cargo-cyclonedx@0.5.9
-      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lintian
+      - run: cargo install --locked cargo-deb@3.8.0 cargo-generate-rpm@0.21.1 cargo-cyclonedx@0.5.9
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lintian rpm
       - run: deploy/release
+      # The packages to upgrade from. The first release has none.
+      - run: |
+          mkdir target/earlier
+          latest=$(gh release list --exclude-drafts --limit 1 --json tagName --jq '.[].tagName')
+          [ -z "$latest" ] || gh release download "$latest" --dir target/earlier
+        env: { GH_TOKEN: "${{ secrets.GITHUB_TOKEN }}" }
+      - run: sudo deploy/packages/check target/earlier
       - run: podman login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
         env: { TOKEN: "${{ secrets.GITHUB_TOKEN }}" }
       - run: deploy/release push
       # The chart and the checksums are made once, for all architectures.
       - uses: actions/upload-artifact@v4
-        with: { name: "${{ matrix.arch }}", path: "target/release-files/*${{ matrix.arch }}*", if-no-files-found: error }
+        with:
+          name: ${{ matrix.arch }}
+          path: |
+            target/release-files/*${{ matrix.arch }}*
+            target/release-files/*.rpm
+          if-no-files-found: error
   publish:
     needs: build
     runs-on: ubuntu-24.04
