@@ -251,7 +251,7 @@ fn the_build_hands_out_only_a_program_that_runs() {
     let profile = "[profile.dist]\ninherits = 'dev'";
     folder.write("Cargo.toml", &format!("[package]\n{package}\n{profile}\n[workspace]\n"));
     folder.write("Cargo.lock", &format!("version = 4\n[[package]]\n{package}\n"));
-    folder.write("src/main.rs", "fn main() {}");
+    std::fs::write(folder.0.join("src/main.rs"), "fn main() {}").unwrap();
     let linker = folder.write("linker", LINKER);
     std::fs::set_permissions(&linker, std::fs::Permissions::from_mode(0o755)).unwrap();
     let cpu = std::env::consts::ARCH.to_uppercase();
