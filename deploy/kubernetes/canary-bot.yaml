@@ -7,10 +7,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -21,10 +21,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 data:
   CANARY_DAEMON_SET: "canary/canary-canary-bot"
@@ -41,10 +41,10 @@ kind: ClusterRole
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -57,10 +57,10 @@ kind: ClusterRoleBinding
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -78,10 +78,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups:
@@ -106,10 +106,10 @@ metadata:
   name: canary-canary-canary-bot-dns
   namespace: kube-system
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups:
@@ -126,10 +126,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -147,10 +147,10 @@ metadata:
   name: canary-canary-canary-bot-dns
   namespace: kube-system
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -168,10 +168,10 @@ metadata:
   name: canary-canary-bot-api
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: api
 spec:
@@ -195,10 +195,10 @@ metadata:
   name: canary-canary-bot-mesh
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: mesh
 spec:
@@ -223,10 +223,10 @@ metadata:
   name: canary-canary-bot-peers
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: peers
 spec:
@@ -248,10 +248,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.1.0
+    helm.sh/chart: canary-bot-0.2.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   updateStrategy:
@@ -271,7 +271,7 @@ spec:
         sidecar.istio.io/inject: "false"
       annotations:
         # A change of the settings restarts the pods; nothing else does.
-        checksum/config: 1dcca8b82ab26edcd9ce57ce3847cb5b98cc5f92ce3b6f3d67364033c5d71f54
+        checksum/config: 0f291fdfdc9ba47e9df9eb6c8a2f635b9b4473520e0c4e517b41120d2989c3aa
         checksum/secret: 01ba4719c80b6fe911b091a7c05124b64eeece964e09c058ef8f9805daca546b
         linkerd.io/inject: disabled
     spec:
@@ -289,7 +289,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: canary-bot
-          image: ghcr.io/canary-bot/canary-bot:0.1.0
+          image: ghcr.io/canary-bot/canary-bot:0.2.0
           imagePullPolicy: IfNotPresent
           args: [run]
           env:
