@@ -13,6 +13,7 @@ use std::time::Duration;
 use canary_core::{NodeName, Row, Snapshot, Status, Time, Topic};
 
 pub use self::entry::Entry;
+use crate::facts::cluster::BlindSpot;
 pub use crate::facts::cluster::{Census, MISSING_LISTED_MAX, Missing, Phase, Problem, State};
 use crate::facts::verdict::Verdict;
 use crate::finding::{Finding, Key, Knowledge, SourceOutput};
@@ -52,7 +53,7 @@ pub(crate) fn is_service(host: &str) -> bool {
 #[derive(Debug, Default)]
 pub(crate) struct Clusters {
     /// The best census of each cluster.
-    censuses: BTreeMap<u64, AgedCensus>,
+    censuses: Vec<AgedCensus>,
     /// The nodes whose bots run in a DaemonSet.
     nodes: BTreeSet<NodeName>,
     /// Since when each fault between such nodes has been found.
@@ -65,13 +66,8 @@ pub(crate) struct Clusters {
 struct AgedCensus {
     census: Census,
     age: Option<Duration>,
-}
-
-impl AgedCensus {
-    /// One without a problem is better, and then a newer one.
-    fn is_better_than(&self, other: &Self) -> bool {
-        (self.census.problem, self.age) < (other.census.problem, other.age)
-    }
+    /// The values by which its cluster is known.
+    identities: BTreeSet<u64>,
 }
 
 /// A node without a bot, and the census that lists it.
@@ -104,13 +100,23 @@ impl Clusters {
     }
 
     fn read_census(&mut self, entry: Entry, row: &Row, snapshot: &Snapshot) {
+        let identities = entry.identities().collect();
         let Some(census) = entry.census else { return };
         let age = row.entry(Topic::Cluster, snapshot.now.time).map(|(_, age)| age);
-        let mut new = AgedCensus { census, age };
-        if self.censuses.get(&entry.cluster).is_none_or(|best| new.is_better_than(best)) {
-            new.census.drop_present(snapshot);
-            self.censuses.insert(entry.cluster, new);
+        let mut best = AgedCensus { census, age, identities };
+        best.census.drop_present(snapshot);
+        for mut other in std::mem::take(&mut self.censuses) {
+            if other.identities.is_disjoint(&best.identities) {
+                self.censuses.push(other);
+                continue;
+            }
+            // One without a problem is better, and then a newer one.
+            if (other.census.problem, other.age) <= (best.census.problem, best.age) {
+                std::mem::swap(&mut best, &mut other);
+            }
+            best.identities.extend(other.identities);
         }
+        self.censuses.push(best);
     }
 
     /// The findings about nodes without a bot that no `earlier` finding explains.
@@ -129,10 +135,7 @@ impl Clusters {
     pub(crate) fn excuses_dead_nodes(&self, snapshot: &Snapshot) -> bool {
         let mut dead = snapshot.nodes().filter(|node| node.status == Status::Dead).peekable();
         dead.peek().is_some()
-            && dead.all(|node| {
-                self.listed(&node.record.name)
-                    .is_some_and(|one| one.missing.phase == Phase::Excused)
-            })
+            && dead.all(|node| self.phase(&node.record.name).is_some_and(Phase::is_planned))
     }
 
     /// The verdict if a node has no bot, or if that is not known yet.
@@ -146,18 +149,38 @@ impl Clusters {
         (is_unasked || bots < expected).then_some(Verdict::NoCensus)
     }
 
-    /// Why the nodes of a cluster are not known for sure.
-    pub(crate) fn problem(&self) -> Option<Problem> {
-        self.censuses().filter_map(|census| census.problem).max()
+    /// The parts of the clusters that the bots do not see.
+    pub(crate) fn blind_spots(&self, snapshot: &Snapshot) -> Vec<BlindSpot> {
+        let problem = self.censuses().filter_map(|census| census.problem).max();
+        let mut spots = Vec::from_iter(problem.map(BlindSpot::Nodes));
+        let me = &snapshot.me;
+        let lacks_zone = self.nodes.contains(&me.name) && me.labels.value("zone").is_none();
+        if problem == Some(Problem::Forbidden) && lacks_zone {
+            spots.push(BlindSpot::Zones);
+        }
+        if self.censuses().any(|census| census.hides_dns_pods) {
+            spots.push(BlindSpot::DnsPods);
+        }
+        spots
     }
 
     fn censuses(&self) -> impl Iterator<Item = &Census> {
-        self.censuses.values().map(|best| &best.census)
+        self.censuses.iter().map(|best| &best.census)
     }
 
     /// Whether the API server of any cluster lists its nodes.
     fn knows_nodes(&self) -> bool {
         self.censuses().any(|census| census.problem.is_none())
+    }
+
+    /// The phase of a node that is considered to have no bot.
+    fn phase(&self, node: &NodeName) -> Option<Phase> {
+        if let Some(listed) = self.listed(node) {
+            return Some(listed.missing.phase);
+        }
+        // A census is sorted by phase, so the nodes that it only counts are like its last one.
+        let cut = self.censuses().filter(|census| census.lacking > census.missing.len());
+        cut.filter_map(|census| Some(census.missing.last()?.phase)).find(|last| last.is_planned())
     }
 
     fn listed(&self, node: &NodeName) -> Option<ListedNode<'_>> {

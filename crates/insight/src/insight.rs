@@ -155,7 +155,7 @@ impl Insight {
             now: snapshot.now,
             verdict: wording::verdict::describe(
                 &verdict,
-                self.clusters.problem(),
+                &self.clusters.blind_spots(snapshot),
                 reach.problems.first(),
                 snapshot.now.wall,
             ),

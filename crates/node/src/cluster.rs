@@ -10,7 +10,7 @@ use canary_net::tls::Set;
 /// The facts at one time. By default the bot is in no cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Platform {
-    /// The labels of this bot, if they became known after its start.
+    /// The labels of this bot, if they have changed since its start.
     pub labels: Option<Labels>,
     /// Whether Node objects decide who belongs to the mesh, so that no DNS name does.
     pub has_nodes: bool,

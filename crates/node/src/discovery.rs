@@ -82,9 +82,14 @@ pub(crate) async fn discover(
 ) {
     let mut changes = platform.clone();
     let labels = async {
-        let read = changes.wait_for(|platform| platform.labels.is_some()).await;
-        if let Some(labels) = read.ok().and_then(|platform| platform.labels.clone()) {
-            found(Discovery::Labels(labels)).await;
+        let mut known = None;
+        loop {
+            let read = changes.wait_for(|platform| platform.labels != known).await;
+            let Ok(labels) = read.map(|platform| platform.labels.clone()) else { return };
+            known.clone_from(&labels);
+            if let Some(labels) = labels {
+                found(Discovery::Labels(labels)).await;
+            }
         }
     };
     tokio::join!(follow_names(seeds, resolver, decides, platform, &found), labels);

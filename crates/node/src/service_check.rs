@@ -70,7 +70,7 @@ const GREETING_TIMEOUT: Duration = Duration::from_millis(200);
 enum Service {
     Gateway(Gateway),
     NameServer(SocketAddr),
-    ApiServer(SocketAddr),
+    ApiServer(Target),
     Cluster(Part),
     Given(Check),
     Device(Ping),
@@ -208,7 +208,7 @@ impl Checker {
         let mut services = Vec::new();
         if self.given.contains(&Check::Host.into()) {
             let servers = host.resolver.servers.iter().copied().map(Service::NameServer);
-            let implied = servers.chain(host.api_server.map(Service::ApiServer));
+            let implied = servers.chain(host.api_server.clone().map(Service::ApiServer));
             let implied = implied.chain(host.gateways().into_iter().map(Service::Gateway));
             // If nothing replaces a service, the host has lost it. That is a fault.
             let before = canary_net::lock(&self.known).services.clone();
@@ -339,12 +339,10 @@ impl Checker {
             Service::ApiServer(address) => {
                 let account = canary_net::lock(&self.platform).account.clone();
                 if let Some((trust, token)) = account {
-                    let request =
-                        self.request(check, cluster::readiness(*address, &token)?).await?;
+                    let request = self.request(check, cluster::readiness(address, &token)?).await?;
                     return request.measure(None, &self.resolver, &trust.get()).await;
                 }
-                let target = address.to_string().parse().map_err(|_| MeasureError::NotTried)?;
-                Ok(works(Some(self.connect(&target, details).await?.1)))
+                Ok(works(Some(self.connect(address, details).await?.1)))
             }
             Service::Given(Check::Dns(name)) => dns::resolves(name, resolver).await,
             Service::Given(Check::Tcp(target)) => {

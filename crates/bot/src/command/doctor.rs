@@ -1,6 +1,7 @@
 //! `canary-bot doctor`: checks everything that a bot with these settings needs, and explains how to
 //! correct problems.
 
+mod cluster;
 mod findings;
 mod networks;
 mod packets;
@@ -80,6 +81,7 @@ impl<W: Write> FindingWriter<'_, W> {
         self.about_settings(&settings, &guard).map_err(RunError::Stdout)?;
         self.about_host(&settings).await.map_err(RunError::Stdout)?;
         self.about_ping(&settings).map_err(RunError::Stdout)?;
+        self.about_cluster().await.map_err(RunError::Stdout)?;
         let runs = self.about_ports(&settings, &guard).await.map_err(RunError::Stdout)?;
         if runs == Runs::Nothing && super::setup::is_service_down() {
             let remedy = "journalctl -u canary-bot says why; `sudo canary-bot init` starts it with its settings";

@@ -2,23 +2,25 @@
 
 mod api;
 mod census;
+mod dns;
 mod objects;
 #[cfg(test)]
 mod tests;
 mod watch;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use canary_core::Labels;
 use canary_insight::cluster::Problem;
 use canary_net::Live;
-use canary_net::tls::{Material, Materials, Mode};
+use canary_net::tls::{Material, Materials, Mode, Set};
 use canary_node::{Platform, Reader};
 use tokio::sync::watch::{Receiver, Sender};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use self::api::{Api, Failed, PAUSE};
+use self::dns::DnsPods;
 use self::objects::Object;
 use self::watch::{DaemonSet, Watch};
 use crate::url::encoded;
@@ -26,8 +28,12 @@ use crate::url::encoded;
 /// How long the start waits for the labels. After a node starts, its network may come up late, but
 /// the kubelet's probes of this pod do not wait for long.
 const START_TIMEOUT: Duration = Duration::from_secs(8);
-/// The pause between later attempts. All bots may make them.
+/// The pause between later requests for the labels, which may be set late or change.
 const LABELS_PAUSE: Duration = Duration::from_secs(30);
+/// The pause for each node of a large mesh. So all bots together make 20 requests per second.
+const LABELS_PAUSE_PER_NODE: Duration = Duration::from_millis(50);
+/// How often the CA of the API server is read again. Kubelet replaces the file.
+const CA_PAUSE: Duration = Duration::from_secs(2);
 /// Labels of a node that are published, with their names in the mesh.
 const KEYS: [(&str, &str); 2] =
     [("topology.kubernetes.io/zone", "zone"), ("topology.kubernetes.io/region", "region")];
@@ -36,8 +42,10 @@ const KEYS: [(&str, &str); 2] =
 #[derive(Clone, Debug)]
 pub(crate) struct Kubernetes {
     api: Option<Api>,
-    /// The node whose labels have not been read yet.
-    unread: Option<String>,
+    /// The node of this bot.
+    node: Option<String>,
+    /// The labels from the settings.
+    given: Labels,
     platform: Sender<Platform>,
 }
 
@@ -46,28 +54,28 @@ impl Kubernetes {
     /// cannot be read, the bot starts without them.
     pub(crate) async fn start(node: Option<String>, labels: &mut Labels) -> Self {
         let api = Api::of_pod();
-        let account = api.as_ref().ok().and_then(|api| {
-            let ca = vec![Material::File(api.ca.clone())];
-            let trust = Materials { mode: Mode::Edge, ca, ..Materials::default() }.load().ok()?;
-            Some((Live::new(trust), api.token.clone()))
-        });
+        let account =
+            api.as_ref().ok().and_then(|api| Some((Live::new(trust(api)?), api.token.clone())));
         let has_nodes = api.is_ok() && DaemonSet::of_pod().is_some();
         let platform = Sender::new(Platform { has_nodes, account, ..Platform::default() });
-        let mut this = Self { api: api.clone().ok(), unread: None, platform };
+        let this =
+            Self { api: api.clone().ok(), node: node.clone(), given: labels.clone(), platform };
         let Some(node) = node else { return this };
         let read = match &api {
             Ok(api) => timeout(START_TIMEOUT, first_labels(api, &node, labels)).await,
             Err(why) => Ok(Err(why.clone())),
         };
         match read.unwrap_or_else(|_| Err("the API server does not answer".to_owned())) {
-            Ok(all) => *labels = all,
+            Ok(all) => {
+                info!(node, labels = %all, "read the labels of the Kubernetes node");
+                *labels = all;
+            }
             Err(why) => {
                 warn!(
                     node,
                     why,
                     "cannot read the labels of the Kubernetes node: this bot publishes no zone until it can; --label zone=NAME gives one"
                 );
-                this.unread = Some(node);
             }
         }
         this
@@ -86,22 +94,74 @@ impl Kubernetes {
     /// Keeps the facts about the cluster up to date.
     pub(crate) async fn follow(self, reader: Reader) {
         let Some(api) = &self.api else { return };
-        let labels = async {
-            let Some(node) = &self.unread else { return };
-            loop {
-                sleep(LABELS_PAUSE).await;
-                if let Ok(all) = with_labels_of(api, node, &reader.snapshot().me.labels).await {
-                    return self.platform.send_modify(|platform| platform.labels = Some(all));
-                }
-            }
-        };
         let nodes = async {
-            if let Some(set) = DaemonSet::of_pod() {
-                Watch::new(api.clone(), set, reader.clone()).run(&self.platform).await;
-            }
+            let Some(set) = DaemonSet::of_pod() else { return };
+            let dns = DnsPods::default();
+            let watch = Watch::new(api.clone(), set.clone(), reader.clone());
+            tokio::join!(watch.run(&dns, &self.platform), dns.follow(api, &set, &self.platform));
         };
-        tokio::join!(labels, nodes);
+        tokio::join!(nodes, self.follow_labels(api, &reader), self.follow_ca(api));
     }
+
+    async fn follow_labels(&self, api: &Api, reader: &Reader) {
+        let Some(node) = &self.node else { return };
+        let started = Instant::now();
+        loop {
+            let nodes = u32::try_from(reader.snapshot().nodes().count()).unwrap_or(u32::MAX);
+            // Most labels are set soon after a node is added.
+            let pause = (LABELS_PAUSE_PER_NODE * nodes).min(started.elapsed());
+            sleep(pause.max(LABELS_PAUSE)).await;
+            if let Ok(labels) = with_labels_of(api, node, &self.given).await
+                && labels != reader.snapshot().me.labels
+            {
+                info!(node, %labels, "read the labels of the Kubernetes node");
+                self.platform.send_modify(|platform| platform.labels = Some(labels));
+            }
+        }
+    }
+
+    /// Lets the check of the API server trust a new CA.
+    async fn follow_ca(&self, api: &Api) {
+        let mut known = None;
+        loop {
+            let ca = std::fs::read(&api.ca).ok();
+            if ca != known
+                && let Some(trust) = trust(api)
+            {
+                known = ca;
+                let account = Some((Live::new(trust), api.token.clone()));
+                self.platform.send_modify(|platform| platform.account = account);
+            }
+            sleep(CA_PAUSE).await;
+        }
+    }
+}
+
+/// Something that the service account of this pod cannot read.
+#[derive(Debug)]
+pub(crate) struct BlindSpot {
+    pub(crate) consequence: &'static str,
+    pub(crate) why: String,
+}
+
+/// Makes the requests of a bot in a DaemonSet, and returns those that fail. `None` elsewhere.
+pub(crate) async fn blind_spots() -> Option<Vec<BlindSpot>> {
+    let (api, set) = (Api::of_pod().ok()?, DaemonSet::of_pod()?);
+    let (nodes, dns) =
+        tokio::join!(api.get::<Object>("/api/v1/nodes?limit=1"), dns::list(&api, &set));
+    let failures = [
+        ("the nodes cannot be listed, so a node without a bot is not noticed", nodes.err()),
+        ("the pods of cluster DNS are not checked one by one", dns.err()),
+    ];
+    let spot = |(consequence, failed): (_, Option<Failed>)| {
+        Some(BlindSpot { consequence, why: failed?.why })
+    };
+    Some(failures.into_iter().filter_map(spot).collect())
+}
+
+fn trust(api: &Api) -> Option<Set> {
+    let ca = vec![Material::File(api.ca.clone())];
+    Materials { mode: Mode::Edge, ca, ..Materials::default() }.load().ok()
 }
 
 /// Asks for the labels until the API server gives or refuses them.
@@ -126,7 +186,5 @@ async fn with_labels_of(api: &Api, node: &str, given: &Labels) -> Result<Labels,
         given.value(name).is_none().then_some((*name, value.as_str()))
     });
     let all = given.iter().chain(found).map(|(key, value)| (key.to_owned(), value.to_owned()));
-    let labels = Labels::new(all.collect::<Vec<_>>()).unwrap_or_else(|_| given.clone());
-    info!(node, %labels, "read the labels of the Kubernetes node");
-    Ok(labels)
+    Ok(Labels::new(all.collect::<Vec<_>>()).unwrap_or_else(|_| given.clone()))
 }

@@ -12,13 +12,17 @@ use crate::facts::cluster::{Census, MISSING_LISTED_MAX, Missing, Phase, Problem,
 
 /// The longest name of a namespace, and the longest reason that is shown.
 const WORD_BYTES_MAX: usize = 63;
+/// The most aliases that are read. Each needs a change of the CA.
+const ALIASES_MAX: usize = 8;
 
 /// The entry of one bot of a DaemonSet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Entry {
-    /// The same for all bots of one DaemonSet in one cluster.
+    /// The same for all bots of one DaemonSet in one cluster, unless its CA has changed.
     pub cluster: u64,
+    /// The other values of `cluster` that bots of this DaemonSet have.
+    pub aliases: Vec<u64>,
     /// The address of the bot's node.
     pub address: Option<IpAddr>,
     /// Only the bots that ask the API server have it.
@@ -61,6 +65,7 @@ impl Census {
             "problem" => self.problem = PROBLEMS.get(value.parse::<usize>().ok()?).copied(),
             "expected" => self.expected = value.parse().ok()?,
             "lacking" => self.lacking = value.parse().ok()?,
+            "hidden" => self.hides_dns_pods |= value == "dns-pods",
             "missing" if self.missing.len() < MISSING_LISTED_MAX => {
                 self.missing.extend(Missing::parse(value));
             }
@@ -75,6 +80,9 @@ impl Census {
         lines.push(format!("lacking {}", self.lacking));
         if let Some(problem) = self.problem {
             lines.push(format!("problem {}", problem as u8));
+        }
+        if self.hides_dns_pods {
+            lines.push("hidden dns-pods".to_owned());
         }
         lines.extend(self.missing.iter().map(Missing::line));
     }
@@ -93,16 +101,23 @@ impl Missing {
         let phase_code: usize = words.next()?.parse().ok()?;
         let state_code: usize = words.next()?.parse().ok()?;
         let reason = words.next().unwrap_or_default();
-        let phase = *PHASES.get(phase_code)?;
+        let is_delayed = words.next() == Some("delayed");
+        let phase = if is_delayed { Phase::Delayed } else { *PHASES.get(phase_code)? };
         let state = STATES.get(state_code).copied().unwrap_or(State::Unknown);
         Some(Self::new(node, since, phase, (state, reason)))
     }
 
     fn line(&self) -> String {
         let since_millis = self.since.unix_millis();
-        let phase_code = self.phase as u8;
+        // Released bots skip a line with an unknown phase, so they get the closest one.
+        let (phase, mark) = match self.phase {
+            Phase::Delayed => (Phase::Excused, " delayed"),
+            phase => (phase, ""),
+        };
+        let phase_code = phase as u8;
         let state_code = self.state as u8;
-        format!("missing {} {since_millis} {phase_code} {state_code} {}", self.node, self.reason)
+        let Self { node, reason, .. } = self;
+        format!("missing {node} {since_millis} {phase_code} {state_code} {reason}{mark}")
     }
 }
 
@@ -115,6 +130,9 @@ impl Entry {
         for (key, value) in text.lines().filter_map(|line| line.split_once(' ')) {
             match key {
                 "cluster" => entry.cluster = u64::from_str_radix(value, 16).ok()?,
+                "alias" if entry.aliases.len() < ALIASES_MAX => {
+                    entry.aliases.extend(u64::from_str_radix(value, 16).ok());
+                }
                 "address" => entry.address = value.parse().ok(),
                 "census" => {
                     let namespace = plain_or_empty(value).to_owned();
@@ -130,9 +148,15 @@ impl Entry {
         Some(entry)
     }
 
+    /// All values by which its cluster is known.
+    pub fn identities(&self) -> impl Iterator<Item = u64> {
+        self.aliases.iter().copied().chain([self.cluster])
+    }
+
     /// The form for a row.
     pub fn pack(&self) -> Vec<u8> {
         let mut lines = vec![format!("cluster {:x}", self.cluster)];
+        lines.extend(self.aliases.iter().map(|alias| format!("alias {alias:x}")));
         if let Some(address) = self.address {
             lines.push(format!("address {address}"));
         }

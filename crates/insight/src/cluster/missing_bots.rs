@@ -5,14 +5,14 @@ use canary_core::NodeName;
 use crate::facts::Statement;
 use crate::facts::cluster::{Census, Missing, MissingBots, Phase};
 use crate::finding::{Finding, Key};
-use crate::incident::{Culprit, Kind, Subkind};
+use crate::incident::{Culprit, Kind, Severity, Subkind};
 use crate::limits::LASTS_MIN;
 use crate::model::Layer;
 
 /// If more nodes lack a bot, they are one incident.
 const APART_MAX: usize = 2;
 
-/// The findings about overdue nodes that no `earlier` finding explains.
+/// The findings about overdue and delayed nodes that no `earlier` finding explains.
 pub(super) fn findings<'a>(
     censuses: impl Iterator<Item = &'a Census>,
     earlier: &[Finding],
@@ -23,14 +23,17 @@ pub(super) fn findings<'a>(
         return findings;
     }
     for census in censuses {
-        let mut overdue = census.missing.clone();
-        overdue.retain(|missing| missing.phase == Phase::Overdue);
-        overdue.retain(|missing| !earlier.iter().any(|fault| explains(fault, &missing.node)));
-        let together = if overdue.len() > APART_MAX { overdue.len() } else { 1 };
-        for nodes in overdue.chunks(together) {
-            let finding = finding(census, nodes);
-            findings.retain(|other| other.key != finding.key);
-            findings.push(finding);
+        // If two findings have the same key, the critical one stays.
+        for phase in [Phase::Delayed, Phase::Overdue] {
+            let mut late = census.missing.clone();
+            late.retain(|missing| missing.phase == phase);
+            late.retain(|missing| !earlier.iter().any(|fault| explains(fault, &missing.node)));
+            let together = if late.len() > APART_MAX { late.len() } else { 1 };
+            for nodes in late.chunks(together) {
+                let finding = finding(census, nodes);
+                findings.retain(|other| other.key != finding.key);
+                findings.push(finding);
+            }
         }
     }
     findings
@@ -54,8 +57,10 @@ fn finding(census: &Census, nodes: &[Missing]) -> Finding {
         _ => Key::nodes_without_bot(),
     };
     let facts = MissingBots { census: census.clone(), nodes: nodes.to_vec() };
+    let is_delayed = nodes.iter().all(|missing| missing.phase == Phase::Delayed);
     Finding {
         key,
+        severity: if is_delayed { Severity::Warning } else { Severity::Critical },
         since: nodes.iter().map(|missing| missing.since).min(),
         lasts_min: LASTS_MIN,
         ..Finding::new(Kind::BotDown, culprit, Statement::MissingBots(facts))

@@ -15,7 +15,7 @@ use crate::facts::cluster::{ClusterRemark, Phase, State};
 use crate::facts::pairs::PairsRemark;
 use crate::facts::{Doubt, Hold, Remark};
 use crate::finding::{Finding, Key};
-use crate::incident::{Culprit, Group, Kind, Subkind};
+use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
 use crate::limits::LASTS_MIN;
 use crate::model::Layer;
 
@@ -87,8 +87,14 @@ impl Clusters {
         if !outage.nodes_answer && outage.found_for < NODE_WAIT {
             finding.hold(Hold::NodeNotChecked);
         }
-        if self.may_be_removal(finding, outage, snapshot) {
-            finding.hold(Hold::NodeMayBeRemoved);
+        let lost = lost_nodes(finding);
+        let is_expected = |node| self.is_expected(node, outage.found_for, snapshot);
+        if !lost.is_empty() && !lost.iter().any(is_expected) {
+            if lost.iter().all(|node| self.phase(node) == Some(Phase::Delayed)) {
+                finding.severity = Severity::Warning;
+            } else {
+                finding.hold(Hold::NodeMayBeRemoved);
+            }
         }
         match finding.culprit.clone() {
             // People copy the commands with this name.
@@ -101,28 +107,10 @@ impl Clusters {
         }
     }
 
-    /// Whether the nodes that an outage blames may only be leaving the cluster.
-    fn may_be_removal(
-        &self,
-        finding: &Finding,
-        outage: ClusterOutage,
-        snapshot: &Snapshot,
-    ) -> bool {
-        let nodes = match &finding.culprit {
-            Culprit::Node(node) if finding.kind.is_down() && is_plain(node.as_str()) => {
-                std::slice::from_ref(node)
-            }
-            // Nodes that are deleted together look like a cut.
-            Culprit::Groups { from: Group { label: None, is_rest: false, nodes }, .. } => nodes,
-            _ => return false,
-        };
-        !nodes.iter().any(|node| self.is_expected(node, outage.found_for, snapshot))
-    }
-
     /// Whether the cluster still expects a node that has been unreachable for this long.
     fn is_expected(&self, node: &NodeName, unreachable_for: Duration, snapshot: &Snapshot) -> bool {
-        if let Some(listed) = self.listed(node) {
-            return listed.missing.phase != Phase::Excused;
+        if let Some(phase) = self.phase(node) {
+            return !phase.is_planned();
         }
         let is_dead = snapshot.member(node).is_some_and(|node| !node.status.is_present());
         let wait = if is_dead { CENSUS_WAIT } else { CENSUS_WAIT / 3 };
@@ -185,6 +173,18 @@ impl Clusters {
     fn lists_running_pod(&self) -> bool {
         let sure = self.censuses().filter(|census| census.problem.is_none());
         sure.flat_map(|census| &census.missing).any(|missing| missing.state == State::Running)
+    }
+}
+
+/// The nodes that an outage blames, if it looks the same as their removal from the cluster.
+fn lost_nodes(finding: &Finding) -> &[NodeName] {
+    match &finding.culprit {
+        Culprit::Node(node) if finding.kind.is_down() && is_plain(node.as_str()) => {
+            std::slice::from_ref(node)
+        }
+        // Nodes that are deleted together look like a cut.
+        Culprit::Groups { from: Group { label: None, is_rest: false, nodes }, .. } => nodes,
+        _ => &[],
     }
 }
 

@@ -19,6 +19,16 @@ pub struct Census {
     pub lacking: usize,
     /// Some of those, the overdue ones first.
     pub missing: Vec<Missing>,
+    /// Whether the bots may not list the pods of cluster DNS.
+    pub hides_dns_pods: bool,
+}
+
+/// A part of a cluster that the bots do not see.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum BlindSpot {
+    Nodes(Problem),
+    Zones,
+    DnsPods,
 }
 
 /// Why the API server did not list the nodes.
@@ -57,6 +67,15 @@ pub enum Phase {
     Waiting,
     /// The node is being added, drained or deleted, so it may be down.
     Excused,
+    /// Kubernetes is still installing its bot, or keeps the node drained. This is a warning.
+    Delayed,
+}
+
+impl Phase {
+    /// Whether Kubernetes reports that it is working on the node.
+    pub(crate) fn is_planned(self) -> bool {
+        matches!(self, Self::Excused | Self::Delayed)
+    }
 }
 
 /// The state of a node without a bot.

@@ -5,7 +5,8 @@ use canary_core::NodeName;
 use super::phrase::{count, inflect, list};
 use super::sentence::Draft;
 use crate::facts::cluster::{
-    Census, ClusterRemark, MISSING_LISTED_MAX, Missing, MissingBots, Phase, Problem, State,
+    BlindSpot, Census, ClusterRemark, MISSING_LISTED_MAX, Missing, MissingBots, Phase, Problem,
+    State,
 };
 
 const OVERLAY: &str = "look at the overlay or the CNI plugin";
@@ -47,7 +48,7 @@ pub(super) fn add_remark(remark: &ClusterRemark, draft: &mut Draft) {
             if *node_answers {
                 advice = format!("{} answers, but {advice}", pod.node);
             }
-            if pod.state == State::Pending {
+            if pod.state == State::Pending && pod.phase != Phase::Delayed {
                 advice += "; look at its CNI plugin";
             }
             draft.advise(advice);
@@ -71,13 +72,15 @@ pub(super) fn nodes_without_bot(census: &Census) -> String {
     format!("No fault is known, but only {} none{reason}.", count_bots(census, &census.missing))
 }
 
-/// A sentence for the end of the verdict, if the nodes of a cluster are not known for sure.
-pub(super) fn census_problem(problem: Problem) -> &'static str {
-    match problem {
-        Problem::Unavailable => {
+/// A sentence for the end of the verdict, about a part of a cluster that the bots do not see.
+pub(super) fn blind_spot(spot: BlindSpot) -> &'static str {
+    match spot {
+        BlindSpot::Zones => "The zones of the nodes are not known.",
+        BlindSpot::DnsPods => "The pods of cluster DNS are not checked one by one.",
+        BlindSpot::Nodes(Problem::Unavailable) => {
             "The API server does not list the nodes, so a new node without a bot is not noticed."
         }
-        Problem::Forbidden => {
+        BlindSpot::Nodes(Problem::Forbidden) => {
             "The bots may not list the nodes of the cluster, so a node without a bot is not noticed."
         }
     }

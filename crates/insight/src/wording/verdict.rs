@@ -4,24 +4,23 @@ use std::time::Duration;
 
 use canary_core::{NodeName, Unmeasured, Wall, rounded_time};
 
-use super::cluster::{census_problem, nodes_without_bot};
+use super::cluster::{blind_spot, nodes_without_bot};
 use super::phrase::{clock, count, inflect, list};
 use super::reported::join_problem;
-use crate::facts::cluster::Problem;
+use crate::facts::cluster::BlindSpot;
 use crate::facts::coverage::{Coverage, Sight};
 use crate::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
 use crate::incident::IncidentState;
 
-/// The verdict, why the nodes of a cluster are not known for sure, and the first problem of the
-/// rules.
+/// The verdict, the blind spots in a cluster, and the first problem of the rules.
 pub(crate) fn describe(
     verdict: &Verdict,
-    census: Option<Problem>,
+    blind_spots: &[BlindSpot],
     of_rules: Option<&String>,
     now: Wall,
 ) -> String {
     let mut sentences = vec![sentence(verdict, now)];
-    sentences.extend(census.map(|problem| census_problem(problem).to_string()));
+    sentences.extend(blind_spots.iter().map(|spot| blind_spot(*spot).to_owned()));
     sentences.extend(of_rules.cloned());
     sentences.join(" ")
 }

@@ -108,7 +108,7 @@ impl Cluster {
 }
 
 /// The URL that shows whether the API server is ready. One that refuses the token answers, too.
-pub(super) fn readiness(address: SocketAddr, token: &Path) -> Result<Origin, MeasureError> {
+pub(super) fn readiness(address: &Target, token: &Path) -> Result<Origin, MeasureError> {
     let options = format!("status=200&status=401-403&token-file={}", token.display());
     format!("https://{address}/readyz#{options}").parse().map_err(|_| MeasureError::NotTried)
 }

@@ -4,6 +4,8 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV6};
 use std::time::Duration;
 
+use canary_core::Target;
+
 use super::address_policy::DNS_PORT;
 use crate::netlink::{self, Route};
 
@@ -21,7 +23,7 @@ pub(super) struct HostConfig {
     pub(super) resolver: ResolverConfig,
     /// The default routes that the kernel may use, the best first.
     pub(super) routes: Vec<Route>,
-    pub(super) api_server: Option<SocketAddr>,
+    pub(super) api_server: Option<Target>,
 }
 
 /// A next hop of a default route.
@@ -154,11 +156,11 @@ pub(super) fn is_name(text: &str) -> bool {
     name.len() <= 253 && name.split('.').all(is_label)
 }
 
-/// The API server that Kubernetes names to each container.
-fn api_server() -> Option<SocketAddr> {
+/// The API server that Kubernetes names to each container, by an address or by a name.
+fn api_server() -> Option<Target> {
     let read = |name: &str| std::env::var(name).ok();
-    let host = read("KUBERNETES_SERVICE_HOST")?.parse().ok()?;
-    Some(SocketAddr::new(host, read("KUBERNETES_SERVICE_PORT")?.parse().ok()?))
+    let port = read("KUBERNETES_SERVICE_PORT")?.parse().ok()?;
+    Target::new(&read("KUBERNETES_SERVICE_HOST")?, port).ok()
 }
 
 #[cfg(test)]

@@ -36,6 +36,25 @@ pub(super) struct Failed {
     pub(super) why: String,
 }
 
+/// The reason for a failure. The text of the error itself is advice about a bot.
+fn reason(error: AskError) -> String {
+    match error {
+        AskError::Connect { url, why } => {
+            format!("cannot connect to the API server at {url}: {why}")
+        }
+        AskError::Tls { url, why } => {
+            format!("no secure channel to the API server at {url}: {why}")
+        }
+        AskError::Late { url } => format!("the API server at {url} did not answer in time"),
+        AskError::Broken { url, why } => format!("no answer from the API server at {url}: {why}"),
+        AskError::Answer { url, why } => {
+            format!("the answer of the API server at {url} cannot be read: {why}")
+        }
+        AskError::Unauthorized { .. } | AskError::Trust(_) => error.to_string(),
+        _ => "the API server gave no usable answer".to_owned(),
+    }
+}
+
 #[derive(Debug, Deserialize)]
 struct Page {
     metadata: Metadata,
@@ -72,7 +91,8 @@ impl Api {
         // A signed token is longer than the tokens of this program.
         let token = Token::of_another(String::from_utf8_lossy(&text).trim())
             .map_err(|error| format!("{path}: {error}"))?;
-        let server = Server::named(&self.url).map_err(|error| error.to_string())?;
+        let server = Server::named(&self.url)
+            .map_err(|_| format!("{} is no address of an API server", self.url))?;
         let server = server.trusting(vec![Material::File(self.ca.clone())]);
         Ok(server.with_token(Some(token), "does not accept the token of the pod".to_owned()))
     }
@@ -86,7 +106,7 @@ impl Api {
             let (status, retry_after) = match server.get(path).await {
                 Ok(answer) => return Ok(answer),
                 Err(AskError::Status { status, retry_after, .. }) => (status, retry_after),
-                Err(error) => return Err(failed(Problem::Unavailable, error.to_string())),
+                Err(error) => return Err(failed(Problem::Unavailable, reason(error))),
             };
             let why = format!("the API server answered {status} to {path}");
             match status {
@@ -103,14 +123,15 @@ impl Api {
     /// deleted objects.
     pub(super) async fn list<T>(
         &self,
-        (path, labels): (&str, Option<&str>),
+        (path, selector): (&str, Option<(&str, &str)>),
         mut keep: impl FnMut(Object) -> Option<T>,
         is_enough: impl Fn(&[T]) -> bool,
     ) -> Result<Vec<T>, Failed> {
         let (mut all, mut next) = (Vec::new(), None);
         for _ in 0..PAGES_MAX {
-            let parameters =
-                [("limit", Some(PAGE)), ("labelSelector", labels), ("continue", next.as_deref())];
+            let mut parameters = vec![("limit", Some(PAGE))];
+            parameters.extend(selector.map(|(kind, value)| (kind, Some(value))));
+            parameters.push(("continue", next.as_deref()));
             let page: Page = self.get(&query(path, &parameters)).await?;
             all.extend(page.items.into_iter().flatten().filter_map(&mut keep));
             if page.metadata.r#continue.is_empty() || is_enough(&all) {

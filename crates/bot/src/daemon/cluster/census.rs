@@ -15,10 +15,14 @@ const ASKERS: usize = 3;
 pub(super) const PAUSE_MIN: Duration = Duration::from_secs(20);
 /// The pause for each node of a large one. So all bots together read 100 Nodes per second.
 const PAUSE_PER_NODE: Duration = Duration::from_millis(30);
-/// How long a node may have no bot. A new pod has pulled its image and started by then.
+/// How long a node may have no bot, or have none after Kubernetes has finished its work on it.
 const GRACE: Duration = Duration::from_secs(100);
 /// The same for a node that is being added, drained or deleted.
 const GRACE_EXCUSED: Duration = Duration::from_secs(600);
+/// A DaemonSet makes the first pod of a node within this time.
+const FIRST_POD_WITHIN: Duration = Duration::from_secs(600);
+/// The reason of the Event, and of a pod, while kubelet pulls an image.
+pub(super) const PULLING: &str = "Pulling";
 
 /// Whether this bot is one of those that ask, among these other bots of its DaemonSet.
 pub(super) fn asks<'a>(me: &NodeName, others: impl Iterator<Item = &'a NodeName>) -> bool {
@@ -38,21 +42,86 @@ pub(super) fn pause(nodes: usize, visible: usize, running: usize) -> Duration {
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) address: Option<IpAddr>,
+    created: Option<Wall>,
     is_ready: bool,
+    is_starting: bool,
+    is_leaving: bool,
     /// Whether it is being added, drained or deleted.
     is_changing: bool,
+    has_had_bot: bool,
 }
 
 impl Node {
-    pub(super) fn of(node: &Object, now: Wall) -> Self {
-        let created = node.metadata.creation_timestamp.as_deref().unwrap_or_default();
-        let created = humantime::parse_rfc3339(created).ok();
-        let created = created.and_then(|at| at.duration_since(std::time::UNIX_EPOCH).ok());
-        let now = Duration::from_millis(now.unix_millis());
-        let is_new = created.is_some_and(|at| now.saturating_sub(at) < GRACE_EXCUSED);
-        let is_ready = node.is_ready();
-        let is_changing = node.is_leaving() || is_new && node.is_starting();
-        Self { address: node.address(), is_ready, is_changing }
+    /// `bot_seen` is when a bot with its name last joined or left. That may be an earlier node's.
+    pub(super) fn of(node: &Object, bot_seen: Option<Wall>, now: Wall) -> Self {
+        let created = node.created();
+        let is_new = created.is_some_and(|at| now.since(at) < GRACE_EXCUSED);
+        let is_starting = node.is_starting();
+        let is_leaving = node.is_leaving() || node.is_stopped();
+        Self {
+            address: node.address(),
+            created,
+            is_ready: node.is_ready(),
+            is_starting,
+            is_leaving,
+            is_changing: is_leaving || is_new && is_starting,
+            has_had_bot: bot_seen > created,
+        }
+    }
+
+    /// Whether Kubernetes is still installing the bot. On a node that has had one, a pod that does
+    /// not start is a fault, unless it waits for its image.
+    fn is_installing(&self, pod: &Pod, now: Wall) -> bool {
+        let pod_created = pod.created.unwrap_or(now);
+        let is_first_pod = self.created.is_some_and(|at| pod_created.since(at) < FIRST_POD_WITHIN);
+        pod.state == State::Pending
+            && (self.is_ready || self.is_starting)
+            && (pod.reason == PULLING || is_first_pod && !self.has_had_bot)
+    }
+}
+
+/// The pod on a node without a bot.
+#[derive(Debug)]
+pub(super) struct Pod {
+    pub(super) name: String,
+    created: Option<Wall>,
+    state: State,
+    pub(super) reason: String,
+}
+
+impl Pod {
+    pub(super) fn of(pod: &Object) -> Self {
+        let (state, reason) = pod.state();
+        let name = pod.metadata.name.clone();
+        Self { name, created: pod.created(), state, reason: reason.to_owned() }
+    }
+}
+
+/// The time in which a node has had no bot.
+#[derive(Debug)]
+struct Absence {
+    since: Time,
+    /// Whether the node was drained or deleted from the start. If not, it has failed.
+    is_announced: Option<bool>,
+    /// Whether Kubernetes was working on the node at the latest list.
+    is_delayed: bool,
+    /// The time of the first list after that work.
+    delayed_until: Option<Time>,
+}
+
+impl Absence {
+    /// The phase of its node. `known` is the worst one that any bot has published.
+    fn phase(&self, node: &Node, known: Option<Phase>, now: Time) -> Phase {
+        let lasting = now.since(self.since);
+        let was_delayed = self.delayed_until.is_some_and(|at| now.since(at) < GRACE);
+        match known {
+            Some(Phase::Overdue) => Phase::Overdue,
+            Some(Phase::Delayed) if self.is_delayed || lasting < GRACE => Phase::Delayed,
+            _ if node.is_changing && lasting < GRACE_EXCUSED => Phase::Excused,
+            _ if lasting < GRACE => Phase::Waiting,
+            _ if self.is_delayed || was_delayed => Phase::Delayed,
+            _ => Phase::Overdue,
+        }
     }
 }
 
@@ -60,47 +129,63 @@ impl Node {
 #[derive(Debug, Default)]
 pub(super) struct Roll {
     pub(super) nodes: BTreeMap<NodeName, Node>,
-    /// The state of the pod on each node without a bot. `None` if the pods could not be listed.
-    pub(super) pods: Option<BTreeMap<NodeName, (State, String)>>,
-    lacking_since: BTreeMap<NodeName, Time>,
+    /// The pod on each node without a bot. `None` if the pods could not be listed.
+    pub(super) pods: Option<BTreeMap<NodeName, Pod>>,
+    absences: BTreeMap<NodeName, Absence>,
 }
 
 impl Roll {
     /// Notes which nodes have a bot at this moment.
     pub(super) fn see(&mut self, has_bot: impl Fn(&NodeName) -> bool, now: Time) {
-        self.lacking_since.retain(|node, _| self.nodes.contains_key(node) && !has_bot(node));
+        self.absences.retain(|node, _| self.nodes.contains_key(node) && !has_bot(node));
         for node in self.nodes.keys().filter(|node| !has_bot(node)) {
-            self.lacking_since.entry(node.clone()).or_insert(now);
+            let new =
+                Absence { since: now, is_announced: None, is_delayed: false, delayed_until: None };
+            self.absences.entry(node.clone()).or_insert(new);
+        }
+    }
+
+    /// Notes on which nodes Kubernetes is working. Call it after each new list of nodes and pods.
+    pub(super) fn note_delays(&mut self, now: Now) {
+        for (name, absence) in &mut self.absences {
+            let Some(node) = self.nodes.get(name) else { continue };
+            let is_announced = *absence.is_announced.get_or_insert(node.is_leaving);
+            let is_kept_off = is_announced && node.is_leaving && !node.is_ready;
+            let pod = self.pods.as_ref().and_then(|pods| pods.get(name));
+            let is_delayed =
+                is_kept_off || pod.is_some_and(|pod| node.is_installing(pod, now.wall));
+            if absence.is_delayed && !is_delayed {
+                absence.delayed_until = Some(now.time);
+            }
+            absence.is_delayed = is_delayed;
         }
     }
 
     pub(super) fn lacks_bots(&self) -> bool {
-        !self.lacking_since.is_empty()
+        !self.absences.is_empty()
     }
 
     /// Whether the time for a bot to start has run out since the latest list. Only a new list makes
     /// its node overdue, because the node may have been deleted.
     pub(super) fn has_expired(&self, listed_at: Time, now: Time) -> bool {
-        self.lacking_since.values().any(|since| listed_at < *since + GRACE && *since + GRACE <= now)
+        let mut ends = self.absences.values().map(|absence| absence.since + GRACE);
+        ends.any(|end| listed_at < end && end <= now)
     }
 
     /// The census to publish. `others` are the nodes that other bots publish as missing: they may
     /// have asked for longer than this one.
     pub(super) fn census(&self, others: &[&Missing], now: Now) -> Census {
-        let missing = self.lacking_since.iter().filter_map(|(name, since)| {
+        let missing = self.absences.iter().filter_map(|(name, absence)| {
             let node = self.nodes.get(name)?;
             let known = || others.iter().filter(|missing| missing.node == *name);
-            let lasting = now.time.since(*since);
-            let phase = match (node.is_changing, lasting) {
-                _ if known().any(|missing| missing.phase == Phase::Overdue) => Phase::Overdue,
-                (true, lasting) if lasting < GRACE_EXCUSED => Phase::Excused,
-                (false, lasting) if lasting < GRACE => Phase::Waiting,
-                _ => Phase::Overdue,
-            };
+            let lasting = now.time.since(absence.since);
+            let has = |phase: &Phase| known().any(|missing| missing.phase == *phase);
+            let worst = [Phase::Overdue, Phase::Delayed].into_iter().find(has);
+            let phase = absence.phase(node, worst, now.time);
             let since = known().map(|missing| missing.since).min();
             let state = match self.pods.as_ref().map(|pods| pods.get(name)) {
                 _ if !node.is_ready => (State::NotReady, ""),
-                Some(Some((state, reason))) => (*state, reason.as_str()),
+                Some(Some(pod)) => (pod.state, pod.reason.as_str()),
                 Some(None) => (State::NoPod, ""),
                 None => (State::Unknown, ""),
             };
@@ -119,7 +204,7 @@ impl Roll {
         let is_changing = |nodes: &BTreeMap<_, Node>, name: &NodeName| {
             nodes.get(name).is_some_and(|node| node.is_changing)
         };
-        self.lacking_since
+        self.absences
             .retain(|name, _| !is_changing(&self.nodes, name) || is_changing(&nodes, name));
         self.nodes = nodes;
     }

@@ -3,12 +3,20 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use canary_core::Wall;
 use canary_insight::cluster::State;
 use serde::Deserialize;
 
-/// Taints with which autoscalers announce that they delete a node.
-const LEAVING: [&str; 3] =
-    ["ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "karpenter.sh/disruption"];
+/// Taints with which autoscalers and clouds announce that they delete a node.
+const LEAVING: [&str; 4] = [
+    "ToBeDeletedByClusterAutoscaler",
+    "karpenter.sh/disrupted",
+    "karpenter.sh/disruption",
+    "cloud.google.com/impending-node-termination",
+];
+/// Taints with which a cloud or an administrator reports that a machine was switched off.
+const STOPPED: [&str; 2] =
+    ["node.cloudprovider.kubernetes.io/shutdown", "node.kubernetes.io/out-of-service"];
 
 /// An object of any kind. The kinds have different fields, and those of the others stay empty.
 #[derive(Debug, Default, Deserialize)]
@@ -20,6 +28,9 @@ pub(super) struct Object {
     /// Those of an EndpointSlice. They are null if there are none.
     pub(super) endpoints: Option<Vec<Endpoint>>,
     pub(super) ports: Option<Vec<Port>>,
+    /// The subject of an Event.
+    #[serde(rename = "involvedObject")]
+    pub(super) involved_object: Metadata,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -27,7 +38,7 @@ pub(super) struct Object {
 pub(super) struct Metadata {
     pub(super) name: String,
     pub(super) labels: BTreeMap<String, String>,
-    pub(super) creation_timestamp: Option<String>,
+    creation_timestamp: Option<String>,
     deletion_timestamp: Option<String>,
     /// The token for the next page of a list.
     pub(super) r#continue: String,
@@ -107,6 +118,12 @@ impl Object {
         self.status.conditions.iter().find(|condition| condition.r#type == name)
     }
 
+    pub(super) fn created(&self) -> Option<Wall> {
+        let created = humantime::parse_rfc3339(self.metadata.creation_timestamp.as_ref()?).ok()?;
+        let since_epoch = created.duration_since(std::time::UNIX_EPOCH).ok()?;
+        Some(Wall::from_unix_millis(since_epoch.as_millis().try_into().ok()?))
+    }
+
     pub(super) fn is_ready(&self) -> bool {
         self.condition("Ready").is_some_and(|ready| ready.status == "True")
     }
@@ -120,7 +137,16 @@ impl Object {
     pub(super) fn is_leaving(&self) -> bool {
         self.spec.unschedulable
             || self.metadata.deletion_timestamp.is_some()
-            || self.spec.taints.iter().any(|taint| LEAVING.contains(&&*taint.key))
+            || self.has_taint(&LEAVING)
+    }
+
+    /// Whether a node was switched off. The taint may stay for a while after the next start.
+    pub(super) fn is_stopped(&self) -> bool {
+        !self.is_ready() && self.has_taint(&STOPPED)
+    }
+
+    fn has_taint(&self, keys: &[&str]) -> bool {
+        self.spec.taints.iter().any(|taint| keys.contains(&&*taint.key))
     }
 
     /// The address of a node in the cluster.

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use canary_core::limits::ENDS_PUBLISHED_MAX;
@@ -16,19 +17,19 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::api::{Api, Failed};
-use super::census::{self, Node, PAUSE_MIN, Roll};
+use super::census::{self, Node, PAUSE_MIN, PULLING, Pod, Roll};
+use super::dns::{self, DnsPods};
 use super::objects::Object;
 use crate::url::encoded;
 
 /// How often the mesh is looked at.
-const INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const INTERVAL: Duration = Duration::from_secs(1);
 /// A bot that has just started does not know yet whether it is one of those that ask.
 const START: Duration = Duration::from_secs(3);
 /// If a bot is lost or overdue, the next list comes this many times sooner: its node may be deleted.
 const HASTE: u32 = 4;
-/// The most pods to join at, endpoints of DNS, and nodes whose own address is tried.
+/// The most pods to join at, and nodes whose own address is tried.
 const PEERS_MAX: usize = 16;
-const DNS_PODS_MAX: usize = 8;
 const NODES_TRIED_MAX: usize = 3;
 /// After this time of failures to reach a bot, its node is tried.
 const FAILING: Duration = Duration::from_secs(3);
@@ -39,13 +40,13 @@ pub(super) struct DaemonSet {
     namespace: String,
     name: String,
     /// The address of this bot's node.
-    address: Option<IpAddr>,
+    pub(super) address: Option<IpAddr>,
     /// The Service of the mesh port.
     service: Option<Target>,
     /// The name of a Service of the type NodePort.
     node_port: Option<String>,
-    /// The Service of cluster DNS, as `NAMESPACE/NAME`.
-    dns: Option<String>,
+    /// The Service of cluster DNS, as `NAMESPACE/NAME`, or `none` if the bots may not read it.
+    pub(super) dns: Option<String>,
 }
 
 impl DaemonSet {
@@ -74,6 +75,8 @@ pub(super) struct Watch {
     api: Api,
     set: DaemonSet,
     reader: Reader,
+    /// A hash of the name of the DaemonSet and of the present CA. Released bots compute the same,
+    /// but only at their start.
     cluster: u64,
     started: Time,
     asked_at: Option<Time>,
@@ -87,15 +90,12 @@ pub(super) struct Watch {
     roll: Roll,
     census: Option<Census>,
     peers: Vec<Target>,
-    dns_pods: Vec<Part>,
     node_port: Option<u16>,
 }
 
 impl Watch {
     pub(super) fn new(api: Api, set: DaemonSet, reader: Reader) -> Self {
-        let ca = std::fs::read(&api.ca).unwrap_or_default();
-        let cluster = stable_hash(set.path("", &set.name).bytes().chain(ca));
-        let (present, ours, roll, peers, dns_pods) = Default::default();
+        let (cluster, present, ours, roll, peers) = Default::default();
         let (asked_at, listed_at, census, node_port) = Default::default();
         let (started, size) = (clock::now().time, 0);
         Self {
@@ -112,15 +112,17 @@ impl Watch {
             roll,
             census,
             peers,
-            dns_pods,
             node_port,
         }
     }
 
     /// Never returns.
-    pub(super) async fn run(mut self, platform: &watch::Sender<Platform>) {
+    pub(super) async fn run(mut self, dns: &DnsPods, platform: &watch::Sender<Platform>) {
         let (mut published, mut port_asked_at) = (Entry::default(), None);
         loop {
+            if let Ok(ca) = std::fs::read(&self.api.ca) {
+                self.cluster = stable_hash(self.set.path("", &self.set.name).bytes().chain(ca));
+            }
             let snapshot = self.reader.snapshot();
             let (me, now) = (&snapshot.me.name, snapshot.now.time);
             let bots = self.bots(&snapshot);
@@ -138,12 +140,11 @@ impl Watch {
             let has_expired = self.listed_at.is_some_and(|at| self.roll.has_expired(at, now));
             let haste = if is_lost || has_expired { HASTE } else { 1 };
             let pause = self.pause() / haste;
+            let has_started = now.since(self.started) >= START;
+            dns.is_asker.store(is_asker && has_started, Ordering::Relaxed);
             if !is_asker {
-                (self.census, self.roll, self.dns_pods, self.peers) = Default::default();
-            } else if self
-                .asked_at
-                .map_or(now.since(self.started) >= START, |at| now.since(at) >= pause)
-            {
+                (self.census, self.roll, self.peers) = Default::default();
+            } else if self.asked_at.map_or(has_started, |at| now.since(at) >= pause) {
                 self.ask(&snapshot, &bots, visible, haste).await;
             }
             if self.node_port.is_none()
@@ -151,9 +152,10 @@ impl Watch {
             {
                 (self.node_port, port_asked_at) = (self.read_node_port().await, Some(now));
             }
-            let mut entry = Entry::default();
-            (entry.cluster, entry.address) = (self.cluster, self.set.address);
-            entry.census.clone_from(&self.census);
+            if let Some(census) = &mut self.census {
+                census.hides_dns_pods = dns.are_hidden.load(Ordering::Relaxed);
+            }
+            let entry = self.entry(&snapshot);
             let is_news = entry.census.is_some();
             if entry != published
                 && RowEntry::new(Topic::Cluster, entry.pack())
@@ -166,8 +168,9 @@ impl Watch {
                 others.filter_map(|(_, entry)| entry.census.as_ref()).chain(&self.census);
             let problem = censuses.map(|census| census.problem).min().flatten();
             let has_nodes = problem != Some(Problem::Forbidden);
-            let parts = self.parts(&snapshot, &bots);
+            let mut parts = self.parts(&snapshot, &bots);
             platform.send_if_modified(|known| {
+                parts.extend(known.parts.iter().filter(|part| dns::is_pod(part)).cloned());
                 let is_new = (known.has_nodes, &known.peers, &known.parts)
                     != (has_nodes, &self.peers, &parts);
                 (known.has_nodes, known.peers, known.parts) =
@@ -185,10 +188,34 @@ impl Watch {
 
     /// The entries of the other bots of this DaemonSet, also of the dead ones.
     fn bots(&self, snapshot: &Snapshot) -> BTreeMap<NodeName, Entry> {
-        let entries = snapshot.nodes().filter_map(|node| {
-            Some((node.record.name.clone(), Entry::of(node.row.as_ref()?, snapshot.now.time)?))
-        });
-        entries.filter(|(_, entry)| entry.cluster == self.cluster).collect()
+        let bots = entries(snapshot).filter(|(_, entry)| self.is_known_to(entry));
+        bots.map(|(name, entry)| (name.clone(), entry)).collect()
+    }
+
+    fn is_known_to(&self, entry: &Entry) -> bool {
+        entry.identities().any(|identity| identity == self.cluster)
+    }
+
+    /// The entry of this bot. After a change of the CA, some bots on the nodes of this DaemonSet
+    /// have another identity. The entry links them all, so that the cluster counts once.
+    fn entry(&self, snapshot: &Snapshot) -> Entry {
+        let mut others = BTreeSet::new();
+        for (name, entry) in entries(snapshot).filter(|(_, entry)| !self.is_known_to(entry)) {
+            let Some(node) = self.roll.nodes.get(name) else { continue };
+            // Another cluster may have a node with the same name.
+            let is_same = node.address.zip(entry.address).is_none_or(|(own, its)| own == its);
+            if is_same && has_bot(snapshot, name) {
+                others.insert(entry.cluster);
+            }
+        }
+        let mut entry = Entry::default();
+        // Released bots read no aliases, and cannot change their identity. So theirs comes first.
+        let mut identities = others.into_iter().chain([self.cluster]);
+        entry.cluster = identities.next().unwrap_or(self.cluster);
+        entry.aliases = identities.rev().collect();
+        entry.address = self.set.address;
+        entry.census.clone_from(&self.census);
+        entry
     }
 
     async fn ask(
@@ -244,10 +271,13 @@ impl Watch {
                 size += 1;
                 let name: NodeName = node.metadata.name.parse().ok()?;
                 let is_meant = pods.is_some_and(|pods| pods.is_meant_for(&node));
+                let is_expected = is_meant && !node.is_stopped();
+                let seen =
+                    snapshot.member(&name).map(|bot| now.wall.back(now.time.since(bot.since)));
                 // A pod stays on a node that gets a taint.
                 let has_bot = has_bot(snapshot, &name)
                     && (name == snapshot.me.name || self.ours.contains(&name));
-                (is_meant || has_bot).then(|| (name, Node::of(&node, now.wall)))
+                (is_expected || has_bot).then(|| (name, Node::of(&node, seen, now.wall)))
             };
             let nodes = self.api.list(("/api/v1/nodes", None), keep, |_| false).await?;
             self.size = size;
@@ -255,12 +285,15 @@ impl Watch {
             self.roll.see(|name| has_bot(snapshot, name), now.time);
             self.ours.extend(self.roll.nodes.keys().cloned());
             self.remove_deleted(snapshot).await;
-            self.dns_pods = self.read_dns_pods().await.unwrap_or_default();
         }
         self.peers.clear();
         if is_due && self.roll.lacks_bots() || visible == 1 {
             self.roll.pods = None;
             self.read_pods(&set, snapshot, is_due).await?;
+        }
+        if is_due {
+            self.read_pulls().await;
+            self.roll.note_delays(now);
         }
         Ok(is_due)
     }
@@ -277,37 +310,36 @@ impl Watch {
         let labels = labels.collect::<Vec<_>>().join(",");
         let keep = |pod: Object| {
             let node: NodeName = pod.node().parse().ok().filter(|node| !has_bot(snapshot, node))?;
-            let (state, reason) = pod.state();
             let target = Target::new(&pod.status.pod_ip, snapshot.me.target.port()).ok();
-            Some((node, (state, reason.to_owned()), target))
+            Some((node, Pod::of(&pod), target))
         };
         let path = self.set.path("api", "pods");
-        let pods = self.api.list((&path, Some(&labels)), keep, |_| !is_whole).await?;
+        let selector = Some(("labelSelector", labels.as_str()));
+        let pods = self.api.list((&path, selector), keep, |_| !is_whole).await?;
         self.peers =
             pods.iter().filter_map(|(.., target)| target.clone()).take(PEERS_MAX).collect();
         self.roll.pods =
-            is_whole.then(|| pods.into_iter().map(|(node, state, _)| (node, state)).collect());
+            is_whole.then(|| pods.into_iter().map(|(node, pod, _)| (node, pod)).collect());
         Ok(())
     }
 
-    async fn read_dns_pods(&self) -> Option<Vec<Part>> {
-        let (namespace, name) = self.set.dns.as_ref()?.split_once('/')?;
-        let path =
-            format!("/apis/discovery.k8s.io/v1/namespaces/{}/endpointslices", encoded(namespace));
-        let labels = format!("kubernetes.io/service-name={name}");
-        let slices = self.api.list((&path, Some(&labels)), Some, |_| false).await.ok()?;
-        let pods = slices.iter().flat_map(|slice| {
-            let port = slice.ports.iter().flatten().find(|port| port.protocol == "UDP");
-            slice.endpoints.iter().flatten().filter_map(move |pod| {
-                let address = SocketAddr::new(pod.addresses.first()?.parse().ok()?, port?.port?);
-                let is_ready = pod.conditions.get("ready") != Some(&Some(false));
-                let is_usable =
-                    self.set.address.is_none_or(|own| own.is_ipv4() == address.is_ipv4());
-                (is_ready && is_usable)
-                    .then_some(Part::DnsPod(pod.node_name.parse().ok()?, address))
-            })
-        });
-        Some(pods.take(DNS_PODS_MAX).collect())
+    /// Finds the pods that wait for their image. Only an Event shows this: their state is the same
+    /// as with a broken CNI plugin.
+    async fn read_pulls(&mut self) {
+        let pods = self.roll.pods.iter_mut().flat_map(BTreeMap::values_mut);
+        let creating: Vec<_> = pods.filter(|pod| pod.reason == "ContainerCreating").collect();
+        if creating.is_empty() {
+            return;
+        }
+        let path = self.set.path("api", "events");
+        let reason = format!("reason={PULLING}");
+        let keep = |event: Object| Some(event.involved_object.name);
+        let listed =
+            self.api.list((&path, Some(("fieldSelector", &reason))), keep, |_| false).await;
+        let pulling = listed.unwrap_or_default();
+        for pod in creating.into_iter().filter(|pod| pulling.contains(&pod.name)) {
+            PULLING.clone_into(&mut pod.reason);
+        }
     }
 
     async fn read_node_port(&self) -> Option<u16> {
@@ -358,9 +390,15 @@ impl Watch {
             Some(Part::Node(node.record.name.clone(), address(&node.record.name)?))
         });
         parts.extend(tried.take(NODES_TRIED_MAX));
-        parts.extend(self.dns_pods.iter().cloned());
         parts
     }
+}
+
+/// The entries of all other bots that run in a DaemonSet.
+fn entries(snapshot: &Snapshot) -> impl Iterator<Item = (&NodeName, Entry)> {
+    snapshot.nodes().filter_map(|node| {
+        Some((&node.record.name, Entry::of(node.row.as_ref()?, snapshot.now.time)?))
+    })
 }
 
 fn has_bot(snapshot: &Snapshot, node: &NodeName) -> bool {
