@@ -43,10 +43,10 @@ ipFamily: IPv4
 # read nothing from the API server, and expectNodes has no effect.
 zoneFromNode: true
 # Let the Node objects decide which bots of a DaemonSet are expected. It needs permission to list nodes, and to read the
-# DaemonSet and its pods.
+# DaemonSet, its pods and their events.
 expectNodes: true
-# Service of cluster DNS as NAMESPACE/NAME, whose pods are measured one by one. The chart makes a Role in that namespace; "none"
-# turns this off.
+# Service of cluster DNS as NAMESPACE/NAME, whose pods are measured one by one. It needs permission to list EndpointSlices;
+# "none" turns this off. On OpenShift the default stands for openshift-dns/dns-default.
 clusterDns: kube-system/kube-dns
 
 auth:
@@ -115,13 +115,16 @@ serviceAccount:
 rbac:
   # Make the roles that zoneFromNode, expectNodes and clusterDns need.
   create: true
+  # Make nothing outside the namespace of the release. The bots then know neither the nodes, nor their zones, nor the pods
+  # of cluster DNS.
+  namespaced: false
 
 # Annotations of the pods. linkerd.io/inject is disabled if it is not among them: bots would measure the proxy.
 podAnnotations: {}
 # Labels of the pods. sidecar.istio.io/inject is "false" (if it is no annotation either), and istio.io/dataplane-mode none, if
 # they are not among them.
 podLabels: {}
-# Security context of the pods.
+# Security context of the pods. On OpenShift the id 65532 is left out, because the platform assigns one.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

@@ -3,6 +3,20 @@ rule_files:
   - ../files/alerts.yaml
 evaluation_interval: 30s
 tests:
+  # Kubernetes is still installing a bot. No page.
+  - interval: 30s
+    input_series:
+      - series: 'canary_incident_info{job="canary", instance="a", id="1", kind="bot_down", severity="warning", culprit="duck"}'
+        values: "1x10"
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: CanaryNodeUnreachable
+        exp_alerts:
+          - exp_labels: { job: canary, culprit: duck, severity: warning }
+            exp_annotations:
+              summary: duck is unreachable
+              description: "Bots of canary that say so: 1. `canary-bot status` at any of them gives the sentence and the evidence."
+              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodeunreachable
   # A bot was killed: two others state it, one after the other, and call it differently for a while. One page.
   - interval: 30s
     input_series:

@@ -5,10 +5,10 @@ groups:
   - name: canary-bot
     rules:
       - alert: CanaryNodeUnreachable
-        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind=~"bot_down|node_unreachable|inbound_broken"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{kind=~"bot_down|node_unreachable|inbound_broken"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 30s
         labels:
-          severity: critical
+          severity: "{{ $labels.severity }}"
         annotations:
           summary: "{{ $labels.culprit }} is unreachable"
           description: "Bots of {{ $labels.job }} that say so: {{ $value }}. `canary-bot status` at any of them gives the sentence and the evidence."

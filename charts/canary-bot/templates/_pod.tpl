@@ -1,13 +1,3 @@
-{{/* The nodes on which a bot can run. */}}
-{{- define "canary-bot.realNodes" -}}
-requiredDuringSchedulingIgnoredDuringExecution:
-  nodeSelectorTerms:
-    - matchExpressions:
-        - { key: kubernetes.io/os, operator: In, values: [linux] }
-        - { key: type, operator: NotIn, values: [virtual-kubelet] }
-        - { key: eks.amazonaws.com/compute-type, operator: NotIn, values: [fargate] }
-{{- end }}
-
 {{- define "canary-bot.pod" -}}
 {{- $kind := include "canary-bot.kind" . }}
 {{- $namesItself := and (eq $kind "Deployment") (eq (int .Values.replicaCount) 1) }}
@@ -40,7 +30,7 @@ spec:
   {{- with .Values.priorityClassName }}
   priorityClassName: {{ . | quote }}
   {{- end }}
-  {{- $security := deepCopy (default dict .Values.podSecurityContext) }}
+  {{- $security := include "canary-bot.podSecurityContext" . | fromYaml }}
   {{- $sysctls := default list $security.sysctls }}
   {{- $pings := contains "ping:" (lower (toJson (list .Values.checks .Values.mesh))) }}
   {{- /* Kubernetes lists this setting as safe. It concerns only the network of the pod. */}}
@@ -63,7 +53,7 @@ spec:
             fieldRef:
               fieldPath: {{ ternary "spec.nodeName" "metadata.name" (eq $kind "DaemonSet") }}
         {{- end }}
-        {{- if .Values.zoneFromNode }}
+        {{- if and .Values.zoneFromNode (not .Values.rbac.namespaced) }}
         - name: MESH_KUBERNETES_NODE
           valueFrom:
             fieldRef:
@@ -164,7 +154,7 @@ spec:
     - name: api-token
       secret:
         secretName: {{ include "canary-bot.tokenSecret" . | quote }}
-        defaultMode: 0440
+        defaultMode: {{ include "canary-bot.secretMode" . }}
         items:
           - key: {{ include "canary-bot.tokenKey" . | quote }}
             path: token
@@ -173,7 +163,7 @@ spec:
     - name: mesh-token
       secret:
         secretName: {{ .Values.meshToken.existingSecret.name | quote }}
-        defaultMode: 0440
+        defaultMode: {{ include "canary-bot.secretMode" . }}
         items:
           - key: {{ .Values.meshToken.existingSecret.key | quote }}
             path: token
@@ -182,7 +172,7 @@ spec:
     - name: operator-token
       secret:
         secretName: {{ .Values.operatorToken.existingSecret.name | quote }}
-        defaultMode: 0440
+        defaultMode: {{ include "canary-bot.secretMode" . }}
         items:
           - key: {{ .Values.operatorToken.existingSecret.key | quote }}
             path: token
@@ -191,7 +181,7 @@ spec:
     - name: tls
       secret:
         secretName: {{ include "canary-bot.tlsSecret" . | quote }}
-        defaultMode: 0440
+        defaultMode: {{ include "canary-bot.secretMode" . }}
     {{- end }}
     {{- if .Values.caRootGlobalCert }}
     - name: ca-root-global-cert

@@ -29,7 +29,7 @@
 {{- $_ := set $public "CANARY_DAEMON_SET" (printf "%s/%s" .Release.Namespace (include "canary-bot.fullname" .)) }}
 {{- $_ := set $public "CANARY_SERVICE" (printf "%s-mesh.%s.svc:%d" (include "canary-bot.fullname" .) .Release.Namespace (int .Values.service.mesh.port)) }}
 {{- with include "canary-bot.nodePortService" . }}{{ $_ := set $public "CANARY_NODE_PORT_SERVICE" . }}{{ end }}
-{{- if contains "/" .Values.clusterDns }}{{ $_ := set $public "CANARY_DNS_SERVICE" .Values.clusterDns }}{{ end }}
+{{- $_ := set $public "CANARY_DNS_SERVICE" (default "none" (include "canary-bot.clusterDns" .)) }}
 {{- end }}
 {{- if not (hasKey $public "MESH_LISTEN_ADDRESS") }}
 {{- $_ := set $public "MESH_LISTEN_ADDRESS" (ternary "::" "0.0.0.0" (eq .Values.ipFamily "IPv6")) }}

@@ -14,7 +14,10 @@ metadata:
 automountServiceAccountToken: false
 ---
 {{- end }}
-{{- if and .Values.zoneFromNode .Values.rbac.create }}
+{{- $dns := and (include "canary-bot.expectsNodes" .) .Values.rbac.create (include "canary-bot.clusterDns" .) }}
+{{- $hasDnsRole := and $dns (include "canary-bot.hasDnsRole" .) }}
+{{- $slices := list (dict "apiGroups" (list "discovery.k8s.io") "resources" (list "endpointslices") "verbs" (list "list")) }}
+{{- if and .Values.zoneFromNode .Values.rbac.create (not .Values.rbac.namespaced) }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -25,6 +28,9 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get{{ if include "canary-bot.expectsNodes" . }}, list{{ end }}]
+  {{- if and $dns (not $hasDnsRole) }}
+  {{- toYaml $slices | nindent 2 }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -43,15 +49,14 @@ subjects:
 {{- end }}
 {{- if and (include "canary-bot.expectsNodes" .) .Values.rbac.create }}
 {{- $full := include "canary-bot.fullname" . }}
-{{- $own := list (dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "list")) }}
+{{- $own := list (dict "apiGroups" (list "") "resources" (list "pods" "events") "verbs" (list "list")) }}
 {{- $own = append $own (dict "apiGroups" (list "apps") "resources" (list "daemonsets") "resourceNames" (list $full) "verbs" (list "get")) }}
 {{- with include "canary-bot.nodePortService" . }}
 {{- $own = append $own (dict "apiGroups" (list "") "resources" (list "services") "resourceNames" (list .) "verbs" (list "get")) }}
 {{- end }}
 {{- $roles := list (dict "namespace" .Release.Namespace "name" $full "rules" $own) }}
-{{- if contains "/" .Values.clusterDns }}
-{{- $slices := list (dict "apiGroups" (list "discovery.k8s.io") "resources" (list "endpointslices") "verbs" (list "list")) }}
-{{- $roles = append $roles (dict "namespace" (first (splitList "/" .Values.clusterDns)) "name" (printf "%s-%s-dns" .Release.Namespace $full) "rules" $slices) }}
+{{- if $hasDnsRole }}
+{{- $roles = append $roles (dict "namespace" (first (splitList "/" $dns)) "name" (printf "%s-%s-dns" .Release.Namespace $full) "rules" $slices) }}
 {{- end }}
 {{- range $roles }}
 ---

@@ -30,7 +30,7 @@ spec:
   imagePullSecrets:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with .Values.podSecurityContext }}
+  {{- with include "canary-bot.podSecurityContext" . | fromYaml }}
   securityContext:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -86,7 +86,7 @@ spec:
     - name: tls
       secret:
         secretName: {{ $tls | quote }}
-        defaultMode: 0440
+        defaultMode: {{ include "canary-bot.secretMode" . }}
         items:
           - key: ca.crt
             path: ca.crt
@@ -95,7 +95,7 @@ spec:
     - name: api-token
       secret:
         secretName: {{ include "canary-bot.tokenSecret" . | quote }}
-        defaultMode: 0440
+        defaultMode: {{ include "canary-bot.secretMode" . }}
         items:
           - key: {{ include "canary-bot.tokenKey" . | quote }}
             path: token
