@@ -50,6 +50,12 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list]
+  - apiGroups:
+    - discovery.k8s.io
+    resources:
+    - endpointslices
+    verbs:
+    - list
 ---
 # Source: canary-bot/templates/serviceaccount.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -88,6 +94,7 @@ rules:
     - ""
     resources:
     - pods
+    - events
     verbs:
     - list
   - apiGroups:
@@ -98,26 +105,6 @@ rules:
     - daemonsets
     verbs:
     - get
----
-# Source: canary-bot/templates/serviceaccount.yaml
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: canary-canary-canary-bot-dns
-  namespace: kube-system
-  labels:
-    helm.sh/chart: canary-bot-0.1.0
-    app.kubernetes.io/name: canary-bot
-    app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-rules:
-  - apiGroups:
-    - discovery.k8s.io
-    resources:
-    - endpointslices
-    verbs:
-    - list
 ---
 # Source: canary-bot/templates/serviceaccount.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -135,27 +122,6 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: canary-canary-bot
-subjects:
-  - kind: ServiceAccount
-    name: canary-canary-bot
-    namespace: canary
----
-# Source: canary-bot/templates/serviceaccount.yaml
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: canary-canary-canary-bot-dns
-  namespace: kube-system
-  labels:
-    helm.sh/chart: canary-bot-0.1.0
-    app.kubernetes.io/name: canary-bot
-    app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: canary-canary-canary-bot-dns
 subjects:
   - kind: ServiceAccount
     name: canary-canary-bot

@@ -3,7 +3,7 @@
 use crate::support::{Lab, name, watch};
 use canary_core::{End, Failure, Instance, RowEntry, Status, Topic};
 use canary_insight::cluster::{Census, Entry, Missing, Phase, Problem, State};
-use canary_insight::{Insight, Report};
+use canary_insight::{Insight, Report, Severity};
 
 /// Lets all hosts be in a cluster of so many nodes. Host 0 publishes that these have no bot.
 fn publish(lab: &mut Lab, expected: usize, missing: &[(usize, Phase)], problem: Option<Problem>) {
@@ -54,6 +54,47 @@ fn a_dead_node_is_an_incident_unless_it_was_drained_before() {
         let report = watch(&mut lab, &mut insight, 60);
         assert_eq!(state(&report), (false, open), "{}", report.verdict);
         assert!(!report.verdict.contains("CNI"), "the node does not answer: {}", report.verdict);
+    }
+}
+
+#[test]
+fn a_delayed_node_is_a_warning_until_it_is_overdue() {
+    for node in [3, 4] {
+        let (mut lab, mut insight) = (Lab::new(4, 0), Insight::new());
+        publish(&mut lab, 4, &[], None);
+        watch(&mut lab, &mut insight, 5);
+        // The other node has never had a bot.
+        if node == 3 {
+            lab.lose(node, Failure::Timeout);
+        }
+        for (phase, severity) in
+            [(Phase::Delayed, Severity::Warning), (Phase::Overdue, Severity::Critical)]
+        {
+            publish(&mut lab, node + 1, &[(node, phase)], None);
+            let report = watch(&mut lab, &mut insight, 60);
+            let open: Vec<_> = report.open.iter().map(|incident| incident.severity).collect();
+            assert_eq!(open, [severity], "{}", report.verdict);
+        }
+    }
+}
+
+#[test]
+fn a_cluster_with_two_identities_counts_once_and_says_its_blind_spot_once() {
+    for (aliases, is_green) in [(vec![], false), (vec![0], true)] {
+        let mut lab = Lab::new(4, 0);
+        let mut census = Census::default();
+        (census.expected, census.hides_dns_pods) = (4, true);
+        for host in 0..4 {
+            let mut entry = Entry::default();
+            entry.census = Some(census.clone());
+            if host == 3 {
+                (entry.cluster, entry.aliases) = (1, aliases.clone());
+            }
+            lab.entries.insert(host, RowEntry::new(Topic::Cluster, entry.pack()).unwrap());
+        }
+        let report = watch(&mut lab, &mut Insight::new(), 20);
+        assert_eq!(state(&report), (is_green, 0), "{}", report.verdict);
+        assert_eq!(report.verdict.matches("cluster DNS").count(), 1, "{}", report.verdict);
     }
 }
 

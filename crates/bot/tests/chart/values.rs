@@ -57,6 +57,28 @@ fn one_value_turns_on_both_families_and_ping_is_allowed_only_if_a_check_needs_it
 }
 
 #[test]
+fn the_defaults_fit_platforms_with_restrictive_rules() {
+    if !tools_are_there() {
+        return;
+    }
+    for (arguments, present, absent) in [
+        ("--set auth.token=x", "runAsUser: 65532", "namespace: kube-system"),
+        ("--api-versions security.openshift.io/v1", "openshift-dns/dns-default", "65532"),
+        (
+            "--api-versions security.openshift.io/v1 --set podSecurityContext.fsGroup=7",
+            "fsGroup: 7",
+            "65532",
+        ),
+        ("--api-versions auto.gke.io/v1", "key: kubernetes.io/os", "key: type"),
+        ("--set rbac.namespaced=true", "CANARY_DNS_SERVICE: \"none\"", "ClusterRole"),
+        ("--set auth.token=x,podSecurityContext.fsGroup=null", "defaultMode: 0444", "0440"),
+    ] {
+        let (done, text) = render(&arguments.split(' ').collect::<Vec<_>>());
+        assert!(done && text.contains(present) && !text.contains(absent), "{arguments}: {text}");
+    }
+}
+
+#[test]
 fn rules_reach_the_bot_and_helm_test_can_be_the_acceptance_test() {
     if !tools_are_there() {
         return;

@@ -42,7 +42,7 @@ impl HostConfig {
         let options = std::env::var("RES_OPTIONS").unwrap_or_default();
         let resolver = ResolverConfig::parse(&format!("{text}\noptions {options}"));
         let routes = usable(netlink::default_routes().unwrap_or_default());
-        Self { resolver, routes, api_server: api_server() }
+        Self { resolver, routes, api_server: api_server(|name| std::env::var(name).ok()) }
     }
 
     /// Whether packets to other networks leave this host, by a gateway or by a tunnel.
@@ -157,8 +157,7 @@ pub(super) fn is_name(text: &str) -> bool {
 }
 
 /// The API server that Kubernetes names to each container, by an address or by a name.
-fn api_server() -> Option<Target> {
-    let read = |name: &str| std::env::var(name).ok();
+fn api_server(read: impl Fn(&str) -> Option<String>) -> Option<Target> {
     let port = read("KUBERNETES_SERVICE_PORT")?.parse().ok()?;
     Target::new(&read("KUBERNETES_SERVICE_HOST")?, port).ok()
 }
@@ -204,6 +203,18 @@ mod tests {
                 (uses_tcp, seconds),
                 "{options}"
             );
+        }
+    }
+
+    #[test]
+    fn the_api_server_has_an_address_or_a_name() {
+        for (host, target) in [
+            ("10.96.0.1", "10.96.0.1:443"),
+            ("fd00::1", "[fd00::1]:443"),
+            ("api.example", "api.example:443"),
+        ] {
+            let read = |name: &str| Some(if name.ends_with("HOST") { host } else { "443" }.into());
+            assert_eq!(api_server(read).unwrap().to_string(), target);
         }
     }
 

@@ -3,15 +3,21 @@
 #![allow(clippy::unwrap_used)]
 
 use canary_core::{NodeName, Now, Time, Wall};
-use canary_insight::cluster::{Phase, State};
+use canary_insight::cluster::{Entry, Phase, State};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::census::{Node, Roll, asks, pause};
+use super::census::{Node, Pod, Roll, asks, pause};
 use super::*;
+use crate::{Bot, Snapshot};
 
 fn object(json: Value) -> Object {
     serde_json::from_value(json).unwrap()
+}
+
+fn at(seconds: u64) -> Now {
+    let time = Time::ZERO + Duration::from_secs(seconds);
+    Now { time, wall: Wall::from_unix_millis(seconds * 1000) }
 }
 
 /// An API server that sends each of these answers once, and replaces the token after each. Returns
@@ -67,7 +73,7 @@ async fn a_list_is_read_whole_with_the_latest_token_or_not_at_all() {
     let list = async |api: &Api| {
         api.list(("/nodes", None), |node| Some(node.metadata.name), |_| false).await
     };
-    let begun = std::time::Instant::now();
+    let begun = Instant::now();
     let (names, asked) = answers(&[page("a", "x/y"), (429, json!({})), page("b", "")], list).await;
     assert_eq!(names.unwrap(), ["a", "b"]);
     assert!(begun.elapsed() >= Duration::from_secs(2), "it did not follow Retry-After");
@@ -129,10 +135,6 @@ fn three_bots_ask_and_a_mesh_in_parts_asks_no_more_than_a_whole_one() {
 
 #[test]
 fn a_node_without_a_bot_is_overdue_later_if_it_is_added_or_drained() {
-    let at = |seconds| Now {
-        time: Time::ZERO + Duration::from_secs(seconds),
-        wall: Wall::from_unix_millis(seconds * 1000),
-    };
     for (ready, is_drained, seconds, phase, state) in [
         ("True", false, 60, Phase::Waiting, State::Unknown),
         ("True", false, 120, Phase::Overdue, State::Unknown),
@@ -147,7 +149,7 @@ fn a_node_without_a_bot_is_overdue_later_if_it_is_added_or_drained() {
             "status": {"conditions": [{"type": "Ready", "status": ready}]},
         }));
         let mut roll = Roll::default();
-        roll.replace([("n4".parse().unwrap(), Node::of(&node, at(0).wall))].into());
+        roll.replace([("n4".parse().unwrap(), Node::of(&node, None, at(0).wall))].into());
         roll.see(|_| false, at(0).time);
         assert_eq!(roll.has_expired(at(60).time, at(seconds).time), seconds > 100);
         assert!(!roll.has_expired(at(100).time, at(seconds).time), "one list is enough");
@@ -159,5 +161,213 @@ fn a_node_without_a_bot_is_overdue_later_if_it_is_added_or_drained() {
         );
         roll.see(|_| true, at(seconds).time);
         assert_eq!(roll.census(&[], at(seconds)).lacking, 0);
+    }
+}
+
+/// A Node that was created at the time 0.
+fn node(name: &str, ready: &str, taint: &str) -> Value {
+    json!({
+        "metadata": {"name": name, "creationTimestamp": "1970-01-01T00:00:00Z"},
+        "spec": {"taints": [{"key": taint}]},
+        "status": {"conditions": [{"type": "Ready", "status": ready}]},
+    })
+}
+
+/// A pod that was created with its node, and whose container is in this state.
+fn pod(node: &str, state: &str, reason: &str) -> Value {
+    json!({
+        "metadata": {"name": format!("bot-{node}"), "creationTimestamp": "1970-01-01T00:00:01Z"},
+        "spec": {"nodeName": node},
+        "status": {"containerStatuses": [{"state": {state: {"reason": reason}}}]},
+    })
+}
+
+/// The phase of a node without a bot after a list at this time.
+fn phase_after(roll: &mut Roll, node: Node, pod: Value, seconds: u64) -> Phase {
+    let name: NodeName = "n4".parse().unwrap();
+    roll.replace([(name.clone(), node)].into());
+    roll.see(|_| false, at(seconds).time);
+    roll.pods = Some([(name, Pod::of(&object(pod)))].into());
+    roll.note_delays(at(seconds));
+    roll.census(&[], at(seconds)).missing[0].phase
+}
+
+#[test]
+fn a_node_is_only_delayed_while_kubernetes_reports_that_it_works_on_it() {
+    let deleted = "ToBeDeletedByClusterAutoscaler";
+    for (ready, [taint_first, taint], has_had_bot, reason, expected) in [
+        ("True", ["", ""], false, "ContainerCreating", Phase::Delayed),
+        ("True", ["", ""], false, "ImagePullBackOff", Phase::Delayed),
+        ("False", ["", ""], false, "ContainerCreating", Phase::Delayed),
+        ("True", ["", ""], false, "CrashLoopBackOff", Phase::Overdue),
+        ("Unknown", ["", ""], false, "Pulling", Phase::Overdue),
+        ("True", ["", ""], true, "Pulling", Phase::Delayed),
+        ("True", ["", ""], true, "ContainerCreating", Phase::Overdue),
+        ("True", ["", ""], true, "ImagePullBackOff", Phase::Overdue),
+        ("Unknown", [deleted, deleted], true, "", Phase::Delayed),
+        ("Unknown", ["", deleted], true, "", Phase::Overdue),
+    ] {
+        let bot_seen = has_had_bot.then_some(at(900).wall);
+        let mut roll = Roll::default();
+        let mut list = |taint, seconds| {
+            let node = Node::of(&object(node("n4", ready, taint)), bot_seen, at(seconds).wall);
+            phase_after(&mut roll, node, pod("n4", "waiting", reason), seconds)
+        };
+        list(taint_first, 1000);
+        assert_eq!(list(taint, 9000), expected, "{ready} {taint} {has_had_bot} {reason}");
+    }
+}
+
+#[test]
+fn a_bot_gets_time_to_join_after_its_image_has_come() {
+    let mut roll = Roll::default();
+    for (seconds, state, expected) in [
+        (0, "waiting", Phase::Waiting),
+        (300, "waiting", Phase::Delayed),
+        (450, "running", Phase::Delayed),
+        (600, "running", Phase::Overdue),
+    ] {
+        let node = Node::of(&object(node("n4", "True", "")), None, at(seconds).wall);
+        let phase = phase_after(&mut roll, node, pod("n4", state, "Pulling"), seconds);
+        assert_eq!(phase, expected, "{seconds}");
+    }
+}
+
+#[tokio::test]
+async fn a_failed_request_gives_no_advice_about_bots() {
+    let get = async |api: &Api| api.get::<Object>("/nodes").await.unwrap_err().why;
+    let (unreadable, _) = answers(&[(200, json!("text"))], get).await;
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let url = format!("http://{}", closed.local_addr().unwrap());
+    let (refused, _) = answers(&[], async |api| get(&Api { url, ..api.clone() }).await).await;
+    for why in [unreadable, refused] {
+        assert!(why.contains("API server") && !why.contains("bot"), "{why}");
+    }
+}
+
+/// Runs the work of a bot in a DaemonSet. Its API server has this CA, and these lists by the last
+/// word of their paths. It forbids all others. Never returns.
+async fn run_watch(bot: &Bot, ca: &str, lists: &Value, platform: &Sender<Platform>) {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let file = std::env::temp_dir().join(format!("canary-account-{}", address.port()));
+    std::fs::write(&file, ca).unwrap();
+    let _removal = Removal(file.clone());
+    let api = Api { url: format!("http://{address}"), token: file.clone(), ca: file };
+    let serving = async {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let mut bytes = vec![0; 1024];
+            let length = stream.read(&mut bytes).await.unwrap();
+            let request = String::from_utf8_lossy(&bytes[..length]);
+            let kind = request.split([' ', '?']).nth(1).unwrap().rsplit('/').next().unwrap();
+            let status = if kind == "bots" || lists[kind].is_array() { 200 } else { 403 };
+            let template = json!({"spec": {"tolerations": [{"operator": "Exists"}]}});
+            let body =
+                json!({"metadata": {}, "spec": {"template": template}, "items": lists[kind]});
+            let length = body.to_string().len();
+            let answer =
+                format!("HTTP/1.1 {status} Test\r\nContent-Length: {length}\r\n\r\n{body}");
+            stream.write_all(answer.as_bytes()).await.unwrap();
+        }
+    };
+    let set = DaemonSet {
+        namespace: "canary".to_owned(),
+        name: "bots".to_owned(),
+        address: None,
+        service: None,
+        node_port: None,
+        dns: Some("kube-system/kube-dns".to_owned()),
+    };
+    let dns = DnsPods::default();
+    let watch = Watch::new(api.clone(), set.clone(), bot.reader());
+    tokio::join!(serving, watch.run(&dns, platform), dns.follow(&api, &set, platform));
+}
+
+/// Removes a file at the end of a test.
+struct Removal(std::path::PathBuf);
+
+impl Drop for Removal {
+    fn drop(&mut self) {
+        std::fs::remove_file(&self.0).unwrap();
+    }
+}
+
+/// Runs `work` until `done` has a result.
+async fn until<T>(done: impl Future<Output = T>, work: impl Future) -> T {
+    tokio::select! {
+        result = timeout(Duration::from_secs(60), done) => result.unwrap(),
+        _ = work => unreachable!("the work has ended"),
+    }
+}
+
+fn own_entry(snapshot: &Snapshot) -> Entry {
+    let row = snapshot.own_row.as_ref();
+    row.and_then(|row| Entry::of(row, snapshot.now.time)).unwrap_or_default()
+}
+
+async fn start(name: &str) -> Bot {
+    Bot::builder(name.parse().unwrap()).start().await.unwrap()
+}
+
+#[tokio::test]
+async fn the_census_leaves_out_stopped_nodes_and_names_pulls_and_hidden_dns_pods() {
+    let stopped = "node.cloudprovider.kubernetes.io/shutdown";
+    let lists = json!({
+        "nodes": [node("n1", "True", ""), node("n2", "Unknown", stopped), node("n3", "True", stopped), node("n4", "True", "")],
+        "pods": [pod("n3", "waiting", "ContainerCreating"), pod("n4", "waiting", "ContainerCreating")],
+        "events": [{"involvedObject": {"name": "bot-n4"}}],
+    });
+    let (bot, platform) = (start("n1").await, Sender::default());
+    let counted = bot.wait_for(|now| own_entry(now).census.is_some_and(|one| one.hides_dns_pods));
+    let snapshot = until(counted, run_watch(&bot, "ca", &lists, &platform)).await.unwrap();
+    let census = own_entry(&snapshot).census.unwrap();
+    let missing = census.missing.iter().map(|one| format!("{} {}", one.node, one.reason));
+    assert_eq!(missing.collect::<Vec<_>>(), ["n3 ContainerCreating", "n4 Pulling"]);
+    assert_eq!(census.expected, 3);
+}
+
+#[tokio::test]
+async fn the_pods_of_cluster_dns_are_read_without_a_list_of_the_nodes() {
+    let lists = json!({"endpointslices": [{
+        "ports": [{"protocol": "UDP", "port": 53}],
+        "endpoints": [{"addresses": ["127.0.0.1"], "nodeName": "n2"}],
+    }]});
+    let (bot, platform) = (start("n1").await, Sender::<Platform>::default());
+    let mut changes = platform.subscribe();
+    let read = changes.wait_for(|known| known.parts.iter().any(dns::is_pod));
+    until(read, run_watch(&bot, "ca", &lists, &platform)).await.unwrap();
+}
+
+#[tokio::test]
+async fn bots_of_one_cluster_with_different_authorities_link_their_identities() {
+    let lists = json!({"nodes": [node("n1", "True", ""), node("n2", "True", "")], "pods": []});
+    let first = start("n1").await;
+    let seed = first.address().to_string().parse().unwrap();
+    let second = Bot::builder("n2".parse().unwrap()).seed(seed).start().await.unwrap();
+    let platform = Sender::default();
+    let both = async {
+        tokio::join!(
+            run_watch(&first, "old", &lists, &platform),
+            run_watch(&second, "new", &lists, &platform)
+        )
+    };
+    let linked = first.wait_for(|now| {
+        let rows = now.nodes().filter_map(|node| node.row.as_ref()).chain(&now.own_row);
+        rows.filter_map(|row| Entry::of(row, now.now.time)).any(|entry| entry.aliases.len() == 1)
+    });
+    until(linked, both).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_bot_follows_each_change_of_the_labels_of_its_node() {
+    let platform = Sender::<Platform>::default();
+    let builder = Bot::builder("n1".parse().unwrap()).platform(platform.subscribe());
+    let bot = builder.start().await.unwrap();
+    for zone in ["a", "b"] {
+        let labels = Labels::new(vec![("zone".to_owned(), zone.to_owned())]).unwrap();
+        platform.send_modify(|platform| platform.labels = Some(labels));
+        let changed = bot.wait_for(|now| now.me.labels.value("zone") == Some(zone));
+        until(changed, std::future::pending::<()>()).await.unwrap();
     }
 }

@@ -37,14 +37,14 @@ const FAILING: Duration = Duration::from_secs(3);
 /// The DaemonSet of this bot. The chart describes it in variables that released bots ignore.
 #[derive(Clone, Debug)]
 pub(super) struct DaemonSet {
-    namespace: String,
-    name: String,
+    pub(super) namespace: String,
+    pub(super) name: String,
     /// The address of this bot's node.
     pub(super) address: Option<IpAddr>,
     /// The Service of the mesh port.
-    service: Option<Target>,
+    pub(super) service: Option<Target>,
     /// The name of a Service of the type NodePort.
-    node_port: Option<String>,
+    pub(super) node_port: Option<String>,
     /// The Service of cluster DNS, as `NAMESPACE/NAME`, or `none` if the bots may not read it.
     pub(super) dns: Option<String>,
 }
