@@ -40,7 +40,8 @@ is_critical() {
     is_green && return "$status"
 }
 
-restart_bot() { kubectl -n canary delete pod --field-selector "spec.nodeName=$1" >/dev/null && rolled_out; }
+# A rollout does not end while a node is stopped, so this waits for one bot.
+restart_bot() { kubectl -n canary delete pod --field-selector "spec.nodeName=$1" >/dev/null && within 120 verdict_is "$1" '^All'; }
 life_add_node() { cluster add n5 gpu=yes:NoSchedule && says 180 n1 '^All 5 nodes'; }
 
 life_late_label() {
