@@ -39,7 +39,8 @@ const FOLDERS: &[&str] =
 /// Flags of third-party programs: cargo with its tests and benchmarks, kubectl, helm, systemctl and
 /// Prometheus.
 const FOREIGN_FLAGS: &str = "--bench --bins --example --lib --locked --nocapture --release --show \
-                             --test --workspace --from-literal --reuse-values --set --wait --now --web";
+                             --test --workspace --from-literal --reuse-values --set --wait --now --web \
+                             --api-versions";
 
 pub(crate) fn problems(root: &Path) -> Vec<String> {
     let mut problems = documents_name_what_exists(root);
