@@ -99,7 +99,7 @@ bots_have_ca() {
 # The bots are rolled to an image that takes five minutes. Then new and restarted nodes wait for it.
 life_slow_upgrade() {
     image=${image/localhost/slow.test}
-    release --set-string podAnnotations.step=slow && says 200 n1 Pulling && within 900 all_have_step slow && is_green
+    release --set-string podAnnotations.step=slow && within 900 all_have_step slow && grep -q Pulling "$outside/alerts" && is_green
 }
 all_have_step() {
     kubectl -n canary get pods -o json | jq -e --arg step "$1" '[.items[] | select(.metadata.annotations.step == $step and

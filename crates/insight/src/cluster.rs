@@ -10,7 +10,7 @@ mod refine;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::{NodeName, Row, Snapshot, Status, Time, Topic};
+use canary_core::{NodeName, Row, Snapshot, Status, Target, Time, Topic};
 
 pub use self::entry::Entry;
 use crate::facts::cluster::BlindSpot;
@@ -123,12 +123,22 @@ impl Clusters {
     pub(crate) fn findings(&self, earlier: &[Finding], snapshot: &Snapshot) -> SourceOutput {
         let mut output = SourceOutput::from(missing_bots::findings(self.censuses(), earlier));
         if self.knows_nodes() {
-            let silent = snapshot.silent_addresses.iter();
-            let of_pods = silent.filter(|silent| silent.source.host().ends_with(".svc"));
-            let addresses = of_pods.map(|silent| silent.address.to_string()).collect();
+            let addresses = self.silent_pods(snapshot).map(Target::to_string).collect();
             output.knowledge.push(Knowledge::Census { addresses });
         }
         output
+    }
+
+    /// The addresses of pods that do not answer, if a census says whether a bot is missing. The
+    /// Service of the bots also lists the pod of a stopped node.
+    pub(crate) fn silent_pods<'a>(
+        &self,
+        snapshot: &'a Snapshot,
+    ) -> impl Iterator<Item = &'a Target> {
+        let knows_nodes = self.knows_nodes();
+        let silent = snapshot.silent_addresses.iter();
+        let of_pods = silent.filter(move |one| knows_nodes && one.source.host().ends_with(".svc"));
+        of_pods.map(|one| &one.address)
     }
 
     /// Whether nodes are dead, and all of them are being added, drained or deleted.

@@ -32,7 +32,7 @@ pub(crate) fn decide(
     }
     let of_mesh = pairs_problem(tally, snapshot)
         .or_else(|| rules_problem(reach))
-        .or_else(|| members_problem(tally, snapshot));
+        .or_else(|| members_problem(tally, clusters, snapshot));
     // Kubernetes knows more about dead nodes that it is removing.
     if (of_mesh.is_none() || clusters.excuses_dead_nodes(snapshot))
         && let Some(of_cluster) = clusters.verdict(snapshot)
@@ -140,7 +140,7 @@ fn rules_hold(reach: &ReachState, tally: &PairTally) -> Option<RulesHold> {
 }
 
 /// `None` if this bot knows all nodes, as far as it can tell.
-fn members_problem(tally: &PairTally, snapshot: &Snapshot) -> Option<Verdict> {
+fn members_problem(tally: &PairTally, clusters: &Clusters, snapshot: &Snapshot) -> Option<Verdict> {
     let nodes = tally.coverage.nodes;
     if !snapshot.settled {
         return Some(Verdict::JustStarted { nodes, me: snapshot.me.name.clone() });
@@ -150,7 +150,8 @@ fn members_problem(tally: &PairTally, snapshot: &Snapshot) -> Option<Verdict> {
     }
     // After a minute an incident reports such a target.
     for (target, has_admitted) in &snapshot.targets {
-        if !has_admitted && !is_member(target, snapshot) {
+        let is_silent_pod = || clusters.silent_pods(snapshot).any(|pod| pod == target);
+        if !has_admitted && !is_member(target, snapshot) && !is_silent_pod() {
             return Some(Verdict::NotAdmitted { nodes, target: target.clone() });
         }
     }

@@ -1,7 +1,7 @@
 //! Tests nodes without a bot, and nodes that leave during a fault.
 
 use crate::support::{Lab, name, watch};
-use canary_core::{End, Failure, Instance, RowEntry, Status, Topic};
+use canary_core::{End, Failure, Instance, RowEntry, SilentAddress, Status, Target, Topic};
 use canary_insight::cluster::{Census, Entry, Missing, Phase, Problem, State};
 use canary_insight::{Insight, Report, Severity};
 
@@ -95,6 +95,23 @@ fn a_cluster_with_two_identities_counts_once_and_says_its_blind_spot_once() {
         let report = watch(&mut lab, &mut Insight::new(), 20);
         assert_eq!(state(&report), (is_green, 0), "{}", report.verdict);
         assert_eq!(report.verdict.matches("cluster DNS").count(), 1, "{}", report.verdict);
+    }
+}
+
+#[test]
+fn the_pod_of_a_stopped_node_is_no_missing_target_if_the_nodes_are_known() {
+    for (problem, is_green) in [(None, true), (Some(Problem::Forbidden), false)] {
+        let (mut lab, mut insight) = (Lab::new(4, 0), Insight::new());
+        publish(&mut lab, 4, &[], problem);
+        watch(&mut lab, &mut insight, 20);
+        let mut snapshot = lab.second();
+        let address: Target = "10.244.5.3:8081".parse().unwrap();
+        let source = "peers.canary.svc:8081".parse().unwrap();
+        let since = snapshot.now.time;
+        snapshot.targets.push((address.clone(), false));
+        snapshot.silent_addresses.push(SilentAddress { address, source, since, left: None });
+        let report = insight.observe(&snapshot);
+        assert_eq!(report.is_green, is_green, "{}", report.verdict);
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod api;
 mod census;
+mod daemon_set;
 mod dns;
 mod objects;
 #[cfg(test)]
@@ -20,9 +21,10 @@ use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use self::api::{Api, Failed, PAUSE};
+use self::daemon_set::DaemonSet;
 use self::dns::DnsPods;
 use self::objects::Object;
-use self::watch::{DaemonSet, Watch};
+use self::watch::Watch;
 use crate::url::encoded;
 
 /// How long the start waits for the labels. After a node starts, its network may come up late, but

@@ -10,12 +10,14 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::api::{Api, Failed};
-use super::watch::{DaemonSet, INTERVAL};
+use super::daemon_set::DaemonSet;
 use crate::url::encoded;
 
 /// The pause between two lists. A replaced pod must be forgotten well before the diagnosis stops
 /// waiting for that, which is after 40 s.
 const PAUSE: Duration = Duration::from_secs(10);
+/// How often a bot that does not ask looks whether it should.
+const IDLE_PAUSE: Duration = Duration::from_secs(1);
 /// The most pods that are measured.
 const PODS_MAX: usize = 8;
 
@@ -48,7 +50,7 @@ impl DnsPods {
                 known.parts.extend(pods);
                 is_new
             });
-            sleep(if is_asker { PAUSE } else { INTERVAL }).await;
+            sleep(if is_asker { PAUSE } else { IDLE_PAUSE }).await;
         }
     }
 }

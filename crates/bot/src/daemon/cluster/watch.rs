@@ -2,7 +2,7 @@
 //! removes deleted nodes, and names the parts of the cluster to measure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -18,12 +18,13 @@ use tracing::{info, warn};
 
 use super::api::{Api, Failed};
 use super::census::{self, Node, PAUSE_MIN, PULLING, Pod, Roll};
+use super::daemon_set::DaemonSet;
 use super::dns::{self, DnsPods};
 use super::objects::Object;
 use crate::url::encoded;
 
 /// How often the mesh is looked at.
-pub(super) const INTERVAL: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 /// A bot that has just started does not know yet whether it is one of those that ask.
 const START: Duration = Duration::from_secs(3);
 /// If a bot is lost or overdue, the next list comes this many times sooner: its node may be deleted.
@@ -33,41 +34,6 @@ const PEERS_MAX: usize = 16;
 const NODES_TRIED_MAX: usize = 3;
 /// After this time of failures to reach a bot, its node is tried.
 const FAILING: Duration = Duration::from_secs(3);
-
-/// The DaemonSet of this bot. The chart describes it in variables that released bots ignore.
-#[derive(Clone, Debug)]
-pub(super) struct DaemonSet {
-    pub(super) namespace: String,
-    pub(super) name: String,
-    /// The address of this bot's node.
-    pub(super) address: Option<IpAddr>,
-    /// The Service of the mesh port.
-    pub(super) service: Option<Target>,
-    /// The name of a Service of the type NodePort.
-    pub(super) node_port: Option<String>,
-    /// The Service of cluster DNS, as `NAMESPACE/NAME`, or `none` if the bots may not read it.
-    pub(super) dns: Option<String>,
-}
-
-impl DaemonSet {
-    pub(super) fn of_pod() -> Option<Self> {
-        let read = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-        let name = read("CANARY_DAEMON_SET")?;
-        let (namespace, name) = name.split_once('/')?;
-        Some(Self {
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-            address: read("CANARY_NODE_ADDRESS").and_then(|address| address.parse().ok()),
-            service: read("CANARY_SERVICE").and_then(|service| service.parse().ok()),
-            node_port: read("CANARY_NODE_PORT_SERVICE"),
-            dns: read("CANARY_DNS_SERVICE"),
-        })
-    }
-
-    fn path(&self, group: &str, rest: &str) -> String {
-        format!("/{group}/v1/namespaces/{}/{rest}", encoded(&self.namespace))
-    }
-}
 
 /// The state of this work.
 #[derive(Debug)]
