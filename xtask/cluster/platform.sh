@@ -119,7 +119,8 @@ life_crowd() {
     jq -nc 'range(2996) | {apiVersion: "v1", kind: "Node", metadata: {name: "fake-\(.)", labels: {fake: "yes", "kubernetes.io/os": "windows"}}}' |
         kubectl create --validate=false -f - >/dev/null && throughout 100 verdict_is n1 '^(All|No fault)' && life_roll_dns &&
         upgrade --set-string podAnnotations.step=crowd || status=1
-    kubectl delete --raw '/api/v1/nodes?labelSelector=fake' >/dev/null
+    # One request may time out before all are deleted.
+    within 600 kubectl delete --raw '/api/v1/nodes?labelSelector=fake' >/dev/null 2>&1 || status=1
     is_green && return "$status"
 }
 
