@@ -4,6 +4,8 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV6};
 use std::time::Duration;
 
+use canary_core::Target;
+
 use super::address_policy::DNS_PORT;
 use crate::netlink::{self, Route};
 
@@ -21,7 +23,7 @@ pub(super) struct HostConfig {
     pub(super) resolver: ResolverConfig,
     /// The default routes that the kernel may use, the best first.
     pub(super) routes: Vec<Route>,
-    pub(super) api_server: Option<SocketAddr>,
+    pub(super) api_server: Option<Target>,
 }
 
 /// A next hop of a default route.
@@ -40,7 +42,7 @@ impl HostConfig {
         let options = std::env::var("RES_OPTIONS").unwrap_or_default();
         let resolver = ResolverConfig::parse(&format!("{text}\noptions {options}"));
         let routes = usable(netlink::default_routes().unwrap_or_default());
-        Self { resolver, routes, api_server: api_server() }
+        Self { resolver, routes, api_server: api_server(|name| std::env::var(name).ok()) }
     }
 
     /// Whether packets to other networks leave this host, by a gateway or by a tunnel.
@@ -154,11 +156,10 @@ pub(super) fn is_name(text: &str) -> bool {
     name.len() <= 253 && name.split('.').all(is_label)
 }
 
-/// The API server that Kubernetes names to each container.
-fn api_server() -> Option<SocketAddr> {
-    let read = |name: &str| std::env::var(name).ok();
-    let host = read("KUBERNETES_SERVICE_HOST")?.parse().ok()?;
-    Some(SocketAddr::new(host, read("KUBERNETES_SERVICE_PORT")?.parse().ok()?))
+/// The API server that Kubernetes names to each container, by an address or by a name.
+fn api_server(read: impl Fn(&str) -> Option<String>) -> Option<Target> {
+    let port = read("KUBERNETES_SERVICE_PORT")?.parse().ok()?;
+    Target::new(&read("KUBERNETES_SERVICE_HOST")?, port).ok()
 }
 
 #[cfg(test)]
@@ -202,6 +203,18 @@ mod tests {
                 (uses_tcp, seconds),
                 "{options}"
             );
+        }
+    }
+
+    #[test]
+    fn the_api_server_has_an_address_or_a_name() {
+        for (host, target) in [
+            ("10.96.0.1", "10.96.0.1:443"),
+            ("fd00::1", "[fd00::1]:443"),
+            ("api.example", "api.example:443"),
+        ] {
+            let read = |name: &str| Some(if name.ends_with("HOST") { host } else { "443" }.into());
+            assert_eq!(api_server(read).unwrap().to_string(), target);
         }
     }
 
