@@ -76,6 +76,20 @@ fn a_new_bot_accepts_a_missing_node_that_two_members_report() {
 }
 
 #[test]
+fn a_report_of_a_missing_node_ends_when_the_node_is_removed() {
+    let (mut core, members) = drained_core(&["owl", "duck"]);
+    let goose = record("goose");
+    deliver(&mut core, &members[0], reporting_missing(&goose), at(1));
+    deliver(&mut core, &members[0], silent_for(&goose, HOUR), at(2));
+    assert_eq!(core.snapshot(at(3)).unconfirmed, 1);
+    let line = Line { left: true, age: HOUR, ..Line::default() };
+    let entries = vec![Entry { instance: goose.instance, line }];
+    deliver(&mut core, &members[1], Exchange { entries, ..Exchange::default() }, at(3));
+    assert_eq!(core.snapshot(at(4)).member(&goose.name).unwrap().status, Status::Left);
+    assert_eq!(core.snapshot(at(4)).unconfirmed, 0);
+}
+
+#[test]
 fn in_a_mesh_of_two_one_report_of_a_missing_node_is_enough() {
     let (mut core, members) = drained_core(&["owl"]);
     let goose = record("goose");

@@ -420,11 +420,12 @@ impl Membership {
         has_waited && !self.waits_for_stored(cx)
     }
 
-    /// How many nodes are reported as missing by a single member. The count has a limit, because a
-    /// malicious member can invent nodes.
+    /// How many nodes are reported as missing by a single member, and have not ended since. The
+    /// count has a limit, because a malicious member can invent nodes.
     pub(crate) fn unconfirmed(&self, cx: &Context) -> usize {
         let unconfirmed = cx.members.others().filter(|(slot, member)| {
-            !member.known && self.expected.missed.get(*slot).by.count() > 0
+            let has_left = member.liveness.status() == Status::Left;
+            !member.known && !has_left && self.expected.missed.get(*slot).by.count() > 0
         });
         unconfirmed.take(UNCONFIRMED_MAX).count()
     }
