@@ -79,6 +79,7 @@ pub(crate) async fn run(
             port,
             link: Link::default(),
             throttle: FailureThrottle::default(),
+            is_in_minority: false,
             is_cut_off: false,
             pause: PAUSES.0,
             next: Instant::now(),
@@ -114,6 +115,8 @@ struct Sender<'a> {
     port: Option<SocketAddr>,
     link: Link,
     throttle: FailureThrottle,
+    /// Whether most nodes are dead for this bot.
+    is_in_minority: bool,
     /// Whether this bot reaches neither the receiver nor most nodes.
     is_cut_off: bool,
     pause: Duration,
@@ -138,6 +141,7 @@ impl Sender<'_> {
         let mut look_up = Instant::now();
         let mut alarm = canary_net::Alarm::default();
         loop {
+            self.follow_cut(&source.snapshot()).await;
             let (snapshot, report) = (source.snapshot(), source.report());
             self.follow(&report, &snapshot);
             self.clock_behind_millis = message::behind_millis(snapshot.now, report.now);
@@ -238,6 +242,20 @@ impl Sender<'_> {
         self.link.connects(&self.receiver.url, &self.receiver.tls).await
     }
 
+    /// Notes the begin and the end of a cut, whether or not a message is due. An attempt to send does
+    /// not show a cut that ends while the bot connects, and its message would repeat that of another.
+    async fn follow_cut(&mut self, snapshot: &Snapshot) {
+        let dead = snapshot.nodes().filter(|node| node.status == Status::Dead).count();
+        let is_in_minority = dead > snapshot.present().count();
+        let was_in_minority = std::mem::replace(&mut self.is_in_minority, is_in_minority);
+        if is_in_minority && !was_in_minority {
+            self.is_cut_off = !self.connects().await;
+        } else if !is_in_minority && self.is_cut_off {
+            self.is_cut_off = false;
+            self.next = Instant::now() + REJOIN_PAUSE;
+        }
+    }
+
     /// Tells the other bots that a message takes long, so that they do not send it, too. A bot that
     /// cannot connect, or never gets an answer, must not hold them up. Never returns.
     async fn announce_wait(
@@ -297,6 +315,9 @@ impl Sender<'_> {
         }
         if self.is_cut_off {
             self.is_cut_off = !self.connects().await;
+            if self.is_cut_off {
+                self.note_failure(message, &PostError::later("dial", "no connection".to_owned()));
+            }
             let pause = if self.is_cut_off { self.pause } else { REJOIN_PAUSE };
             self.next = Instant::now() + pause;
             return Sent::Paused(pause);
@@ -320,9 +341,9 @@ impl Sender<'_> {
             never = Self::announce_wait(api, deliveries, share, may_arrive) => match never {},
         };
         let was_failing = self.failure().is_some();
-        self.set_failure(answer.as_ref().err().map(failure_of));
         let problem = match answer {
             Ok(answer) => {
+                self.set_failure(None);
                 counts.sent.fetch_add(1, Relaxed);
                 self.pause = PAUSES.0;
                 if was_failing {
@@ -336,18 +357,8 @@ impl Sender<'_> {
             }
             Err(problem) => problem,
         };
-        let dead = snapshot.nodes().filter(|node| node.status == Status::Dead).count();
-        self.is_cut_off = problem.kind == "dial" && dead > snapshot.present().count();
-        counts.failed.fetch_add(1, Relaxed);
-        if let Some(left_out) = self.throttle.allows(&problem.kind) {
-            tracing::warn!(
-                receiver = %receiver.url,
-                incident = %message.incident.id,
-                why = problem.why,
-                left_out,
-                "the receiver of alerts did not accept one; this bot and others try again"
-            );
-        }
+        self.is_cut_off = problem.kind == "dial" && self.is_in_minority;
+        self.note_failure(message, &problem);
         if !problem.is_temporary {
             return Sent::Refused;
         }
@@ -355,6 +366,20 @@ impl Sender<'_> {
         let pause = self.pause.mul_f64(0.5 + fastrand::f64()).max(asked);
         (self.next, self.pause) = (Instant::now() + pause, (self.pause * 2).min(PAUSES.1));
         Sent::Paused(pause)
+    }
+
+    fn note_failure(&mut self, message: &DueAlert, problem: &PostError) {
+        self.set_failure(Some(failure_of(problem)));
+        self.counts.failed.fetch_add(1, Relaxed);
+        if let Some(left_out) = self.throttle.allows(&problem.kind) {
+            tracing::warn!(
+                receiver = %self.receiver.url,
+                incident = %message.incident.id,
+                why = problem.why,
+                left_out,
+                "the receiver of alerts did not accept one; this bot and others try again"
+            );
+        }
     }
 }
 

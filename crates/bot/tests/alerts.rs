@@ -378,6 +378,24 @@ fn the_alert_about_a_host_that_one_node_still_reaches_ends_with_the_way_in() {
     assert!(arrived.is_some(), "{:#?}\n{}", webhook.texts(), bots[0].verdict());
 }
 
+#[test]
+fn a_host_whose_cut_ends_while_it_connects_to_the_receiver_does_not_repeat_the_alert() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    let webhook = Webhook::start_at(lab.address(254), None);
+    let url = format!("--alert-url=http://{}/hook#severity=critical", webhook.address);
+    let _bots = in_zones(&lab, 3, |_| vec![url.clone()]);
+    if !inside(&lab.hosts[2], "iptables -w -A INPUT -j DROP") {
+        return skip("this needs iptables");
+    }
+    let count = |start| webhook.texts().iter().filter(|text| text.starts_with(start)).count();
+    // At this time, the alert is due for the host that is cut off, too.
+    eventually!(patience(MINUTE * 2), || count("Critical: host-3") > 0);
+    assert!(inside(&lab.hosts[2], "iptables -w -F INPUT"));
+    eventually!(patience(MINUTE * 2), || count("Resolved: host-3") > 0);
+    assert_eq!(count("Critical: host-3"), 1, "{:#?}", webhook.texts());
+}
+
 /// How many runs happen at the same time. Each has six bots that mostly wait.
 const SIDE_BY_SIDE: u64 = 6;
 
