@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_core::{Core, Failure, Now, Target};
+use canary_core::{Core, Failure, NodeName, Now, Target};
 
 use super::host::Starvation;
 use super::{HostId, Link, World, set_or_remove};
@@ -21,6 +21,11 @@ impl World {
             self.listening.remove(&host.target);
         }
         host.target = target;
+    }
+
+    /// The next process on the host has another name.
+    pub fn rename(&mut self, id: HostId, name: NodeName) {
+        self.hosts[id.0].name = name;
     }
 
     /// The process sends a goodbye and ends.
