@@ -1,0 +1,156 @@
+//! The bots of the soak, the faults that they meet, and the receiver of their alerts.
+
+use std::time::Duration;
+
+use canary_core::{Config, Failure, Labels, ServiceCheck};
+use canary_insight::{Culprit, DueAlert, Group, Kind};
+use canary_sim::{Clock, HostId, Link, World, target_of};
+
+use crate::bot::{Bot, Disk};
+
+/// The zone of each host.
+pub(crate) const ZONES: [&str; 5] = ["a", "a", "a", "b", "b"];
+/// The first three bots are the join targets, and never restart. This one restarts under its name.
+pub(crate) const RESTARTING: HostId = HostId(3);
+/// This host gets the new names.
+pub(crate) const RENAMED: HostId = HostId(4);
+const SERVICE: &str = "tcp:10.0.0.9:5672";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fault {
+    /// The bot is killed.
+    Crash(HostId),
+    /// The bot stands still.
+    Freeze(HostId),
+    /// The link of the host is down.
+    Link(HostId),
+    /// All packets between two hosts are lost.
+    Path(HostId, HostId),
+    /// The zones are cut off from each other, and both reach the receiver.
+    Zones,
+    /// A checked service refuses connections.
+    Service,
+}
+
+pub(crate) struct Mesh {
+    pub(crate) world: World,
+    pub(crate) bots: Vec<Bot>,
+    /// The messages that the receiver got in the present step.
+    pub(crate) messages: Vec<DueAlert>,
+    pub(crate) new_names: usize,
+    fault: Option<Fault>,
+}
+
+fn service() -> ServiceCheck {
+    SERVICE.parse().unwrap()
+}
+
+impl Mesh {
+    pub(crate) fn start(seed: u64) -> Self {
+        // With the usual intervals and a pulse, a run takes several times as long.
+        let config = Config {
+            probe_interval: Duration::from_secs(10),
+            gossip_interval: Duration::from_secs(4),
+            publish_interval: Duration::from_secs(30),
+            ..Config::default()
+        };
+        // A good network loses a packet in 10,000.
+        let mut world = World::new(seed, config, Link { loss: 1e-4, ..Link::default() });
+        let mut bots = Vec::new();
+        for (index, zone) in ZONES.into_iter().enumerate() {
+            let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();
+            let seeds = world.seeds_of(HostId(index));
+            let host = world.add_labelled(&format!("bot-{index}"), labels, &seeds);
+            world.set_clock(host, Clock { ahead_micros: 0, drift_ppm: 10 * index as i32 });
+            world.set_checks(host, vec![service()]);
+            bots.push(Bot::start(&mut world, host, Disk::default()));
+        }
+        Self { world, bots, messages: Vec::new(), new_names: 0, fault: None }
+    }
+
+    /// Lets time pass, and then lets each bot look at its snapshot.
+    pub(crate) fn step(&mut self, duration: Duration) {
+        self.world.run(duration);
+        for (host, bot) in self.world.ids().zip(&mut self.bots) {
+            if self.world.runs_freely(host) {
+                let is_cut_off = self.fault == Some(Fault::Link(host));
+                self.messages.extend(bot.observe(&mut self.world, is_cut_off));
+            }
+        }
+    }
+
+    /// Runs until the next minute begins. Only then do the bots look for incidents.
+    pub(crate) fn calm_minute(&mut self) {
+        // The history needs a snapshot every 20 s, and one at the end of each minute.
+        for second in [15, 30, 45, 59] {
+            let passed = Duration::from_millis(self.world.wall().unix_millis() % 60_000);
+            self.world.run(Duration::from_secs(second).saturating_sub(passed));
+            for (bot, snapshot) in self.bots.iter_mut().zip(self.world.snapshots()) {
+                bot.record(&snapshot);
+            }
+        }
+        self.step(Duration::from_secs(1));
+    }
+
+    /// Starts the next bot of a host, with its files.
+    pub(crate) fn restart(&mut self, host: HostId) {
+        self.world.start(host, &self.world.seeds_of(host));
+        self.bots[host.0] = Bot::start(&mut self.world, host, self.bots[host.0].disk.clone());
+    }
+
+    /// Starts a bot with a new name and without files, at the same address or at a new one.
+    pub(crate) fn rename(&mut self, has_new_address: bool) {
+        self.new_names += 1;
+        self.world.rename(RENAMED, format!("new-{:05}", self.new_names).parse().unwrap());
+        if has_new_address {
+            self.world.move_to(RENAMED, target_of(HostId(ZONES.len() + self.new_names)));
+        }
+        self.bots[RENAMED.0].disk = Disk::default();
+        self.restart(RENAMED);
+    }
+
+    /// Begins a fault, or repairs it.
+    pub(crate) fn set(&mut self, fault: Fault, is_broken: bool) {
+        self.fault = is_broken.then_some(fault);
+        match fault {
+            Fault::Crash(host) if is_broken => self.world.crash(host),
+            Fault::Crash(host) => self.restart(host),
+            Fault::Freeze(host) if is_broken => self.world.pause(host),
+            Fault::Freeze(host) => self.world.resume(host),
+            Fault::Link(host) => self.world.silence(host, is_broken),
+            Fault::Path(from, to) => self.world.cut(from, to, is_broken),
+            Fault::Zones => {
+                for from in self.world.ids() {
+                    for to in self.world.ids().filter(|to| ZONES[to.0] != ZONES[from.0]) {
+                        self.world.cut(from, to, is_broken);
+                    }
+                }
+            }
+            Fault::Service => {
+                for host in self.world.ids() {
+                    let failure = is_broken.then_some(Failure::Refused);
+                    self.world.fail_service(host, &service(), failure);
+                }
+            }
+        }
+    }
+
+    /// Whether a message names this fault.
+    pub(crate) fn is_about(&self, message: &DueAlert, fault: Fault) -> bool {
+        let name = |host| self.world.name(host);
+        let is_zone = |group: &Group| group.label.is_some();
+        match (fault, &message.incident.culprit) {
+            (Fault::Crash(host) | Fault::Freeze(host) | Fault::Link(host), Culprit::Node(node)) => {
+                node == name(host)
+            }
+            (Fault::Path(a, b), Culprit::Path { source, target, .. }) => {
+                [[name(a), name(b)], [name(b), name(a)]].contains(&[source, target])
+            }
+            (Fault::Zones, Culprit::Groups { from, to, .. }) => {
+                message.incident.kind == Kind::Partition && (is_zone(from) || is_zone(to))
+            }
+            (Fault::Service, culprit) => culprit.to_string().contains(SERVICE),
+            _ => false,
+        }
+    }
+}
