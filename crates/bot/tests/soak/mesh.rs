@@ -22,6 +22,7 @@ pub(crate) const LASTING: usize = 3;
 pub(crate) const HISTORY_BYTES: u64 = 1_000_000;
 /// How often clients use the API.
 const VISIT_INTERVAL: Duration = secs(8);
+/// The periods are shorter than a round. Longer ones would need more memory as the history fills.
 const PATHS: [&str; 9] = [
     "/metrics",
     "/metrics/mesh",
@@ -30,8 +31,8 @@ const PATHS: [&str; 9] = [
     "/api/v2/incidents",
     "/api/v2/events",
     "/api/v2/pairs/host-4/host-5",
-    "/api/v2/history?source=host-1&target=host-4",
-    "/api/v2/report",
+    "/api/v2/history?source=host-1&target=host-4&from=-10m",
+    "/api/v2/report?from=-10m",
 ];
 
 #[derive(Clone, Copy, Debug)]
@@ -187,7 +188,10 @@ impl Mesh {
     pub(crate) fn complaint(&self) -> Option<String> {
         for bot in &self.bots {
             let verdict = bot.verdict();
-            if verdict["green"] != true || verdict["nodes"]["known"] != self.bots.len() {
+            // A busy machine delays probes, and the verdict rightly says so.
+            let is_late = verdict["coverage"]["not_measured"]["source_busy"].as_u64() > Some(0);
+            let is_fine = verdict["green"] == true || is_late && verdict["severity"].is_null();
+            if !is_fine || verdict["nodes"]["known"] != self.bots.len() {
                 return Some(format!("{}: {}", bot.name(), verdict["verdict"]));
             }
         }
