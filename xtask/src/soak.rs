@@ -31,7 +31,7 @@ fn real(root: &Path, time: &str, program: Option<PathBuf>) -> bool {
         return false;
     }
     println!("==> soak of {} for {time}", program.display());
-    let step = ["test", "-p", "canary-bot", "--test", "soak", "--", "--ignored", "--nocapture"];
+    let step = ["test", "-p", "canary-bot", "--test", "soak", "--", "--nocapture"];
     let mut test = command(root, &step);
     test.env("CANARY_SOAK_TIME", time).env("CANARY_SOAK_PROGRAM", program);
     test.status().is_ok_and(|status| status.success())

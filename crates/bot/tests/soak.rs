@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 use alerts::{Expected, Message};
 use mesh::{Fault, Mesh, Restart};
 use support::secs;
+use support::tools::skip;
 use usage::Usage;
 
 /// The first round fills caches and pools. Growth counts from its end.
@@ -38,9 +39,10 @@ const FAULTS: [Fault; 6] = [
 ];
 
 #[test]
-#[ignore = "it takes a long time: run `cargo xtask soak`"]
 fn a_mesh_does_not_grow_and_sends_the_right_alerts() {
-    let time = std::env::var("CANARY_SOAK_TIME").unwrap_or_else(|_| "1h".to_owned());
+    let Ok(time) = std::env::var("CANARY_SOAK_TIME") else {
+        return skip("this takes a long time: run `cargo xtask soak`");
+    };
     let time = humantime::parse_duration(&time).expect("a time such as 30m or 12h");
     let program = std::env::var_os("CANARY_SOAK_PROGRAM");
     let program = program.unwrap_or_else(|| env!("CARGO_BIN_EXE_canary-bot").into());

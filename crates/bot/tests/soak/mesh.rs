@@ -198,7 +198,7 @@ impl Mesh {
         (!all_know_all(&self.bots)).then(|| "a bot lists other nodes".to_owned())
     }
 
-    /// Waits until `done` returns true, but at most `limit`. Clients use the API meanwhile.
+    /// Waits until `done` returns true, but at most `limit`. Clients use the API until then.
     pub(crate) fn wait(&self, limit: Duration, done: impl Fn(&Self) -> bool) -> Option<Duration> {
         let is_over = &AtomicBool::new(false);
         std::thread::scope(|scope| {
