@@ -166,6 +166,10 @@ impl Soak {
         self.pass(MINUTE);
         let mut ended = std::mem::take(&mut self.mesh.messages);
 
+        if fault == Fault::Zones {
+            // The repair may come between the alerts of the two sides.
+            opened.extend(ended.extract_if(.., |message| message.kind == MessageKind::Opened));
+        }
         self.take_right(&mut opened, fault, MessageKind::Opened);
         if self.take_right(&mut ended, fault, MessageKind::Ended) == 0 {
             self.fail(&format!("lost alert: no end for {fault:?}"));
