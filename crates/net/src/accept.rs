@@ -466,7 +466,9 @@ impl Port {
                     return Ok(Either::Left(stream));
                 }
             }
-            let stream = TlsAcceptor::from(Arc::clone(&tls.config)).accept(stream).await?;
+            stream.holds_writes = true;
+            let mut stream = TlsAcceptor::from(Arc::clone(&tls.config)).accept(stream).await?;
+            stream.get_mut().0.holds_writes = false;
             Ok(Either::Right(Box::new(stream)))
         };
         let shaken = tokio::select! {

@@ -3,7 +3,7 @@
 //! The port checks the first bytes of a connection. If they are a complete known request, it
 //! answers them in one write. Otherwise, HTTP reads the same bytes again.
 
-use std::io;
+use std::io::{self, BufRead as _};
 use std::mem::MaybeUninit;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use crate::arrival::{self, Arrival};
-use crate::write_timeout::WriteTimeout;
+use crate::write_timeout::{WriteTimeout, send_last};
 
 /// Returns the response if the bytes are a complete known request, and `None` if HTTP has to read
 /// them. The client sends no further request, so the connection ends with the response. The other
@@ -133,27 +133,27 @@ async fn send_answer(stream: &mut Channel, answer: &[u8]) -> io::Result<()> {
     match stream {
         Either::Left(plain) => send_last(plain.stream(), answer),
         Either::Right(secured) => {
+            // It leaves when the connection is dropped.
+            secured.get_mut().0.holds_writes = true;
             secured.write_all(answer).await?;
             secured.flush().await
         }
     }
 }
 
-/// Sends bytes together with the end of the connection. The caller has to drop the connection
-/// afterwards. The socket's buffer always has room for so few bytes.
-fn send_last(stream: &impl AsFd, bytes: &[u8]) -> io::Result<()> {
-    #[cfg(target_os = "linux")]
-    let flags = rustix::net::SendFlags::MORE;
-    #[cfg(not(target_os = "linux"))]
-    let flags = rustix::net::SendFlags::empty();
-    rustix::net::send(stream, bytes, flags)?;
-    Ok(())
-}
-
 /// Reads the next data. Returns no bytes at the end of the stream. The buffer is on the stack, so a
 /// waiting connection does not hold one.
 async fn read_some(stream: &mut Channel) -> io::Result<Bytes> {
     std::future::poll_fn(|cx| {
+        // A request that came with the end of the handshake needs no read of the socket, which would
+        // send the ticket in a packet of its own.
+        if let Either::Right(secured) = stream
+            && let Ok(received @ [_, ..]) = secured.get_mut().1.reader().into_first_chunk()
+        {
+            let read = Bytes::copy_from_slice(&received[..received.len().min(SHORTCUT_BYTES_MAX)]);
+            secured.get_mut().1.reader().consume(read.len());
+            return Poll::Ready(Ok(read));
+        }
         let mut buffer = [MaybeUninit::uninit(); SHORTCUT_BYTES_MAX];
         let mut buffer = ReadBuf::uninit(&mut buffer);
         ready!(Pin::new(&mut *stream).poll_read(cx, &mut buffer))?;

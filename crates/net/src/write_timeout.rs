@@ -1,10 +1,12 @@
-//! A stream with a time limit for a peer that does not read.
+//! An accepted stream, with a time limit for a peer that does not read.
 
 use std::io;
+use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use bytes::{Buf as _, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep_until};
@@ -20,11 +22,29 @@ pub(crate) struct WriteTimeout {
     pub(crate) arrival: Arrival,
     timeout: Duration,
     stuck: Option<Pin<Box<Sleep>>>,
+    /// Whether data that is written waits for the next read. So the ticket at the end of a TLS
+    /// handshake can share a packet with the first response.
+    pub(crate) holds_writes: bool,
+    held: BytesMut,
 }
 
 impl WriteTimeout {
     pub(crate) fn new(stream: TcpStream, timeout: Duration) -> Self {
-        Self { stream, arrival: Arrival::default(), timeout, stuck: None }
+        let (arrival, held) = Default::default();
+        Self { stream, arrival, timeout, stuck: None, holds_writes: false, held }
+    }
+
+    fn poll_send_held(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.held.is_empty() {
+            let progress = Pin::new(&mut self.stream).poll_write(cx, &self.held);
+            match ready!(self.check_progress(cx, progress))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                sent => self.held.advance(sent),
+            }
+        }
+        // A connection that stays open needs no buffer.
+        self.held = BytesMut::new();
+        Poll::Ready(Ok(()))
     }
 
     pub(crate) fn stream(&self) -> &TcpStream {
@@ -48,12 +68,35 @@ impl WriteTimeout {
     }
 }
 
+impl Drop for WriteTimeout {
+    /// Sends the last response, or the reason why a handshake failed.
+    fn drop(&mut self) {
+        if !self.held.is_empty() {
+            let _ = send_last(&self.stream, &self.held);
+            // Closing a socket with unread data would discard these bytes.
+            let _ = rustix::net::shutdown(&self.stream, rustix::net::Shutdown::Write);
+        }
+    }
+}
+
+/// Sends bytes together with the end of the connection. The caller has to drop the connection
+/// afterwards. The socket's buffer always has room for so few bytes.
+pub(crate) fn send_last(stream: &impl AsFd, bytes: &[u8]) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    let flags = rustix::net::SendFlags::MORE | rustix::net::SendFlags::NOSIGNAL;
+    #[cfg(not(target_os = "linux"))]
+    let flags = rustix::net::SendFlags::empty();
+    rustix::net::send(stream, bytes, flags)?;
+    Ok(())
+}
+
 impl AsyncRead for WriteTimeout {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        ready!(self.poll_send_held(cx))?;
         self.arrival = ready!(arrival::poll_read(&self.stream, cx, buf))?;
         Poll::Ready(Ok(()))
     }
@@ -61,12 +104,11 @@ impl AsyncRead for WriteTimeout {
 
 impl AsyncWrite for WriteTimeout {
     fn poll_write(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let progress = Pin::new(&mut self.stream).poll_write(cx, buf);
-        self.check_progress(cx, progress)
+        self.poll_write_vectored(cx, &[io::IoSlice::new(buf)])
     }
 
     fn poll_write_vectored(
@@ -74,6 +116,12 @@ impl AsyncWrite for WriteTimeout {
         cx: &mut Context<'_>,
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        if self.holds_writes {
+            let before = self.held.len();
+            bufs.iter().for_each(|buf| self.held.extend_from_slice(buf));
+            return Poll::Ready(Ok(self.held.len() - before));
+        }
+        ready!(self.poll_send_held(cx))?;
         let progress = Pin::new(&mut self.stream).poll_write_vectored(cx, bufs);
         self.check_progress(cx, progress)
     }
@@ -83,11 +131,11 @@ impl AsyncWrite for WriteTimeout {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let progress = Pin::new(&mut self.stream).poll_flush(cx);
-        self.check_progress(cx, progress)
+        if self.holds_writes { Poll::Ready(Ok(())) } else { self.poll_send_held(cx) }
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_send_held(cx))?;
         Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }

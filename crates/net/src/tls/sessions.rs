@@ -18,7 +18,7 @@ use super::Validity;
 
 /// Most sessions that a mesh port keeps, and most targets whose sessions a client keeps. This is
 /// twice the size of the largest supported mesh. At the limit, a client drops all of them.
-const SESSIONS_MAX: usize = 4096;
+const SESSIONS_MAX: usize = 10_000;
 /// Largest session that a mesh port keeps, in bytes. A session contains the client's certificates,
 /// and normally has 1.5 kB. A client with a larger one needs a full handshake every time.
 const SESSION_BYTES_MAX: usize = 8 * 1024;
