@@ -234,7 +234,7 @@ macro_rules! settings {
 settings! {
     /// How often each pair is measured while the budget allows it. Shorter finds faults sooner and
     /// costs probes.
-    probe_interval: Time, "probe-interval" = "3s" in "100ms"..="24h", "How often to measure each pair. The rate limit can make this interval longer";
+    probe_interval: Time, "probe-interval" = "3s" in "100ms"..="24h", "How often to measure each pair. The rate limit can make this interval longer. So does a calm mesh of more than 50 hosts, unless this or the rate is given";
     /// No probe outlives this, and no reported latency is above it.
     probe_timeout: Time, "probe-timeout" = "3s" in "100ms"..="60s", "Time after which an unanswered probe has failed";
     /// Probes per second of this bot, at most. It bounds the cost in a large mesh by stretching the

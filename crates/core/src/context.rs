@@ -6,6 +6,7 @@
 //! and decides what follows.
 
 mod calls;
+pub(crate) mod calm_mesh;
 pub(crate) mod counters;
 mod deadlines;
 mod dial_limiter;
@@ -29,6 +30,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use tracing::{debug, info};
 
+use self::calm_mesh::CalmMesh;
 use self::deadlines::Deadlines;
 use self::dial_limiter::DialLimiter;
 use self::log::Log;
@@ -130,6 +132,8 @@ pub(crate) struct Context {
     pub(crate) local_health: LocalHealth,
     /// Whether this host keeps up with its probes.
     pub(crate) load: Load,
+    /// Whether the mesh is large and has no sign of trouble.
+    pub(crate) calm_mesh: CalmMesh,
     /// How many requests this bot may send.
     pub(crate) budget: Budget,
     /// How many requests to join it may send. Silent targets must not delay gossip.
@@ -155,12 +159,14 @@ impl Context {
     pub(crate) fn new(config: Config, rng: Rng, me: Arc<Record>, now: Now) -> Self {
         let local_health = LocalHealth::new(now.time);
         let moment = local_health.moment(now);
+        let calm_mesh = CalmMesh::new(&config, me.instance, now.time);
         Self {
             now: moment,
             rng,
             members: Members::new(me, moment),
             local_health,
             load: Load::default(),
+            calm_mesh,
             budget: Budget::default(),
             joins: Budget::default(),
             dial_limiter: DialLimiter::new(now.time),
@@ -271,12 +277,17 @@ impl Context {
 /// Intervals.
 impl Context {
     /// Interval at which each pair is measured. It is the configured interval, or longer if the
-    /// probe budget or this host does not allow that.
+    /// probe budget or this host does not allow that, or if a large mesh is calm.
     pub(crate) fn pair_interval(&self) -> Duration {
+        self.full_interval().max(self.calm_mesh.interval())
+    }
+
+    /// The same in a mesh that is not calm.
+    pub(crate) fn full_interval(&self) -> Duration {
         self.load.stretched(self.planned_interval())
     }
 
-    /// The same for a host that is not overloaded.
+    /// The same for a host that is not overloaded, either.
     pub(crate) fn planned_interval(&self) -> Duration {
         self.within_budget(self.config.probe_interval)
     }

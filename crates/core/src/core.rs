@@ -5,6 +5,7 @@
 //! [`Fact`], [`Core::follow`] tells the others. So this file and its folder are the only place that
 //! connects them.
 
+mod calm_mesh;
 mod exchange;
 pub(crate) mod freshness;
 mod housekeeping;
@@ -412,7 +413,7 @@ impl Core {
     }
 
     /// Interval at which each pair is measured. It is the configured interval, or longer if the
-    /// probe budget or this host does not allow that.
+    /// probe budget or this host does not allow that, or if a large mesh is calm.
     pub fn pair_interval(&self) -> Duration {
         self.cx.pair_interval()
     }
@@ -511,9 +512,13 @@ impl Core {
         let Some(published) = publisher.publish(&not_expected, share, cx) else {
             return;
         };
+        let is_frame = published.row.patches().is_empty();
         gossip.rows.publish(published.row);
         if let Some(since) = published.push_since {
             gossip.spread_own_row(since, cx);
+        }
+        if is_frame {
+            gossip.send_frame_to_zones(cx);
         }
     }
 
@@ -548,6 +553,9 @@ impl Core {
     }
 
     fn follow_fact(&mut self, fact: Fact) {
+        if matches!(fact, Fact::LivenessChanged(_, StatusChange::Suspected | StatusChange::Died)) {
+            self.end_calm();
+        }
         let Self { cx, membership, detector, schedule, publisher, gossip, tracer, ecmp, .. } = self;
         if matches!(fact, Fact::LivenessChanged(..)) {
             gossip.calm.disturb(cx.now.time);

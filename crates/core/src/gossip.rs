@@ -13,6 +13,7 @@ mod neighbours;
 pub(crate) mod replication;
 mod uneven;
 mod watchers;
+mod zones;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -21,6 +22,7 @@ use std::time::Duration;
 use self::broadcasts::{Broadcast, CREDIT_MIN, Waiting};
 use self::calm::Calm;
 use self::neighbours::Neighbours;
+use self::zones::Zones;
 use crate::config::Config;
 use crate::context::counters::Refusal;
 use crate::context::member::Member;
@@ -50,6 +52,7 @@ pub(crate) struct Gossip {
     pub(crate) rows: Replication,
     /// Whether fewer digests are enough.
     pub(crate) calm: Calm,
+    pub(crate) zones: Zones,
     rate: Bucket,
     /// The share of `rate` for rows in answers.
     answers: Bucket,
@@ -87,6 +90,7 @@ impl Gossip {
         Self {
             rows: Replication::new(config.retain_samples),
             calm: Calm::new(now),
+            zones: Zones::default(),
             rate: Bucket::new(share(1.0), now),
             answers: Bucket::new(share(ANSWERS_RATE_SHARE), now),
             own: Bucket::new(share(1.0 - ANSWERS_RATE_SHARE), now),
@@ -167,7 +171,8 @@ impl Gossip {
         let fit = |member: &Member| {
             member.can_gossip && !member.is_crowded && !member.is_spared(cx.now.time)
         };
-        self.neighbours.among(cx.members.partners(fit), &cx.members)
+        let (near, far) = self.zones.near_and_far(cx.members.partners(fit), &cx.members);
+        self.neighbours.among(near, far, &cx.members)
     }
 
     fn next_partner(&mut self, cx: &mut Context) -> Option<Slot> {

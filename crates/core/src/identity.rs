@@ -284,6 +284,9 @@ impl Labels {
     }
 }
 
+/// The label of a node's zone.
+pub const ZONE: &str = "zone";
+
 impl fmt::Display for Labels {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, (key, value)) in self.iter().enumerate() {

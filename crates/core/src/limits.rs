@@ -375,6 +375,21 @@ pub const LEAVE_PEERS: usize = 12;
 /// Most partners with which a bot gossips at a time. At two exchanges a second it calls each of
 /// them every 20 s, so their connections stay open.
 pub const NEIGHBOURS_MAX: usize = 40;
+/// How many of them are in other zones, if the own zone is large. A push to three then still leaves
+/// the zone more often than not.
+pub(crate) const FAR_NEIGHBOURS: usize = 10;
+/// A zone with fewer nodes gets its rows from any bot, because one dead node would delay many.
+pub(crate) const ZONE_NODES_MIN: usize = 8;
+/// A bot sends its row to at most about so many zones. Smaller ones get it from any bot.
+pub(crate) const ZONES_MAX: usize = 16;
+/// From this number of pairs on, a calm bot sends no more probes than for so many.
+pub(crate) const CALM_PAIRS: usize = 50;
+/// The longest pair interval that a calm mesh chooses. A single broken path is then named within
+/// 90 s, and each minute of the history has a result.
+pub(crate) const CALM_INTERVAL_MAX: Duration = Duration::from_secs(50);
+/// How long all pairs have the full rate after a sign of trouble. A loss takes about as long to
+/// become an incident.
+pub(crate) const TROUBLE_LASTS: Duration = Duration::from_secs(120);
 /// With at least this many partners, the regular exchanges of one interval follow each other at
 /// once. Each node then still gets several exchanges and probes a second, from different bots.
 pub(crate) const EXCHANGES_TOGETHER_FROM: usize = 16;

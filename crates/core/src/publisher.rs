@@ -259,7 +259,7 @@ impl Publisher {
     /// Interval at which the whole row is published. It is the configured interval, or longer if
     /// the pair interval is longer or the gossip rate does not allow that.
     pub(crate) fn interval(&self, cx: &Context) -> Duration {
-        self.interval_with(cx.pair_interval(), cx)
+        self.interval_with(cx.full_interval(), cx)
     }
 
     fn interval_with(&self, pair_interval: Duration, cx: &Context) -> Duration {
@@ -277,7 +277,7 @@ impl Publisher {
     /// When the next regular frame is due, if the mesh does not change.
     fn frame_due(&self, cx: &Context) -> Time {
         // An overload delays only the frames after the one that tells other bots of it.
-        let pair_interval = cx.pair_interval().min(self.framed_interval).max(cx.planned_interval());
+        let pair_interval = cx.full_interval().min(self.framed_interval).max(cx.planned_interval());
         self.framed_at + self.interval_with(pair_interval, cx).mul_f64(self.turn)
     }
 
@@ -585,7 +585,7 @@ impl Publisher {
         } else {
             0.5 + cx.rng.f64()
         };
-        self.framed_interval = cx.pair_interval();
+        self.framed_interval = cx.full_interval();
         self.framed_at = now.time;
         self.published_at = now.time;
         self.changed.clear();

@@ -29,9 +29,9 @@ pub use self::entry::{
 use self::entry::{CONNECTIONS_MAX, PAUSES_MAX};
 use self::held::Held;
 pub use self::ladder::SILENCE_MAX;
-pub use self::peers::ZONE;
 use crate::core::Snapshot;
 use crate::identity::Target;
+pub use crate::identity::ZONE;
 use crate::util::time::{Now, Time};
 
 /// A tick that comes this much too late is a sign of overload.

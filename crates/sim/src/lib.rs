@@ -27,5 +27,5 @@ pub mod table;
 
 pub use world::{
     Clock, Effect, HostId, Impairment, Line, Link, OldBot, OneWay, PARALLEL_LINKS, REORDERED_BY,
-    Release, Router, Routers, SPIKES_SHARE, Starvation, Wire, World, target_of,
+    Release, Router, Routers, SPIKES_SHARE, Starvation, Traffic, Wire, World, target_of,
 };

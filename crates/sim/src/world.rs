@@ -14,6 +14,7 @@ mod reach;
 mod release;
 mod route;
 mod service_check;
+mod traffic;
 mod uplink;
 
 use std::cmp::Reverse;
@@ -38,6 +39,7 @@ use input::Input;
 pub use old_bots::OldBot;
 pub use release::Release;
 pub use route::{PARALLEL_LINKS, Router, Routers, Wire};
+pub use traffic::Traffic;
 pub use uplink::Line;
 
 /// The world begins this long after the origin of its clock. This is longer than any retention.
@@ -134,6 +136,8 @@ pub struct World {
     services: service_check::Services,
     /// `None` if the bots have no pulse.
     pulses: Option<pulse::Pulses>,
+    /// `None` unless the traffic between zones is counted.
+    traffic: Option<traffic::Counter>,
     fingerprint: Fingerprint,
     /// The hash of the outputs of all cores; `None` unless it is wanted, because it costs more than
     /// everything else.
@@ -171,6 +175,7 @@ impl World {
             services: service_check::Services::default(),
             fingerprint: Fingerprint::default(),
             pulses: None,
+            traffic: None,
             outputs: None,
         }
     }

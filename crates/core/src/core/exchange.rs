@@ -21,7 +21,22 @@ use crate::measure::schedule::TurnReason;
 use crate::membership::RecordSource;
 use crate::message::digest::{Entry, Line, Lines};
 use crate::message::{Exchange, Heard, InstanceRange, Response, RowNews};
+use crate::row::Row;
 use crate::row::cell::Failure;
+
+/// The sender of a message, as far as it decides which rows are exchanged.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
+struct Sender {
+    /// Its message is a digest.
+    is_digest: bool,
+    /// The digests of this bot bring its rows without a request.
+    comes_by_itself: bool,
+    /// It gets new frames from its own zone, and this bot is in another one.
+    has_nearer_source: bool,
+    /// This bot gets new frames from its own zone, and the sender is in another one.
+    is_far: bool,
+}
 
 impl Core {
     pub(super) fn handle_exchange(&mut self, id: RequestId, exchange: Exchange) {
@@ -225,12 +240,19 @@ impl Core {
         // This bot's own digests bring rows only from the nodes that it calls regularly.
         let comes_by_itself = self.cx.members.get(from).is_some_and(|member| member.is_dialled)
             && !self.cx.members.me().is_crowded;
+        let zones = &self.gossip.zones;
+        let sender = Sender {
+            is_digest,
+            comes_by_itself,
+            has_nearer_source: zones.has_nearer_source(from, ME, &self.cx),
+            is_far: zones.has_nearer_source(ME, from, &self.cx),
+        };
         // An honest digest is sorted already.
         let mut entries = exchange.entries;
         entries.truncate(ENTRIES_ACCEPTED_MAX);
         entries.sort_unstable_by_key(|entry| entry.instance);
         for (entry, slot) in self.cx.members.resolve(&entries) {
-            self.compare(entry, slot, is_digest, comes_by_itself, &mut reaction);
+            self.compare(entry, slot, sender, &mut reaction);
             self.follow_facts();
         }
         if is_digest && !list.is_empty() {
@@ -295,6 +317,7 @@ impl Core {
         let now = self.cx.now.time;
         if news.patches.iter().any(|patch| patch.is_urgent()) {
             self.gossip.calm.disturb(now);
+            self.end_calm();
         }
         match self.gossip.rows.receive_row(news, &self.cx.members, now) {
             Ok(Received { push_since, tells_of_large_lost }) => {
@@ -320,10 +343,10 @@ impl Core {
         &mut self,
         &Entry { instance, line }: &Entry,
         slot: Option<Slot>,
-        digest: bool,
-        comes_by_itself: bool,
+        sender: Sender,
         reaction: &mut Reaction,
     ) {
+        let digest = sender.is_digest;
         let Self { cx, membership, publisher, gossip, .. } = self;
         let Some(slot) = slot else {
             match cx.members.formerly(instance) {
@@ -370,9 +393,17 @@ impl Core {
         if !digest && line.version == 0 {
             return;
         }
-        let refresh = || match comes_by_itself {
-            true => publisher.interval(cx).mul_f64(if gossip.calm.holds(cx) { 2.0 } else { 1.5 }),
+        let refresh = || match sender.comes_by_itself {
+            true if sender.is_far || gossip.calm.holds(cx) => publisher.interval(cx) * 2,
+            true => publisher.interval(cx).mul_f64(1.5),
             false => Duration::ZERO,
+        };
+        let is_on_its_way = || {
+            let has_state = line.version >= changed;
+            let is_next = |row: &Arc<Row>| row.frame().version() == line.version + 1;
+            let is_young = |row: &Arc<Row>| row.frame_age(cx.now.time) < publisher.interval(cx);
+            let row = gossip.rows.row(slot).filter(|_| line.version > 0);
+            has_state && row.is_some_and(|row| is_next(row) && is_young(row))
         };
         match gossip.rows.compare(slot, line, digest, refresh, cx.now.time) {
             Outdated::Ours(held)
@@ -383,6 +414,7 @@ impl Core {
                 reaction.answer.wants_rows.push((instance, held));
                 gossip.rows.record_request(slot, line.version, cx.now.time);
             }
+            Outdated::Theirs if sender.has_nearer_source && is_on_its_way() => {}
             Outdated::Theirs => reaction.lacks(slot, line.version),
             Outdated::Ours(_) | Outdated::Neither => {}
         }

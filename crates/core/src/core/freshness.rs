@@ -137,7 +137,11 @@ impl Snapshot {
         let interval = match target {
             // A node outside gossip may be measured less often than others.
             Some(target) if !target.takes_part => target.interval,
-            _ => self.planned_interval,
+            _ => {
+                // A row may be from a time in which the mesh was calm.
+                let calm = self.own_row.as_ref().and_then(|row| row.calm_entry());
+                self.planned_interval.max(calm.map_or(Duration::ZERO, |calm| calm.interval))
+            }
         };
         interval * TURNS + TURN_MARGIN
     }

@@ -119,6 +119,9 @@ impl Core {
                         detector.attempt_failed(slot, failure, cx);
                         confirm_death(slot, probing.ordered_at, cx);
                     }
+                    if probing.purpose == Purpose::Schedule {
+                        self.watch_for_trouble(slot, recorded.flaw, recorded.urgency);
+                    }
                 }
             }
             Purpose::Evidence | Purpose::Largest => {}

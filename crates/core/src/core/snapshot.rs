@@ -261,7 +261,7 @@ impl Core {
             expected: member.liveness.status() != Status::Left
                 && !self.membership.is_unlisted(slot),
             pair: Arc::clone(&member.pair),
-            interval: self.cx.probe_interval(member),
+            interval: self.cx.probe_interval(member).max(self.achieved_interval()),
             takes_part: member.can_gossip,
             results_valid_for: self.cx.members.results_valid_for(member),
             reports_missing: self.membership.reports_missing(slot),
@@ -271,6 +271,11 @@ impl Core {
             row_holds,
             row_is_of_before: rows.is_of_before(slot),
         }
+    }
+
+    /// How old results may be because the mesh is calm, or was calm a moment ago.
+    fn achieved_interval(&self) -> Duration {
+        self.cx.calm_mesh.achieved_interval(self.cx.now.time)
     }
 
     /// An immutable view of the whole state.
@@ -295,8 +300,8 @@ impl Core {
             ended: membership.ended(),
             join_problems: membership.join_problems(),
             join_failures: membership.join_failures(),
-            pair_interval: self.pair_interval(),
-            planned_interval: cx.planned_interval(),
+            pair_interval: self.pair_interval().max(self.achieved_interval()),
+            planned_interval: cx.planned_interval().max(self.achieved_interval()),
             publish_interval: self.publish_interval().max(self.gossip.relay_time(cx)),
             refusals: cx.journal.refusals(),
             schedule_delay: self.schedule.delay(),

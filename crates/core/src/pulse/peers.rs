@@ -6,13 +6,11 @@
 use super::dial::Peer;
 use super::entry::Hindrance;
 use crate::core::{MemberView, Snapshot};
-use crate::identity::{Record, Target};
+use crate::identity::{Record, Target, ZONE};
 use crate::pair::series::Attempt;
 use crate::row::entries::Topic;
 use crate::util::hash::stable_hash;
 
-/// The label of a node's zone.
-pub const ZONE: &str = "zone";
 /// The usual number of peers. A quorum and another zone may need a fourth.
 const PEERS: usize = 3;
 /// A peer of another zone is among so many next nodes. Otherwise all bots of a large zone would

@@ -39,6 +39,8 @@ pub enum Topic {
     PingLoss,
     /// The further networks in which the source takes part.
     Networks,
+    /// The source takes part in a large mesh that may be calm. The core reads this entry itself.
+    Calm,
 }
 
 /// The packed data of one topic.
@@ -53,6 +55,23 @@ impl RowEntry {
     /// `None` if the data is longer than [`ENTRY_BYTES_MAX`]. Empty data removes the topic.
     pub fn new(topic: Topic, packed: Vec<u8>) -> Option<Self> {
         (packed.len() <= ENTRY_BYTES_MAX).then(|| Self { topic, packed: packed.into() })
+    }
+}
+
+/// The entry of [`Topic::Calm`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CalmEntry {
+    pub(crate) has_fixed_rate: bool,
+    /// The longer pair interval, while rows that were measured with it may still be in use.
+    /// Otherwise zero.
+    pub(crate) interval: Duration,
+}
+
+impl CalmEntry {
+    /// `None` removes the entry.
+    pub(crate) fn pack(entry: Option<Self>) -> RowEntry {
+        let bytes = |entry: Self| vec![entry.has_fixed_rate.into(), entry.interval.as_secs() as u8];
+        RowEntry { topic: Topic::Calm, packed: entry.map(bytes).unwrap_or_default().into() }
     }
 }
 
@@ -93,6 +112,14 @@ impl Frame {
 }
 
 impl Row {
+    /// `None` if the source does not take part in a calm mesh.
+    pub(crate) fn calm_entry(&self) -> Option<CalmEntry> {
+        let (packed, _) = self.entry(Topic::Calm, Time::ZERO)?;
+        let [flags, seconds, ..] = *packed else { return None };
+        let interval = Duration::from_secs(seconds.into());
+        Some(CalmEntry { has_fixed_rate: flags & 1 == 1, interval })
+    }
+
     /// The data of a topic, and how long before `now` its source gave it. This age does not depend
     /// on wall clocks.
     #[doc(hidden)]

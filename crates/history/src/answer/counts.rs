@@ -9,7 +9,7 @@ use canary_insight::recorded::{Weight, weigh};
 use super::record::{Answer, Fault, History, Question};
 use crate::minute::Minute;
 use crate::sample::{PACKETS, Sample};
-use crate::seconds::minutes;
+use crate::seconds::{Seconds, minutes};
 
 /// The share of a normal distribution below this value is 95 %.
 const NORMAL_95: f64 = 1.645;
@@ -35,10 +35,14 @@ impl Noticeable {
             [_, inner @ .., _] if !inner.is_empty() => inner.iter().min(),
             all => all.iter().min(),
         }?;
+        // The pace may have changed after the first minute, or before the last one.
+        let samples = history.samples.range(minutes.clone()).map(|(_, sample)| sample);
+        let whole = samples.filter(|of| of.attempts > 0 && of.unmeasured == Seconds::NONE);
+        let fewest = whole.map(|sample| sample.attempts).fold(*fewest, u16::min);
         let attempts: f64 = counts.iter().map(|attempts| f64::from(*attempts)).sum();
         // A pair may be measured less than once a minute.
         let known = history.samples.range(minutes.clone()).count() as f64;
-        let interval = Duration::from_secs(60).div_f64(f64::from(*fewest).min(attempts / known));
+        let interval = Duration::from_secs(60).div_f64(f64::from(fewest).min(attempts / known));
         let usual = usual_loss(minutes, history);
         let is_noticed = |lost: &f64| weigh(*lost, attempts, usual, 1.0) > Weight::Chance;
         let fault = (1..attempts as u32).map(f64::from).find(is_noticed).unwrap_or(attempts);

@@ -124,6 +124,7 @@ impl World {
         let now = self.now;
         let used = self.hosts[from.0].connections.insert(to, now);
         if used.is_none_or(|used| now.since(used) > IDLE_MAX) {
+            self.count_traffic(from, Some(to), |traffic| traffic.connections += 1);
             self.spend(from, CONNECTION);
             self.spend(to, CONNECTION);
         }

@@ -136,6 +136,7 @@ impl World {
         let timeout = self.config.probe_timeout;
         let to = self.listening.get(target).copied();
         self.count_dropped(from, to);
+        self.count_traffic(from, to, |traffic| traffic.probes += 1);
         if packets == Packets::Largest {
             let found = to.and_then(|to| self.size_limit(from, to));
             let detail = found.map(|bytes_max| FailureDetail::LargeLost(Some(bytes_max)));
@@ -274,8 +275,11 @@ impl World {
         self.count_dropped(from, to.filter(|_| !matches!(request, Request::Join(_))));
         let old_bot = to.filter(|to| self.hosts[to.0].old_bot.is_some());
         if let Request::Exchange(exchange) = &request {
-            self.hosts[from.0].gossip_sent += exchange.packed_len() as u64;
+            let bytes = exchange.packed_len() as u64;
+            self.hosts[from.0].gossip_sent += bytes;
+            self.count_traffic(from, to, |traffic| traffic.gossip_bytes += bytes);
         }
+        self.count_traffic(from, to, |traffic| traffic.calls += 1);
         let request = match (request, to) {
             (Request::Exchange(exchange), Some(to)) => {
                 Request::Exchange(self.translated(from, to, exchange))
@@ -342,7 +346,9 @@ impl World {
                 return;
             }
             Response::Exchange(exchange) => {
-                self.hosts[from.0].gossip_sent += exchange.packed_len() as u64;
+                let bytes = exchange.packed_len() as u64;
+                self.hosts[from.0].gossip_sent += bytes;
+                self.count_traffic(from, Some(caller), |traffic| traffic.gossip_bytes += bytes);
                 Response::Exchange(self.translated(from, caller, exchange))
             }
             response => response,

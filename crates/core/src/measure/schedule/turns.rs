@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{DISCARDED_IN_A_ROW_MAX, Schedule};
+use super::{DISCARDED_IN_A_ROW_MAX, ProbeBatch, Schedule};
 use crate::context::members::Slot;
 use crate::context::{Context, SHORTEST_TURN};
 use crate::limits::ARRIVAL_SPREAD_PER_NODE;
@@ -154,6 +154,18 @@ impl Schedule {
         let has_earlier_turn = cx.deadlines.turns.at(pair.slot).is_some_and(|at| at < turn);
         self.turns.get_mut(pair.slot).in_step = has_earlier_turn;
         cx.deadlines.turns.set_earlier(pair.slot, turn);
+    }
+
+    /// Multiplies the time until each turn by `factor`, so that the turns stay in their order, and
+    /// evenly spread over a new interval.
+    pub(crate) fn stretch(&mut self, factor: f64, cx: &mut Context) {
+        let now = cx.now.time;
+        for slot in cx.members.other_slots() {
+            if let Some(turn) = cx.deadlines.turns.at(slot) {
+                cx.deadlines.turns.set(slot, now + turn.since(now).mul_f64(factor));
+            }
+        }
+        self.batch = ProbeBatch::default();
     }
 
     /// Applies a shorter pair interval. Pairs that would wait longer get a turn within the new
