@@ -124,6 +124,8 @@ podAnnotations: {}
 # Labels of the pods. sidecar.istio.io/inject is "false" (if it is no annotation either), and istio.io/dataplane-mode none, if
 # they are not among them.
 podLabels: {}
+# Keep the id 65532 on OpenShift, too. `helm upgrade` sees by itself that a release runs with it, but Argo CD does not.
+keepUserId: false
 # Security context of the pods. On OpenShift the id 65532 is left out, because the platform assigns one.
 podSecurityContext:
   runAsNonRoot: true

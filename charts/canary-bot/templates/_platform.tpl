@@ -19,7 +19,7 @@ requiredDuringSchedulingIgnoredDuringExecution:
 {{/* The security context of the pods. OpenShift assigns the ids, unless it has admitted pods of this release with their own. */}}
 {{- define "canary-bot.podSecurityContext" -}}
 {{- $security := deepCopy (default dict .Values.podSecurityContext) }}
-{{- if include "canary-bot.isOpenShift" . }}
+{{- if and (include "canary-bot.isOpenShift" .) (not .Values.keepUserId) }}
 {{- $running := lookup "apps/v1" (include "canary-bot.kind" .) .Release.Namespace (include "canary-bot.fullname" .) }}
 {{- $hasPods := or (dig "status" "currentNumberScheduled" 0 $running) (dig "status" "replicas" 0 $running) }}
 {{- range $key := list "runAsUser" "runAsGroup" "fsGroup" }}

@@ -145,7 +145,8 @@ impl Clusters {
     pub(crate) fn excuses_dead_nodes(&self, snapshot: &Snapshot) -> bool {
         let mut dead = snapshot.nodes().filter(|node| node.status == Status::Dead).peekable();
         dead.peek().is_some()
-            && dead.all(|node| self.phase(&node.record.name).is_some_and(Phase::is_planned))
+            && dead
+                .all(|node| self.phase(&node.record.name, snapshot).is_some_and(Phase::is_planned))
     }
 
     /// The verdict if a node has no bot, or if that is not known yet.
@@ -184,13 +185,17 @@ impl Clusters {
     }
 
     /// The phase of a node that is considered to have no bot.
-    fn phase(&self, node: &NodeName) -> Option<Phase> {
+    fn phase(&self, node: &NodeName, snapshot: &Snapshot) -> Option<Phase> {
         if let Some(listed) = self.listed(node) {
             return Some(listed.missing.phase);
         }
-        // A census is sorted by phase, so the nodes that it only counts are like its last one.
-        let cut = self.censuses().filter(|census| census.lacking > census.missing.len());
-        cut.filter_map(|census| Some(census.missing.last()?.phase)).find(|last| last.is_planned())
+        // A census is sorted by phase, so the nodes that it only counts are like its last one. With
+        // several clusters, the census of a node is not known.
+        let is_lost = snapshot.member(node).is_none_or(|bot| !bot.status.is_present());
+        let [only] = &self.censuses[..] else { return None };
+        let is_counted = is_lost && only.census.lacking > only.census.missing.len();
+        let last = only.census.missing.last()?.phase;
+        (is_counted && last.is_planned()).then_some(last)
     }
 
     fn listed(&self, node: &NodeName) -> Option<ListedNode<'_>> {

@@ -90,7 +90,7 @@ impl Clusters {
         let lost = lost_nodes(finding);
         let is_expected = |node| self.is_expected(node, outage.found_for, snapshot);
         if !lost.is_empty() && !lost.iter().any(is_expected) {
-            if lost.iter().all(|node| self.phase(node) == Some(Phase::Delayed)) {
+            if lost.iter().all(|node| self.phase(node, snapshot) == Some(Phase::Delayed)) {
                 finding.severity = Severity::Warning;
             } else {
                 finding.hold(Hold::NodeMayBeRemoved);
@@ -109,7 +109,7 @@ impl Clusters {
 
     /// Whether the cluster still expects a node that has been unreachable for this long.
     fn is_expected(&self, node: &NodeName, unreachable_for: Duration, snapshot: &Snapshot) -> bool {
-        if let Some(phase) = self.phase(node) {
+        if let Some(phase) = self.phase(node, snapshot) {
             return !phase.is_planned();
         }
         let is_dead = snapshot.member(node).is_some_and(|node| !node.status.is_present());

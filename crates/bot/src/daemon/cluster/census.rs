@@ -23,6 +23,9 @@ const GRACE_EXCUSED: Duration = Duration::from_secs(600);
 const FIRST_POD_WITHIN: Duration = Duration::from_secs(600);
 /// The reason of the Event, and of a pod, while kubelet pulls an image.
 pub(super) const PULLING: &str = "Pulling";
+/// The reasons of a pod that waiting does not mend.
+const LASTING_MISTAKES: [&str; 3] =
+    ["InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError"];
 
 /// Whether this bot is one of those that ask, among these other bots of its DaemonSet.
 pub(super) fn asks<'a>(me: &NodeName, others: impl Iterator<Item = &'a NodeName>) -> bool {
@@ -69,12 +72,18 @@ impl Node {
         }
     }
 
+    /// The same node if its stop was not announced.
+    pub(super) fn failed(self) -> Self {
+        Self { is_leaving: false, is_changing: false, ..self }
+    }
+
     /// Whether Kubernetes is still installing the bot. On a node that has had one, a pod that does
     /// not start is a fault, unless it waits for its image.
     fn is_installing(&self, pod: &Pod, now: Wall) -> bool {
         let pod_created = pod.created.unwrap_or(now);
         let is_first_pod = self.created.is_some_and(|at| pod_created.since(at) < FIRST_POD_WITHIN);
         pod.state == State::Pending
+            && !LASTING_MISTAKES.contains(&pod.reason.as_str())
             && (self.is_ready || self.is_starting)
             && (pod.reason == PULLING || is_first_pod && !self.has_had_bot)
     }

@@ -311,6 +311,23 @@ async fn start(name: &str) -> Bot {
 }
 
 #[tokio::test]
+async fn a_stopped_node_is_still_expected_if_its_bot_died_without_a_goodbye() {
+    let stopped = "node.cloudprovider.kubernetes.io/shutdown";
+    let nodes = [node("n1", "True", ""), node("n2", "Unknown", stopped)];
+    let lists = json!({"nodes": nodes, "pods": [], "events": []});
+    let (bot, platform) = (start("n1").await, Sender::default());
+    let seed = bot.address().to_string().parse().unwrap();
+    let other = Bot::builder("n2".parse().unwrap()).seed(seed).start().await.unwrap();
+    bot.wait_for(|now| now.present().count() == 1).await.unwrap();
+    drop(other);
+    bot.wait_for(|now| now.present().count() == 0).await.unwrap();
+    let counted = bot.wait_for(|now| own_entry(now).census.is_some());
+    let snapshot = until(counted, run_watch(&bot, "ca", &lists, &platform)).await.unwrap();
+    let census = own_entry(&snapshot).census.unwrap();
+    assert_eq!((census.expected, census.missing[0].phase), (2, Phase::Waiting));
+}
+
+#[tokio::test]
 async fn the_census_leaves_out_stopped_nodes_and_names_pulls_and_hidden_dns_pods() {
     let stopped = "node.cloudprovider.kubernetes.io/shutdown";
     let lists = json!({

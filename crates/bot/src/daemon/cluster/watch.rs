@@ -237,13 +237,19 @@ impl Watch {
                 size += 1;
                 let name: NodeName = node.metadata.name.parse().ok()?;
                 let is_meant = pods.is_some_and(|pods| pods.is_meant_for(&node));
-                let is_expected = is_meant && !node.is_stopped();
-                let seen =
-                    snapshot.member(&name).map(|bot| now.wall.back(now.time.since(bot.since)));
+                let bot = snapshot.member(&name);
+                // A cloud also reports a machine as stopped that has failed.
+                let has_failed =
+                    !node.is_leaving() && bot.is_some_and(|bot| bot.status == Status::Dead);
+                let is_stopped = node.is_stopped();
+                let is_expected = is_meant && (!is_stopped || has_failed);
+                let seen = bot.map(|bot| now.wall.back(now.time.since(bot.since)));
                 // A pod stays on a node that gets a taint.
                 let has_bot = has_bot(snapshot, &name)
                     && (name == snapshot.me.name || self.ours.contains(&name));
-                (is_expected || has_bot).then(|| (name, Node::of(&node, seen, now.wall)))
+                let node = Node::of(&node, seen, now.wall);
+                let node = if has_failed && is_stopped { node.failed() } else { node };
+                (is_expected || has_bot).then_some((name, node))
             };
             let nodes = self.api.list(("/api/v1/nodes", None), keep, |_| false).await?;
             self.size = size;
