@@ -25,6 +25,8 @@ pub(crate) struct PairMatrix {
     indices: BTreeMap<RosterId, Vec<Option<u32>>>,
     /// The role of each of `nodes`. Empty without rules.
     roles: Vec<Role>,
+    /// How long a success is valid between two nodes that take part in gossip.
+    valid_for: Duration,
 }
 
 /// How often this bot measures each pair. A pair skips its turn while its previous probe is still
@@ -173,7 +175,9 @@ impl PairMatrix {
             nodes.push(Node { member: None, row: RowState::Current });
         }
 
-        let mut matrix = Self { snapshot, nodes, indices: BTreeMap::new(), roles: Vec::new() };
+        let valid_for = snapshot.success_valid_for(None, None);
+        let (indices, roles) = Default::default();
+        let mut matrix = Self { snapshot, nodes, indices, roles, valid_for };
         matrix.indices = matrix.index_rosters();
         let rules = matrix.snapshot.rules();
         if !rules.is_empty() {
@@ -397,7 +401,10 @@ impl PairMatrix {
             State::Ok { total, request, jitter } => (Some(total), request, jitter),
         };
         let target = self.member(target);
-        let within = self.snapshot.success_valid_for(Some(publisher), target);
+        let within = match publisher.takes_part && target.is_none_or(|target| target.takes_part) {
+            true => self.valid_for,
+            false => self.snapshot.success_valid_for(Some(publisher), target),
+        };
         let is_present = target.is_none_or(|target| target.status.is_present());
         let of_cell = || unmeasured(latest, view.cell.age(), within, is_present);
         // Both times are by the clock of the source, so only their difference is used.

@@ -23,6 +23,9 @@ use support::puppet::{Message, Puppet, heard, packed_roster};
 use support::{Bot, Plan, full_matrix, get, own_address, plans, wait};
 
 const SECOND: Duration = Duration::from_secs(1);
+/// Hosts, percent of a core, and megabytes. The pulse takes another 0.2 % of a core.
+const BUDGETS: [(usize, f64, f64); 4] =
+    [(300, 1.3, 40.0), (1000, 2.8, 60.0), (2000, 2.8, 120.0), (5000, 4.8, 256.0)];
 
 fn main() -> ExitCode {
     let mut kept = true;
@@ -37,9 +40,7 @@ fn main() -> ExitCode {
         }
         return ExitCode::SUCCESS;
     }
-    for (hosts, cpu_max, resident_max_mb) in
-        [(200, 2.5, 40.0), (1000, 3.0, 60.0), (2000, 5.0, 120.0)]
-    {
+    for (hosts, cpu_max, resident_max_mb) in BUDGETS {
         kept &= full_matrix_of(hosts, cpu_max, resident_max_mb);
     }
     probes_per_core();
@@ -70,14 +71,20 @@ fn rest(duration: Duration) {
 /// Simulates `hosts - 1` hosts for one real bot until the bot has every pair, and then measures its
 /// resource usage. `cpu_max` is in percent of a core.
 fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
-    let plan = Plan { seeds: Vec::new(), ..plans(1).remove(0) };
+    let mut plan = Plan { seeds: Vec::new(), ..plans(1).remove(0) };
+    plan.add(&["--tls", "shared", "--mesh-token", peers::MESH_TOKEN]);
     let bot = plan.start();
     let mesh: SocketAddr = plan.target().parse().unwrap();
+    let pair_interval = || {
+        let state = get(bot.api(), "/api/v2/mesh").unwrap().body;
+        let state: serde_json::Value = serde_json::from_str(&state).unwrap();
+        Duration::from_secs_f64(state["pair_interval_seconds"].as_f64().unwrap())
+    };
     let peers = Peers::start(hosts - 1, &plan.name);
     let puppets = &peers.puppets;
     let hub = &puppets[0];
     assert!(
-        wait(30 * SECOND, || hub.join(mesh) == Some(1)).is_some(),
+        wait(30 * SECOND, || peers::join(hub, mesh)).is_some(),
         "the first puppet was not admitted"
     );
     let introduce = || {
@@ -85,7 +92,7 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
             let records = some.iter().fold(Message::default(), |gossip, puppet| {
                 gossip.message(5, &heard(&puppet.node(), 1, 0))
             });
-            hub.gossip(mesh, &records).unwrap();
+            peers::gossip(hub, mesh, &records);
         }
     };
     introduce();
@@ -100,8 +107,8 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
         |text: &str, name: &str| text.lines().filter(|line| line.starts_with(name)).count();
     let whole = wait(600 * SECOND, || {
         // The bot accepts a roster only if a row needs it.
-        hub.gossip(mesh, &Message::default().bytes(7, &packed_roster(&peers.names))).unwrap();
-        peers.load(mesh, 5 * SECOND);
+        peers::gossip(hub, mesh, &Message::default().bytes(7, &packed_roster(&peers.names)));
+        peers.load(mesh, pair_interval(), 5 * SECOND);
         let text = get(bot.api(), "/metrics").unwrap().body;
         series(&text, "canary_mesh_row_age_seconds{")
             .min(series(&text, "canary_probe_last_success_timestamp_seconds{"))
@@ -118,7 +125,11 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
             bytes as f64 / 1e6
         );
     };
-    peers.load(mesh, peers.publish_interval.min(60 * SECOND));
+    // A mesh is calm two minutes after its start.
+    for _ in 0..14 {
+        peers.load(mesh, pair_interval(), 10 * SECOND);
+    }
+    let interval = pair_interval();
     let counted = || {
         [("canary_probes_total", "success"), ("canary_mesh_bytes_total", "out")]
             .map(|(name, value)| bot.metric(name, value))
@@ -126,7 +137,7 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
     // Reading the metrics takes CPU time, so this happens outside the measured time.
     let (counted_before, begun_counting) = (counted(), Instant::now());
     let (cpu_before, begun) = (bot.cpu(), Instant::now());
-    peers.load(mesh, 60 * SECOND);
+    peers.load(mesh, interval, 60 * SECOND);
     let cpu = (bot.cpu() - cpu_before) / begun.elapsed().as_secs_f64() * 100.0;
     let resident = status_mb(&bot, "VmRSS:");
     let (counted, seconds) = (counted(), begun_counting.elapsed().as_secs_f64());

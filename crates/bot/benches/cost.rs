@@ -19,6 +19,8 @@ mod checks;
 mod sizes;
 #[path = "../tests/support/mod.rs"]
 mod support;
+#[path = "cost/tls.rs"]
+mod tls;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -61,7 +63,7 @@ struct Part {
     tls: bool,
 }
 
-const PARTS: [Part; 4] = [
+const PARTS: [Part; 3] = [
     Part { name: "plain", title: "all pairs every 3 s", probe_interval: "3s", tls: false },
     Part {
         name: "alone",
@@ -70,12 +72,6 @@ const PARTS: [Part; 4] = [
         tls: false,
     },
     Part { name: "tls", title: "all pairs every 3 s, mutual TLS", probe_interval: "3s", tls: true },
-    Part {
-        name: "shared",
-        title: "all pairs every 3 s, shared TLS",
-        probe_interval: "3s",
-        tls: false,
-    },
 ];
 
 fn main() {
@@ -88,19 +84,21 @@ fn main() {
         return checks::look();
     }
     let has_sizes = arguments.iter().any(|argument| argument == sizes::ARGUMENT);
-    arguments.retain(|argument| argument != sizes::ARGUMENT);
+    let has_shared = arguments.iter().any(|argument| argument == tls::ARGUMENT);
+    arguments.retain(|argument| argument != sizes::ARGUMENT && argument != tls::ARGUMENT);
     let (chosen, baseline): (Vec<_>, Vec<_>) =
         arguments.into_iter().partition(|argument| PARTS.iter().any(|part| part.name == argument));
     let own = PathBuf::from(env!("CARGO_BIN_EXE_canary-bot"));
     let own = (baseline.len() < 2).then_some(own);
     let programs: Vec<_> = baseline.into_iter().map(PathBuf::from).chain(own).collect();
+    if has_shared {
+        return tls::look(&programs);
+    }
     if has_sizes {
         programs.iter().for_each(|program| sizes::look(program));
     }
     let is_chosen = |part: &Part| {
-        // A released program to compare with may not have shared TLS.
-        chosen.is_empty() && !has_sizes && part.name != "shared"
-            || chosen.iter().any(|name| name == part.name)
+        chosen.is_empty() && !has_sizes || chosen.iter().any(|name| name == part.name)
     };
     for part in PARTS.into_iter().filter(is_chosen) {
         println!("{}", part.title);
@@ -121,14 +119,6 @@ fn look(program: &Path, part: Part) {
     };
     for plan in &mut plans {
         plan.more.extend(["--probe-interval", part.probe_interval].map(str::to_owned));
-        if part.name == "shared" {
-            plan.add(&[
-                "--tls",
-                "shared",
-                "--mesh-token",
-                "the-token-of-the-mesh-in-this-benchmark",
-            ]);
-        }
     }
     let bots: Vec<_> = plans.iter().map(|plan| plan.start_by(Command::new(program))).collect();
     assert!(wait(90 * SECOND, || full_matrix(&bots)).is_some(), "forty bots did not settle");

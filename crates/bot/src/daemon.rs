@@ -287,6 +287,7 @@ pub(crate) fn described(settings: &Settings, guard: canary_net::Guard) -> crate:
         .labels(settings.labels.clone())
         .rules(settings.rules.clone())
         .config(settings.config.clone())
+        .fixed_rate(settings.has_fixed_rate)
         .remove_unlisted(settings.remove_unlisted)
         .protocol(settings.protocol)
         .routes(settings.routes)

@@ -83,6 +83,8 @@ pub(crate) struct Settings {
     /// The Kubernetes node whose labels are published, too.
     pub(crate) kubernetes_node: Option<String>,
     pub(crate) config: Config,
+    /// Whether the interval or the rate of probes is given, even as its default.
+    pub(crate) has_fixed_rate: bool,
     /// If there is none, a token is generated and printed.
     pub(crate) api_tokens: TokenSource,
     /// If there is none, nodes cannot be removed.
@@ -212,6 +214,8 @@ impl Settings {
         let routes = parser.routes();
         let pulse = parser.pulse();
         let config = parser.config();
+        let has_fixed_rate =
+            parser.given("probe-interval").or(parser.given("probe-rate-max")).is_some();
         let api_tokens = parser.tokens("token", "token-file", Purpose::Api);
         let operator_tokens = parser.operator_tokens(&api_tokens);
         let mesh_tokens = parser.tokens("mesh-token", "mesh-token-file", Purpose::Mesh);
@@ -268,6 +272,7 @@ impl Settings {
                 pulse,
                 kubernetes_node,
                 config,
+                has_fixed_rate,
                 api_tokens,
                 operator_tokens,
                 mesh_tokens,

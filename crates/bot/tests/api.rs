@@ -239,6 +239,7 @@ fn metrics_hold_the_whole_table_and_the_two_families_of_old_bots() {
         ("canary_mesh_members", "gauge"),
         ("canary_mesh_messages", "counter"),
         ("canary_mesh_bytes", "counter"),
+        ("canary_mesh_traffic_bytes", "counter"),
         ("canary_mesh_refused", "counter"),
         ("canary_mesh_row_age_seconds", "gauge"),
         ("canary_api_requests", "counter"),

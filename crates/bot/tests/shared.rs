@@ -58,6 +58,22 @@ fn plain_text_needs_its_setting_and_a_token_and_is_no_fallback() {
     }
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn traffic_is_counted_by_the_zone_of_the_peer() {
+    let _turn = beside_others();
+    let mut plans = plans(3);
+    for (plan, zone) in plans.iter_mut().zip(["zone=a", "zone=a", "zone=b"]) {
+        plan.add(&["--label", zone]);
+    }
+    let bots = mesh_of(&plans);
+    let bytes = |bot: usize, zone| bots[bot].metric("canary_mesh_traffic_bytes_total", zone);
+    // A bot reads the zones of its peers every few seconds.
+    eventually!(secs(60), || bytes(2, "other") > bytes(2, "same") && bytes(0, "other") > 0.0);
+    let within_zone = bytes(0, "same");
+    eventually!(secs(60), || bytes(0, "same") > within_zone);
+}
+
 #[test]
 fn a_rotation_fails_no_probe() {
     let _turn = beside_others();

@@ -88,6 +88,7 @@ pub struct Builder {
     remove_unlisted: bool,
     waits_for_stored: bool,
     has_same_targets: bool,
+    has_fixed_rate: bool,
     routes: bool,
     pulse: bool,
     config: Config,
@@ -184,6 +185,15 @@ impl Builder {
     #[must_use]
     pub fn same_seeds(mut self, are_same: bool) -> Self {
         self.has_same_targets = are_same;
+        self
+    }
+
+    /// Whether the bot keeps the default rate of probes while a large mesh is calm. It keeps any
+    /// other rate in any case. Default: no.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fixed_rate(mut self, is_fixed: bool) -> Self {
+        self.has_fixed_rate = is_fixed;
         self
     }
 
@@ -432,6 +442,7 @@ impl Builder {
             .with_rules(self.rules.clone(), self.has_credentials());
         let core = if self.waits_for_stored { core.awaiting_stored() } else { core };
         let core = if self.has_same_targets { core.with_same_targets() } else { core };
+        let core = if self.has_fixed_rate { core.with_fixed_rate() } else { core };
         let can_trace = self.routes && cfg!(target_os = "linux");
         let core = if can_trace { core.with_routes() } else { core };
         Ok(match Release::new(env!("CARGO_PKG_VERSION")) {
@@ -502,6 +513,7 @@ impl Bot {
             remove_unlisted: false,
             waits_for_stored: false,
             has_same_targets: false,
+            has_fixed_rate: false,
             routes: true,
             pulse: true,
             config: Config::default(),

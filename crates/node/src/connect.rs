@@ -3,6 +3,7 @@
 //! is not abandoned.
 
 pub(crate) mod failure;
+pub(crate) mod meter;
 pub(crate) mod resolve;
 pub(crate) mod tcp_info;
 pub(crate) mod tls;

@@ -60,6 +60,12 @@ pub struct NodeStats {
 }
 
 impl NodeStats {
+    /// The bytes of the connections that this bot has opened to its peers.
+    #[doc(hidden)]
+    pub fn meter(&self) -> &crate::connect::meter::Meter {
+        self.links.meter()
+    }
+
     /// Counts of everything refused before it reached the core, by the `reason` label of the
     /// metrics.
     pub fn by_reason(&self) -> Vec<(String, u64)> {

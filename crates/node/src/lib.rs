@@ -31,6 +31,8 @@ mod transport;
 pub use bot::{Bot, Builder, Reader, StartError, WayBack};
 pub use channels::End;
 pub use cluster::{Part, Platform};
+#[doc(hidden)]
+pub use connect::meter::Meter;
 pub use discovery::Seed;
 pub use driver::NodeStats;
 pub use history::{Historian, Mark, Recall};

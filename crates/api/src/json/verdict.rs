@@ -174,6 +174,22 @@ pub struct Mesh {
     pub unproven_names: usize,
     /// The join targets of the answering bot.
     pub targets: Vec<JoinTarget>,
+    /// The traffic that the answering bot causes. Earlier releases leave it out.
+    #[serde(default)]
+    pub traffic: Option<Traffic>,
+}
+
+/// The bytes of the connections that a bot has opened to other bots: both directions, with the
+/// headers of IP and TCP.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Traffic {
+    /// The time in which they were counted.
+    pub seconds: f64,
+    /// With nodes of the same zone, or if either end has no zone.
+    pub within_zone_bytes: u64,
+    /// With nodes of other zones.
+    pub between_zones_bytes: u64,
 }
 
 #[derive(Debug, Default, Deserialize, Serialize)]

@@ -294,6 +294,14 @@ pub(super) fn mesh(scrape: &Scrape, out: &mut Exposition) {
         "Bytes of the messages between bots, without the framing of HTTP/2.",
         bytes,
     );
+    let traffic = scrape.transport.traffic;
+    let by_zone = [("same", traffic.within_zone_bytes), ("other", traffic.between_zones_bytes)];
+    counters(
+        out,
+        "canary_mesh_traffic_bytes",
+        "Bytes of the connections that this bot opened to other bots: both directions, with the headers of IP and TCP.",
+        by_zone.map(|(zone, bytes)| (vec![("peer_zone", zone)], bytes)),
+    );
     let refused = snapshot.refusals.iter().map(|(refusal, count)| (refusal.as_str(), count));
     let of_ports = scrape.transport.refused.iter().chain(&scrape.refused_connections);
     let refused = refused.chain(of_ports.map(|(reason, count)| (reason.as_str(), *count)));

@@ -45,6 +45,7 @@ impl Mesh {
             name_conflict: snapshot.name_conflict().map(ToString::to_string),
             unproven_names: snapshot.unproven,
             targets: targets.collect(),
+            traffic: Some(api.source.transport().traffic),
         }
     }
 }

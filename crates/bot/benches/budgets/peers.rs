@@ -1,16 +1,21 @@
 //! The other hosts of a large mesh, for one real bot. They cause the work that real bots would: they
-//! answer its fast probes and digests, probe it, send it digests, and fetch rows from it.
+//! answer its fast probes and digests, probe it, send it digests, and fetch rows from it. They use
+//! `--tls shared`, take part in a calm mesh, and have no pulse.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use canary_core::{
-    Cell, Config, Entry, Frame, Instance, JitterCode, LatencyCode, Line, Lines, Roster, State,
-    Wall, limits,
+    Cell, Config, Entry, Frame, Instance, JitterCode, LatencyCode, Line, Lines, Roster, RowEntry,
+    State, Topic, Wall, limits,
 };
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use canary_net::Token;
+use canary_net::tls::{PlainText, Set};
+use rustls::{ClientConnection, StreamOwned};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio_rustls::TlsAcceptor;
 
 use crate::support::own_address;
 use crate::support::puppet::{self, Message, Puppet, fingerprint};
@@ -21,6 +26,10 @@ const FAST_PROBE: &[u8] = include_bytes!("../../tests/released/messages/flight-r
 const FAST_PROBE_ENDS: (usize, usize) = (45, 14);
 /// How old the rows of a peer that sends a digest are. So it fetches about as many as the bot does.
 const BEHIND: Duration = Duration::from_millis(1500);
+
+pub(crate) const MESH_TOKEN: &str = "the-token-of-the-mesh-in-this-benchmark";
+static TLS: LazyLock<Set> =
+    LazyLock::new(|| Set::shared(&[Token::new(MESH_TOKEN).unwrap()], PlainText::Refuse).unwrap());
 
 /// The hosts, and what the bot knows of them.
 pub(crate) struct Peers {
@@ -105,13 +114,13 @@ impl Peers {
         answer
     }
 
-    /// Sends the bot the probes and digests of a real mesh for some time.
+    /// Sends the bot the probes and digests of a real mesh for some time. Each host probes it once
+    /// in `pair_interval`.
     #[expect(clippy::disallowed_methods, reason = "probes and digests have a rhythm")]
-    pub(crate) fn load(&self, bot: SocketAddr, lasting: Duration) {
+    pub(crate) fn load(&self, bot: SocketAddr, pair_interval: Duration, lasting: Duration) {
         let config = Config::default();
-        let rate = config
-            .probe_rate_max
-            .min(self.puppets.len() as f64 / config.probe_interval.as_secs_f64());
+        let rate = self.puppets.len() as f64 / pair_interval.as_secs_f64();
+        let first = fastrand::usize(..self.puppets.len());
         let digests = config.gossip_fanout as f64 / config.gossip_interval.as_secs_f64();
         let every = |rate: f64, act: &dyn Fn(usize)| {
             let begun = Instant::now();
@@ -122,7 +131,8 @@ impl Peers {
             }
         };
         std::thread::scope(|scope| {
-            scope.spawn(|| every(rate, &|_| probe(bot)));
+            scope
+                .spawn(|| every(rate, &|number| probe(bot, (first + number) % self.puppets.len())));
             every(digests, &|number| self.send_digest(bot, number));
         });
     }
@@ -133,12 +143,37 @@ impl Peers {
         let digest = Message::default()
             .message(3, &Message::default().fixed(1, range.0).fixed(2, range.1))
             .bytes(12, &Lines::of_all(&self.entries(range, BEHIND)).pack());
-        self.puppets[number % self.puppets.len()].gossip(bot, &digest).unwrap();
+        gossip(&self.puppets[number % self.puppets.len()], bot, &digest);
     }
 }
 
-fn probe(bot: SocketAddr) {
-    let mut stream = TcpStream::connect(bot).unwrap();
+/// Opens a connection. Each host resumes a session of its own.
+fn connect(bot: SocketAddr, host: usize) -> StreamOwned<ClientConnection, TcpStream> {
+    let config = TLS.resuming("bot", host as u16).unwrap();
+    let stream = TcpStream::connect(bot).unwrap();
+    stream.set_nodelay(true).unwrap();
+    StreamOwned::new(ClientConnection::new(config, bot.ip().into()).unwrap(), stream)
+}
+
+/// Whether the bot admits a host.
+pub(crate) fn join(host: &Puppet, bot: SocketAddr) -> bool {
+    if TcpStream::connect(bot).is_err() {
+        return false;
+    }
+    let request = puppet::join_request(&host.node());
+    let answer = puppet::call_over(connect(bot, u16::MAX.into()), "Join", &request);
+    answer.is_ok_and(|(_, answer)| answer.starts_with(&[8, 1]))
+}
+
+pub(crate) fn gossip(from: &Puppet, bot: SocketAddr, more: &Message) {
+    let mut gossip = Message::default().fixed(1, from.instance);
+    gossip.0.extend(&more.0);
+    let request = Message::default().message(1, &gossip);
+    puppet::call_over(connect(bot, u16::MAX.into()), "Exchange", &request.0).unwrap();
+}
+
+fn probe(bot: SocketAddr, host: usize) {
+    let mut stream = connect(bot, host);
     stream.write_all(FAST_PROBE).unwrap();
     assert!(stream.read(&mut [0; 512]).unwrap() > 0, "the bot did not answer a probe");
 }
@@ -161,6 +196,7 @@ fn frame(names: &[String], source: &str, version: u64) -> Message {
     let cells: Vec<_> = names.iter().map(cell).collect();
     let unix_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
     let frame = Frame::new(version, Roster::new([]).id(), Wall::from_unix_millis(unix_ms), &cells);
+    let frame = frame.with_entry(RowEntry::new(Topic::Calm, vec![0, 1]).unwrap());
     let roster = fingerprint(names).to_le_bytes();
     let head = Message::default().varint(1, version).bytes(2, &roster).varint(3, unix_ms);
     frame.with_slower(Some(&[])).sections().fold(head, |frame, (kind, packed)| {
@@ -192,19 +228,20 @@ fn field(mut message: &[u8], number: u64) -> Option<&[u8]> {
 
 /// Answers a fast probe as a bot does, and all else by HTTP/2.
 async fn serve(
-    mut stream: tokio::net::TcpStream,
+    stream: tokio::net::TcpStream,
     me: Message,
     probe: Message,
     all: Arc<OnceLock<Arc<Peers>>>,
 ) {
     let (start, end) = FAST_PROBE_ENDS;
-    let mut request = vec![0; start];
     let _ = stream.set_nodelay(true);
-    if stream.peek(&mut request).await.is_err() || request != FAST_PROBE[..start] {
+    let acceptor = TlsAcceptor::from(TLS.mesh.clone().unwrap());
+    let Ok(mut stream) = acceptor.accept(stream).await.map(BufReader::new) else { return };
+    if !stream.fill_buf().await.is_ok_and(|read| read.starts_with(&FAST_PROBE[..start])) {
         let gossip = move |request: &[u8]| all.wait().answer(request);
         return puppet::answer(stream, me, probe, gossip).await;
     }
-    request.clear();
+    let mut request = Vec::new();
     while !request.ends_with(&FAST_PROBE[FAST_PROBE.len() - end..]) {
         if stream.read_buf(&mut request).await.unwrap_or(0) == 0 {
             return;

@@ -1,19 +1,23 @@
 //! Bare TCP exchanges between processes: the physical limit for the cost of a measurement.
 //!
 //! Each process connects to every other one at the interval at which a bot would measure it, sends
-//! 40 bytes, reads 64 bytes and closes the connection. There are two [`Kind`]s of such programs.
+//! 40 bytes, reads 64 bytes and closes the connection. There are several [`Kind`]s of such programs.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio, id};
 use std::time::{Duration, Instant};
 
+use canary_net::Token;
+use canary_net::tls::{PlainText, Set};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{BOTS, cpu_of};
 
 /// The argument of a process that exchanges bytes with others.
 pub(crate) const ARGUMENT: &str = "bare-exchanges";
+pub(crate) const MESH_TOKEN: &str = "the-token-of-the-mesh-in-this-benchmark";
 const INTERVAL: Duration = Duration::from_secs(3);
 const REQUEST: [u8; 40] = [1; 40];
 const RESPONSE: [u8; 64] = [2; 64];
@@ -26,6 +30,8 @@ pub(crate) enum Kind {
     EventLoop,
     /// In its system calls, for one connection at a time. Nothing can be cheaper.
     Blocking,
+    /// In an event loop, with the TLS settings of `--tls shared` and resumed sessions.
+    Tls,
 }
 
 /// As many running processes as there are bots.
@@ -97,10 +103,13 @@ pub(crate) fn exchange() {
         return blocking(listener, turns);
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    if std::env::args().any(|argument| argument == format!("{:?}", Kind::Tls)) {
+        return runtime.block_on(with_tls(listener, turns));
+    }
     runtime.block_on(event_loop(listener, turns));
 }
 
-// Both kinds ignore failed exchanges: the processes are killed one after the other.
+// All kinds ignore failed exchanges: the processes are killed one after the other.
 
 #[expect(clippy::disallowed_methods, reason = "the exchanges have a rhythm, as probes do")]
 fn blocking(listener: TcpListener, turns: impl Iterator<Item = (Instant, u16)>) {
@@ -134,6 +143,34 @@ async fn event_loop(listener: TcpListener, turns: impl Iterator<Item = (Instant,
         tokio::time::sleep_until(due.into()).await;
         tokio::spawn(async move {
             let mut stream = tokio::net::TcpStream::connect(("127.0.0.1", port)).await?;
+            stream.write_all(&REQUEST).await?;
+            stream.read_exact(&mut [0; RESPONSE.len()]).await
+        });
+    }
+}
+
+async fn with_tls(listener: TcpListener, turns: impl Iterator<Item = (Instant, u16)>) {
+    let set = Set::shared(&[Token::new(MESH_TOKEN).unwrap()], PlainText::Refuse).unwrap();
+    let acceptor = TlsAcceptor::from(set.mesh.clone().unwrap());
+    listener.set_nonblocking(true).unwrap();
+    let listener = tokio::net::TcpListener::from_std(listener).unwrap();
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let accepting = stream.set_nodelay(true).map(|()| acceptor.accept(stream));
+            tokio::spawn(async move {
+                let mut stream = accepting?.await?;
+                stream.read_exact(&mut [0; REQUEST.len()]).await?;
+                stream.write_all(&RESPONSE).await
+            });
+        }
+    });
+    for (due, port) in turns {
+        tokio::time::sleep_until(due.into()).await;
+        let connector = TlsConnector::from(set.resuming("127.0.0.1", port).unwrap());
+        tokio::spawn(async move {
+            let stream = tokio::net::TcpStream::connect(("127.0.0.1", port)).await?;
+            stream.set_nodelay(true)?;
+            let mut stream = connector.connect("127.0.0.1".try_into().unwrap(), stream).await?;
             stream.write_all(&REQUEST).await?;
             stream.read_exact(&mut [0; RESPONSE.len()]).await
         });

@@ -10,6 +10,7 @@ mod pulse;
 mod route;
 mod rules;
 mod setup;
+mod traffic;
 mod ways_back;
 
 use std::collections::BTreeSet;
@@ -534,6 +535,9 @@ impl<W: Write> FindingWriter<'_, W> {
         }
         if let Ok(pulse) = server.get("/api/v2/pulse").await {
             self.about_pulse(&pulse)?;
+        }
+        if let Ok(Mesh { traffic: Some(traffic), .. }) = server.get("/api/v2/mesh").await {
+            self.about_traffic(traffic)?;
         }
         self.about_networks(&server).await?;
         self.about_setup(&server).await?;

@@ -307,6 +307,11 @@ impl Source for ReaderSource {
         };
         Transport {
             messages: Kind::ALL.iter().flat_map(|kind| each(*kind)).collect(),
+            traffic: canary_api::json::Traffic {
+                seconds: stats.meter().elapsed().as_secs_f64(),
+                within_zone_bytes: stats.meter().within_zone(),
+                between_zones_bytes: stats.meter().between_zones(),
+            },
             refused: stats.by_reason(),
             log_lost: crate::daemon::log::lost().to_vec(),
         }

@@ -152,9 +152,18 @@ pub fn grpc_frame(body: &[u8]) -> Bytes {
 
 /// Calls a method with this message. Returns the status and the body of the response.
 pub fn call(address: SocketAddr, method: &str, body: &[u8]) -> io::Result<(u16, Vec<u8>)> {
-    let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
+    let stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
     stream.set_read_timeout(Some(Duration::from_secs(8)))?;
     stream.set_write_timeout(Some(Duration::from_secs(8)))?;
+    call_over(stream, method, body)
+}
+
+/// The same on a connection that is open.
+pub fn call_over(
+    mut stream: impl Read + Write,
+    method: &str,
+    body: &[u8],
+) -> io::Result<(u16, Vec<u8>)> {
     // A server that refuses a request may close the connection before it has received the whole
     // body.
     let _ = stream.write_all(&post(&format!("mesh.v2.MeshService/{method}"), "close", body));
@@ -259,7 +268,7 @@ impl Puppet {
 
 /// Answers the calls of a connection. `gossip` returns the answer to the message of an exchange.
 pub async fn answer(
-    stream: tokio::net::TcpStream,
+    stream: impl tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin,
     me: Message,
     probe: Message,
     gossip: impl Fn(&[u8]) -> Message + Clone + Send + 'static,

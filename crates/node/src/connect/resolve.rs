@@ -16,6 +16,7 @@ use canary_core::Target;
 use dns_lookup::LookupErrorKind;
 use tokio::sync::{Semaphore, oneshot, watch};
 
+use super::meter::Meter;
 use super::via::Via;
 
 /// Most concurrent look-ups that are younger than [`SLOW`]. Further ones wait. None of them
@@ -125,6 +126,8 @@ pub(crate) struct Resolver {
     shared: Arc<Shared>,
     /// Set for the bot of a further network. Every connection to a peer needs it.
     pub(crate) via: Option<Via>,
+    /// Counts the bytes of those connections.
+    pub(crate) meter: Arc<Meter>,
 }
 
 #[derive(Debug, Default)]
@@ -176,7 +179,8 @@ impl Resolver {
 
     fn with(is_local: bool) -> Self {
         let shared = Shared { is_local, ..Shared::default() };
-        Self { lane: Lane::new(QUICK_MAX, true), shared: Arc::new(shared), via: None }
+        let (lane, shared) = (Lane::new(QUICK_MAX, true), Arc::new(shared));
+        Self { lane, shared, via: None, meter: Arc::default() }
     }
 
     /// Sets the address at which the mesh port of this bot listens, and the names of its host.

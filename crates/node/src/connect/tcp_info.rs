@@ -14,6 +14,29 @@ pub(crate) fn timing(socket: &impl std::os::fd::AsRawFd) -> Option<KernelTiming>
     })
 }
 
+/// What a connection has carried so far, in both directions.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Carried {
+    pub(crate) data_bytes: u64,
+    pub(crate) packets: u64,
+}
+
+/// `None` if the system does not provide this.
+#[cfg(target_os = "linux")]
+pub(crate) fn carried(socket: &impl std::os::fd::AsRawFd) -> Option<Carried> {
+    let info = info(socket)?;
+    Some(Carried {
+        data_bytes: info.tcpi_bytes_acked + info.tcpi_bytes_received,
+        packets: u64::from(info.tcpi_segs_out) + u64::from(info.tcpi_segs_in),
+    })
+}
+
+/// `None`: the system does not provide this.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn carried<S>(_socket: &S) -> Option<Carried> {
+    None
+}
+
 /// How many bytes the other side accepts now. Zero on Linux before 5.4, and `None` if the system
 /// does not provide it.
 #[cfg(target_os = "linux")]

@@ -17,6 +17,7 @@ use tokio_util::either::Either;
 
 use super::{ProbeError, Progress};
 use crate::connect::failure::connect_error_source;
+use crate::connect::meter::{Meter, Metered};
 use crate::connect::resolve::Resolver;
 use crate::connect::via::Via;
 use crate::connect::{LatestFlow, connect_with, tcp_info, tls};
@@ -34,6 +35,7 @@ pub(super) struct ProbeTarget<'a> {
     /// The latest attempt to connect.
     pub(super) flow: LatestFlow,
     pub(super) via: Option<Via>,
+    pub(super) meter: Arc<Meter>,
 }
 
 impl<'a> ProbeTarget<'a> {
@@ -46,13 +48,14 @@ impl<'a> ProbeTarget<'a> {
         let addresses = resolver.resolve(target, timeout).await?;
         let is_address = target.host().parse::<std::net::IpAddr>().is_ok();
         let resolve = if is_address { Duration::ZERO } else { begun.elapsed() };
-        Ok(Self { resolve, ..Self::at(target, addresses, resolver.via) })
+        Ok(Self { resolve, ..Self::at(target, addresses, resolver) })
     }
 
     /// A target whose addresses are known.
-    pub(super) fn at(target: &'a Target, addresses: Vec<SocketAddr>, via: Option<Via>) -> Self {
+    pub(super) fn at(target: &'a Target, addresses: Vec<SocketAddr>, resolver: &Resolver) -> Self {
         let (resolve, flow) = (Duration::ZERO, LatestFlow::default());
-        Self { target, addresses, resolve, segment_max: None, client: None, flow, via }
+        let (via, meter) = (resolver.via, Arc::clone(&resolver.meter));
+        Self { target, addresses, resolve, segment_max: None, client: None, flow, via, meter }
     }
 
     pub(super) async fn dial(
@@ -82,6 +85,7 @@ impl<'a> ProbeTarget<'a> {
         let stamps = Stamps { kernel: tcp_info::timing(&stream), ..Stamps::default() };
         let clock = Arc::new(Mutex::new(stamps));
         let (waiting, stamps) = (BytesMut::new(), Arc::clone(&clock));
+        let stream = Metered::new(stream, self.target, &self.meter);
         let stamped = Stamped { stream, waiting, is_shaking: true, clock: stamps };
         // The TLS settings may be replaced at any time. One probe uses the same ones from start to
         // end.
@@ -109,11 +113,13 @@ pub(crate) async fn open(
     target: &Target,
     addresses: Vec<SocketAddr>,
     segment_max: u16,
-    via: Option<Via>,
+    resolver: &Resolver,
     guard: &Guard,
 ) -> Option<Dialled> {
-    let peer =
-        ProbeTarget { segment_max: Some(segment_max), ..ProbeTarget::at(target, addresses, via) };
+    let peer = ProbeTarget {
+        segment_max: Some(segment_max),
+        ..ProbeTarget::at(target, addresses, resolver)
+    };
     let (stream, connect) = peer.connect().await.ok()?;
     peer.secure(stream, connect, guard).await.ok()
 }
@@ -133,8 +139,8 @@ impl Dialled {
     /// The TCP socket of this connection.
     pub(crate) fn socket(&self) -> &TcpStream {
         match &self.stream {
-            Either::Left(plain) => &plain.stream,
-            Either::Right(secured) => &secured.get_ref().0.stream,
+            Either::Left(plain) => plain.stream.socket(),
+            Either::Right(secured) => secured.get_ref().0.stream.socket(),
         }
     }
 }
@@ -159,7 +165,7 @@ pub(crate) fn take_lap(clock: &Mutex<Stamps>) -> Option<Duration> {
 /// flushed, so that one system call sends them.
 #[derive(Debug)]
 pub(crate) struct Stamped {
-    stream: TcpStream,
+    stream: Metered,
     /// Data that was written, but not flushed yet.
     waiting: BytesMut,
     /// During a TLS handshake, data is sent only before a read. So the last message of the
@@ -195,10 +201,10 @@ impl AsyncRead for Stamped {
             ready!(self.poll_send(cx))?;
         }
         let before = buf.filled().len();
-        let arrival = ready!(arrival::poll_read(&self.stream, cx, buf))?;
+        let arrival = ready!(arrival::poll_read(self.stream.socket(), cx, buf))?;
         if buf.filled().len() > before {
             let (read, ago) = (Instant::now(), arrival.elapsed());
-            let kernel = tcp_info::timing(&self.stream);
+            let kernel = tcp_info::timing(self.stream.socket());
             let mut stamps = canary_net::lock(&self.clock);
             let arrived = read.checked_sub(ago);
             // If the arrival is before the send, the wall clock was changed in between. Use the

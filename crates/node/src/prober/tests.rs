@@ -264,7 +264,7 @@ async fn a_busy_target_with_tls_does_not_look_like_lost_packets() {
     let guard = mutual();
     let bot = bot(guard.clone()).await;
     let target = peer(bot.address()).target;
-    let peer = ProbeTarget::at(&target, vec![bot.address()], None);
+    let peer = ProbeTarget::at(&target, vec![bot.address()], &Resolver::for_operator());
     let mut dialled = peer.dial(&guard, &mut Progress::Dialling).await.unwrap();
     dialled.stream.write_all(b"a request").await.unwrap();
     dialled.stream.flush().await.unwrap();
@@ -272,6 +272,22 @@ async fn a_busy_target_with_tls_does_not_look_like_lost_packets() {
     #[expect(clippy::disallowed_methods, reason = "the thread must be blocked")]
     std::thread::sleep(Duration::from_millis(100));
     assert_eq!(tcp_info::timing(dialled.socket()).map_or(0, |kernel| kernel.retransmissions), 0);
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn the_ticket_of_a_resumed_probe_shares_a_packet_with_its_answer() {
+    let guard = mutual();
+    let bot = bot(guard.clone()).await;
+    let (peer, prober) = (peer(bot.address()), prober(guard.clone(), TIMEOUT));
+    answered(&prober, &peer).await.unwrap();
+    let peer = ProbeTarget::at(&peer.target, vec![bot.address()], &Resolver::for_operator());
+    let dialled = peer.dial(&guard, &mut Progress::Dialling).await.unwrap();
+    let socket = socket2::SockRef::from(dialled.socket()).try_clone().unwrap();
+    let request = fast_probe::encode_request(&peer, &guard, &dialled, None).unwrap();
+    assert!(fast_probe::exchange(&peer, dialled, request).await.unwrap().is_some());
+    // The first packet with data is the server's part of the handshake.
+    assert_eq!(tcp_info::info(&socket).unwrap().tcpi_data_segs_in, 2);
 }
 
 #[tokio::test]

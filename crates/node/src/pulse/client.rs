@@ -70,9 +70,14 @@ impl Client {
         let resolver =
             if dial.peer.instance.is_some() { &self.resolver } else { &self.service_resolver };
         let addresses = resolver.resolve(&dial.peer.target, OPEN_TIMEOUT).await.ok()?;
-        let mut dialled =
-            dial::open(&dial.peer.target, addresses, SEGMENT_BYTES_MAX, resolver.via, &self.guard)
-                .await?;
+        let mut dialled = dial::open(
+            &dial.peer.target,
+            addresses,
+            SEGMENT_BYTES_MAX,
+            &self.resolver,
+            &self.guard,
+        )
+        .await?;
         let wanted = match dial.purpose {
             Purpose::Beats => Use::Beats,
             Purpose::Silence(silence) => Use::Silence(silence),

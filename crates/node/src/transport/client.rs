@@ -25,6 +25,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{MESSAGE_BYTES_MAX, detail, pb, wire};
 use crate::connect::failure::{ErrorSource, connect_error_source, error_source, first_failure};
+use crate::connect::meter::{Meter, Metered};
 use crate::connect::resolve::{LookupError, Resolver};
 use crate::connect::{LatestFlow, SMALL_SEGMENT, connect_with, tls};
 use crate::transport::traffic::{Direction, Kind, Traffic};
@@ -384,8 +385,15 @@ impl Links {
         canary_net::lock(&self.links).remove(target);
     }
 
-    /// Closes connections that were not used recently.
+    /// The bytes of all connections to peers.
+    pub(crate) fn meter(&self) -> &Meter {
+        &self.resolver.meter
+    }
+
+    /// Closes connections that were not used recently, and updates the zones of the meter.
     pub(crate) fn sweep(&self) {
+        let snapshot = Arc::clone(&self.snapshot.borrow());
+        self.meter().update_zones(&snapshot);
         canary_net::lock(&self.hung).retain(|_, began| began.elapsed() < HUNG_KEPT);
         let mut links = canary_net::lock(&self.links);
         let set = self.guard.tls.get();
@@ -432,6 +440,7 @@ impl Links {
             // mildest failure to report.
             ErrorSource::ThisHost => fail(Failure::Timeout, &error),
         })?;
+        let stream = Metered::new(stream, target, &resolver.meter);
         let set = self.guard.tls.get();
         // Do not resume a session here. Many exchanges share a connection, so a full handshake
         // costs little, and a peer that refuses it reports the reason.

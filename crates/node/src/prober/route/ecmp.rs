@@ -28,7 +28,7 @@ impl Prober {
         source_ports: &[u16],
         patience: Duration,
     ) -> Vec<PortResult> {
-        let peer = ProbeTarget::at(target, vec![address], self.resolver.via);
+        let peer = ProbeTarget::at(target, vec![address], &self.resolver);
         let attempts = source_ports.iter().map(|source_port| {
             self.try_port(Flow { source_port: *source_port, target: address }, &peer, patience)
         });
