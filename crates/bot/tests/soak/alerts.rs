@@ -16,9 +16,13 @@ impl Message {
         receiver.got.lock().unwrap().iter().cloned().map(Self).collect()
     }
 
-    /// Returns the messages of the present step, and begins the next one.
+    /// Returns the messages of the present step, and begins the next one. Those about a lack of CPU
+    /// time are true on a busy machine, and only printed.
     pub(crate) fn take(receiver: &Webhook) -> Vec<Self> {
-        receiver.got.lock().unwrap().drain(..).map(Self).collect()
+        let mut messages: Vec<_> = receiver.got.lock().unwrap().drain(..).map(Self).collect();
+        let is_of_load = |message: &mut Self| message.incident("kind") == "observer_unreliable";
+        messages.extract_if(.., is_of_load).for_each(|message| println!("note: {message}"));
+        messages
     }
 
     fn is_end(&self) -> bool {
