@@ -20,13 +20,13 @@ const OBSERVERS: [HostId; 2] = [HostId(3), HostId(4)];
 const COUNTED: Duration = Duration::from_secs(60);
 const WAIT_MAX: Duration = Duration::from_secs(400);
 
-/// Bytes of both directions with all headers, as `--bench cost -- shared` measures them.
-const PROBE_BYTES: f64 = 1_500.0;
+/// Bytes of both directions with all headers. A probe has 1,486 in a capture with an MTU of 1,500,
+/// and every 20th fills a packet. The sizes of calls and connections are estimates.
+const PROBE_BYTES: f64 = 1_550.0;
 const CALL_BYTES: f64 = 420.0;
 const CONNECTION_BYTES: f64 = 2_900.0;
 const PULSE_BYTES_PER_SECOND: f64 = 6_000.0;
-/// A bot holds three connections. Of two peers on the ring, 4 in 3 are in another zone, and the
-/// third is there only if they are not.
+/// A bot holds three connections, of which about 1.55 lead to another zone.
 const PULSE_BETWEEN_ZONES: f64 = 0.52;
 
 const SLOWER_MAX: f64 = 1.2;
