@@ -287,7 +287,7 @@ impl Context {
         self.load.stretched(self.planned_interval())
     }
 
-    /// The same for a host that is not overloaded, either.
+    /// The full interval of a host that is not overloaded.
     pub(crate) fn planned_interval(&self) -> Duration {
         self.within_budget(self.config.probe_interval)
     }

@@ -31,7 +31,7 @@ struct Scale {
 }
 
 /// For all pairs of this bot: nine losses in a short time, or a loss in more than 2 % of the
-/// attempts. With a loss in 0.5 % of all attempts, chance gives a mesh of 1,000 that about once a day.
+/// attempts. With a lower limit, chance would end the calm of a large mesh too often.
 const ALL_PAIRS: Scale = Scale { flaw: 50, trouble: 400 };
 /// For one pair: four losses in seven attempts, or seven slow attempts in eight.
 const ONE_PAIR: Scale = Scale { flaw: 4, trouble: 12 };

@@ -14,7 +14,7 @@ pub(crate) fn timing(socket: &impl std::os::fd::AsRawFd) -> Option<KernelTiming>
     })
 }
 
-/// What a connection has carried so far, in both directions.
+/// The bytes and packets of a connection so far, in both directions.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Carried {
     pub(crate) data_bytes: u64,

@@ -2,7 +2,7 @@
 
 use super::{HostId, World};
 
-/// What all bots together have sent.
+/// The traffic of all bots together.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Traffic {
     /// Probes of all kinds.
