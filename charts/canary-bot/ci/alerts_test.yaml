@@ -112,7 +112,7 @@ tests:
           - exp_labels: { job: canary, culprit: "zone=b <-> rest", severity: critical }
             exp_annotations:
               summary: "Many connections fail: zone=b <-> rest"
-              description: "Bots of canary that say so: 1. Others work: one of several parallel links is broken, a link goes up and down, or two machines have one address."
+              description: "Bots of canary that say so: 1. Others work: one of several parallel links is broken (ECMP or LAG), a link flaps, or two machines have one address."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryconnectionsfailing
       - eval_time: 10m
         alertname: CanaryPathFailing
@@ -120,7 +120,7 @@ tests:
           - exp_labels: { job: canary, culprit: owl -> duck, severity: warning }
             exp_annotations:
               summary: The path owl -> duck fails
-              description: "Look at the way between the two; the sentence of `canary-bot status` says what is known of both."
+              description: "Look at the path between the two; the sentence of `canary-bot status` says what is known of both."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathfailing
       - eval_time: 10m
         alertname: CanaryLargePacketsLost
@@ -128,7 +128,7 @@ tests:
           - exp_labels: { job: canary, culprit: zone=a <-> zone=d, severity: critical }
             exp_annotations:
               summary: "Large packets are lost: zone=a <-> zone=d"
-              description: "Small ones arrive, so TLS and databases hang. Look at the MTU of the links on the way; `canary-bot status` names the size."
+              description: "Small ones arrive: an MTU black hole, in which TLS and databases hang. Look at the MTU of the links on the path; `canary-bot status` names the size."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarylargepacketslost
       - eval_time: 10m
         alertname: CanaryCheckFailed
@@ -176,12 +176,12 @@ tests:
           - exp_labels: { job: canary, node: owl, severity: warning }
             exp_annotations:
               summary: The certificate of owl ends in 9d 22h 30m 0s
-              description: "Renew it. The bot reads the new file by itself; with the Debian package, restart it."
+              description: "Renew it. The bot reads the new file by itself; if it is a systemd service, restart it."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
           - exp_labels: { job: canary, node: hen, severity: warning }
             exp_annotations:
               summary: The certificate of hen ends in 1h 0m 0s
-              description: "Renew it. The bot reads the new file by itself; with the Debian package, restart it."
+              description: "Renew it. The bot reads the new file by itself; if it is a systemd service, restart it."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
           - exp_labels: { job: canary, node: hen, severity: critical }
             exp_annotations:

@@ -56,7 +56,7 @@ groups:
           severity: critical
         annotations:
           summary: "Many connections fail: {{ $labels.culprit }}"
-          description: "Bots of {{ $labels.job }} that say so: {{ $value }}. Others work: one of several parallel links is broken, a link goes up and down, or two machines have one address."
+          description: "Bots of {{ $labels.job }} that say so: {{ $value }}. Others work: one of several parallel links is broken (ECMP or LAG), a link flaps, or two machines have one address."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryconnectionsfailing
       - alert: CanaryPathFailing
         expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind="path_failing"} unless on (job, mesh, id) canary_incident_planned)) > 0
@@ -65,7 +65,7 @@ groups:
           severity: warning
         annotations:
           summary: "The path {{ $labels.culprit }} fails"
-          description: "Look at the way between the two; the sentence of `canary-bot status` says what is known of both."
+          description: "Look at the path between the two; the sentence of `canary-bot status` says what is known of both."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathfailing
       - alert: CanaryLargePacketsLost
         expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{kind="large_packets_lost"} unless on (job, mesh, id) canary_incident_planned)) > 0
@@ -74,7 +74,7 @@ groups:
           severity: "{{ $labels.severity }}"
         annotations:
           summary: "Large packets are lost: {{ $labels.culprit }}"
-          description: "Small ones arrive, so TLS and databases hang. Look at the MTU of the links on the way; `canary-bot status` names the size."
+          description: "Small ones arrive: an MTU black hole, in which TLS and databases hang. Look at the MTU of the links on the path; `canary-bot status` names the size."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarylargepacketslost
       - alert: CanaryCheckFailed
         expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{kind="check_failed"} unless on (job, mesh, id) canary_incident_planned)) > 0
@@ -128,7 +128,7 @@ groups:
           severity: warning
         annotations:
           summary: "The certificate of {{ $labels.node }} ends in {{ $value | humanizeDuration }}"
-          description: "Renew it. The bot reads the new file by itself; with the Debian package, restart it."
+          description: "Renew it. The bot reads the new file by itself; if it is a systemd service, restart it."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
       # Once the certificate has expired, the node is unreachable, and CanaryNodeUnreachable fires.
       - alert: CanaryCertificateExpiring

@@ -65,7 +65,7 @@ fn breaks_pauses_and_cut_connections_are_distinguished_and_recorded() {
     });
     assert_contains(
         stalled["summary"].as_str().unwrap(),
-        &["All connections of host-3 stood still for"],
+        &["All connections of host-3 stalled for"],
     );
     let past = |target| {
         let path = format!(

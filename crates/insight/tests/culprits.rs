@@ -29,7 +29,11 @@ fn contains(report: &Report, words: &[&str]) {
 #[test]
 fn a_host_that_still_sends_heartbeats_is_not_called_down() {
     let cases = [
-        (Failure::Timeout, Failure::Timeout, "look at its firewall and its table of connections"),
+        (
+            Failure::Timeout,
+            Failure::Timeout,
+            "look at its firewall and its connection tracking table",
+        ),
         (Failure::Tls, Failure::Tls, "look at its certificate"),
         (Failure::Refused, Failure::Timeout, "another machine with the same address"),
         (Failure::Timeout, Failure::Local, "it lacks descriptors, ports or memory"),

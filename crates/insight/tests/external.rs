@@ -139,7 +139,7 @@ fn the_hosts_for_which_a_service_fails_show_where_the_fault_is() {
         (
             |host| host >= 3,
             "the name server 10.0.0.2 has failed for 3 hosts of zone=1 only since",
-            "look at the way from there.",
+            "look at the path from there.",
             "zone=1",
         ),
         (
@@ -151,7 +151,7 @@ fn the_hosts_for_which_a_service_fails_show_where_the_fault_is() {
         (
             |host| host % 2 == 0,
             "the name server 10.0.0.2 has failed for 3 of 6 hosts (host-0000, host-0002, host-0004) since",
-            "look at the way from there.",
+            "look at the path from there.",
             SERVER,
         ),
     ];

@@ -170,7 +170,7 @@ fn a_delay_is_named_with_its_direction_only_if_the_pairs_agree() {
         (
             path,
             |source, _| Some(there(source == 1)),
-            "the way from host-0001 to host-0006 takes 10 ms longer, the way back does not",
+            "the path from host-0001 to host-0006 takes 10 ms longer, the return path does not",
         ),
         (path, |source, _| Some(there(source == 6)), "from host-0006 to host-0001 takes 10 ms"),
         (path, |source, _| (source == 1).then_some((0, 10)), "from host-0006 to host-0001 takes"),

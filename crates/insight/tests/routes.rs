@@ -132,7 +132,7 @@ fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fai
     );
     assert!(
         tail.ends_with(
-            "packets from zone=0 end after 10.4.0.1; one of several parallel links is broken."
+            "packets from zone=0 end after 10.4.0.1; one of several parallel links is broken (ECMP or LAG)."
         ),
         "{tail}"
     );

@@ -280,13 +280,9 @@ fn mixed_releases_are_reported_once_the_upgrade_has_stopped() {
     let report = watch(&mut lab, &mut insight, 700);
     assert_eq!(kinds(&report), [Kind::VersionSkew]);
     assert_eq!(report.open[0].culprit.to_string(), "host-0000,host-0004");
+    assert!(report.verdict.starts_with("the mesh has run 2 releases since "), "{}", report.verdict);
     assert!(
-        report.verdict.starts_with("the mesh has been of 2 releases since "),
-        "{}",
-        report.verdict
-    );
-    assert!(
-        report.verdict.ends_with(": 3 of 5 are of 1.3.0, and host-0000, host-0004 run another; finish the upgrade, or take it back."),
+        report.verdict.ends_with(": 3 of 5 run 1.3.0, and host-0000, host-0004 run another; finish the upgrade, or roll it back."),
         "{}",
         report.verdict
     );
@@ -330,7 +326,7 @@ fn nodes_that_are_silent_together_may_be_down_instead_of_cut_off() {
     watch(&mut lab, &mut insight, 5);
     (4..6).for_each(|host| lab.lose(host, Failure::Timeout));
     let report = watch(&mut lab, &mut insight, 30);
-    for said in ["the 2 silent nodes are down", "way between"] {
+    for said in ["the 2 silent nodes are down", "path between"] {
         assert!(report.verdict.contains(said), "{}", report.verdict);
     }
     assert_ne!(report.open[0].confidence, Confidence::High);

@@ -84,7 +84,7 @@ fn the_third_break_opens_one_incident_whatever_the_clocks_say() {
         let report = mesh.watch(30);
         assert_eq!(mesh.breaks().len(), count);
         let is_open =
-            report.verdict.starts_with("all connections of h5 have stood still again and again");
+            report.verdict.starts_with("all connections of h5 have stalled again and again");
         assert_eq!(is_open, count >= 3, "{}", report.verdict);
     }
     assert!(mesh.breaks()[3].contains("Its bot kept running. This is the 4th time today"));

@@ -12,7 +12,7 @@ const EXPIRY_REPEAT: (Duration, Duration) =
     (Duration::from_secs(24 * 3600), Duration::from_secs(3600));
 
 /// The bot reads its files again, but systemd passes copies of them to a service that starts.
-const RENEW: &str = "renew it; the file is read again, with the Debian package after a restart";
+const RENEW: &str = "renew it; the file is read again, by a systemd service after a restart";
 
 /// Warnings about certificates that are in use.
 pub(crate) fn warnings(set: &Set) -> Vec<String> {

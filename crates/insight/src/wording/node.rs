@@ -35,7 +35,7 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
             &way(node, facts.harmed),
             match facts.harmed {
                 Some(_) => LOOK_AT_FILTER,
-                None => "its link goes up and down, or one of several ways to it is broken",
+                None => "its link flaps, or one of several parallel paths to it is broken",
             },
         ),
         (Kind::NodeLossy, _) => {
@@ -83,7 +83,7 @@ fn no_new_connections_advice(node: &NodeFacts, summary: &FailureSummary) -> &'st
     match summary.main_failure() {
         _ if node.refused_while_running || is_refused => LOOK_FOR_REFUSER,
         Some(Failure::Timeout | Failure::Unreachable) => {
-            "look at its firewall and its table of connections"
+            "look at its firewall and its connection tracking table"
         }
         failure => inbound_advice(failure),
     }

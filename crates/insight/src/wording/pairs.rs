@@ -132,7 +132,9 @@ fn large_lost(facts: &BadPairs) -> Draft {
     };
     let mut draft = Draft::new(
         format!("{packets} {} have been lost", way(&facts.culprit)),
-        format!("small ones arrive, so TLS and databases hang. Look at the MTU of {location}"),
+        format!(
+            "small ones arrive: an MTU black hole, in which TLS and databases hang. Look at the MTU of {location}"
+        ),
     );
     draft.separator = ';';
     draft
@@ -145,7 +147,7 @@ fn parallel_link(facts: &BadPairs, PortShare { tried, failed }: PortShare) -> Dr
     let ones = inflect(failed.into(), "one", "ones");
     Draft::new(
         format!("{failed} of {tried} connections {way} {have} failed, always the same {ones},"),
-        "one of several parallel links is broken",
+        "one of several parallel links is broken (ECMP or LAG)",
     )
 }
 
@@ -164,13 +166,13 @@ fn describe_shared(facts: &BadPairs, shared: &SharedFacts, finding: &Finding) ->
 fn describe_path(facts: &BadPairs, path: &PathFacts, finding: &Finding) -> Draft {
     let PathFacts { source, target, both_ways, .. } = path;
     let ends = Ends { from: source.to_string(), to: target.to_string(), both_ways: *both_ways };
-    let advice = if path.has_others { "other ways of both are fine" } else { LOOK_AT_LINK };
+    let advice = if path.has_others { "their other paths work" } else { LOOK_AT_LINK };
     match finding.kind {
         Kind::PathFailing if *both_ways => {
             let others = if path.has_others { "both reach others; " } else { "" };
             Draft::new(
                 format!("{source} and {target} have not been able to reach each other"),
-                format!("{others}look at the way between them"),
+                format!("{others}look at the path between them"),
             )
         }
         Kind::PathFailing => {
@@ -211,7 +213,7 @@ fn describe_groups(facts: &BadPairs, groups: &GroupsFacts, finding: &Finding) ->
         Kind::GroupLossy if finding.subkind == Some(Subkind::SomeConnectionsFail) => {
             let advice = match facts.harmed {
                 Some(_) => LOOK_AT_FILTER,
-                None => "one of several parallel ways is broken, or a link goes up and down",
+                None => "one of several parallel paths is broken, or a link flaps",
             };
             some_connections(facts, &ends.way(None), advice)
         }
@@ -230,7 +232,8 @@ fn slow_between(facts: &BadPairs, subject: &str, ends: &Ends, advice: &str) -> D
         Some(delay) => {
             let way = ends.way(Some(delay.way));
             let longer = rounded_latency(delay.longer_by);
-            let direction = format!("the way {way} takes {longer} longer, the way back does not");
+            let direction =
+                format!("the path {way} takes {longer} longer, the return path does not");
             let mut draft = slow(facts, &between, direction);
             draft.append(advice);
             draft
@@ -265,7 +268,7 @@ fn partition(facts: &BadPairs, groups: &GroupsFacts, pairs: &Pairs) -> Draft {
     {
         advice += &format!("; look at the routes and the netmask of {alone}");
     }
-    Draft::new(format!("{from} and {to} have been cut from each other"), advice)
+    Draft::new(format!("{from} and {to} have been cut off from each other"), advice)
 }
 
 /// The advice about a cut if no results arrive from the nodes of one side.
@@ -276,7 +279,7 @@ fn silent_side(facts: &BadPairs, silent_nodes: usize) -> Clause {
     };
     let advice = match facts.summary.main_failure() {
         Some(Failure::Refused) => format!("{down}, or a firewall refuses"),
-        _ => format!("the way between them is cut, or {down}"),
+        _ => format!("the path between them is cut, or {down}"),
     };
     if silent_nodes == 1 { Clause::Plain(advice) } else { Clause::SideMayBeDown(advice) }
 }

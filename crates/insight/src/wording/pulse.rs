@@ -13,7 +13,7 @@ use crate::facts::pulse::{
     Repetition,
 };
 
-const SERVICE_ADVICE: &str = "look at kube-proxy or the network plugin";
+const SERVICE_ADVICE: &str = "look at kube-proxy or the CNI plugin";
 /// A smaller share is given with tenths of a per cent.
 const WHOLE_PERCENT_MIN: f64 = 0.0195;
 /// A longer idle time is given in minutes.
@@ -66,13 +66,13 @@ fn one_break(found: &Break) -> String {
     match found.kind {
         BreakKind::Stalled => {
             let bot = if found.has_bot_run { " Its bot kept running." } else { "" };
-            format!("All connections {way} stood still for {length} at {at}.{bot}")
+            format!("All connections {way} stalled for {length} at {at}.{bot}")
         }
         BreakKind::Partial => {
-            format!("Some connections {way} stood still for {length} at {at}, and others did not.")
+            format!("Some connections {way} stalled for {length} at {at}, and others did not.")
         }
         BreakKind::Cut => format!(
-            "At {at} the open connections {way} were cut: a firewall or the network plugin lost \
+            "At {at} the open connections {way} were cut: a firewall or the CNI plugin lost \
              its state."
         ),
         BreakKind::ServiceCut => format!(
@@ -94,7 +94,7 @@ pub(super) fn describe_repeats(latest: &Break) -> Draft {
     let mut draft = match latest.kind {
         BreakKind::Cut => Draft::new(
             format!("the open connections {way} have been cut again and again"),
-            "new ones work; a firewall or the network plugin loses its state",
+            "new ones work; a firewall or the CNI plugin loses its state",
         ),
         BreakKind::ServiceCut => Draft::new(
             format!("open connections of {nodes} through a Service have been cut again and again"),
@@ -105,8 +105,8 @@ pub(super) fn describe_repeats(latest: &Break) -> Draft {
             "look for snapshots, migrations or an overloaded hypervisor",
         ),
         _ => Draft::new(
-            format!("all connections {way} have stood still again and again"),
-            "look for a link that goes up and down, or a route that changes",
+            format!("all connections {way} have stalled again and again"),
+            "look for a link or a route that flaps",
         ),
     };
     if !matches!(latest.kind, BreakKind::Cut | BreakKind::ServiceCut) {
@@ -196,9 +196,9 @@ fn counter(rise: &Rise) -> String {
     let packets = counted(rise, "packet");
     let [used, size] = rise.table;
     match rise.counter {
-        Counter::ConntrackFull if size == 0 => "its table of connections is full".to_owned(),
+        Counter::ConntrackFull if size == 0 => "its conntrack table is full".to_owned(),
         Counter::ConntrackFull => {
-            format!("its table of connections is full ({} of {})", grouped(used), grouped(size))
+            format!("its conntrack table is full ({} of {})", grouped(used), grouped(size))
         }
         Counter::ConntrackRace => {
             format!(
@@ -212,7 +212,7 @@ fn counter(rise: &Rise) -> String {
         Counter::SendQueue => format!("the send queue of its interface dropped {packets}"),
         Counter::Damaged => format!("its interface received {}", counted(rise, "damaged frame")),
         Counter::LinkDown => format!("its link went down {}", counted(rise, "time")),
-        Counter::Allowance => format!("its cloud held back {packets} (allowance_exceeded)"),
+        Counter::Allowance => format!("its cloud throttled {packets} (allowance_exceeded)"),
         Counter::ListenQueue => format!("a full accept queue dropped {packets} (ListenOverflows)"),
         Counter::ReversePath => format!("its reverse path filter dropped {packets}"),
         Counter::Checksum => format!("it received {packets} with a wrong checksum"),

@@ -30,11 +30,11 @@ pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draf
         }
         Reported::CertificateRefused(at) => Draft::new(
             format!("the certificate of {culprit} has expired, and others have refused it"),
-            "renew it; with the Debian package, restart the bot then",
+            "renew it; if the bot is a systemd service, restart it then",
         )
         .with_evidence(format!("it was valid until {}", dated(*at))),
         Reported::NameConflict { other } => Draft::new(
-            format!("two living nodes have been called {culprit}"),
+            format!("two running nodes have been called {culprit}"),
             "give one of them another name by --name",
         )
         .with_evidence(format!("the other one is at {other}")),
@@ -45,11 +45,11 @@ pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draf
         ),
         Reported::DnsListing { dns_name, left: Some(node) } => Draft::new(
             format!("{node} left, and {dns_name} still lists {culprit}: no bot has answered there"),
-            "take the address out, or start the bot",
+            "remove the address, or start the bot",
         ),
         Reported::DnsListing { dns_name, left: None } => Draft::new(
             format!("{culprit} is listed by {dns_name}, and no bot has answered there"),
-            "start a bot there, or take the address out",
+            "start a bot there, or remove the address",
         ),
         Reported::UnresolvedNames { reporting } => unresolved_names(culprit, *reporting),
         Reported::VersionSkew { usual, nodes_by_release } => {
@@ -115,7 +115,7 @@ fn unresolved_names(culprit: &Culprit, reporting: usize) -> Draft {
         all if all == reporting => (format!("any of the {all} nodes"), "look at the name server"),
         some => (
             format!("{some} of {reporting} nodes ({})", list(nodes)),
-            "look at their name server and the way to it",
+            "look at their name server and the path to it",
         ),
     };
     Draft::new(
@@ -128,12 +128,12 @@ fn version_skew(culprit: &Culprit, usual: &Release, counts: &BTreeMap<Release, u
     let all: usize = counts.values().sum();
     let others = culprit.nodes();
     let advice = format!(
-        "{} of {all} are of {usual}, and {} {} another; finish the upgrade, or take it back",
+        "{} of {all} run {usual}, and {} {} another; finish the upgrade, or roll it back",
         all - others.len(),
         list(others),
         inflect(others.len(), "runs", "run")
     );
-    let mut draft = Draft::new(format!("the mesh has been of {} releases", counts.len()), advice);
+    let mut draft = Draft::new(format!("the mesh has run {} releases", counts.len()), advice);
     for (release, nodes) in counts {
         draft.evidence.push(format!("{} of release {release}", count(*nodes, "node")));
     }
@@ -190,9 +190,7 @@ fn refusal_reason(why: RefusedFor, now: Wall) -> String {
         RefusedFor::TokenWrong => "wrong mesh token",
         RefusedFor::CertificateEarly => "its certificate is not valid yet",
         RefusedFor::CertificateMissing => "it presents no certificate",
-        RefusedFor::AuthorityUnknown => {
-            "its certificate is of an authority that the others do not trust"
-        }
+        RefusedFor::AuthorityUnknown => "its certificate is from a CA that the others do not trust",
         RefusedFor::CertificateInvalid => "its certificate is not accepted",
         RefusedFor::Distrusts => "it does not trust the certificates of the others",
         RefusedFor::Plain => "it does not speak TLS",
@@ -209,7 +207,7 @@ fn refusal_remedy(why: RefusedFor) -> &'static str {
         RefusedFor::TokenMissing | RefusedFor::TokenWrong => "give it that of the others",
         RefusedFor::CertificateExpired(_) => "renew it",
         RefusedFor::CertificateEarly => "compare the clocks",
-        RefusedFor::CertificateMissing => "give it one of the authority of the others",
+        RefusedFor::CertificateMissing => "give it one from the CA of the others",
         RefusedFor::AuthorityUnknown => "compare --ca-cert-path",
         RefusedFor::CertificateInvalid => "run `canary-bot doctor` there",
         RefusedFor::Distrusts => "compare --ca-cert-path and the clocks",

@@ -168,7 +168,7 @@ fn advice(checks: &FailingChecks) -> String {
         Scope::AtTimes => {
             "it works in between; look at the service, and at a load balancer in front of it"
         }
-        Scope::Label(_) | Scope::Way => "look at the way from there",
+        Scope::Label(_) | Scope::Way => "look at the path from there",
     };
     advice.to_owned()
 }

@@ -90,12 +90,14 @@ fn direction(
             Whole(format!("{by} rejects packets from {source} to {target}"))
         }
         (TraceEnd::Unreachable(by), _) => {
-            Whole(format!("{by} finds no way to {target} for packets from {source}"))
+            Whole(format!("{by} has no route to {target} for packets from {source}"))
         }
         (TraceEnd::Loop, Some(last)) => {
-            Packets(format!("from {source} to {target} go in a circle at {last}"))
+            Packets(format!("from {source} to {target} are caught in a routing loop at {last}"))
         }
-        (TraceEnd::Loop, None) => Packets(format!("from {source} to {target} go in a circle")),
+        (TraceEnd::Loop, None) => {
+            Packets(format!("from {source} to {target} are caught in a routing loop"))
+        }
     }
 }
 
@@ -188,7 +190,7 @@ mod tests {
                 "a firewall after 10.4.0.1 refuses connections from duck to owl."),
             (&["10.4.0.1"], TraceEnd::Refused, None, "owl refuses connections from duck."),
             (&["10.4.0.1"], TraceEnd::Unreachable(router), None,
-                "10.4.0.1 finds no way to owl for packets from duck."),
+                "10.4.0.1 has no route to owl for packets from duck."),
         ];
         let [duck, owl] = ["duck", "owl"].map(|name| name.parse().unwrap());
         for (routers, end, before, text) in table {
