@@ -9,10 +9,12 @@ mod invocation;
 pub(crate) mod manual;
 mod pulse;
 mod reach;
+mod secret_input;
 mod self_test;
 mod setup;
 mod shared_args;
 mod silences;
+mod tokens;
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -75,10 +77,6 @@ pub fn main() -> ExitCode {
         report(&error);
         return ExitCode::from(USAGE);
     }
-    if arguments.len() == 2 && arguments[1] == "-h" {
-        let _ = io::stdout().write_all(manual::short_help(command).as_bytes());
-        return ExitCode::SUCCESS;
-    }
     let is_json = manual::wants_json(&arguments);
     let matches = match command.try_get_matches_from(arguments) {
         Ok(matches) => matches,
@@ -106,7 +104,7 @@ pub fn main() -> ExitCode {
         Some(("alert", matches)) => self_test::alert(only_subcommand(matches)),
         Some(("config", matches)) => config(matches),
         Some(("tls", matches)) => tls_dev(only_subcommand(matches)),
-        Some(("token", matches)) => token_new(only_subcommand(matches)),
+        Some(("token", matches)) => tokens::run(matches),
         Some(("assets", matches)) => assets(matches),
         Some(("completion", matches)) => complete(matches),
         Some(("man", matches)) => man(matches),
@@ -541,12 +539,6 @@ fn tls_dev(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     for path in credentials::tls_dev(directory.as_ref(), &hosts)? {
         writeln!(io::stdout(), "{}", path.display()).map_err(RunError::Stdout)?;
     }
-    Ok(ExitCode::SUCCESS)
-}
-
-fn token_new(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let path = matches.get_one::<String>("path").map_or("", String::as_str);
-    credentials::token_new(path.as_ref())?;
     Ok(ExitCode::SUCCESS)
 }
 

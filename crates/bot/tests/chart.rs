@@ -525,7 +525,7 @@ fn the_schema_knows_every_variable_of_the_bot_and_no_other() {
     let schema: Value = serde_json::from_str(&schema).unwrap();
     let known = schema["properties"]["mesh"]["propertyNames"]["enum"].clone();
     let known: BTreeSet<String> = serde_json::from_value(known).unwrap();
-    let (done, help) = said(bot_command().arg("--help"));
+    let (done, help) = said(bot_command().args(["run", "--help"]));
     let words = help.split(|c: char| !c.is_ascii_uppercase() && c != '_');
     // The chart of the old (Go) bot writes some names with a dash.
     let spelled =

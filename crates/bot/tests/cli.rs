@@ -173,14 +173,13 @@ fn a_token_is_not_repeated_when_it_is_wrong() {
 
 #[test]
 fn help_reads_as_it_was_reviewed() {
-    let commands = "demo,tls,token,completion,man,tls dev,status,history,report,export,route,mark,nodes,pairs,matrix,\
+    let commands = "run,demo,tls,token,token add,completion,man,tls dev,status,history,report,export,route,mark,nodes,pairs,matrix,\
         events,top,check,probe,doctor,alert,assets,config,init,join,silence,pulse,reach,reach suggest";
     let help = |command: &str| {
         (format!("help-{}", command.replace(' ', "-")), format!("{command} --help"))
     };
     let others = [
         ("help", "--help"),
-        ("help-short", "-h"),
         ("config-init", "config init"),
         ("config-show", "config show --name owl --target duck:8081,goose:8081 --token secret"),
     ];
@@ -246,7 +245,8 @@ fn completion_man_help_and_version_are_answers() {
     assert_eq!(canary_bot(&["man", "nothing"], &[]).status.code(), Some(2));
     let nested = stdout(&canary_bot(&["man", "tls", "dev"], &[]));
     assert!(nested.contains(".TH canary-bot-tls-dev 1") && nested.contains("directory"));
-    let help = canary_bot(&["--help"], &[]);
+    assert_eq!(stdout(&canary_bot(&["-h"], &[])), stdout(&canary_bot(&["--help"], &[])));
+    let help = canary_bot(&["run", "--help"], &[]);
     assert!(help.status.success() && stdout(&help).contains("MESH_JOIN_ADDRESS"));
     let version = canary_bot(&["--version"], &[]);
     assert_eq!(stdout(&version).trim(), format!("canary-bot {}", env!("CARGO_PKG_VERSION")));

@@ -19,11 +19,11 @@ fn blocks(page: &str, heading: &str) -> Vec<String> {
     lines.map(|block| block.split_once('\n').unwrap().1.to_owned()).collect()
 }
 
-/// The definition of `install_tokens`. The check of the manual only prints the status, and its
-/// reader waits, so it is left out.
-fn install_tokens() -> String {
-    let block = blocks("guides/operate.md", "## Rotate the mesh token").remove(0);
-    block.split_once("check_mesh()").unwrap().0.to_owned()
+/// Runs each line of a block of the manual on all hosts, with a new token, and checks the mesh.
+fn rotation(heading: &str) -> String {
+    let block = blocks("guides/operate.md", heading).remove(0);
+    let steps = block.lines().map(|line| format!("on_all '{line}' && check_mesh || exit\n"));
+    format!("canary-bot token new new-token && to_all new-token\n{}", steps.collect::<String>())
 }
 
 #[test]
@@ -61,10 +61,8 @@ fn hosts_with_shared_tls_change_their_mesh_token_as_the_manual_says() {
         ssh canary-1 canary-bot init --print-invitation > invitation
         for host in canary-{2,3}; do ssh $host canary-bot join $NETWORK.1 < invitation & jobs+=($!); done
         wait ${jobs[@]}";
-    let rotate = &blocks("guides/operate.md", "## Rotate the mesh token")[1];
-    let end = "[ $(ssh canary-3 cat /etc/canary-bot/mesh-token | wc -l) = 1 ] &&
-        ! ssh canary-3 canary-bot join canary-1.example.net < invitation && echo the token is new";
-    run("rotation", &[install, &install_tokens(), rotate, end], "the token is new");
+    let rotate = rotation("## Rotate the mesh token");
+    run("rotation", &[install, &rotate, include_str!("guide/rotation.sh")], "the token is new");
 }
 
 #[test]
@@ -81,22 +79,9 @@ fn hosts_with_certificates_are_installed_and_change_their_secrets_as_the_manual_
          scp config.toml $host: && ssh $host 'install -m 644 config.toml /etc/canary-bot/\n{}'\ndone\n",
         configure[0], configure[1]
     );
-    let api_token = operate("## Rotate the API token")[..3].concat();
-    let renew = operate("## Renew certificates")[0].clone();
-    let steps = [
-        &package,
-        &tls,
-        &start,
-        "check_mesh",
-        &install_tokens(),
-        &api_token,
-        "check_mesh",
-        &renew,
-        "check_mesh",
-        &renew,
-        "check_mesh",
-        "check_end",
-    ];
+    let api_token = rotation("## Rotate the API token") + "mv new-token api-token";
+    let renew = operate("## Renew certificates").remove(0) + include_str!("guide/renew.sh");
+    let steps = [&package, &tls, &start, "check_mesh", &api_token, &renew, &renew, "check_end"];
     run("certificates", &steps, "all secrets are new");
 }
 

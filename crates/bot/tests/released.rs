@@ -68,8 +68,8 @@ fn helps() -> BTreeMap<String, String> {
     let mut waiting = vec!["canary-bot".to_owned()];
     while let Some(command) = waiting.pop() {
         let mut words: Vec<_> = command.split(' ').skip(1).collect();
-        // -h is the shorter form. Without a command it lists a part of the settings.
-        words.push(if words.is_empty() { "--help" } else { "-h" });
+        // -h is the shorter form.
+        words.push("-h");
         let help = canary_bot(&words);
         let commands = help.lines().skip_while(|line| *line != "Commands:").skip(1);
         for line in commands.take_while(|line| !line.is_empty()) {
@@ -80,6 +80,16 @@ fn helps() -> BTreeMap<String, String> {
         }
         helps.insert(command, help);
     }
+    // Without a command the program is a bot, but only the help of `run` lists the settings.
+    let settings = format!("{}  -V, --version\n", helps["canary-bot run"]);
+    let completion = canary_bot(&["completion", "bash"]);
+    let accepted = completion.lines().find(|line| line.contains("opts=\"-")).unwrap();
+    let accepted: Vec<_> = accepted.split([' ', '"']).collect();
+    for (written, _) in flags(&settings) {
+        let mut names = written.split([' ', ',', '[']).filter(|word| word.starts_with('-'));
+        assert!(names.all(|name| accepted.contains(&name)), "{written} needs a command");
+    }
+    helps.insert("canary-bot".to_owned(), settings);
     helps
 }
 

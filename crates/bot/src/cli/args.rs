@@ -5,7 +5,7 @@ use clap::{Arg, Command, value_parser};
 
 use crate::cli::history::{at, period};
 use crate::cli::shared_args::{form_args, group, network_args, option, pair, server_args, switch};
-use crate::cli::{history, pulse, reach, setup, silences};
+use crate::cli::{history, pulse, reach, setup, silences, tokens};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
 use crate::render::matrix::METRICS;
@@ -26,9 +26,7 @@ const EXIT_CODES: &str = "Examples:\n  \
 pub(crate) fn command() -> Command {
     Command::new("canary-bot")
         .version(crate::VERSION)
-        .about(
-            "Measures the network between the hosts of a distributed system by a communicating mesh",
-        )
+        .about("Measures the network between your hosts, and names the cause of a fault")
         .after_help(EXIT_CODES)
         .args(settings())
         .args_conflicts_with_subcommands(true)
@@ -36,11 +34,11 @@ pub(crate) fn command() -> Command {
         .subcommands([running(), demonstration()])
         .subcommands(setup::commands())
         .subcommands([status(), routing()])
-.subcommands(history::commands())
+        .subcommands(history::commands())
         .subcommands(asking())
         .subcommands([reach::command(), pulse::command(), silences::command(), forgetting()])
         .subcommands([probing(), doctor(), alerting(), config(), certificates()])
-        .subcommands([tokens(), files(), completion(), manual()])
+        .subcommands([tokens::command(), files(), completion(), manual()])
 }
 
 fn settings() -> impl Iterator<Item = Arg> {
@@ -48,7 +46,7 @@ fn settings() -> impl Iterator<Item = Arg> {
 }
 
 fn running() -> Command {
-    let run = Command::new("run").about("Run the bot (the default)");
+    let run = Command::new("run").about("Run the bot");
     run.args(settings()).after_help(EXIT_CODES)
 }
 
@@ -164,15 +162,6 @@ fn certificates() -> Command {
             .about("Make a certificate authority for development, and a certificate for each host")
             .arg(hosts)
             .arg(option("directory", "PATH", "Where to write").default_value("tls")),
-    )
-}
-
-fn tokens() -> Command {
-    let path = Arg::new("path").required(true).value_name("PATH");
-    group("token", "Make tokens").subcommand(
-        Command::new("new")
-            .about("Write a random token to a new file that only its owner can read")
-            .arg(path.help("New file for the token; it must not exist. Use - for stdout")),
     )
 }
 

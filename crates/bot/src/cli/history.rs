@@ -34,7 +34,7 @@ pub(super) fn run(name: &str, matches: &ArgMatches) -> Option<Result<ExitCode, R
 
 fn history() -> Command {
     Command::new("history")
-        .about("Show whether the network between two nodes was the cause of a problem")
+        .about("Show whether the network between two nodes caused a problem")
         .args(pair())
         .args(period())
         .arg(switch("json", "Write JSON"))

@@ -9,7 +9,6 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use crate::cli::args;
 use crate::daemon::log;
-use crate::settings::flags;
 
 /// Prints the result of the argument parser. Help and version go to stdout. Anything else is a
 /// usage error in one line, like all other errors. It is JSON if the log `is_json`. A closed pipe
@@ -70,17 +69,6 @@ pub(crate) fn wants_json(arguments: &[OsString]) -> bool {
     });
     let format = given.or_else(|| std::env::var_os("MESH_LOG_FORMAT"));
     format.is_some_and(|format| format.to_str().is_some_and(log::is_json))
-}
-
-/// The output of `-h`: only the settings for a first start.
-pub(crate) fn short_help(command: Command) -> String {
-    let is_first = |id: &str| flags::FIRST.contains(&id);
-    let mut command = command
-        .mut_args(|arg| if is_first(arg.get_id().as_str()) { arg } else { arg.hide(true) })
-        .after_help(
-            "canary-bot --help shows all settings, canary-bot COMMAND --help those of a command.",
-        );
-    command.render_help().to_string()
 }
 
 const EXAMPLES: &str = "\

@@ -2,15 +2,14 @@
 
 use std::ffi::OsString;
 use std::fmt::Write as _;
-use std::io::{self, IsTerminal as _, Read, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use canary_core::Target;
 use clap::{Arg, ArgMatches, Command};
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
 use crate::cli::invocation::{chosen, drive, print, room};
+use crate::cli::secret_input::{from_stdin, has_input, read};
 use crate::cli::shared_args::{option, switch};
 use crate::client::local_bot::{CONFIG, TOKEN};
 use crate::command::error::RunError;
@@ -45,9 +44,6 @@ const SETTINGS: [&str; 19] = [
     "api-address",
     "api-port",
 ];
-/// Most bytes that are searched for an invitation.
-const INPUT_BYTES_MAX: usize = 64 * 1024;
-const CTRL_C: u8 = 3;
 const AFTER_HELP: &str = "The command writes tokens and settings to /etc/canary-bot, gives the systemd service \
     copies of the files that the settings name, and starts it. Without systemd it prints the command that runs the bot. \
     Run it again after a file has changed, or to change a setting: the others stay. An empty value removes a setting. \
@@ -189,59 +185,10 @@ fn input(matches: &ArgMatches) -> Result<String, SetupError> {
         None if !variable.is_empty() => Ok(variable),
         // A host that has joined needs none, so it does not wait for one.
         None if setup::is_set_up() && (stdin.is_terminal() || !has_input()) => Ok(String::new()),
-        Some("-") | None if stdin.is_terminal() => ask(),
-        Some("-") | None => {
-            if !has_input() {
-                log::say("canary-bot: waiting for the invitation on standard input".to_owned());
-            }
-            read(stdin, false)
-        }
+        Some("-") | None => from_stdin("the invitation"),
         Some(path) => std::fs::File::open(path).and_then(|file| read(file, false)),
     };
     read.map_err(|error| SetupError::Unread(path.unwrap_or("standard input").to_owned(), error))
-}
-
-/// Whether standard input has data, or ends, within two seconds.
-fn has_input() -> bool {
-    let (stdin, time) = (io::stdin(), Timespec { tv_sec: 2, tv_nsec: 0 });
-    poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&time)) != Ok(0)
-}
-
-/// Reads until there is an invitation or the input ends. On a terminal it also ends if no further
-/// line of a paste follows.
-fn read(mut source: impl Read, is_terminal: bool) -> io::Result<String> {
-    let (mut bytes, mut part) = (Vec::new(), [0; 4096]);
-    loop {
-        let count = source.read(&mut part)?;
-        bytes.extend(&part[..count]);
-        let text =
-            canary_net::files::text(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes));
-        if is_terminal && bytes.contains(&CTRL_C) {
-            return Err(io::ErrorKind::Interrupted.into());
-        }
-        let has_ended =
-            count == 0 || bytes.len() > INPUT_BYTES_MAX || Invitation::find(&text).is_ok();
-        if has_ended || is_terminal && !text.trim().is_empty() && !has_input() {
-            return Ok(text.into_owned());
-        }
-    }
-}
-
-/// Reads the invitation from the terminal without showing it.
-fn ask() -> io::Result<String> {
-    let stdin = io::stdin();
-    let before = tcgetattr(&stdin)?;
-    let mut hidden = before.clone();
-    // Ctrl-C ends the line instead of the process, so that the terminal is restored.
-    hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
-    hidden.special_codes[SpecialCodeIndex::VEOL] = CTRL_C;
-    tcsetattr(&stdin, OptionalActions::Now, &hidden)?;
-    let _ = write!(io::stderr(), "Paste the invitation, and press Enter. It is not shown: ");
-    let text = read(&stdin, true);
-    let _ = writeln!(io::stderr());
-    // Discard further pasted lines, which the shell would run.
-    tcsetattr(&stdin, OptionalActions::Flush, &before)?;
-    text
 }
 
 /// Describes the changes and the state of the mesh.

@@ -7,6 +7,7 @@ mod changes;
 mod error;
 pub(crate) mod invitation;
 mod plan;
+pub(crate) mod rotation;
 mod service;
 
 use std::io;
@@ -29,8 +30,8 @@ use self::plan::Plan;
 pub(crate) use self::plan::{MESH_TOKEN, is_set_up, uncopied_files};
 use self::service::Service;
 pub(crate) use self::service::is_service_down;
-use crate::client::AskError;
 use crate::client::local_bot::{self, Access};
+use crate::client::{AskError, Server};
 use crate::command::inspect::{is_own_target, local, own_target, remedy, resolved};
 use crate::command::required::{Directions, Required};
 use crate::command::status::Status;
@@ -92,8 +93,7 @@ pub(crate) async fn run(
         true => local_bot::server(Access::Read).verdict(None).await.ok().map(|reply| reply.shape),
         false => None,
     };
-    let review = async { local_bot::server(Access::Read).get::<Setup>(Setup::PATH).await };
-    let is_outdated = is_active && review.await.is_ok_and(|setup| setup.needs_restart);
+    let is_outdated = is_active && needs_restart().await;
     if is_active && !is_set_up() {
         return Err(SetupError::Runs);
     }
@@ -112,12 +112,7 @@ pub(crate) async fn run(
     let is_member = before.as_ref().is_some_and(|verdict| verdict.pairs.ok > 0);
     let has_peer = check_hosts(&settings, &guard, hosts, running, is_member).await? || is_member;
 
-    let listen = |kind| signal(kind).map_err(DaemonError::Signal);
-    let (mut interrupt, mut terminate, mut hangup) = (
-        listen(SignalKind::interrupt())?,
-        listen(SignalKind::terminate())?,
-        listen(SignalKind::hangup())?,
-    );
+    let interruption = interruption()?;
     let mut changes = Changes::default();
     let mut is_started = false;
     let applying = async {
@@ -136,31 +131,57 @@ pub(crate) async fn run(
             settings = settings.clone().moved_to(address);
         }
         check_own_port(&settings, &guard).await?;
-        verdict(&settings, has_peer).await.map(Some)
+        // The file has the token by now, and it decides if it differs from the invitation.
+        let described = Settings { api_tokens: Default::default(), ..settings.clone() };
+        verdict(&local_bot::described(&described), has_peer).await.map(Some)
     };
     let applied = tokio::select! {
         applied = applying => applied,
-        _ = interrupt.recv() => Err(SetupError::Interrupted),
-        _ = terminate.recv() => Err(SetupError::Interrupted),
-        _ = hangup.recv() => Err(SetupError::Interrupted),
+        error = interruption => Err(error),
     };
     let written = changes.files();
     let was_ready = |service: &Service| service.was_active && service.was_enabled;
     let has_started =
         service.as_ref().is_some_and(|of| is_outdated || !written.is_empty() || !was_ready(of));
-    let error = match applied {
-        Ok(status) => return Ok(Done { settings, invitation, written, has_started, status }),
-        Err(error) => Box::new(error),
-    };
-    let left = match service.filter(|_| is_started) {
-        Some(service) => service.restore(!written.is_empty(), || changes.undo()),
+    match applied {
+        Ok(status) => Ok(Done { settings, invitation, written, has_started, status }),
+        Err(error) => Err(undone(error, changes, service.filter(|_| is_started))),
+    }
+}
+
+/// Whether the running bot says that its files have changed since its start.
+async fn needs_restart() -> bool {
+    let setup = local_bot::server(Access::Read).get::<Setup>(Setup::PATH).await;
+    setup.is_ok_and(|setup| setup.needs_restart)
+}
+
+/// Catches the signals that would end the command from now on, so that it can undo its changes.
+fn interruption() -> Result<impl Future<Output = SetupError>, SetupError> {
+    let listen = |kind| signal(kind).map_err(DaemonError::Signal);
+    let mut interrupt = listen(SignalKind::interrupt())?;
+    let mut terminate = listen(SignalKind::terminate())?;
+    let mut hangup = listen(SignalKind::hangup())?;
+    Ok(async move {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+            _ = hangup.recv() => {}
+        }
+        SetupError::Interrupted
+    })
+}
+
+/// Restores the files, and the service if it was started. Adds the outcome to `error`.
+fn undone(error: SetupError, changes: Changes, service: Option<Service>) -> SetupError {
+    let has_changed = !changes.files().is_empty();
+    let left = match service {
+        Some(service) => service.restore(has_changed, || changes.undo()),
         None => changes.undo(),
     };
-    Err(if left.is_empty() {
-        SetupError::Undone(error)
-    } else {
-        SetupError::NotUndone(error, left)
-    })
+    match left.is_empty() {
+        true => SetupError::Undone(Box::new(error)),
+        false => SetupError::NotUndone(Box::new(error), left),
+    }
 }
 
 fn checksum(files: &[PathBuf]) -> String {
@@ -352,16 +373,13 @@ async fn check_own_port(settings: &Settings, guard: &Guard) -> Result<(), SetupE
 
 /// Waits until the bot of this host has results of all pairs. Faults elsewhere in the mesh are no
 /// error here, but a bot that stays alone is.
-async fn verdict(settings: &Settings, has_peer: bool) -> Result<Status, SetupError> {
+async fn verdict(server: &Server, has_peer: bool) -> Result<Status, SetupError> {
     let due = Instant::now() + VERDICT_TIMEOUT;
-    // The file has the token by now, and it decides if it differs from the invitation.
-    let server =
-        local_bot::described(&Settings { api_tokens: Default::default(), ..settings.clone() });
     loop {
         let is_late = Instant::now() >= due;
         let asked = async {
             let verdict = server.verdict(None).await?.shape;
-            Status::of(&server, None).await.map(|status| (verdict, status))
+            Status::of(server, None).await.map(|status| (verdict, status))
         };
         let why = match asked.await {
             Ok((verdict, _)) if has_peer && verdict.pairs.ok == 0 => {

@@ -384,20 +384,6 @@ const HEADINGS: &[(&str, &str)] = &[
     ("mesh-protocol", "Compatibility with old bots, the original Go program of this name"),
 ];
 
-/// Settings for a first start. `-h` shows only these.
-pub(crate) const FIRST: &[&str] = &[
-    "target",
-    "name",
-    "listen-address",
-    "listen-port",
-    "join-address",
-    "label",
-    "api-port",
-    "token-file",
-    "config",
-    "dry-run",
-];
-
 /// The possible values of a setting that has only a few; empty for any other setting.
 pub(crate) fn choices(name: &str) -> &'static [&'static str] {
     match name {

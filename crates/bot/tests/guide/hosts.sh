@@ -52,6 +52,8 @@ scp() {
     done
 }
 
+on_all() { local host; for host in canary-{1,2,3}; do ssh $host "$1" || return; done; }
+to_all() { local host; for host in canary-{1,2,3}; do scp "$1" "$host:${2:-}"; done; }
 files() { ssh "$1" 'find /etc /var/lib | sort; find /etc -type f -exec cksum {} + | sort'; }
 # fails HOST WORDS COMMAND: the command fails with these words, and changes no file.
 fails() {

@@ -5,11 +5,12 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use super::invitation::InvitationError;
+use super::rotation::RotationError;
 use crate::daemon::error::DaemonError;
 use crate::settings::secrets::SecretsError;
 use crate::settings::sources::SettingError;
 
-/// Why `init` or `join` failed. The host is then as it was before, unless the error says otherwise.
+/// Why `init`, `join` or a step of a rotation failed. The host is then as it was before, unless the error says otherwise.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SetupError {
     #[error("this command writes to /etc and starts a service; run it with sudo")]
@@ -20,7 +21,11 @@ pub(crate) enum SetupError {
     InvitationInArguments,
     #[error(transparent)]
     Invitation(#[from] InvitationError),
-    #[error("cannot read the invitation from {0}: {1}")]
+    #[error(transparent)]
+    Rotation(#[from] RotationError),
+    #[error("{0}. Make sure that the step before this one has reached all hosts")]
+    Rotated(Box<Self>),
+    #[error("cannot read the secret from {0}: {1}")]
     Unread(String, io::Error),
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\ncanary-bot: "))]
     Settings(Vec<SettingError>),
@@ -67,6 +72,7 @@ impl SetupError {
             self,
             Self::InvitationInArguments
                 | Self::Invitation(_)
+                | Self::Rotation(_)
                 | Self::Unread(..)
                 | Self::Settings(_)
         )

@@ -342,7 +342,7 @@ fn tokens(path: &str, purpose: Purpose) -> Result<Vec<Token>, SetupError> {
 }
 
 /// The text of a file, as the bot reads it; empty if it does not exist.
-fn text_of(path: &Path) -> Result<String, SetupError> {
+pub(super) fn text_of(path: &Path) -> Result<String, SetupError> {
     let text = if path.exists() { file::read(path) } else { Ok(String::new()) };
     text.map_err(|why| {
         SetupError::Settings(vec![SettingError(format!("{} {why}", path.display()))])

@@ -87,6 +87,12 @@ impl Service {
         systemctl(if has_changed { "restart canary-bot" } else { "start canary-bot" })
     }
 
+    /// Restarts a running service, so that it gets new copies of its secrets.
+    pub(super) fn restart() -> Result<(), String> {
+        let _ = systemctl("reset-failed canary-bot");
+        systemctl("restart canary-bot")
+    }
+
     /// Returns to the former state, and calls `undo` for the files at the right moment. It goes on
     /// after errors, to restore as much as possible.
     pub(super) fn restore<T>(&self, has_changed: bool, undo: impl FnOnce() -> T) -> T {

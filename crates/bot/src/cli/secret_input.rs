@@ -1,0 +1,67 @@
+//! Reads an invitation or a token from a terminal, a pipe or a file.
+
+use std::io::{self, IsTerminal as _, Read, Write as _};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
+
+use crate::command::setup::invitation::Invitation;
+use crate::daemon::log;
+
+/// Most bytes that are searched for a secret.
+const INPUT_BYTES_MAX: usize = 64 * 1024;
+const CTRL_C: u8 = 3;
+
+/// The text on standard input. `name` says which secret the user should give.
+pub(super) fn from_stdin(name: &str) -> io::Result<String> {
+    if io::stdin().is_terminal() {
+        return ask(name);
+    }
+    if !has_input() {
+        log::say(format!("canary-bot: waiting for {name} on standard input"));
+    }
+    read(io::stdin(), false)
+}
+
+/// Whether standard input has data, or ends, within two seconds.
+pub(super) fn has_input() -> bool {
+    let (stdin, time) = (io::stdin(), Timespec { tv_sec: 2, tv_nsec: 0 });
+    poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&time)) != Ok(0)
+}
+
+/// Reads until there is an invitation or the input ends. On a terminal it also ends if no further
+/// line of a paste follows.
+pub(super) fn read(mut source: impl Read, is_terminal: bool) -> io::Result<String> {
+    let (mut bytes, mut part) = (Vec::new(), [0; 4096]);
+    loop {
+        let count = source.read(&mut part)?;
+        bytes.extend(&part[..count]);
+        let text =
+            canary_net::files::text(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes));
+        if is_terminal && bytes.contains(&CTRL_C) {
+            return Err(io::ErrorKind::Interrupted.into());
+        }
+        let has_ended =
+            count == 0 || bytes.len() > INPUT_BYTES_MAX || Invitation::find(&text).is_ok();
+        if has_ended || is_terminal && !text.trim().is_empty() && !has_input() {
+            return Ok(text.into_owned());
+        }
+    }
+}
+
+/// Reads a secret from the terminal without showing it.
+fn ask(name: &str) -> io::Result<String> {
+    let stdin = io::stdin();
+    let before = tcgetattr(&stdin)?;
+    let mut hidden = before.clone();
+    // Ctrl-C ends the line instead of the process, so that the terminal is restored.
+    hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
+    hidden.special_codes[SpecialCodeIndex::VEOL] = CTRL_C;
+    tcsetattr(&stdin, OptionalActions::Now, &hidden)?;
+    let _ = write!(io::stderr(), "Paste {name}, and press Enter. It is not shown: ");
+    let text = read(&stdin, true);
+    let _ = writeln!(io::stderr());
+    // Discard further pasted lines, which the shell would run.
+    tcsetattr(&stdin, OptionalActions::Flush, &before)?;
+    text
+}

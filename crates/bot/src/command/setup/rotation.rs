@@ -1,0 +1,165 @@
+//! The steps that replace a token on a host without a gap.
+//!
+//! A bot accepts all tokens of its file, and presents the first one.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use canary_net::Token;
+use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
+
+use super::changes::{Changes, PRIVATE};
+use super::error::SetupError;
+use super::invitation::PREFIX;
+use super::plan::{MESH_TOKEN, text_of};
+use super::service::Service;
+use super::{interruption, needs_restart, undone, verdict};
+use crate::client::local_bot::{self, Access, TOKEN};
+use crate::settings::sources::SettingError;
+use crate::settings::text::{trimmed, unquoted};
+use crate::settings::tokens::{Purpose, TokenSource};
+
+/// A bot that is not restarted needs up to five seconds to read its files again.
+const RELOAD_TIME: Duration = Duration::from_secs(6);
+
+/// The tokens that all hosts share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Mesh,
+    Api,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// Accept the new token too.
+    Add,
+    /// Present the new token to other bots.
+    Use,
+    /// Accept only the new token.
+    Prune,
+}
+
+/// Why a step was refused. No message contains a token.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum RotationError {
+    #[error(
+        "standard input has no token; make one by `canary-bot token new PATH`, and add `< PATH`"
+    )]
+    Missing,
+    #[error("standard input is not one token; give only the new one, from `canary-bot token new`")]
+    Malformed,
+    #[error(
+        "the new token has fewer than {SHARED_TOKEN_LENGTH_MIN} characters; make one by `canary-bot token new`"
+    )]
+    Short,
+    #[error("the settings of this host have a token that is not in a file; replace it there")]
+    NotInFile,
+    #[error(
+        "the bot of this host has no such token to replace; `canary-bot init` or `join` sets it up"
+    )]
+    NoFile,
+    #[error(
+        "this host does not accept the token yet; run `canary-bot token add` on all hosts first"
+    )]
+    NotAdded,
+    #[error(
+        "this host does not present the token yet; run `canary-bot token use` on all hosts first"
+    )]
+    NotUsed,
+}
+
+/// The result of a step.
+#[derive(Debug)]
+pub(crate) struct Rotated {
+    pub(crate) path: PathBuf,
+    pub(crate) is_written: bool,
+    pub(crate) is_restarted: bool,
+}
+
+/// Takes one step with the token in `input`, and returns when the bot has the new file.
+/// If the bot then reaches none of its peers, the step is undone.
+pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotated, SetupError> {
+    let token = new_token(input)?;
+    let path = file(kind)?;
+    let source =
+        TokenSource { file: Some(path.clone()), purpose: Purpose::Mesh, given: Vec::new() };
+    let tokens = source.load().map_err(|why| SetupError::Settings(vec![SettingError(why)]))?;
+    let place = tokens.iter().position(|known| known.reveal() == token.reveal());
+    let text = text_after(kind, step, &text_of(&path)?, token.reveal(), place)?;
+
+    let service = Service::find().filter(|service| service.was_active);
+    let before = local_bot::server(Access::Read).verdict(None).await;
+    let has_peer = before.as_ref().is_ok_and(|reply| reply.shape.pairs.ok > 0);
+    let is_outdated = needs_restart().await;
+    let interruption = interruption()?;
+    let mut changes = Changes::default();
+    let mut is_restarted = false;
+    let applying = async {
+        let written = changes.write(&path, text.as_bytes(), PRIVATE);
+        written.map_err(|error| SetupError::Write(path.clone(), error))?;
+        let is_written = !changes.files().is_empty();
+        match &service {
+            Some(_) if is_written || is_outdated => {
+                is_restarted = true;
+                Service::restart().map_err(SetupError::Service)?;
+                let checked = verdict(&local_bot::server(Access::Read), has_peer).await;
+                checked.map_err(|error| SetupError::Rotated(Box::new(error)))?;
+            }
+            None if is_written && before.is_ok() => tokio::time::sleep(RELOAD_TIME).await,
+            _ => {}
+        }
+        Ok(is_written)
+    };
+    let applied = tokio::select! {
+        applied = applying => applied,
+        error = interruption => Err(error),
+    };
+    match applied {
+        Ok(is_written) => Ok(Rotated { path, is_written, is_restarted }),
+        Err(error) => Err(undone(error, changes, service.filter(|_| is_restarted))),
+    }
+}
+
+fn new_token(input: &str) -> Result<Token, RotationError> {
+    match unquoted(input) {
+        "" => Err(RotationError::Missing),
+        text if text.starts_with('#') || text.starts_with(PREFIX) => Err(RotationError::Malformed),
+        text => Token::new(text).map_err(|_| RotationError::Malformed),
+    }
+}
+
+/// The file with the tokens of this host. Only the unit may name that of the package.
+fn file(kind: Kind) -> Result<PathBuf, SetupError> {
+    let settings =
+        local_bot::settings().map_err(|why| SetupError::Settings(vec![SettingError(why)]))?;
+    let (source, packaged) = match kind {
+        Kind::Mesh => (settings.mesh_tokens, MESH_TOKEN),
+        Kind::Api => (settings.api_tokens, TOKEN),
+    };
+    if !source.given.is_empty() {
+        return Err(RotationError::NotInFile.into());
+    }
+    let packaged = Path::new(packaged).exists().then(|| packaged.into());
+    Ok(source.file.or(packaged).ok_or(RotationError::NoFile)?)
+}
+
+/// The text of the file after a step. `place` is the index of `token` among its tokens.
+fn text_after(
+    kind: Kind,
+    step: Step,
+    text: &str,
+    token: &str,
+    place: Option<usize>,
+) -> Result<String, RotationError> {
+    let others = text.lines().filter(|line| trimmed(line) != token);
+    let others: String = others.flat_map(|line| [line, "\n"]).collect();
+    match (step, place) {
+        (Step::Add, None) if token.len() < SHARED_TOKEN_LENGTH_MIN => Err(RotationError::Short),
+        (Step::Add, None) => Ok(format!("{others}{token}\n")),
+        (Step::Add, Some(_)) | (Step::Use, Some(0)) => Ok(text.to_owned()),
+        (Step::Use | Step::Prune, None) => Err(RotationError::NotAdded),
+        (Step::Use, Some(_)) => Ok(format!("{token}\n{others}")),
+        (Step::Prune, Some(1..)) if kind == Kind::Mesh => Err(RotationError::NotUsed),
+        (Step::Prune, Some(_)) => Ok(format!("{token}\n")),
+    }
+}
