@@ -99,9 +99,11 @@ fn has_words(line: &str, words: &str) -> bool {
 
 /// Returns all documents for readers.
 fn documents(root: &Path) -> Vec<PathBuf> {
-    let mut documents = files_below(root, &["docs", "charts", "deploy", "examples"], "md");
+    let folders = ["docs", "crates", "charts", "deploy", "examples"];
+    let mut documents = files_below(root, &folders, "md");
     let names = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md"];
     documents.extend(names.map(|name| root.join(name)));
+    documents.extend(["BENCHMARKS.md", "DECISIONS.md"].map(|name| root.join(name)));
     documents
 }
 
@@ -263,7 +265,7 @@ fn documents_name_what_exists(root: &Path) -> Vec<String> {
                 if is_path && !root.join(name.split(':').next().unwrap_or(name)).exists() {
                     missing("file", name);
                 }
-                let is_limit = shown.ends_with("detector.md")
+                let is_limit = shown.ends_with("DETECTOR.md")
                     && name.len() > 3
                     && name.bytes().all(|c| c.is_ascii_uppercase() || c == b'_');
                 if is_limit && !limits.contains(&format!("pub const {name}:")) {

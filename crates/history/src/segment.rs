@@ -1,6 +1,6 @@
 //! The format of a segment: a file of the store, and the answer of one bot to another.
 //!
-//! docs/internals/history-format.md describes it. A segment is only ever extended. A reader stops
+//! `crates/history/FORMAT.md` describes it. A segment is only ever extended. A reader stops
 //! at the first record that is damaged or incomplete, so a crash costs at most the latest record.
 
 mod sample;

@@ -7,7 +7,7 @@
 //! * The bot discarded a probe: it could not carry the probe out in time. Its host lacks CPU time
 //!   or file descriptors.
 //!
-//! The rules of the failure detector query this module. The table in `docs/internals/detector.md`
+//! The rules of the failure detector query this module. The table in `crates/core/DETECTOR.md`
 //! shows how they use the results.
 
 use std::time::Duration;

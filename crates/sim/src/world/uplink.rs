@@ -27,7 +27,7 @@ const SLOW_SHARE: f64 = 0.1;
 const QUANTILES: [f64; 5] = [-2.33, 0.0, 1.28, 2.33, 3.3];
 
 /// A kind of line. The figures of the constants are statistics of public recordings, whose sources
-/// are in `docs/internals/benchmarks.md`.
+/// are in `BENCHMARKS.md`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Line {
     /// For descriptions of cases.
