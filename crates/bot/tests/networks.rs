@@ -4,14 +4,18 @@
 #![cfg(target_os = "linux")]
 
 use std::collections::BTreeSet;
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use crate::support::lab::{Lab, inside, ip};
 use crate::support::pki::Directory;
+use crate::support::tools::said;
 use crate::support::webhook::Webhook;
-use crate::support::{Bot, beside_others, eventually, get_json, patience, secs};
+use crate::support::{
+    Bot, TOKEN, beside_others, eventually, get_json, patience, secs, without_settings,
+};
 
 const LIMIT: Duration = secs(90);
 const STORAGE: &str = "storage=198.19.5.0/24";
@@ -63,6 +67,17 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     wait_for_green(&bots[..3], "storage", 3);
     let (works, text) = bots[3].ask(&["matrix", "--network", "storage"]);
     assert!(!works && text.contains("has no address in the network storage"), "{text}");
+    let probe = |network: &str| {
+        let mut command = Command::new("ip");
+        command.args(["netns", "exec", &lab.hosts[0], env!("CARGO_BIN_EXE_canary-bot")]);
+        without_settings(&mut command);
+        command.env("MESH_API_ADDRESS", lab.address(1).to_string()).env("MESH_TOKEN", TOKEN);
+        said(command.args(["probe", "--size", "host-2", "--network", network]))
+    };
+    let (works, text) = probe("Storage");
+    assert!(works && text.contains("198.19.5.2:8081: packets of 1500 bytes arrive"), "{text}");
+    let (works, text) = probe("backup");
+    assert!(!works && text.contains("backup"), "{text}");
 
     set_address(&lab, 3, "del", "198.19.5.");
     let summary = "host-3 is unreachable on the network storage; its main network works";

@@ -174,7 +174,7 @@ fn a_delay_is_named_with_its_direction_only_if_the_pairs_agree() {
         ),
         (path, |source, _| Some(there(source == 6)), "from host-0006 to host-0001 takes 10 ms"),
         (path, |source, _| (source == 1).then_some((0, 10)), "from host-0006 to host-0001 takes"),
-        (zones, |source, _| Some(there(source < 4)), "the way from zone=0 (4 nodes) to"),
+        (zones, |source, _| Some(there(source < 4)), "the path from zone=0 (4 nodes) to"),
         (zones, |source, _| Some(there(source >= 4)), "to zone=0 (4 nodes) takes 10 ms longer"),
     ];
     for (pairs, known, sentence) in named {

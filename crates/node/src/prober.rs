@@ -18,6 +18,7 @@ mod route;
 mod tests;
 
 use std::io;
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -26,7 +27,7 @@ use canary_core::{
     Failure, FailureDetail, Flow, Incarnation, Instance, NodeName, Packets, ProbeReport, Record,
     Secured, Target, Timing,
 };
-use canary_net::{Guard, LogThrottle};
+use canary_net::{Guard, LogThrottle, Preamble};
 use canary_rpc::ErrorCode;
 use canary_rpc::client::CallError;
 use http::StatusCode;
@@ -36,6 +37,7 @@ use crate::connect::LatestFlow;
 use crate::connect::failure::{ErrorSource, error_source};
 use crate::connect::resolve::{LookupError, Resolver};
 use crate::connect::tls::SecureError;
+use crate::connect::via::Via;
 use dial::ProbeTarget;
 use fallback::Http2Fallback;
 use fast_probe::fast_probe;
@@ -216,6 +218,13 @@ impl Prober {
     pub fn new(timeout: Duration, guard: Guard) -> Self {
         let (resolver, http2_fallback) = (Resolver::for_operator(), Http2Fallback::default());
         Self { timeout, resolver, guard, stalls: None, http2_fallback, under_way: Arc::default() }
+    }
+
+    /// Measures the further network of this name, in which this host has the address `source`.
+    #[must_use]
+    pub fn in_network(mut self, name: &str, source: IpAddr) -> Self {
+        self.resolver.via = Some(Via { source, preamble: Preamble::new(name) });
+        self
     }
 
     /// Creates the prober of a bot.

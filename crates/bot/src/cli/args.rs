@@ -277,6 +277,7 @@ fn probing() -> Command {
         .arg(targets.help("Nodes that the bot on this host knows, or mesh ports of bots"))
         .arg(count.short('c').value_parser(value_parser!(u64).range(1..)))
         .arg(switch("size", "Find the largest packets that arrive, instead of the round-trip time"))
+        .arg(option("network", "NAME", "Further network of the bot on this host to measure [default: the main network]"))
         .arg(length("interval", "1s", "Time between two attempts").short('i'))
         .arg(length("timeout", "3s", "How long to wait for an answer"))
         .arg(path("ca-cert-path", "PEM file with the authorities to trust. Enables TLS"))

@@ -111,7 +111,8 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let host = own.strip_suffix(&format!(":{}", flags::default("listen-port"))).unwrap_or(&own);
     let _ = write!(text, "\nOn every other host, run:\n\n  sudo canary-bot join {host}{mesh}\n\n");
     if !rules.is_empty() {
-        text += "Add the labels by which the rules name that host, as --label KEY=VALUE.\n";
+        text += "Add the labels by which the rules name that host, as --label KEY=VALUE.\n\
+            If the rules do not let it dial this host, name a host that it may dial.\n";
     }
     if has_shared {
         text += "Add the same receivers and checks, and copy their files first.\n";

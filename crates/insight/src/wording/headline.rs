@@ -173,7 +173,7 @@ struct Names {
 impl Names {
     fn new(culprit: &Culprit) -> Self {
         match culprit {
-            Culprit::Node(node) => Self::single(node.to_string(), format!("to and from {node}")),
+            Culprit::Node(node) => Self::single(node.to_string(), format!("to or from {node}")),
             Culprit::Target(target) => Self::single(target.clone(), format!("to {target}")),
             Culprit::Nodes(group) => {
                 Self::single(list(&group.nodes), format!("of {}", group_name(group)))

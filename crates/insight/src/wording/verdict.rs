@@ -71,9 +71,9 @@ fn sentence(verdict: &Verdict, now: Wall) -> String {
             inflect(*failing, "fails", "fail")
         ),
         Verdict::Dead(nodes) => format!(
-            "{} {} dead; the cause is not known yet.",
+            "{} {} not answer; the cause is not known yet.",
             list(nodes),
-            inflect(nodes.len(), "is", "are")
+            inflect(nodes.len(), "does", "do")
         ),
         Verdict::NotMeasured { missing, pairs, why, sources } => format!(
             "No fault is known, but {missing} of {} {} not measured{}.",
