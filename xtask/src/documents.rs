@@ -36,11 +36,11 @@ const RIDDLES: &[(&str, &str)] = &[
 const FOLDERS: &[&str] =
     &["crates/", "docs/", "proto/", "fuzz/", "xtask/", ".ci/", "examples/", "charts/", "deploy/"];
 
-/// Flags of third-party programs: cargo with its tests and benchmarks, kubectl, helm, systemctl and
-/// Prometheus.
+/// Flags of third-party programs: cargo with its tests and benchmarks, kubectl, helm, systemctl,
+/// iptables and Prometheus.
 const FOREIGN_FLAGS: &str = "--bench --bins --example --lib --locked --nocapture --release --show \
                              --test --workspace --from-literal --reuse-values --set --wait --now --web \
-                             --api-versions";
+                             --api-versions --field-selector --dport --length";
 
 pub(crate) fn problems(root: &Path) -> Vec<String> {
     let mut problems = documents_name_what_exists(root);
