@@ -157,10 +157,14 @@ impl AlertScheduler {
     }
 
     /// Takes over the alerts of the previous run, unless another bot knows better: it has kept running
-    /// since then, or has started earlier and read its own file.
+    /// since then, or has started earlier and read its own file. No other bot knows the alerts of
+    /// one that was cut off from all.
     fn restore(&mut self, stored: &OpenAlerts, senders: &Senders<'_>, started: Time) {
         let is_witness = |instance| stored.witnesses.contains(&instance);
-        if senders.instances().any(is_witness) || senders.has_earlier_run(ALERT_START / 2) {
+        let was_alone = stored.witnesses.is_empty();
+        let is_known =
+            senders.instances().any(is_witness) || senders.has_earlier_run(ALERT_START / 2);
+        if is_known && !was_alone {
             return;
         }
         for id in &stored.incidents {

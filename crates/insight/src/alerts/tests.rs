@@ -127,13 +127,19 @@ impl Play {
         Now { wall: Wall::from_unix_millis(seconds * 1000), ..self.now() }
     }
 
+    fn present_run(&self, bot: usize) -> Arc<Record> {
+        let restarts = self.bots[bot].restarts;
+        Arc::new(Record {
+            instance: Instance(bot as u64 + 1 + 100 * restarts),
+            incarnation: Incarnation(1 + 60_000 * restarts),
+            ..Record::clone(&record(bot))
+        })
+    }
+
     fn snapshot(&self, me: usize) -> Snapshot {
         let now = self.now_of(me);
         let view = |(bot, other): (usize, &Bot)| MemberView {
-            record: Arc::new(Record {
-                instance: Instance(bot as u64 + 1 + 100 * other.restarts),
-                ..Record::clone(&record(bot))
-            }),
+            record: self.present_run(bot),
             status: if other.side == self.bots[me].side { Status::Alive } else { Status::Dead },
             since: now.time,
             evidence_at: now.time,
@@ -154,7 +160,7 @@ impl Play {
         let others = self.bots.iter().enumerate().filter(|(bot, _)| *bot != me);
         Snapshot {
             now,
-            me: record(me),
+            me: self.present_run(me),
             own_row: None,
             members: others.map(view).collect(),
             standing: Standing::Member,
@@ -642,6 +648,20 @@ fn an_alert_is_sent_once_and_gets_its_end_whichever_bots_restart() {
         play.pass(400);
         assert_eq!(play.kinds(), [], "{pause} {has_files} {lasts}");
     }
+}
+
+#[test]
+fn an_alert_of_a_bot_that_was_cut_off_gets_its_end_after_a_restart_of_that_bot() {
+    let mut play = Play::new(3, false);
+    play.bots[0].side = Some(1);
+    play.bots[0].sees = true;
+    // No row leaves it, so the others know nothing of the alert.
+    play.bots[1..].iter_mut().for_each(|bot| bot.side = None);
+    play.pass(60);
+    play.restart(0, play.open_alerts(0));
+    play.bots.iter_mut().for_each(|bot| bot.side = Some(0));
+    play.pass(600);
+    assert_eq!(play.kinds(), [Opened, Ended]);
 }
 
 #[test]
