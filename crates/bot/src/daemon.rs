@@ -75,6 +75,7 @@ pub(crate) async fn run(
 ) -> Result<Ended, DaemonError> {
     let files = files.map(Arc::new);
     raise_file_limit();
+    return_free_memory();
     let mut signals = Signals {
         terminate: signal(SignalKind::terminate()).map_err(DaemonError::Signal)?,
         interrupt: signal(SignalKind::interrupt()).map_err(DaemonError::Signal)?,
@@ -391,5 +392,19 @@ fn raise_file_limit() {
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: most, maximum })
     {
         tracing::warn!(%error, "cannot raise the limit of open files");
+    }
+}
+
+/// After one large answer, glibc raises its limit for the free memory that it keeps. Each of its
+/// arenas would then stay as large as the largest answer that a thread has built there. A limit that
+/// was set stays as it is.
+fn return_free_memory() {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    #[expect(unsafe_code, reason = "mallopt has no safe binding")]
+    {
+        /// The default of glibc.
+        const FREE_BYTES_MAX: i32 = 128 * 1024;
+        // SAFETY: the call takes two numbers, and locks the allocator.
+        unsafe { libc::mallopt(libc::M_TRIM_THRESHOLD, FREE_BYTES_MAX) };
     }
 }
