@@ -75,7 +75,8 @@ fn status() -> Command {
         .arg(switch("json", "Write JSON"))
         .after_help(
             "With --wait or --nodes, the command is an acceptance test. It succeeds as soon as the nodes \
-             are there and every rule was measured and holds. Without rules, all pairs must work.\n\n\
+             are there and every rule was measured and holds. Without rules, all pairs must work. \
+             A failing check or an expiring certificate does not fail this test.\n\n\
              Exit codes: 0 no critical incident is open, 1 the request to the bot failed, \
              2 usage error, 3 a critical incident is open, 5 there is no record of the time of --at, \
              6 the acceptance test failed.",

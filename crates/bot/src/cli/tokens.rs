@@ -16,7 +16,7 @@ use crate::command::setup::rotation::{Kind, Rotated, Step, rotate};
 const ROTATION: &str = "To rotate the mesh token, run add, use and prune, each on all hosts before the next. \
     To rotate the API token, run add, give the token to all clients, and run prune. \
     Each step reads the new token from standard input, restarts the service, and can be repeated. \
-    If the bot then reaches no other host, the step is undone.\n\n\
+    It is refused if a host that this one dials has missed the step before.\n\n\
     Example: sudo canary-bot token add mesh < new-token\n\n\
     Exit codes: 0 the step is done, 1 it is not, 2 usage or configuration error.";
 
@@ -25,7 +25,7 @@ pub(super) fn command() -> Command {
     let new = Command::new("new")
         .about("Write a random token to a new file that only its owner can read")
         .arg(path.help("New file for the token; it must not exist. Use - for stdout"));
-    group("token", "Make and rotate tokens").subcommands([
+    group("token", "Make and rotate tokens").after_help(ROTATION).subcommands([
         new,
         step("add", "Accept a new token beside the old ones", &["mesh", "api"]),
         step("use", "Present the new mesh token to other bots", &["mesh"]),

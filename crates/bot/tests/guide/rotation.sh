@@ -21,7 +21,10 @@ ssh canary-3 canary-bot token add mesh <next
 fails canary-3 'token use` on all hosts first' 'canary-bot token prune mesh' <next
 check_mesh
 # The other hosts have missed the first step.
-fails canary-3 'All changes were undone' 'canary-bot token use mesh' <next
+fails canary-3 'off from canary-1, canary-2' 'canary-bot token use mesh' <next
+ssh canary-3 touch /run/does-not-start
+fails canary-3 'All changes were undone' 'canary-bot token prune mesh' <new-token
+ssh canary-3 'rm /run/does-not-start && systemctl start'
 ssh canary-3 canary-bot token prune mesh <new-token
 check_mesh
 echo "the token is new"

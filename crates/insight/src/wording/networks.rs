@@ -20,6 +20,8 @@ pub(crate) fn add_to_incident(network: &str, main_works: bool, incident: &mut In
     }
     if main_works && text.parts.side_may_be_down {
         text.evidence.push("but the nodes of both sides answer on the main network".to_owned());
+    } else if main_works {
+        text.evidence.push(format!("all this is about the network {network} alone"));
     }
     text.parts.side_may_be_down = false;
     let headline = Headline { kind: Some(*kind), subkind: None, culprit, parts: &text.parts };

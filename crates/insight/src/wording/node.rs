@@ -181,7 +181,7 @@ fn inbound_broken(node: &NodeFacts, summary: &FailureSummary) -> Draft {
 
 fn inbound_advice(failure: Option<Failure>) -> &'static str {
     match failure {
-        Some(Failure::Tls) => "look at its certificate",
+        Some(Failure::Tls) => "look at its certificate, or with shared TLS at its mesh token",
         Some(Failure::Auth) => "look at its mesh token and its certificate authorities",
         Some(Failure::Dns) => "look at the name under which others dial it",
         Some(Failure::Protocol | Failure::Identity) => "something else answers at its address",
@@ -199,7 +199,9 @@ fn outbound_broken(node: &NodeFacts, summary: &FailureSummary) -> Draft {
     };
     let known = if node.has_witness { "others reach it; " } else { "" };
     let advice = match summary.main_failure() {
-        Some(Failure::Tls) => "look at its certificate authorities and its clock",
+        Some(Failure::Tls) => {
+            "look at its certificate authorities and its clock, or with shared TLS at its mesh token"
+        }
         Some(Failure::Auth) => "look at its mesh token and its certificate",
         Some(Failure::Dns) => "look at its resolver",
         Some(Failure::Local) => LACKS_RESOURCES,

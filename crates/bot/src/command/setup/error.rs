@@ -23,6 +23,8 @@ pub(crate) enum SetupError {
     Invitation(#[from] InvitationError),
     #[error(transparent)]
     Rotation(#[from] RotationError),
+    #[error("this step would cut the host off from {}; take the step before it there first", .0.join(", "))]
+    PeersBehind(Vec<String>),
     #[error("{0}. Make sure that the step before this one has reached all hosts")]
     Rotated(Box<Self>),
     #[error("cannot read the secret from {0}: {1}")]

@@ -5,22 +5,33 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use canary_net::Token;
+use canary_core::Failure;
 use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
+use canary_net::{Token, with_causes};
+use canary_node::Prober;
 
 use super::changes::{Changes, PRIVATE};
 use super::error::SetupError;
 use super::invitation::PREFIX;
 use super::plan::{MESH_TOKEN, text_of};
 use super::service::Service;
-use super::{interruption, needs_restart, undone, verdict};
+use super::{ANSWER_TIMEOUT, interruption, needs_restart, undone, verdict};
 use crate::client::local_bot::{self, Access, TOKEN};
+use crate::command::list;
+use crate::settings::Settings;
+use crate::settings::secrets::Secrets;
 use crate::settings::sources::SettingError;
 use crate::settings::text::{trimmed, unquoted};
 use crate::settings::tokens::{Purpose, TokenSource};
 
 /// A bot that is not restarted needs up to five seconds to read its files again.
 const RELOAD_TIME: Duration = Duration::from_secs(6);
+
+/// A peer that restarts for the same step may break a handshake, so a refusal must repeat.
+const ATTEMPTS: u32 = 2;
+const ATTEMPT_PAUSE: Duration = Duration::from_secs(2);
+/// So many refusals show that the step is too early.
+const REFUSING_MAX: usize = 5;
 
 /// The tokens that all hosts share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,10 +88,12 @@ pub(crate) struct Rotated {
 }
 
 /// Takes one step with the token in `input`, and returns when the bot has the new file.
-/// If the bot then reaches none of its peers, the step is undone.
+/// If the bot does not start, or then reaches none of its peers, the step is undone.
 pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotated, SetupError> {
     let token = new_token(input)?;
-    let path = file(kind)?;
+    let settings =
+        local_bot::settings().map_err(|why| SetupError::Settings(vec![SettingError(why)]))?;
+    let path = file(kind, &settings)?;
     let source =
         TokenSource { file: Some(path.clone()), purpose: Purpose::Mesh, given: Vec::new() };
     let tokens = source.load().map_err(|why| SetupError::Settings(vec![SettingError(why)]))?;
@@ -90,6 +103,12 @@ pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotate
     let service = Service::find().filter(|service| service.was_active);
     let before = local_bot::server(Access::Read).verdict(None).await;
     let has_peer = before.as_ref().is_ok_and(|reply| reply.shape.pairs.ok > 0);
+    if let Some(reply) = before.as_ref().ok().filter(|_| kind == Kind::Mesh && step != Step::Add) {
+        let others = tokens.into_iter().filter(|_| step == Step::Use);
+        let given = [token].into_iter().chain(others).collect();
+        let mesh_tokens = TokenSource { given, file: None, purpose: Purpose::Mesh };
+        check_peers(&reply.shape.node, &Settings { mesh_tokens, ..settings }).await?;
+    }
     let is_outdated = needs_restart().await;
     let interruption = interruption()?;
     let mut changes = Changes::default();
@@ -120,6 +139,37 @@ pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotate
     }
 }
 
+/// Fails if a node that `own` reaches now would refuse it with these settings.
+async fn check_peers(own: &str, settings: &Settings) -> Result<(), SetupError> {
+    let prober = Prober::new(ANSWER_TIMEOUT, Secrets::load(settings)?.1.mesh);
+    let peers = list::reached_by(&local_bot::server(Access::Read), own).await;
+    let mut peers = peers.map_err(|error| SetupError::Service(with_causes(&error)))?;
+    for attempt in 0..ATTEMPTS {
+        if attempt > 0 && !peers.is_empty() {
+            tokio::time::sleep(ATTEMPT_PAUSE).await;
+        }
+        peers = refusing(&prober, peers).await;
+    }
+    let names: Vec<_> = peers.into_iter().map(|(name, _)| name).collect();
+    if names.is_empty() { Ok(()) } else { Err(SetupError::PeersBehind(names)) }
+}
+
+/// Those of the nodes, by name and address, that refuse the credentials of the prober.
+async fn refusing(prober: &Prober, peers: Vec<(String, String)>) -> Vec<(String, String)> {
+    let mut refusing = Vec::new();
+    for (name, address) in peers {
+        let Ok(target) = crate::settings::target(&address) else { continue };
+        let answer = prober.measure(&target).await;
+        if answer.is_err_and(|failed| matches!(failed.kind, Failure::Tls | Failure::Auth)) {
+            refusing.push((name, address));
+        }
+        if refusing.len() == REFUSING_MAX {
+            break;
+        }
+    }
+    refusing
+}
+
 fn new_token(input: &str) -> Result<Token, RotationError> {
     match unquoted(input) {
         "" => Err(RotationError::Missing),
@@ -129,18 +179,16 @@ fn new_token(input: &str) -> Result<Token, RotationError> {
 }
 
 /// The file with the tokens of this host. Only the unit may name that of the package.
-fn file(kind: Kind) -> Result<PathBuf, SetupError> {
-    let settings =
-        local_bot::settings().map_err(|why| SetupError::Settings(vec![SettingError(why)]))?;
+fn file(kind: Kind, settings: &Settings) -> Result<PathBuf, RotationError> {
     let (source, packaged) = match kind {
-        Kind::Mesh => (settings.mesh_tokens, MESH_TOKEN),
-        Kind::Api => (settings.api_tokens, TOKEN),
+        Kind::Mesh => (&settings.mesh_tokens, MESH_TOKEN),
+        Kind::Api => (&settings.api_tokens, TOKEN),
     };
     if !source.given.is_empty() {
-        return Err(RotationError::NotInFile.into());
+        return Err(RotationError::NotInFile);
     }
     let packaged = Path::new(packaged).exists().then(|| packaged.into());
-    Ok(source.file.or(packaged).ok_or(RotationError::NoFile)?)
+    source.file.clone().or(packaged).ok_or(RotationError::NoFile)
 }
 
 /// The text of the file after a step. `place` is the index of `token` among its tokens.
