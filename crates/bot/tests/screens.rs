@@ -129,6 +129,33 @@ fn status_names_repeated_breaks_as_the_page_does_and_only_once() {
     assert_eq!(text.matches("break of duck").count(), 1, "{text}");
 }
 
+#[test]
+fn a_report_begins_with_its_incidents_and_its_worst_pair() {
+    fn answer(path: &str, change: &dyn Fn(&mut Map<String, Value>)) -> (u16, String) {
+        if !path.starts_with("/api/v2/report") {
+            return (200, of_this_release(path));
+        }
+        let mut report: Map<_, _> = serde_json::from_str(&reviewed("report.json")).unwrap();
+        report["pairs"] = json!(2);
+        change(&mut report);
+        (200, format!("event: report\ndata: {}\n\n", Value::Object(report)))
+    }
+    let report =
+        |url: String| stdout(&bot_command().args(["report", "--server", &url]).output().unwrap());
+    assert_golden("screen-report.txt", &report(serve_with(|_, path| answer(path, &|_| {}))));
+
+    let older = report(serve_with(|_, path| {
+        answer(path, &|report| {
+            report.retain(|key, _| key != "worst_pair" && key != "note");
+            report["availability_ratio"] = json!(1.0);
+            report["measured_ratio"] = json!(0.0004);
+        })
+    }));
+    assert!(older.starts_with("incidents   1") && !older.contains("worst pair"), "{older}");
+    let why = "100.000 % of the measured time. 0.04 % of the period was measured.\nOnly a measured outage";
+    assert!(older.contains(why), "{older}");
+}
+
 /// Changes every object in a response.
 fn edit(value: &mut Value, change: &dyn Fn(&mut Map<String, Value>)) {
     match value {

@@ -29,6 +29,7 @@ mod segment;
 mod store;
 mod summary;
 pub mod when;
+mod worst_pair;
 
 pub use answer::{
     Answer, Finding, History, Incident, IncidentKind, Noticeable, Question, USUAL_MINUTES, answer,
@@ -49,3 +50,4 @@ pub use segment::{
 };
 pub use store::{Files, Memory, ReadError, Size, Store};
 pub use summary::{Counts, SUMMARY_MINUTES, Summary, Tally};
+pub use worst_pair::Trouble;

@@ -16,6 +16,7 @@ use crate::needs::Needs;
 use crate::sample::lost_share;
 use crate::seconds::{Seconds, minutes};
 use crate::summary::{Counts, SUMMARY_MINUTES, States, Summary};
+use crate::worst_pair::{Trouble, WorstPairs};
 
 type Runs = Vec<(u32, States)>;
 
@@ -69,6 +70,7 @@ pub struct Quality {
     /// How many hours of a pair had each median.
     medians: BTreeMap<LatencyCode, u64>,
     figures: Figures,
+    worst_pairs: WorstPairs,
 }
 
 /// The figures of a period.
@@ -116,8 +118,20 @@ impl Quality {
     pub fn new(sides: [Times; 2], period: Range<Wall>, needs: Needs) -> Self {
         let (day, any_down) =
             (Minute::of(period.start), vec![Seconds::NONE; SUMMARY_MINUTES as usize]);
-        let (planned, breaks, waiting, medians, figures) = Default::default();
-        Self { sides, period, needs, planned, breaks, day, waiting, any_down, medians, figures }
+        let (planned, breaks, waiting, medians, figures, worst_pairs) = Default::default();
+        Self {
+            sides,
+            period,
+            needs,
+            planned,
+            breaks,
+            day,
+            waiting,
+            any_down,
+            medians,
+            figures,
+            worst_pairs,
+        }
     }
 
     /// Counts a pair apart while it is down, and one of its nodes is in one of these times.
@@ -190,6 +204,10 @@ impl Quality {
             self.figures.ways[way].add(pair.counts);
             self.figures.worst = self.figures.worst.max(pair.worst.map(LatencyCode::decode));
             pair.medians.iter().for_each(|median| *self.medians.entry(*median).or_default() += 1);
+            let Counts { failures, losses, .. } = pair.counts;
+            let median_max = pair.medians.iter().max().map(|median| median.decode());
+            let trouble = Trouble { failures, losses, median_max, ..Trouble::default() };
+            self.worst_pairs.add([source, &target], trouble);
             match backs.remove(&target) {
                 Some(back) => self.count([source, &target], &pair.runs, &back),
                 None => {
@@ -216,6 +234,7 @@ impl Quality {
         let planned = self.planned.iter().flat_map(|times| pair.map(|node| times.get(node)));
         let planned: Vec<_> = planned.flatten().cloned().collect();
         let breaks = self.breaks.of(pair);
+        let before = self.figures;
         // These minutes may belong to one of the times only in part.
         let edges = planned.iter().chain(&breaks).chain([&time]);
         let mut edges: Vec<_> = edges.flat_map(|of| [of.start, of.end].map(Minute::of)).collect();
@@ -256,6 +275,15 @@ impl Quality {
             runs.iter_mut().for_each(|run| run.0 -= length);
             minute = minute.plus(length.into());
         }
+        let down = Duration::from_secs(self.figures.down - before.down);
+        let broken = self.figures.broken.saturating_sub(before.broken);
+        self.worst_pairs.add(pair, Trouble { down, broken, ..Trouble::default() });
+    }
+
+    /// The pair that was unavailable for longest, after the last day. Among equal ones, that with
+    /// the most failed probes and retransmissions, and then the slowest.
+    pub fn worst_pair(&self) -> Option<(&[NodeName; 2], &Trouble)> {
+        self.worst_pairs.worst()
     }
 
     /// The figures, after the last day.

@@ -65,7 +65,11 @@ fn figures(sides: [&[&str]; 2], period: Range<u64>, records: &[Record]) -> Figur
     sum(quality(sides, period), records)
 }
 
-fn sum(mut quality: Quality, records: &[Record]) -> Figures {
+fn sum(quality: Quality, records: &[Record]) -> Figures {
+    filled(quality, records).figures()
+}
+
+fn filled(mut quality: Quality, records: &[Record]) -> Quality {
     for day in quality.days() {
         for (source, _) in quality.sources() {
             let is_wanted = |record: &&Record| {
@@ -77,7 +81,7 @@ fn sum(mut quality: Quality, records: &[Record]) -> Figures {
         }
         quality.end_day();
     }
-    quality.figures()
+    quality
 }
 
 #[test]
@@ -158,4 +162,42 @@ fn a_short_break_counts_once_and_only_while_the_probes_worked() {
     });
     let found = sum(quality, &records);
     assert_eq!((found.broken, found.down), (Duration::from_millis(700), 60));
+}
+
+#[test]
+fn the_worst_pair_is_that_of_the_whole_period_and_of_both_directions() {
+    const DAY: u64 = 86_400_000;
+    let (first, second) = (60_000..120_000, DAY + 60_000..DAY + 120_000);
+    let longest = 60_000..150_000;
+    let records = [
+        probed(["a", "b"], 1_450, &[longest], Failure::Timeout),
+        probed(["a", "c"], 1_450, &[first], Failure::Timeout),
+        probed(["c", "a"], 1_450, &[second], Failure::Timeout),
+        // More probes fail, but not because of the network.
+        probed(["b", "c"], 1_450, std::slice::from_ref(&(0..600_000)), Failure::Tls),
+    ];
+    let all = ["a", "b", "c"];
+    let quality = filled(quality([&all, &all], 0..DAY + 600_000), &records.concat());
+    let (nodes, trouble) = quality.worst_pair().unwrap();
+    assert_eq!(nodes, &["a", "c"].map(name));
+    assert_eq!((trouble.down.as_secs(), trouble.failures), (120, 40));
+}
+
+#[test]
+fn the_worst_pair_is_found_among_more_troubled_pairs_than_are_kept() {
+    let names: Vec<_> = (0..200).map(|number| format!("n{number:03}")).collect();
+    let all: Vec<_> = names.iter().map(String::as_str).collect();
+    let mut quality = quality([&all, &all], 0..60_000);
+    for source in &all {
+        let sample = |target: &&str| {
+            let losses = if [*source, *target] == ["n000", "n199"] { 9 } else { 1 };
+            (name(target), Sample { attempts: 20, losses, ..Sample::default() })
+        };
+        let samples = all.iter().filter(|target| *target != source).map(sample).collect();
+        let row = Record::Row(Row { source: name(source), minute: BEGIN, samples });
+        quality.add(&name(source), Summary::of(&(BEGIN..=BEGIN), vec![row]));
+    }
+    quality.end_day();
+    let (nodes, trouble) = quality.worst_pair().unwrap();
+    assert_eq!((nodes, trouble.losses), (&["n000", "n199"].map(name), 10));
 }

@@ -7,7 +7,7 @@ import { count, date, duration, lasted, moment } from "./words.js";
 /**
  * @typedef {import("./bot.js").Bot} Bot
  * @typedef {{ id: string, since: string, closed_at: ?string, headline: string }} Incident
- * @typedef {{ lost_packets: number, loss_ratio: ?number }} Loss
+ * @typedef {{ lost_packets: number, loss_ratio: ?number, failures: number }} Loss
  * @typedef {Loss & { source: string, target: string }} Direction
  * @typedef {object} Report
  * @property {string} from
@@ -17,6 +17,9 @@ import { count, date, duration, lasted, moment } from "./words.js";
  * @property {string} counting
  * @property {number} down_seconds
  * @property {number} planned_down_seconds
+ * @property {number} [break_seconds]
+ * @property {?{ summary: string }} [worst_pair]
+ * @property {?string} [note]
  * @property {?string} away
  * @property {number} any_down_seconds
  * @property {number} measured_ratio
@@ -40,12 +43,21 @@ const field = (id) => /** @type {HTMLInputElement} */ (byId(id));
 const message = (error) => (error instanceof Error ? error.message : String(error));
 
 /**
- * Only the whole is 100 %.
+ * Only the whole is 100 %, and a tiny share gets more digits.
  * @param {number} ratio
  * @param {number} digits
  */
-const share = (ratio, digits) =>
-  `${(ratio < 1 ? Math.min(ratio * 100, 100 - 0.1 ** digits) : 100).toFixed(digits)} %`;
+function share(ratio, digits) {
+  const percent = ratio < 1 ? Math.min(ratio * 100, 100 - 0.1 ** digits) : 100;
+  const needed = percent > 0 ? Math.min(8, Math.ceil(-Math.log10(percent))) : 0;
+  return `${percent.toFixed(Math.max(digits, needed))} %`;
+}
+
+/** @param {number} seconds */
+function length(seconds) {
+  if (seconds > 0 && seconds < 1) return "less than 1 s";
+  return seconds < 90 ? lasted(seconds) : `${(seconds / 60).toFixed(1)} min`;
+}
 
 /**
  * A button that saves an incident as one HTML file.
@@ -145,35 +157,47 @@ export class ReportView {
    */
   #show(report, csv) {
     const { availability_ratio: available, pairs, incidents, breaks = [] } = report;
-    if (available === null)
-      return this.#card.show(element("p", { text: "There is no record of this period." }));
-    const any = ` for each of ${pairs} pairs; at least one for ${lasted(report.any_down_seconds)}`;
+    const rows = incidents.slice(0, INCIDENTS_MAX).map((incident) => {
+      const button = exportButton(this.#page.bot, incident, "Save");
+      const text = ` ${incident.headline}${incident.closed_at ? "" : " (open)"} `;
+      return element("li", {}, moment(incident.since), text, button);
+    });
+    const listed = incidents.length > rows.length ? `, the worst ${rows.length} are listed` : "";
+    const trouble = [
+      element("h3", { text: `${count(incidents.length, "incident")}${listed}` }),
+      rows.length > 0 && element("ul", { class: "entries" }, ...rows),
+    ];
+    if (available === null) {
+      const none = element("p", { text: "There is no record of this period." });
+      return this.#card.show(...(rows.length ? trouble : []), none);
+    }
+    const average = pairs > 1 ? " for each pair, on average" : "";
+    const any = pairs > 1 ? `; at least one pair for ${length(report.any_down_seconds)}` : "";
     const [median, worst] = [report.median_seconds, report.worst_seconds].map(duration);
+    const { worst_pair: worstPair, break_seconds: stalled } = report;
     const facts = [
+      worstPair && pairs > 1 ? fact("Worst pair", worstPair.summary) : [],
+      fact("Available", [share(available, 3), average, report.note ? `. ${report.note}` : ""]),
       fact("Period", [moment(report.from), " to ", moment(report.to)]),
-      fact("Available", share(available, 3)),
-      fact("Down", `${(report.down_seconds / 60).toFixed(1)} min${pairs > 1 ? any : ""}`),
+      fact("Down", `${length(report.down_seconds)}${average}${any}`),
+      stalled ? fact("Stalled", `${duration(stalled)} more in short breaks${average}`) : [],
       report.planned_down_seconds ? fact("Planned", lasted(report.planned_down_seconds)) : [],
       report.away ? fact("Copies", report.away) : [],
       fact("Measured", `${share(report.measured_ratio, 1)} of the period`),
       fact("Latency", `${median} median, ${worst} worst`),
-      ...report.directions.map(({ source, target, lost_packets: lost, loss_ratio: ratio }) =>
+      ...report.directions.map(({ source, target, failures, lost_packets, loss_ratio: ratio }) =>
         fact("Lost", [
           `${source} → ${target}: `,
-          ratio === null ? "not known" : `${count(lost, "packet")} (${share(ratio, 3)})`,
+          ratio === null ? "not known" : `${count(lost_packets, "packet")} (${share(ratio, 3)})`,
+          `; ${count(failures, "probe")} failed`,
         ]),
       ),
       breaks.length ? fact("Short breaks", String(breaks.length)) : [],
-      fact("Incidents", String(incidents.length)),
     ];
-    const rows = incidents.slice(0, INCIDENTS_MAX).map((incident) => {
-      const button = exportButton(this.#page.bot, incident, "Save");
-      return element("li", {}, moment(incident.since), ` ${incident.headline} `, button);
-    });
     const onclick = () => save(`report-${date(report.from)}.csv`, "text/csv", csv);
     return this.#card.show(
+      ...trouble,
       element("dl", {}, ...facts.flat()),
-      rows.length > 0 && element("ul", { class: "entries" }, ...rows),
       pulseList(folded(breaks).map(dated)),
       element("p", { class: "small", text: report.counting }),
       element("button", { type: "button", text: "Save as CSV", onclick }),

@@ -16,6 +16,8 @@ use crate::url::query;
 
 /// The most incidents that are listed. `--json` has all.
 const INCIDENTS_MAX: usize = 20;
+/// Enough for one lost packet among ten billion.
+const DECIMALS_MAX: usize = 8;
 
 /// A report of a bot.
 #[derive(Debug)]
@@ -79,6 +81,38 @@ impl Report {
         writeln!(out, "{}", folded(&lines.join("\n"), room))
     }
 
+    /// The incidents and the worst pair. They come first, because an average hides them.
+    fn trouble_lines(&self) -> Vec<String> {
+        let report @ NetworkReport { incidents, .. } = &self.0.shape;
+        if self.is_unknown() && incidents.is_empty() {
+            return Vec::new();
+        }
+        let unseen = if report.incident_gaps.is_empty() {
+            ""
+        } else {
+            "; this bot did not record the whole period"
+        };
+        let mut lines = vec![format!("incidents   {}{unseen}", incidents.len())];
+        let mut worst: Vec<_> = incidents.iter().take(INCIDENTS_MAX).collect();
+        worst.sort_by_key(|incident| &incident.since);
+        for ReportIncident { id, severity, since, closed_at, headline, planned, .. } in worst {
+            let what =
+                format!("{}: {headline}", planned.as_ref().map_or(&**severity, |_| "planned"));
+            lines.push(incident_line([since, id, &what], closed_at.as_deref()));
+        }
+        if incidents.len() > INCIDENTS_MAX {
+            lines.push(format!(
+                "incident    {} more; --json has all",
+                incidents.len() - INCIDENTS_MAX
+            ));
+        }
+        if let Some(pair) = report.worst_pair.as_ref().filter(|_| report.pairs > 1) {
+            lines.push(format!("worst pair  {}", pair.summary));
+        }
+        lines.push(String::new());
+        lines
+    }
+
     fn lines(&self) -> Vec<String> {
         let report @ NetworkReport { source, target, pairs, incidents, .. } = &self.0.shape;
         let between = match source == target {
@@ -86,8 +120,9 @@ impl Report {
             true => format!("between {source}"),
             false => format!("between {source} and {target}"),
         };
-        let length = |seconds: f64| {
-            when::length(Duration::try_from_secs_f64(seconds.round()).unwrap_or_default())
+        let length = |seconds: f64| match seconds > 0.0 && seconds < 1.0 {
+            true => "less than 1 s".to_owned(),
+            false => when::length(Duration::try_from_secs_f64(seconds.round()).unwrap_or_default()),
         };
         let measured = percent(report.measured_ratio, 1);
         let mut first = match report.availability_ratio.map(|ratio| percent(ratio, 3)) {
@@ -102,12 +137,13 @@ impl Report {
         {
             first += " The rest may be an outage of a host that only dials out: see the incidents.";
         }
-        let mut lines = vec![
-            first,
-            String::new(),
-            format!("time        {} to {} UTC", time(&report.from), time(&report.to)),
-            format!("pairs       {pairs}"),
-        ];
+        let mut lines = self.trouble_lines();
+        lines.push(first);
+        // An older bot sends no note.
+        lines.extend(report.note.as_deref().or(report.explain_availability()).map(str::to_owned));
+        lines.push(String::new());
+        lines.push(format!("time        {} to {} UTC", time(&report.from), time(&report.to)));
+        lines.push(format!("pairs       {pairs} (both directions count as one)"));
         lines.extend(report.away.iter().map(|away| format!("copies      {away}")));
         if self.is_unknown() {
             return lines;
@@ -141,7 +177,7 @@ impl Report {
         }
         for way @ ReportDirection { source, target, lost_packets, .. } in &report.directions {
             let lost =
-                way.loss_ratio.map(|ratio| format!("{lost_packets} lost ({:.3} %)", ratio * 100.0));
+                way.loss_ratio.map(|ratio| format!("{lost_packets} lost ({})", percent(ratio, 3)));
             let lost = lost.as_deref().unwrap_or("loss not known");
             let probes = match way.not_required {
                 true => "only answers, because this direction is not required".to_owned(),
@@ -156,32 +192,16 @@ impl Report {
         for notice in report.notices.iter().rev().take(INCIDENTS_MAX).rev() {
             lines.push(format!("notice      {}  {}", time(&notice.since), notice.summary));
         }
-        let unseen = if report.incident_gaps.is_empty() {
-            ""
-        } else {
-            "; this bot did not record the whole period"
-        };
-        lines.push(format!("incidents   {}{unseen}", incidents.len()));
-        let mut worst: Vec<_> = incidents.iter().take(INCIDENTS_MAX).collect();
-        worst.sort_by_key(|incident| &incident.since);
-        for ReportIncident { id, severity, since, closed_at, headline, planned, .. } in worst {
-            let what =
-                format!("{}: {headline}", planned.as_ref().map_or(&**severity, |_| "planned"));
-            lines.push(incident_line([since, id, &what], closed_at.as_deref()));
-        }
-        if incidents.len() > INCIDENTS_MAX {
-            lines.push(format!(
-                "incident    {} more; --json has all",
-                incidents.len() - INCIDENTS_MAX
-            ));
-        }
         lines.push(format!("counting    {}", report.counting));
         lines
     }
 }
 
-/// A share with so many decimals. Only the whole is 100 %.
-fn percent(ratio: f64, decimals: usize) -> String {
+/// A share with so many decimals. Only the whole is 100 %, and a tiny share gets more decimals.
+fn percent(ratio: f64, mut decimals: usize) -> String {
+    if ratio > 0.0 {
+        decimals = decimals.max((-(ratio * 100.0).log10()).ceil() as usize).min(DECIMALS_MAX);
+    }
     let below = 100.0 - 0.1_f64.powi(decimals as i32);
     format!("{:.decimals$} %", if ratio < 1.0 { (ratio * 100.0).min(below) } else { 100.0 })
 }

@@ -56,6 +56,7 @@ await step("a report has the incident, which can be saved as a file", async () =
   await page.click("#report-form button");
   await until(page, "report", "zone=west → zone=east");
   await until(page, "report", failed);
+  assert.match(await text(page, "report"), /^\d+ incidents?.*Worst pair.* ↔ .*Available/);
   await accessible(page, "a report");
   await page.screenshot({ path: `${pictures}/report.png`, fullPage: true });
   const saving = page.waitForEvent("download");

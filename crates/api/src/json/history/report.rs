@@ -51,6 +51,32 @@ pub struct NetworkReport {
     pub incident_gaps: Vec<Gap>,
     /// Says which nodes could not be asked for their own records. Null if all could.
     pub away: Option<String>,
+    /// The pair that was down or stalled for longest. Among equal ones, that with the most failed
+    /// probes and retransmissions, and then the slowest. Null if nothing was measured.
+    pub worst_pair: Option<ReportPair>,
+    /// Says what the figures leave out, if they may seem to contradict each other. Null otherwise.
+    pub note: Option<String>,
+}
+
+/// One pair, with both of its directions. If more than 8,192 pairs had as much trouble on some day,
+/// its figures may be too low.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReportPair {
+    /// Its two nodes.
+    pub nodes: Vec<String>,
+    /// How long it was down, without planned maintenance.
+    pub down_seconds: f64,
+    /// How long it had short breaks in which no probe failed.
+    pub break_seconds: f64,
+    /// Probes that failed.
+    pub failures: u64,
+    /// TCP segments that were sent again.
+    pub retransmissions: u64,
+    /// The largest median latency of an hour.
+    pub median_max_seconds: Option<f64>,
+    /// The same in words.
+    pub summary: String,
 }
 
 /// The probes and packets from one side to the other.
@@ -97,6 +123,18 @@ pub struct ReportProgress {
 }
 
 impl NetworkReport {
+    /// Says why the availability is 100 % beside failed probes or incidents, if it is.
+    pub fn explain_availability(&self) -> Option<&'static str> {
+        let has_failures = self.directions.iter().any(|way| way.failures > 0);
+        if self.availability_ratio? < 1.0 || (!has_failures && self.incidents.is_empty()) {
+            return None;
+        }
+        Some(
+            "Only a measured outage lowers the availability. Packet loss, latency, checks, TLS and DNS errors \
+            and planned maintenance do not. A stopped or hung bot, or a silent host that only dials out, is not measured.",
+        )
+    }
+
     /// The report as CSV (RFC 4180), with one line for each direction.
     pub fn csv(&self) -> String {
         let mut csv = "source,target,from,to,pairs,availability_ratio,down_seconds,any_down_seconds,\

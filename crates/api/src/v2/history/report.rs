@@ -10,7 +10,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::{NodeName, Wall};
-use canary_history::{Figures, Quality, Summary, Times, Wanted, when};
+use canary_history::{Figures, Quality, Summary, Times, Trouble, Wanted, when};
 use canary_insight::Subkind;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, header};
@@ -26,7 +26,7 @@ use super::pulse::PastPulse;
 use super::questions::{Questions, REPORT_DAYS, Reading, apart};
 use super::silences::planned;
 use super::{BOTH_VIEWS_MAX, count};
-use crate::json::{NetworkReport, ReportDirection, ReportIncident, ReportProgress};
+use crate::json::{NetworkReport, ReportDirection, ReportIncident, ReportPair, ReportProgress};
 use crate::state::Api;
 use crate::v2::Problem;
 use crate::v2::live::spell;
@@ -251,13 +251,16 @@ async fn make(
         quality.figures();
     let (mut incidents, incident_gaps) =
         incidents_of(reading, period, &witnesses(&sides, period)).await;
-    incidents.retain(|episode| episode.incident.network.is_none() && concerns(episode, &sides));
+    incidents.retain(|episode| concerns(episode, &sides));
+    let others = incidents.iter().filter_map(|episode| episode.incident.network.clone());
+    let other_networks: BTreeSet<_> = others.collect();
+    incidents.retain(|episode| episode.incident.network.is_none());
     if up > 0 && down == 0 && figures.ways.iter().all(|way| way.failures == 0) {
         incidents.retain(|of| of.scattered().is_none_or(|kind| kind == Subkind::LimitExceeded));
     }
     let of_each = |seconds: f64| seconds / pairs.max(1) as f64;
     let available = up as f64 - broken.as_secs_f64();
-    NetworkReport {
+    let mut report = NetworkReport {
         directions: directions(&quality, &figures, &sides),
         source: sides[0].name.clone(),
         target: sides[1].name.clone(),
@@ -283,6 +286,44 @@ async fn make(
             .collect(),
         incident_gaps,
         away: away(&reading.source.snapshot(), &nodes),
+        worst_pair: quality.worst_pair().map(|(nodes, trouble)| pair(nodes, trouble)),
+        note: None,
+    };
+    let mut notes = Vec::from_iter(report.explain_availability().map(str::to_owned));
+    for name in other_networks {
+        notes.push(format!("The network {name} had incidents, and has a report of its own."));
+    }
+    report.note = (!notes.is_empty()).then(|| notes.join(" "));
+    report
+}
+
+fn pair([one, other]: &[NodeName; 2], trouble: &Trouble) -> ReportPair {
+    let Trouble { down, broken, failures, losses, median_max } = *trouble;
+    let mut facts = vec![match down.is_zero() {
+        true => "no downtime".to_owned(),
+        false => format!("down for {}", when::length(down)),
+    }];
+    if !broken.is_zero() {
+        facts.push(format!("stalled for {:.1} s", broken.as_secs_f64()));
+    }
+    for (number, noun) in [(failures, "failed probe"), (losses, "retransmission")] {
+        match number {
+            0 => {}
+            1 => facts.push(format!("1 {noun}")),
+            _ => facts.push(format!("{number} {noun}s")),
+        }
+    }
+    if let Some(median) = median_max {
+        facts.push(format!("{:.2} ms median in its slowest hour", median.as_secs_f64() * 1e3));
+    }
+    ReportPair {
+        nodes: vec![one.to_string(), other.to_string()],
+        down_seconds: down.as_secs_f64(),
+        break_seconds: broken.as_secs_f64(),
+        failures,
+        retransmissions: losses,
+        median_max_seconds: median_max.map(|median| median.as_secs_f64()),
+        summary: format!("{one} ↔ {other}: {}", facts.join(", ")),
     }
 }
 
