@@ -78,8 +78,22 @@ impl LostPackets {
 
 impl Shares {
     /// The share of the packets from one node to another. `None` if neither counts its probes.
-    pub(crate) fn of(&self, from: usize, to: usize) -> Option<f64> {
+    /// The way also has the answers to the probes of `to`, unless the rules leave those out.
+    pub(crate) fn of(&self, from: usize, to: usize, is_probed_back: bool) -> Option<f64> {
         let lost = self.lost.get(&(from, to)).copied().unwrap_or_default();
-        lost_share(lost, self.probes[from] + self.probes[to])
+        let answers = if is_probed_back { self.probes[to] } else { 0.0 };
+        lost_share(lost, self.probes[from] + answers)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_probes_of_a_hub_do_not_dilute_the_loss_of_a_branch_that_it_never_dials() {
+        let shares = Shares { probes: vec![100.0; 2], lost: BTreeMap::from([((0, 1), 10)]) };
+        assert_eq!(shares.of(0, 1, false), Some(0.05));
+        assert!(shares.of(0, 1, true) < Some(0.03));
     }
 }

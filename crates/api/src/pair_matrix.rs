@@ -14,6 +14,10 @@ use canary_core::{
 /// The evidence from which a pair is shown as slower than usual, in tenths of a nat. Three slow
 /// probes in a row reach it. In a large mesh, some pairs always have one or two by chance.
 const SLOWER_FROM: u8 = 45;
+/// TCP waits at least 200 ms before it sends a segment again. Part of that may be hidden in jitter.
+pub(crate) const RETRANSMISSION_DELAY: Duration = Duration::from_millis(150);
+/// TCP waits so long before it sends the first packet of a connection again.
+const HANDSHAKE_DELAY: Duration = Duration::from_secs(1);
 
 /// All nodes that belong to the mesh, alive or dead, with the state of their pairs.
 #[derive(Debug)]
@@ -97,6 +101,8 @@ pub(crate) struct Cell {
     pub(crate) total: Option<MeasuredTime>,
     /// The usual total latency, if the pair is slower now.
     pub(crate) usual: Option<LatencyCode>,
+    /// Whether `total` is slow, even if it is the only slow result of the pair.
+    pub(crate) is_slow: bool,
     /// How much longer each way takes, if the pair is slower now and the direction is clear.
     pub(crate) delay: Option<Delay>,
     pub(crate) request: Option<MeasuredTime>,
@@ -144,6 +150,34 @@ impl Cell {
         self.latest != Outcome::Unknown && self.unmeasured.is_some()
     }
 
+    /// Whether the current result is slow, although the pair is not known to be slower than usual.
+    pub(crate) fn is_spike(&self) -> bool {
+        self.is_slow && self.usual.is_none() && self.word() == "ok"
+    }
+
+    /// Compares the result with the usual latency that its source has published.
+    fn compare(&mut self, Slower { usual, delay, suspicion, .. }: Slower) {
+        let exceeds = self.total.is_some_and(|total| is_slow(total.code(), usual));
+        if !exceeds || self.unmeasured.is_some() {
+            return;
+        }
+        self.is_slow = true;
+        if suspicion >= SLOWER_FROM {
+            (self.usual, self.delay) = (Some(usual), delay);
+        }
+    }
+
+    /// Whether the result includes the wait for a retransmission. A source compares no such probe
+    /// with the usual latency. Without a wait, a probe takes two round trips, or three with TLS.
+    fn has_waited(&self) -> bool {
+        let Some(total) = self.total.filter(|_| self.retransmissions > 0) else { return false };
+        let total = total.duration();
+        let round_trip = self.request.map_or(total / 2, MeasuredTime::duration);
+        total >= HANDSHAKE_DELAY
+            || total > 3 * round_trip + RETRANSMISSION_DELAY
+            || total + RETRANSMISSION_DELAY < 2 * round_trip
+    }
+
     /// How the latest probe failed. `None` if it did not fail.
     pub(crate) fn failure(&self) -> Option<Failure> {
         match self.latest {
@@ -151,11 +185,6 @@ impl Cell {
             Outcome::Unknown | Outcome::Ok => None,
         }
     }
-}
-
-/// Whether a pair is still slower than usual. After a fast probe, the slow period may be over.
-fn is_slower(cell: &Cell, usual: LatencyCode) -> bool {
-    cell.unmeasured.is_none() && cell.total.is_some_and(|total| is_slow(total.code(), usual))
 }
 
 impl PairMatrix {
@@ -195,6 +224,11 @@ impl PairMatrix {
     fn excluded(&self, source: usize, target: usize) -> Option<Cell> {
         let (source, target) = (self.roles.get(source)?, self.roles.get(target)?);
         Cell::excluded(self.snapshot.rules().need(source, target))
+    }
+
+    /// Whether the rules require a pair.
+    pub(crate) fn is_required(&self, source: usize, target: usize) -> bool {
+        self.excluded(source, target).is_none()
     }
 
     fn index_rosters(&self) -> BTreeMap<RosterId, Vec<Option<u32>>> {
@@ -277,9 +311,9 @@ impl PairMatrix {
         if let Some(own) = cells.get_mut(source) {
             *own = Cell::default();
         }
-        for (target, Slower { usual, delay, .. }) in self.suspected(source) {
-            if let Some(cell) = cells.get_mut(target).filter(|cell| is_slower(cell, usual)) {
-                (cell.usual, cell.delay) = (Some(usual), delay);
+        for (target, slower) in self.suspected(source) {
+            if let Some(cell) = cells.get_mut(target) {
+                cell.compare(slower);
             }
         }
         cells
@@ -287,21 +321,12 @@ impl PairMatrix {
 
     /// Returns one pair.
     pub(crate) fn cell(&self, source: usize, target: usize) -> Cell {
-        let cell = self.result(source, target);
+        let mut cell = self.result(source, target);
         let found = self.suspected(source).into_iter().find(|(index, _)| *index == target);
-        match found.filter(|(_, slower)| is_slower(&cell, slower.usual)) {
-            Some((_, Slower { usual, delay, .. })) => Cell { usual: Some(usual), delay, ..cell },
-            None => cell,
+        if let Some((_, slower)) = found {
+            cell.compare(slower);
         }
-    }
-
-    /// Returns the targets that a node reaches more slowly than usual, with the usual latencies.
-    pub(crate) fn slower(&self, source: usize) -> Vec<(usize, LatencyCode)> {
-        if self.suspected(source).is_empty() {
-            return Vec::new();
-        }
-        let cells = self.row(source).into_iter().enumerate();
-        cells.filter_map(|(target, cell)| Some((target, cell.usual?))).collect()
+        cell
     }
 
     /// Returns the targets that a node reported as slower than usual, each with its report.
@@ -313,9 +338,8 @@ impl PairMatrix {
         let known = row
             .and_then(|row| Some((row.frame().slower()?, self.indices.get(&row.roster()?.id())?)));
         let Some((pairs, indices)) = known else { return Vec::new() };
-        let slower = pairs.into_iter().filter(|pair| pair.suspicion >= SLOWER_FROM);
         let index = |index: u32| indices.get(index as usize).copied().flatten();
-        slower.filter_map(|pair| Some((index(pair.place)? as usize, pair))).collect()
+        pairs.into_iter().filter_map(|pair| Some((index(pair.place)? as usize, pair))).collect()
     }
 
     /// Returns the latest result of a pair, without its usual latency.
@@ -367,13 +391,16 @@ impl PairMatrix {
             Attempt::Failed(kind) => (Outcome::Failed(kind), None),
         };
         let within = self.snapshot.success_valid_for(None, Some(member));
-        Cell {
+        let total = timing.map(|timing| LatencyCode::encode(timing.total()));
+        let compared = total.zip(member.pair.usual_total());
+        let mut cell = Cell {
             excluded: None,
             latest,
             detail: member.pair.note(),
             unmeasured: unmeasured(latest, age, within, member.status.is_present()),
             total: timing.map(|timing| MeasuredTime::Exact(timing.total())),
             usual: None,
+            is_slow: false,
             delay: None,
             request: timing.and_then(|timing| timing.request).map(MeasuredTime::Exact),
             jitter: series.jitter().filter(|_| timing.is_some()).map(MeasuredTime::Exact),
@@ -382,7 +409,12 @@ impl PairMatrix {
             lost: member.pair.lost_lately(),
             attempted: Some(wall),
             age: Some(age),
-        }
+        };
+        cell.is_slow = match compared {
+            Some((total, usual)) => is_slow(total, usual),
+            None => cell.has_waited(),
+        };
+        cell
     }
 
     /// Returns the result that another bot published for one of its pairs.
@@ -410,13 +442,14 @@ impl PairMatrix {
         // Both times are by the clock of the source, so only their difference is used.
         let (label, frame_age) = (row.frame().wall(), row.frame_age(self.snapshot.now.time));
         let age = (frame_age + label.since(view.wall)).saturating_sub(view.wall.since(label));
-        Cell {
+        let cell = Cell {
             excluded: None,
             latest,
             detail: view.note.filter(|_| matches!(latest, Outcome::Failed(_))),
             unmeasured: source.row.unmeasured().or_else(of_cell),
             total: total.map(MeasuredTime::Latency),
             usual: None,
+            is_slow: false,
             delay: None,
             request: request.map(MeasuredTime::Latency),
             jitter: jitter.map(MeasuredTime::Jitter),
@@ -425,7 +458,8 @@ impl PairMatrix {
             lost: view.lost,
             attempted: Some(view.wall),
             age: Some(age),
-        }
+        };
+        Cell { is_slow: cell.has_waited(), ..cell }
     }
 
     /// Converts a time of this bot's loop to wall-clock time.

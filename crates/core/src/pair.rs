@@ -234,6 +234,11 @@ impl Pair {
         &self.usual
     }
 
+    /// The usual total latency. `None` while it is not known.
+    pub fn usual_total(&self) -> Option<LatencyCode> {
+        self.usual.latency()
+    }
+
     /// Continues with the usual latency from before a restart of this bot.
     pub(crate) fn resume_usual(&mut self, usual: LatencyCode) {
         self.usual.resume(usual);

@@ -121,13 +121,16 @@ export class Board {
   /** One direction in words. */
   #said(source, target) {
     const { matrix } = this.#view;
-    const { word, value, failure, usual } = matrix.cell(source, target);
+    const cell = this.#page.shown.recent.steady(matrix, source, target);
+    const { value, usual } = cell;
+    // The pairs of a dead node are red, whatever their last result was.
+    const word = cell.tone === "failed" ? "failed" : cell.word;
     // The usual latency is that of the whole probe.
     const isTotal = matrix.metric === "total";
     const was = isTotal && usual !== null ? ` instead of ${spelled(usual, "seconds")}` : "";
     const states = {
       ok: `${spelled(value, matrix.unit)}${was}`,
-      failed: `failed (${failure})`,
+      failed: `failed (${cell.failure ?? "silent"})`,
     };
     const [from, to] = [source, target].map((place) => name(matrix.nodes[place].name));
     return [from, " → ", to, `: ${states[word] ?? word}`];

@@ -53,7 +53,8 @@ export class Colours {
   of(cell, isChange) {
     const hasValue = cell.word === "ok" && cell.value !== null && cell.tone !== "failed";
     if (!isChange && hasValue) return this.step(this.share(cell.value));
-    const tone = isChange || cell.word !== "ok" ? cell.tone : "unmeasured";
+    const hasTone = isChange || cell.word !== "ok" || cell.tone === "failed";
+    const tone = hasTone ? cell.tone : "unmeasured";
     return parts(this.tones[tone]);
   }
 

@@ -1,7 +1,7 @@
 // The mesh at the time in the address. The page shows it in place of the present one.
 
 import { byId, say } from "./dom.js";
-import { isLossy, METRICS } from "./matrix.js";
+import { isLossy, METRICS, ofNetwork } from "./matrix.js";
 import { Recent } from "./recent.js";
 import { SPANS, spanTo } from "./timeline.js";
 import { date, lasted, time } from "./words.js";
@@ -60,8 +60,9 @@ export class Earlier {
       // At that time they were open.
       const incidents = answer.incidents.map((incident) => ({ ...incident, state: "open" }));
       const asking = incidents.some(isLossy) ? bot.matrix("packets", mine.signal, at) : null;
-      matrix.blame(incidents, await asking?.catch(() => null), true);
-      matrix.markOpen(incidents);
+      const own = ofNetwork(incidents, verdict);
+      matrix.blame(own, await asking?.catch(() => null), true);
+      matrix.markOpen(own);
       if (mine !== this.#asking) return;
       const mesh = { targets: [] };
       const recent = new Recent();

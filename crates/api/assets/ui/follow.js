@@ -3,7 +3,7 @@
 // them.
 
 import { diagnose, Problem } from "./errors.js";
-import { isLossy, METRICS } from "./matrix.js";
+import { isLossy, METRICS, ofNetwork } from "./matrix.js";
 import { isMinor } from "./pulse.js";
 import { Recent } from "./recent.js";
 import { SPANS } from "./timeline.js";
@@ -210,8 +210,9 @@ export class Follower {
     signal.throwIfAborted();
     // If the data of the bot does not change, its age grows.
     if (matrix.asOf !== known.matrix?.asOf) this.#loadedAt = Date.now();
-    matrix.blame(incidents, packets);
-    matrix.markOpen(incidents, mesh.verdict.reach?.rules);
+    const own = ofNetwork(incidents, mesh.verdict);
+    matrix.blame(own, packets);
+    matrix.markOpen(own, mesh.verdict.reach?.rules);
     known.matrix = matrix;
     known.recent.add(matrix);
   }

@@ -2,7 +2,7 @@
 
 import { CardView, element } from "./dom.js";
 import { exportButton } from "./report.js";
-import { count, sentence } from "./words.js";
+import { sentence } from "./words.js";
 
 export class IncidentsView extends CardView {
   static id = "incidents";
@@ -25,13 +25,12 @@ export class IncidentsView extends CardView {
   }
 
   #button(incident, matrix) {
-    const { id, state, severity, confidence, pairs, evidence, summary, planned } = incident;
+    const { id, state, severity, confidence, evidence, summary, planned } = incident;
     const { address } = this.page;
     const isChosen = address.incident === id;
     const isOpen = state === "open";
     const level = planned ? `Planned: ${planned}` : sentence(severity);
     const about = `${level}, confidence ${confidence}`;
-    const explained = pairs.explained ? `, explains ${count(pairs.explained, "pair")}` : "";
     const facts = incident.closed_at ? evidence : [summary, ...evidence];
     const proof = facts.map((text) => element("li", { text: matrix?.sentence(text) ?? text }));
     return element(
@@ -44,7 +43,7 @@ export class IncidentsView extends CardView {
         onclick: () => address.show({ incident: isChosen ? null : id }),
       },
       element("span", { class: "what", text: incident.headline ?? summary }),
-      element("span", { class: "small", text: `${about}${explained}` }),
+      element("span", { class: "small", text: about }),
       isChosen ? element("ul", { class: "evidence" }, ...proof) : null,
     );
   }

@@ -61,6 +61,10 @@ export function median(values) {
 export const isLossy = ({ state, kind, subkind }) =>
   state === "open" && (subkind ?? kind).endsWith("lossy");
 
+/** The incidents of the network that a verdict is about. The main one also lists the others. */
+export const ofNetwork = (incidents, { network }) =>
+  incidents.filter((incident) => (incident.network ?? network) === network);
+
 export class Matrix {
   #groups = new Map();
 
@@ -83,9 +87,13 @@ export class Matrix {
     }
     /** The usual latency of the pairs that are slower now. */
     this.usual = new Map();
+    /** The other pairs whose latency is high, as after one slow probe or a retransmission. */
+    this.spikes = new Set();
     for (; at + 10 <= buffer.byteLength; at += 10) {
       const pair = view.getUint32(at, true) * n + view.getUint32(at + 4, true);
-      this.usual.set(pair, decode(view.getUint16(at + 8, true), "total"));
+      const usual = decode(view.getUint16(at + 8, true), "total");
+      if (usual !== null) this.usual.set(pair, usual);
+      else if (this.metric === "total") this.spikes.add(pair);
     }
     this.names = head.nodes.map((node) => node.name).join("\n");
     this.places = new Map(head.nodes.map((node, place) => [node.name, place]));
@@ -165,7 +173,20 @@ export class Matrix {
     const word = byte & STALE ? "stale" : known;
     const value = low === SELF || low === 0 ? null : decode(this.values[at], this.metric);
     const lost = decode(this.packets?.values[at] ?? 0, "packets");
-    return { word, failure, value, lost, usual: this.usual.get(at) ?? null, tone: this.tone(at) };
+    const usual = this.usual.get(at) ?? null;
+    return { word, failure, value, lost, usual, tone: this.tone(at), isSpike: this.spikes.has(at) };
+  }
+
+  /** All pairs as one group. */
+  get whole() {
+    const all = this.nodes.map((_, place) => place);
+    return this.group(all, all);
+  }
+
+  /** Why a cell is red: its probe `failed`, it is `open` but forbidden, or a node is `silent`. */
+  #redness(at) {
+    const byte = this.states[at];
+    return byte === OPEN ? "open" : byte >= 2 && byte < SELF ? "failed" : "silent";
   }
 
   /** A sentence begins with a capital letter, but the name of a node stays as it is. */
@@ -219,18 +240,24 @@ export class Matrix {
   #sum(sources, targets) {
     const counts = { self: 0, calm: 0, slower: 0, slowest: 0, lossy: 0, failed: 0, unmeasured: 0 };
     counts.excluded = 0;
+    const red = { failed: 0, open: 0, silent: 0 };
     const codes = new Uint16Array(sources.length * targets.length);
     const usual = [];
     // Most meshes are calm, and then a million pairs need no look-ups.
     const isCalm = !this.usual.size && !this.troubled && !this.isDead.includes(true);
-    let [known, calm] = [0, 0];
+    let [known, calm, spikes] = [0, 0, 0];
     for (const source of sources) {
       for (const target of targets) {
         const at = source * this.n + target;
         const isOk = this.states[at] === 1;
         if (isOk && this.values[at]) codes[known++] = this.values[at];
+        if (this.spikes.size && this.spikes.has(at)) spikes++;
         if (isOk && isCalm) calm++;
-        else counts[this.tone(at)]++;
+        else {
+          const tone = this.tone(at);
+          counts[tone]++;
+          if (tone === "failed") red[this.#redness(at)]++;
+        }
         if (!isCalm && this.usual.has(at)) usual.push(this.usual.get(at));
       }
     }
@@ -240,15 +267,19 @@ export class Matrix {
     // Most pairs of a lossy group have lost no packet yet, so a ratio is the mean.
     const mean = () => codes.reduce((sum, code) => sum + code, 0) / known;
     const value = known ? decode(this.unit === "ratio" ? mean() : middle, this.metric) : null;
-    const isSlow = counts.slower + counts.slowest > total / 2;
+    // The median is the latency of a slow pair if half of the pairs with a latency are slow.
+    const isHalf = (pairs) => pairs > 0 && pairs >= known / 2;
+    const isSlow = isHalf(counts.slower + counts.slowest);
     const working = counts.lossy ? "lossy" : "calm";
     const rest = counts.unmeasured > total / 2 ? "unmeasured" : working;
-    const slow = counts.slowest >= counts.slower ? "slowest" : "slower";
+    const slow = isHalf(counts.slowest) ? "slowest" : "slower";
+    const sums = { counts, red, total };
     if (total === 0 && counts.excluded)
-      return { word: "not required", tone: "excluded", value: null, usual: null, counts, total };
+      return { word: "not required", tone: "excluded", value: null, usual: null, ...sums };
     const tone = total === 0 ? "self" : isSlow ? slow : rest;
     const word = tone === "self" || tone === "unmeasured" ? tone : "ok";
     const lost = tone === "lossy" ? this.packets?.group(sources, targets).value : null;
-    return { word, tone, value, lost, usual: isSlow ? median(usual) : null, counts, total };
+    const isSpike = isHalf(spikes + counts.slower + counts.slowest);
+    return { word, tone, value, lost, isSpike, usual: isSlow ? median(usual) : null, ...sums };
   }
 }

@@ -36,14 +36,14 @@ export class NodePanel extends Panel {
   }
 
   #peers(node) {
-    const { matrix } = this.page.shown;
+    const { matrix, recent } = this.page.shown;
     const me = matrix?.places.get(node);
     if (me === undefined) return null;
     const rows = matrix.nodes
       .map((other, place) => ({
         name: other.name,
-        out: matrix.cell(me, place),
-        back: matrix.cell(place, me),
+        out: recent.steady(matrix, me, place),
+        back: recent.steady(matrix, place, me),
       }))
       .filter((row) => row.name !== node)
       .filter(({ out, back }) => out.word !== "not required" || back.word !== "not required")

@@ -35,12 +35,16 @@ function write(context, text, x, y, room) {
   context.fillText(text, x, y, room);
 }
 
+/** A number and its colour agree. Without numbers, single slow probes would only be noise. */
+const toned = (cell, { hasNumbers }) =>
+  hasNumbers && cell.isSpike && cell.tone === "calm" ? { ...cell, tone: "slower" } : cell;
+
 /** Draws every cell by itself. */
 export function cells(context, view, place, colours) {
   const { rows, columns, isChange } = view;
   rows.forEach((_, row) =>
     columns.forEach((_, column) => {
-      const cell = view.cell(row, column);
+      const cell = toned(view.cell(row, column), place);
       if (cell.tone === "self") return;
       const [x, y] = [place.x[column], place.y[row]];
       const isLit = !view.lit || view.lit(row, column);

@@ -262,7 +262,7 @@ function both(pair, source, target) {
       "tbody",
       {},
       states,
-      row("Latency", (measured) => latest(measured, "rtt_seconds")),
+      row("Latest probe", (measured) => latest(measured, "rtt_seconds")),
       directions.some((measured) => measured.usual_rtt_seconds !== null) && row("Usually", usual),
       row("Request", (measured) => latest(measured, "request_seconds")),
       row("Jitter", (measured) => latest(measured, "jitter_seconds")),

@@ -34,16 +34,17 @@ export class PlacesView extends CardView {
     );
   }
 
-  #row({ from, to, value, usual, failed, lossy, slower, unmeasured, tone }) {
+  #row({ from, to, value, usual, isSpike, red, lossy, slower, unmeasured, tone }) {
     const { address, shown } = this.page;
     const name = from === to ? `in ${from.label}` : `${from.label} ↔ ${to.label}`;
     const open = () => address.show({ from: from.label, to: to.label, find: "" });
     const button = { type: "button", class: "plain", text: name, onclick: open };
     const states = [
+      [red, red, "bad"],
       [usual !== null, `was ${duration(usual)}`, "warn"],
-      [failed, `${failed} failed`, "bad"],
       [lossy, `↓ ${lossy} lossy`, "warn"],
       [slower, `${slower} slower`, "warn"],
+      [isSpike, "slow probes", "warn"],
       [unmeasured, `${unmeasured} not measured`, "dim"],
       [true, shown.at ? "worked" : "works", "dim"],
     ];
@@ -70,12 +71,19 @@ function measured(matrix, from, to) {
   const same = from === to ? 2 : 1;
   const [failed, slower] = [sum("failed") / same, (sum("slower") + sum("slowest")) / same];
   const [lossy, unmeasured] = [sum("lossy") / same, sum("unmeasured") / same];
-  const value = median(ways.map((way) => way.value));
-  const usual = median(ways.map((way) => way.usual));
-  const tone = usual !== null ? ways[0].tone : failed ? "failed" : "calm";
+  // Latency, baseline and tone are all those of the way that is slower than usual, or else longer.
+  const longest = [...ways].sort((a, b) => (b.value ?? 0) - (a.value ?? 0));
+  const way = longest.find(({ usual }) => usual !== null) ?? longest[0];
+  const { value, usual, isSpike } = way;
+  const reasons = Object.keys(way.red).flatMap((why) => {
+    const pairs = (ways[0].red[why] + ways[1].red[why]) / same;
+    return pairs ? `${pairs} ${why}` : [];
+  });
+  const red = reasons.join(", ");
+  const tone = failed ? "failed" : usual !== null ? way.tone : "calm";
   const share = (same * (2 * failed + lossy + slower)) / total;
   const rank = 1e6 * share + (value ?? 0);
-  return { total, failed, lossy, slower, unmeasured, value, usual, tone, rank };
+  return { total, red, lossy, slower, unmeasured, value, usual, isSpike, tone, rank };
 }
 
 /** The median of a few pairs at each time. */

@@ -38,21 +38,23 @@ export class Recent {
     const cell = matrix.cell(source, target);
     if (cell.word !== "ok" || matrix.unit === "ratio" || matrix.n > STEADY_NODES_MAX) return cell;
     const from = Date.parse(matrix.asOf) - STEADY;
-    const values = [cell.value];
+    const cells = [cell];
     for (let index = this.#entries.length - 1; index >= 0; index--) {
       const entry = this.#entries[index];
       if (Date.parse(entry.asOf) < from || entry.names !== matrix.names) break;
       const then = entry.cell(source, target);
       if (then.word !== "ok" || (then.usual === null) !== (cell.usual === null)) break;
-      values.push(then.value);
+      cells.push(then);
     }
-    const value = median(values);
+    const value = median(cells.map((then) => then.value));
+    const isSpike = cells.some((then) => then.value === value && then.isSpike);
     // A new page has only one or two probes. The other direction shows whether they were slow.
-    const back = values.length < SETTLED ? matrix.cell(target, source).value : null;
+    const back = isSpike || cells.length < SETTLED ? matrix.cell(target, source).value : null;
     const isMuch = value >= MUCH * (cell.usual ?? back ?? Infinity) && value > 0.005;
     if (matrix.metric !== "total" || !["calm", "slower", "slowest"].includes(cell.tone))
       return { ...cell, value };
-    return { ...cell, value, tone: isMuch ? "slowest" : cell.tone === "calm" ? "calm" : "slower" };
+    const tone = isMuch ? "slowest" : cell.tone === "calm" ? "calm" : "slower";
+    return { ...cell, value, isSpike, tone };
   }
 
   /** Every known result of a pair: `{ at, value, isFailed }`, with times in seconds. */

@@ -58,9 +58,23 @@ export class VerdictView {
     // A time without a record was neither good nor bad.
     const isUnknown = shown.at ? !severity && !green && !pairs.failed : follower.isOutdated;
     if (isUnknown) return "unsure";
+    if (this.#newer()) return "warning";
     const open = this.#open();
     if (open.length && open.every(({ planned }) => planned)) return "planned";
     return severity ?? (green ? "healthy" : "warning");
+  }
+
+  /** The sentence for a matrix in which other pairs fail than the older verdict says, or `null`. */
+  #newer() {
+    const { verdict, matrix, at } = this.#page.shown;
+    const hasCause = verdict.severity || verdict.isolated || this.#open().length;
+    if (at || !matrix || hasCause || matrix.isDead.includes(true)) return null;
+    const { red, total } = matrix.whole;
+    const { failed } = red;
+    if (failed === verdict.pairs.failed) return null;
+    if (!failed) return "No pair fails now.";
+    const fail = failed === 1 ? "fails" : "fail";
+    return `${failed} of ${count(total, "pair")} ${fail} now; the cause is not known yet.`;
   }
 
   /** The headline of an earlier time, and the line below it. */
@@ -83,7 +97,8 @@ export class VerdictView {
     const { known, now } = this.#page.follower;
     const { verdict, matrix } = known;
     const open = this.#open();
-    const found = open.length ? worst(open) : { text: verdict.verdict, detail: "" };
+    const calm = this.#newer() ?? verdict.verdict;
+    const found = open.length ? worst(open) : { text: calm, detail: "" };
     if (isUnsure) {
       const then = [found.text, found.detail].filter(Boolean).join(": ");
       const others = linksTo(this.#page, 5);
@@ -96,15 +111,12 @@ export class VerdictView {
     const { covered } = found;
     const since = covered.map((incident) => incident.since).sort()[0];
     const age = lasted((now - Date.parse(since)) / 1000);
-    const [{ pairs, advice, planned }] = covered;
-    const all = pairs.explained + pairs.contradicting;
-    const affected = `${pairs.explained} of ${count(all, "pair")} affected. `;
+    const [{ advice, planned }] = covered;
     const rest = open.length - covered.length;
     const more = [
       "Since ",
       this.#isToday(since) ? time(since) : moment(since),
       ` (${age}). `,
-      all && covered.length === 1 ? affected : "",
       covered.length === 1 ? `${matrix?.sentence(advice) ?? sentence(advice)}.` : "",
       planned ? ` Planned: ${planned}.` : "",
       rest ? ` ${count(rest, "more incident")}.` : "",
@@ -131,19 +143,28 @@ export class VerdictView {
     return median([matrix.group(rows, all).value]);
   }
 
-  /** How much of the mesh is measured: what is not measured is not known to be well. */
+  /** Counts the cells of the matrix. The counts of the verdict are of another moment. */
   #counts() {
-    const { verdict, at } = this.#page.shown;
-    const { nodes, pairs, coverage } = verdict;
-    const { expected_pairs: all, measured_pairs: measured } = coverage;
-    if (at && !measured) return [];
-    const has = at ? "recorded" : "visible";
-    const seen = `${nodes.visible} of ${count(nodes.known, "node")} ${has}. `;
-    const failed = pairs.failed ? `${count(pairs.failed, "pair")} failed. ` : "";
-    const rest = at || all - measured
-      ? sentence(coverage.summary)
-      : `All ${count(all, verdict.reach ? "required pair" : "pair")} measured`;
-    return [seen, failed, rest, "."];
+    const { verdict, matrix, at } = this.#page.shown;
+    const { coverage } = verdict;
+    if (!matrix || (at && !coverage.measured_pairs)) return [];
+    const { counts, red, total: cells } = matrix.whole;
+    const total = cells - red.open;
+    const unmeasured = counts.unmeasured + red.silent;
+    const visible = matrix.nodes.filter((node) => node.visible).length;
+    const measured = total - unmeasured;
+    const all = count(total, verdict.reach ? "required pair" : "pair");
+    const hasReasons = coverage.measured_pairs === measured && coverage.expected_pairs === total;
+    const part = hasReasons ? sentence(coverage.summary) : `${measured} of ${all} measured`;
+    const parts = [
+      `${visible} of ${count(matrix.n, "node")} ${at ? "recorded" : "visible"}`,
+      red.failed && `${count(red.failed, "pair")} failed`,
+      red.silent && `${count(red.silent, "pair")} silent`,
+      red.open && `${count(red.open, "forbidden pair")} open`,
+      counts.lossy && `${count(counts.lossy, "pair")} with loss`,
+      at || unmeasured ? part : `All ${all} measured`,
+    ];
+    return [parts.filter(Boolean).join(". "), "."];
   }
 
   /** The verdict as a text for a chat, with a link to what the user sees. */

@@ -19,6 +19,7 @@ export function millis(seconds) {
 
 export function percent(ratio) {
   if (ratio === null || ratio === undefined) return "–";
+  if (ratio > 0 && ratio < 0.001) return "<0.1 %";
   return `${(ratio * 100).toFixed(ratio > 0 && ratio < 0.1 ? 1 : 0)} %`;
 }
 

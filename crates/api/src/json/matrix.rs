@@ -62,6 +62,10 @@ pub struct Row {
     #[serde(default)]
     #[cfg_attr(test, schema(required))]
     pub slower: Vec<Slower>,
+    /// The other nodes whose `total` is slow: by a few slow probes, or by a retransmission. Absent if
+    /// there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spikes: Vec<String>,
 }
 
 /// A node that is reached more slowly than usual.

@@ -97,6 +97,38 @@ async fn the_packed_matrix_says_what_the_other_form_says() {
 }
 
 #[tokio::test]
+async fn the_matrix_marks_each_slow_latency_also_if_it_is_a_single_one() {
+    let code = |millis| LatencyCode::encode(Duration::from_millis(millis));
+    for (case, total, request, retransmissions, suspicion, is_spike) in [
+        ("a lost handshake", 1006, 2, 1, None, true),
+        ("a lost request", 211, 209, 1, None, true),
+        ("a lost packet of a far pair", 800, 200, 1, None, true),
+        ("one slow probe", 40, 2, 0, Some(15), true),
+        ("a fast probe after a slow one", 4, 2, 0, Some(15), false),
+        ("a fast probe after a loss", 4, 2, 1, None, false),
+        ("a far pair after a loss", 600, 200, 1, None, false),
+        ("a far pair", 1200, 600, 0, None, false),
+    ] {
+        let (api, mut mesh) = (Api::new(), snapshot(0, REFUSED));
+        let roster = Roster::new(["owl".parse().unwrap()]);
+        let state = State::Ok { total: code(total), request: Some(code(request)), jitter: None };
+        let cell = Cell { state, retransmissions, ..Cell::default() };
+        let slower =
+            suspicion.map(|suspicion| Slower { place: 0, suspicion, usual: code(4), delay: None });
+        let frame = Frame::new(1, roster.id(), mesh.now.wall, &[cell]);
+        let frame = frame.with_slower(Some(slower.as_slice()));
+        let row = Row::new(Arc::new(frame), Some(roster), Duration::ZERO, mesh.now.time);
+        mesh.members[1].row = Some(Arc::new(row));
+        api.mesh.show(mesh);
+        let duck = &api.get("/api/v2/matrix").await["rows"][1];
+        assert_eq!(duck["spikes"][0] == "owl", is_spike, "{case}");
+        assert!(duck["slower"][0].is_null(), "{case}");
+        let entry = [1, 0, 0, 0, 3, 0, 0, 0, 0, 0];
+        assert_eq!(api.packed("/api/v2/matrix").await.ends_with(&entry), is_spike, "{case}");
+    }
+}
+
+#[tokio::test]
 async fn an_unchanged_answer_is_not_sent_again() {
     let api = Api::new();
     let first = api.send(request("/api/v2/nodes")).await;

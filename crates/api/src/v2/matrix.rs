@@ -178,7 +178,8 @@ impl Shown {
                 for (shares, (target, cell)) in
                     shares.iter().cycle().zip(cells.iter_mut().enumerate())
                 {
-                    cell.loss = shares.of(source, target).filter(|_| cell.latest == Outcome::Ok);
+                    let share = shares.of(source, target, matrix.is_required(target, source));
+                    cell.loss = share.filter(|_| cell.latest == Outcome::Ok);
                 }
                 (matrix.row_age(source), cells)
             }
@@ -189,6 +190,7 @@ impl Shown {
                     }),
                     total: of.median.map(MeasuredTime::Latency),
                     usual: of.usual,
+                    is_slow: of.has_waited,
                     loss: if metric == Metric::Packets { of.lost } else { of.loss },
                     ..Cell::default()
                 };
@@ -200,16 +202,6 @@ impl Shown {
                     cell.excluded = *excluded;
                 }
                 (age, cells)
-            }
-        }
-    }
-
-    fn slower(&self, source: usize) -> Vec<(usize, LatencyCode)> {
-        match self {
-            Self::Now(matrix, _) => matrix.slower(source),
-            Self::Past(past) => {
-                let cells = past.rows[source].iter().flatten().enumerate();
-                cells.filter_map(|(target, cell)| Some((target, cell.usual?))).collect()
             }
         }
     }
@@ -228,12 +220,14 @@ impl Shown {
             let usual_seconds = cell.usual?.decode().as_secs_f64();
             Some(Slower { target: target.name.clone(), usual_seconds })
         });
+        let spikes = cells.iter().zip(nodes).filter(|(cell, _)| cell.is_spike());
         Row {
             source: nodes[source].name.clone(),
             age_seconds: age.map(|age| age.as_secs_f64()),
             states: cells.iter().enumerate().map(state).map(Cow::from).collect(),
             values: cells.iter().map(value).collect(),
             slower: slower.collect(),
+            spikes: spikes.map(|(_, target)| target.name.clone()).collect(),
         }
     }
 }
@@ -249,6 +243,7 @@ impl Shown {
 ///   byte of state for each node, and 16 bits of value for each node;
 /// * then an entry for each pair that is slower than usual: the indices of the source and of the
 ///   target in `nodes` (32 bits each), and the usual duration of a probe (16 bits, as a value).
+///   That is 0 for a pair of `spikes`.
 ///
 /// A state is 0 (unknown), 1 (ok), 2 + the number of the failure (0 dns, 1 refused, 2 unreachable,
 /// 3 timeout, 4 tls, 5 reset, 6 protocol, 7 auth, 8 identity, 9 local, 13 other), 0x40 (the node
@@ -332,27 +327,38 @@ fn json(shown: Shown, head: Head, metric: Metric) -> impl Iterator<Item = Bytes>
 fn packed(shown: Shown, head: &Head, metric: Metric) -> impl Iterator<Item = Bytes> + Send + use<> {
     let text = serde_json::to_vec(head).expect("a head is texts");
     let length = u32::try_from(text.len()).unwrap_or(u32::MAX).to_le_bytes();
-    let (nodes, shown) = (0..head.nodes.len(), Arc::new(shown));
-    let same = Arc::clone(&shown);
-    let rows = nodes.clone().map(move |source| packed_row(&same, source, metric));
-    let slower = nodes.map(move |source| packed_slower(source, shown.slower(source)));
-    let slower = slower.filter(|entries| !entries.is_empty());
-    std::iter::once(Bytes::from([&MAGIC[..], &length, &text].concat())).chain(rows).chain(slower)
+    let nodes = head.nodes.len();
+    // A second pass reads only the rows that have slow pairs. So no list of those is in memory.
+    let mut has_slower = vec![false; nodes];
+    let parts = (0..2 * nodes).filter_map(move |part| {
+        let source = part % nodes;
+        if part >= nodes {
+            return has_slower[source].then(|| packed_slower(source, &shown.row(source, metric).1));
+        }
+        let (age, cells) = shown.row(source, metric);
+        has_slower[source] = cells.iter().any(is_listed);
+        Some(packed_row(source, age, &cells, metric))
+    });
+    std::iter::once(Bytes::from([&MAGIC[..], &length, &text].concat())).chain(parts)
 }
 
-fn packed_slower(source: usize, slower: impl IntoIterator<Item = (usize, LatencyCode)>) -> Bytes {
+fn is_listed(cell: &Cell) -> bool {
+    cell.usual.is_some() || cell.is_spike()
+}
+
+fn packed_slower(source: usize, cells: &[Cell]) -> Bytes {
     let index = |index: usize| u32::try_from(index).unwrap_or(u32::MAX).to_le_bytes();
     let mut entries = Vec::new();
-    for (target, usual) in slower {
+    for (target, cell) in cells.iter().enumerate().filter(|(_, cell)| is_listed(cell)) {
+        let usual = cell.usual.map_or(0, |usual| VALUES[usize::from(usual.get())]);
         entries.extend(index(source));
         entries.extend(index(target));
-        entries.extend(VALUES[usize::from(usual.get())].to_le_bytes());
+        entries.extend(usual.to_le_bytes());
     }
     entries.into()
 }
 
-fn packed_row(shown: &Shown, source: usize, metric: Metric) -> Bytes {
-    let (age, cells) = shown.row(source, metric);
+fn packed_row(source: usize, age: Option<Duration>, cells: &[Cell], metric: Metric) -> Bytes {
     let mut row = Vec::with_capacity(4 + 3 * cells.len());
     let age = age.map_or(NO_AGE, |age| u32::try_from(age.as_millis()).unwrap_or(NO_AGE - 1));
     row.extend(age.to_le_bytes());

@@ -44,6 +44,15 @@ impl Cell {
     }
 }
 
+/// The numbers of required pairs in each state.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CellCounts {
+    pub(crate) ok: usize,
+    pub(crate) failed: usize,
+    pub(crate) unknown: usize,
+    pub(crate) stale: usize,
+}
+
 /// All pairs of the expected nodes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Grid {
@@ -55,7 +64,7 @@ pub(crate) struct Grid {
     pub(crate) past: Option<String>,
     /// The zone of each node. Empty if zones are not known.
     pub(crate) zones: Vec<Option<String>>,
-    /// The pairs that are slower than usual.
+    /// The pairs whose value is a latency that is higher than usual.
     pub(crate) slower: BTreeSet<(usize, usize)>,
 }
 
@@ -80,9 +89,11 @@ impl Grid {
         };
         let index = |name: &String| head.nodes.binary_search_by(|node| node.name.cmp(name)).ok();
         let slower = rows.iter().enumerate().flat_map(|(source, row)| {
-            row.slower.iter().filter_map(move |pair| Some((source, index(&pair.target)?)))
+            let targets = row.slower.iter().map(|pair| &pair.target).chain(&row.spikes);
+            targets.filter_map(move |target| Some((source, index(target)?)))
         });
-        let slower = slower.collect();
+        // The other metrics have no usual value.
+        let slower = if head.metric == "total" { slower.collect() } else { BTreeSet::new() };
         let away =
             head.away.iter().map(|away| format!("; {}", printable(away))).collect::<String>();
         let row = |row: Row| row.states.into_iter().zip(row.values).map(cell).collect();
@@ -128,6 +139,20 @@ impl Grid {
             Cell::Failed(_) => (known + 1, failing + 1),
             _ => (known, failing),
         })
+    }
+
+    pub(crate) fn counts(&self) -> CellCounts {
+        let mut counts = CellCounts::default();
+        for cell in self.rows.iter().flatten() {
+            match cell {
+                Cell::Ok(_) => counts.ok += 1,
+                Cell::Failed(_) => counts.failed += 1,
+                Cell::Unknown => counts.unknown += 1,
+                Cell::Stale => counts.stale += 1,
+                Cell::Itself | Cell::NotRequired | Cell::Forbidden => {}
+            }
+        }
+        counts
     }
 
     /// Whether the rules leave out some pairs.
@@ -270,7 +295,7 @@ impl Grid {
             Cell::Forbidden => "x".to_owned(),
             Cell::Failed(kind) => kind.chars().take(7).collect(),
             Cell::Ok(None) => "ok".to_owned(),
-            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{:.1}%", loss * 100.0),
+            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{}%", percent(*loss)),
             Cell::Ok(Some(seconds)) if *seconds < 0.1 => format!("{:.2}", seconds * 1e3),
             Cell::Ok(Some(seconds)) => format!("{:.0}", seconds * 1e3),
         }
@@ -286,7 +311,7 @@ impl Grid {
             Cell::Forbidden => "forbidden".to_owned(),
             Cell::Failed(kind) => format!("failed ({kind})"),
             Cell::Ok(None) => "ok".to_owned(),
-            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{:.1} %", loss * 100.0),
+            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{} %", percent(*loss)),
             Cell::Ok(Some(seconds)) => duration(*seconds),
         }
     }
@@ -301,6 +326,11 @@ impl Grid {
             _ => "ms to connect and get an answer; ? unknown, ~ stale, a word: how the pair fails",
         }
     }
+}
+
+/// A share in percent. Only none is 0, because any other share has a colour.
+fn percent(ratio: f64) -> String {
+    if ratio > 0.0 && ratio < 0.001 { "<0.1".to_owned() } else { format!("{:.1}", ratio * 100.0) }
 }
 
 /// One row: this bot's own results, or the results that another node published.

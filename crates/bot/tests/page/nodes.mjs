@@ -7,9 +7,10 @@ const code = (seconds) => 1 + Math.round((Math.log(seconds / 1e-9) * 16383) / 27
 
 /**
  * The packed form of a matrix. `latency(row, column)` is in seconds. `slower` has pairs that are
- * usually as fast as a millisecond.
+ * usually as fast as a millisecond, `spikes` pairs with one slow probe, and `failed` timeouts.
  */
-function packed({ names, latency = () => 0.001, slower = [], dead = [] }) {
+function packed({ names, latency = () => 0.001, ...lists }) {
+  const { slower = [], spikes = [], failed = [], dead = [] } = lists;
   const n = names.length;
   const state = (name) => (dead.includes(name) ? "dead" : "alive");
   const nodes = names.map((name) => ({ name, state: state(name), visible: true, labels: {} }));
@@ -20,21 +21,23 @@ function packed({ names, latency = () => 0.001, slower = [], dead = [] }) {
     const bytes = Buffer.alloc(4 + 3 * n);
     for (let column = 0; column < n; column++) {
       const isSelf = column === index;
-      bytes[4 + column] = isSelf ? 0x40 : 1;
+      const fails = failed.some(([source, target]) => source === index && target === column);
+      bytes[4 + column] = isSelf ? 0x40 : fails ? 5 : 1;
       bytes.writeUInt16LE(isSelf ? 0 : code(latency(index, column)), 4 + n + 2 * column);
     }
     return bytes;
   };
-  const entry = ([source, target]) => {
+  const entry = (usual) => ([source, target]) => {
     const bytes = Buffer.alloc(10);
     bytes.writeUInt32LE(source);
     bytes.writeUInt32LE(target, 4);
-    bytes.writeUInt16LE(code(0.001), 8);
+    bytes.writeUInt16LE(usual, 8);
     return bytes;
   };
   const length = Buffer.alloc(4);
   length.writeUInt32LE(head.length);
-  const parts = [Buffer.from("CBM1"), length, head, ...names.map(row), ...slower.map(entry)];
+  const entries = [...slower.map(entry(code(0.001))), ...spikes.map(entry(0))];
+  const parts = [Buffer.from("CBM1"), length, head, ...names.map(row), ...entries];
   return Buffer.concat(parts);
 }
 

@@ -60,6 +60,26 @@ await step(
   },
 );
 
+await step("colours, counts and the headline agree with the numbers in the cells", async () => {
+  // Both directions of one pair waited for a retransmission. The verdict knows of no failure yet.
+  const latency = (row, column) => (row + column === 1 ? 1.006 : 0.001);
+  const spikes = [[0, 1], [1, 0]];
+  const failed = [[2, 3], [3, 2], [0, 3]];
+  const page = await withNodes(() => ({ names: ["a", "b", "c", "d"], latency, spikes, failed }));
+  await until(page, "counts", "4 of 4 nodes visible. 3 pairs failed. All 12 pairs measured.");
+  await until(page, "verdict-text", "3 of 12 pairs fail now");
+  await until(page, "legend", "as usual");
+  const seen = await tones(page);
+  assert.deepEqual([seen.calm, seen.slower, seen.failed], [7, 2, 3], JSON.stringify(seen));
+  const group = await page.evaluate(async () => {
+    const { Bot } = await import("/ui/bot.js");
+    const matrix = await new Bot().matrix("total", new AbortController().signal);
+    return matrix.group([0], [1, 2]);
+  });
+  assert.ok(group.value > 1 && group.isSpike, "the median of a group is marked, too");
+  await page.context().close();
+});
+
 await step("the panel of a pair names the direction of delay and of lost packets", async () => {
   const known = { delay_to_target_seconds: 0, delay_to_source_seconds: 0.01, lost_to_source: 2 };
   const page = await signedIn(home.url, (page) =>

@@ -20,6 +20,7 @@ use super::questions::Reading;
 use crate::json::{
     Coverage, Culprit, Gap, IncidentCounts, NodeCounts, OrNewer, PairCounts, Verdict,
 };
+use crate::pair_matrix::RETRANSMISSION_DELAY;
 use crate::v2::Problem;
 use crate::v2::views::time;
 
@@ -126,6 +127,8 @@ pub(crate) struct PastCell {
     pub(crate) lost: Option<f64>,
     /// The usual latency at that time, if the median is slower.
     pub(crate) usual: Option<LatencyCode>,
+    /// Whether so many probes waited for a retransmission that the median is one of them.
+    pub(crate) has_waited: bool,
 }
 
 /// The mesh at an earlier time.
@@ -296,7 +299,11 @@ impl Past {
                 [sample, &back].map(|of| f64::from(of.attempts.saturating_sub(of.failures)));
             let is_known = sample.losses == 0 || sample.lost != [0; 2];
             let lost = u64::from(sample.lost[0]) + u64::from(back.lost[1]);
+            let is_lossy = 2.0 * f64::from(sample.losses) >= answered[0];
+            let is_long =
+                sample.latency.is_some_and(|of| of.median.decode() > RETRANSMISSION_DELAY);
             PastCell {
+                has_waited: is_lossy && is_long,
                 lost: lost_share(lost, answered[0] + answered[1])
                     .filter(|_| is_known && state.is_none()),
                 state: Some(state),

@@ -16,7 +16,7 @@ use ratatui::widgets::{Paragraph, Sparkline};
 
 use crate::client::AskError;
 use crate::client::older::Older;
-use crate::render::matrix::{Cell, Grid, METRICS};
+use crate::render::matrix::{Cell, CellCounts, Grid, METRICS};
 use crate::render::service_check::Services;
 use crate::render::short_names::{Names, at_left, at_right, folded};
 use crate::text::{printable, summary_beside};
@@ -71,9 +71,25 @@ impl Loaded {
         grid: Grid,
         services: Services,
     ) -> Self {
-        let Verdict { nodes, pairs, coverage, .. } = verdict;
-        let partial = coverage.as_ref().filter(|it| it.measured_pairs != it.expected_pairs);
-        let partial = partial.map(|coverage| printable(&coverage.summary));
+        // The verdict is older than the matrix. So all counts of pairs are those of the cells.
+        let CellCounts { ok, failed, unknown, stale } = grid.counts();
+        let measured = ok + failed;
+        let all = measured + unknown + stale;
+        let partial = verdict.coverage.as_ref().filter(|_| measured < all).map(|coverage| {
+            match coverage.measured_pairs == measured && coverage.expected_pairs == all {
+                true => printable(&coverage.summary),
+                false => format!("{measured} of {all} pairs are measured"),
+            }
+        });
+        let stale = if stale > 0 { format!(", {stale} stale") } else { String::new() };
+        let has_cause = verdict.severity.is_some() || verdict.isolated || grid.past.is_some();
+        let is_outdated = !has_cause && failed != verdict.pairs.failed;
+        let sentence = match failed {
+            _ if !is_outdated => printable(&verdict.verdict),
+            0 => "No pair fails now.".to_owned(),
+            1 => format!("1 of {all} pairs fails now; the cause is not known yet."),
+            _ => format!("{failed} of {all} pairs fail now; the cause is not known yet."),
+        };
         let unmeasured = partial.or(Older::of_verdict(verdict).map(|older| older.to_string()));
         let names = || grid.names.iter().map(String::as_str);
         let incidents = incidents.iter().filter_map(|it| {
@@ -88,17 +104,14 @@ impl Loaded {
             }
         };
         Self {
-            verdict: printable(&verdict.verdict),
+            verdict: sentence,
             severity: verdict.severity.clone(),
-            is_green: verdict.green == Some(true),
+            is_green: verdict.green == Some(true) && !is_outdated && measured == all,
             counts: format!(
-                "{} sees {} of {} nodes; pairs: {} ok, {} failed, {} unknown{checks}",
+                "{} sees {} of {} nodes; pairs: {ok} ok, {failed} failed, {unknown} unknown{stale}{checks}",
                 printable(&verdict.node),
-                nodes.visible,
-                nodes.known,
-                pairs.ok,
-                pairs.failed,
-                pairs.unknown
+                verdict.nodes.visible,
+                verdict.nodes.known,
             ),
             incidents: unmeasured.into_iter().chain(incidents).collect(),
             zones: zones.unwrap_or_default(),

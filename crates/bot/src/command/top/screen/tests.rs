@@ -53,6 +53,24 @@ fn the_verdict_of_a_bot_that_does_not_report_unmeasured_pairs_is_not_green() {
     assert_eq!(colour(older), Some(Color::Yellow));
 }
 
+#[test]
+fn the_sentence_and_the_counts_follow_a_matrix_that_is_newer_than_the_verdict() {
+    let green = json!({ "verdict": "All 3 nodes reach each other.", "healthy": true, "green": true, "as_of": "",
+        "node": "owl", "isolated": false, "nodes": { "known": 3, "visible": 3 },
+        "pairs": { "ok": 6, "failed": 0, "unknown": 0 }, "incidents": { "critical": 0, "warning": 0 },
+        "coverage": { "expected_nodes": 3, "expected_pairs": 6, "measured_pairs": 6, "not_measured": {}, "summary": "" } });
+    let green = serde_json::from_value(green).unwrap();
+    let mut grid = loaded(true).grid;
+    grid.rows[1][0] = Cell::Stale;
+    let screen = Screen::new(Loaded::new(&green, &[], grid, Services::default()), true);
+    assert_drawn(
+        &screen,
+        "2 of 6 pairs fail now; the cause is not known yet.\n5 of 6 pairs are measured",
+    );
+    assert_drawn(&screen, "3 ok, 2 failed, 0 unknown, 1 stale");
+    assert_eq!(screen.verdict_style().fg, Some(Color::Yellow));
+}
+
 fn drawn(screen: &Screen) -> String {
     let mut terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
     terminal.draw(|frame| screen.draw(frame)).unwrap();
