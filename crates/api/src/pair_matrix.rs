@@ -155,10 +155,14 @@ impl Cell {
         self.is_slow && self.usual.is_none() && self.word() == "ok"
     }
 
+    /// Whether there is a current result, and it is slow compared to this latency.
+    fn exceeds(&self, usual: LatencyCode) -> bool {
+        self.unmeasured.is_none() && self.total.is_some_and(|total| is_slow(total.code(), usual))
+    }
+
     /// Compares the result with the usual latency that its source has published.
     fn compare(&mut self, Slower { usual, delay, suspicion, .. }: Slower) {
-        let exceeds = self.total.is_some_and(|total| is_slow(total.code(), usual));
-        if !exceeds || self.unmeasured.is_some() {
+        if !self.exceeds(usual) {
             return;
         }
         self.is_slow = true;
@@ -185,6 +189,21 @@ impl Cell {
             Outcome::Unknown | Outcome::Ok => None,
         }
     }
+}
+
+/// The latencies in the frame of a row, or nothing if it has no patches. A patch brings a jump of a
+/// latency at once, and only the next frame brings the usual latency.
+fn totals_before_patches(row: &Row) -> Vec<Option<LatencyCode>> {
+    if row.patches().is_empty() {
+        return Vec::new();
+    }
+    let unpatched =
+        Row::new(Arc::clone(row.frame()), row.roster().cloned(), Duration::ZERO, Time::ZERO);
+    let total = |view: CellView<'_>| match view.cell.state {
+        State::Ok { total, .. } => Some(total),
+        State::Unknown | State::Failed(_) => None,
+    };
+    unpatched.cells().into_iter().map(total).collect()
 }
 
 impl PairMatrix {
@@ -294,10 +313,13 @@ impl PairMatrix {
                     Some((row, indices))
                 });
                 if let Some((row, indices)) = indices {
+                    let mut before = totals_before_patches(row).into_iter();
                     for (view, index) in row.cells().into_iter().zip(indices) {
+                        let before = before.next().flatten();
                         let Some(index) = index.map(|index| index as usize) else { continue };
                         if let Some(cell) = cells.get_mut(index) {
                             *cell = self.other_cell(*node, row, &view, index, member);
+                            cell.is_slow |= before.is_some_and(|before| cell.exceeds(before));
                         }
                     }
                 }

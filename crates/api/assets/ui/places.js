@@ -44,7 +44,7 @@ export class PlacesView extends CardView {
       [usual !== null, `was ${duration(usual)}`, "warn"],
       [lossy, `↓ ${lossy} lossy`, "warn"],
       [slower, `${slower} slower`, "warn"],
-      [isSpike, "slow probes", "warn"],
+      [isSpike, "spike", "warn"],
       [unmeasured, `${unmeasured} not measured`, "dim"],
       [true, shown.at ? "worked" : "works", "dim"],
     ];

@@ -129,6 +129,24 @@ async fn the_matrix_marks_each_slow_latency_also_if_it_is_a_single_one() {
 }
 
 #[tokio::test]
+async fn a_jump_of_a_latency_is_marked_before_the_next_frame() {
+    let (api, mut mesh) = (Api::new(), snapshot(0, REFUSED));
+    let cell = |millis| {
+        let total = LatencyCode::encode(Duration::from_millis(millis));
+        Cell { state: State::Ok { total, request: None, jitter: None }, ..Cell::default() }
+    };
+    let roster = Roster::new(["owl".parse().unwrap()]);
+    let frame = Frame::new(1, roster.id(), mesh.now.wall, &[cell(1)]);
+    let mut row = Row::new(Arc::new(frame), Some(roster), Duration::ZERO, mesh.now.time);
+    let patch = canary_core::Patch::new(2, mesh.now.wall, &[(0, cell(90))]);
+    let _ = row.extend(&Arc::new(patch), Duration::ZERO, mesh.now.time);
+    mesh.members[1].row = Some(Arc::new(row));
+    api.mesh.show(mesh);
+    let duck = &api.get("/api/v2/matrix").await["rows"][1];
+    assert_eq!(duck["spikes"], serde_json::json!(["owl"]));
+}
+
+#[tokio::test]
 async fn an_unchanged_answer_is_not_sent_again() {
     let api = Api::new();
     let first = api.send(request("/api/v2/nodes")).await;
