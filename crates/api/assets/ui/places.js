@@ -20,7 +20,7 @@ export class PlacesView extends CardView {
     // Without groups, the matrix has nothing to sum up.
     if (matrix?.metric !== "total" || groups.length < 2 || groups.length > 40) return this.clear();
     const pairs = groups.flatMap((from, at) =>
-      groups.slice(at).map((to) => ({ from, to, ...measured(matrix, from, to) })),
+      groups.slice(at).map((to) => ({ from, to, ...measured(this.page.shown, from, to) })),
     );
     const shown = pairs.filter(({ total }) => total > 0).sort((a, b) => b.rank - a.rank);
     const key = groupKey(matrix.nodes, chosen);
@@ -63,8 +63,9 @@ export class PlacesView extends CardView {
 }
 
 /** Both directions between two groups. The share of troubled pairs is the rank. */
-function measured(matrix, from, to) {
-  const ways = [matrix.group(from.nodes, to.nodes), matrix.group(to.nodes, from.nodes)];
+function measured({ matrix, recent }, from, to) {
+  const between = (one, other) => recent.steadyGroup(matrix, one.nodes, other.nodes);
+  const ways = [between(from, to), between(to, from)];
   const sum = (tone) => ways[0].counts[tone] + ways[1].counts[tone];
   const total = ways[0].total + ways[1].total;
   // Within a group, both ways are the same pairs.

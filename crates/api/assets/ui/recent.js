@@ -57,6 +57,17 @@ export class Recent {
     return { ...cell, value, isSpike, tone };
   }
 
+  /** A group of the latest matrix. Its value is the median of the values that its cells show. */
+  steadyGroup(matrix, sources, targets) {
+    const group = matrix.group(sources, targets);
+    if (matrix.unit === "ratio" || matrix.n > STEADY_NODES_MAX) return group;
+    const all = sources.flatMap((from) => targets.map((to) => this.steady(matrix, from, to)));
+    const cells = all.filter(({ word }) => word === "ok");
+    const value = median(cells.map((cell) => cell.value));
+    const isSlow = ({ isSpike, tone }) => isSpike || tone.startsWith("slow");
+    return { ...group, value, isSpike: cells.some((cell) => cell.value === value && isSlow(cell)) };
+  }
+
   /** Every known result of a pair: `{ at, value, isFailed }`, with times in seconds. */
   points(source, target) {
     return this.#entries.flatMap((matrix) => {

@@ -82,6 +82,7 @@ export function select({ matrix, incidents, recent, at }, address) {
   const name = (node) => matrix.nodes[node].name;
   const shared = {
     matrix,
+    recent,
     unit: matrix.unit,
     isChange: address.metric === "change",
     isPast: at !== null,
@@ -143,8 +144,8 @@ function valuesOf(matrix, rows, columns, cell) {
 }
 
 function ofGroups(shared, groups, isExplained, name) {
-  const { matrix } = shared;
-  const cell = (row, column) => matrix.group(groups[row].nodes, groups[column].nodes);
+  const { matrix, recent } = shared;
+  const cell = (row, column) => recent.steadyGroup(matrix, groups[row].nodes, groups[column].nodes);
   const isLit = (row, column) =>
     groups[row].nodes.some((source) =>
       groups[column].nodes.some((target) => isExplained(name(source), name(target))),
