@@ -30,7 +30,7 @@ export class MissingView extends CardView {
     if (!entries.length) return this.clear();
     const more = entries.length - ENTRIES_MAX;
     this.card.show(
-      element("h2", {}, "Not measured ", element("span", { text: String(entries.length) })),
+      element("h2", { text: "Not measured" }),
       element("ul", { class: "entries" }, ...entries.slice(0, ENTRIES_MAX)),
       more > 0 && element("p", { class: "small", text: `${more} more` }),
     );
@@ -75,10 +75,14 @@ export class MissingView extends CardView {
     return targets.map(({ target, problem }) => this.#entry(target, `: ${sentence(problem)}`));
   }
 
-  #pairs({ verdict }) {
-    const reasons = Object.entries(verdict.coverage.not_measured);
-    return reasons
+  /** The verdict is of another moment than the matrix, so its numbers must fit the cells. */
+  #pairs({ verdict: { coverage }, matrix }) {
+    const cells = matrix ? matrix.whole.counts.unmeasured + matrix.whole.red.silent : 0;
+    if (!cells) return [];
+    const fits = cells === coverage.expected_pairs - coverage.measured_pairs;
+    const subject = (pairs) => (fits ? count(pairs, "pair") : "Some pairs");
+    return Object.entries(coverage.not_measured)
       .filter(([why, pairs]) => pairs && Object.hasOwn(REASONS, why))
-      .map(([why, pairs]) => element("li", { text: `${count(pairs, "pair")} ${REASONS[why]}` }));
+      .map(([why, pairs]) => element("li", { text: `${subject(pairs)} ${REASONS[why]}` }));
   }
 }
