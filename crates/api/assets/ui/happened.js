@@ -44,9 +44,16 @@ export class HappenedView {
   render() {
     const { known } = this.#page.follower;
     const events = eventsOf(known).sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
+    // The list has no deaths, so a late sign of life would seem to end an open outage.
+    const isStillDown = ({ kind, node, at }) =>
+      kind === "node_revived" &&
+      known.matrix?.isDead[known.matrix.places.get(node)] &&
+      known.incidents.some(
+        ({ state, culprit, since }) => state === "open" && culprit.node === node && since < at,
+      );
     const entries = [
       ...incidentsOf(known).map((incident) => this.#incident(incident)),
-      ...together(events.filter(({ kind }) => Object.hasOwn(NODES, kind))),
+      ...together(events.filter((of) => Object.hasOwn(NODES, of.kind) && !isStillDown(of))),
       ...events
         .filter(({ kind }) => kind === "mark")
         .map(({ at, text }) => ({ at, mark: "◆", text })),

@@ -47,14 +47,14 @@ export class Recent {
       cells.push(then);
     }
     const value = median(cells.map((then) => then.value));
-    const isSpike = cells.some((then) => then.value === value && then.isSpike);
+    if (matrix.metric !== "total") return { ...cell, value };
+    if (cell.usual !== null && cell.tone.startsWith("slow"))
+      return { ...cell, value, tone: value >= MUCH * cell.usual ? "slowest" : "slower" };
+    const isMarked = cells.some((then) => then.value === value && then.isSpike);
     // A new page has only one or two probes. The other direction shows whether they were slow.
-    const back = isSpike || cells.length < SETTLED ? matrix.cell(target, source).value : null;
-    const isMuch = value >= MUCH * (cell.usual ?? back ?? Infinity) && value > 0.005;
-    if (matrix.metric !== "total" || !["calm", "slower", "slowest"].includes(cell.tone))
-      return { ...cell, value };
-    const tone = isMuch ? "slowest" : cell.tone === "calm" ? "calm" : "slower";
-    return { ...cell, value, isSpike, tone };
+    const back = cells.length < SETTLED ? matrix.cell(target, source).value : null;
+    const isMuch = value >= MUCH * (back ?? Infinity) && value > 0.005;
+    return { ...cell, value, isSpike: isMarked || isMuch };
   }
 
   /** A group of the latest matrix. Its value is the median of the values that its cells show. */

@@ -306,7 +306,9 @@ fn pair([one, other]: &[NodeName; 2], trouble: &Trouble) -> ReportPair {
     if !broken.is_zero() {
         facts.push(format!("stalled for {:.1} s", broken.as_secs_f64()));
     }
-    for (number, noun) in [(failures, "failed probe"), (losses, "retransmission")] {
+    // A dead node is probed seldom, so the failed probes say little about an outage.
+    let failures_shown = if down.is_zero() { failures } else { 0 };
+    for (number, noun) in [(failures_shown, "failed probe"), (losses, "retransmission")] {
         match number {
             0 => {}
             1 => facts.push(format!("1 {noun}")),
