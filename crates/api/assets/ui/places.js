@@ -20,7 +20,7 @@ export class PlacesView extends CardView {
     // Without groups, the matrix has nothing to sum up.
     if (matrix?.metric !== "total" || groups.length < 2 || groups.length > 40) return this.clear();
     const pairs = groups.flatMap((from, at) =>
-      groups.slice(at).map((to) => ({ from, to, ...measured(matrix, from, to) })),
+      groups.slice(at).map((to) => ({ from, to, ...measured(this.page.shown, from, to) })),
     );
     const shown = pairs.filter(({ total }) => total > 0).sort((a, b) => b.rank - a.rank);
     const key = groupKey(matrix.nodes, chosen);
@@ -34,16 +34,17 @@ export class PlacesView extends CardView {
     );
   }
 
-  #row({ from, to, value, usual, failed, lossy, slower, unmeasured, tone }) {
+  #row({ from, to, value, usual, isSpike, red, lossy, slower, unmeasured, tone }) {
     const { address, shown } = this.page;
     const name = from === to ? `in ${from.label}` : `${from.label} ↔ ${to.label}`;
     const open = () => address.show({ from: from.label, to: to.label, find: "" });
     const button = { type: "button", class: "plain", text: name, onclick: open };
     const states = [
+      [red, red, "bad"],
       [usual !== null, `was ${duration(usual)}`, "warn"],
-      [failed, `${failed} failed`, "bad"],
       [lossy, `↓ ${lossy} lossy`, "warn"],
       [slower, `${slower} slower`, "warn"],
+      [isSpike, "spike", "warn"],
       [unmeasured, `${unmeasured} not measured`, "dim"],
       [true, shown.at ? "worked" : "works", "dim"],
     ];
@@ -62,20 +63,28 @@ export class PlacesView extends CardView {
 }
 
 /** Both directions between two groups. The share of troubled pairs is the rank. */
-function measured(matrix, from, to) {
-  const ways = [matrix.group(from.nodes, to.nodes), matrix.group(to.nodes, from.nodes)];
+function measured({ matrix, recent }, from, to) {
+  const between = (one, other) => recent.steadyGroup(matrix, one.nodes, other.nodes);
+  const ways = [between(from, to), between(to, from)];
   const sum = (tone) => ways[0].counts[tone] + ways[1].counts[tone];
   const total = ways[0].total + ways[1].total;
   // Within a group, both ways are the same pairs.
   const same = from === to ? 2 : 1;
   const [failed, slower] = [sum("failed") / same, (sum("slower") + sum("slowest")) / same];
   const [lossy, unmeasured] = [sum("lossy") / same, sum("unmeasured") / same];
-  const value = median(ways.map((way) => way.value));
-  const usual = median(ways.map((way) => way.usual));
-  const tone = usual !== null ? ways[0].tone : failed ? "failed" : "calm";
+  // Latency, baseline and tone are all those of the way that is slower than usual, or else longer.
+  const longest = [...ways].sort((a, b) => (b.value ?? 0) - (a.value ?? 0));
+  const way = longest.find(({ usual }) => usual !== null) ?? longest[0];
+  const { value, usual, isSpike } = way;
+  const reasons = Object.keys(way.red).flatMap((why) => {
+    const pairs = (ways[0].red[why] + ways[1].red[why]) / same;
+    return pairs ? `${pairs} ${why}` : [];
+  });
+  const red = reasons.join(", ");
+  const tone = failed ? "failed" : usual !== null ? way.tone : "calm";
   const share = (same * (2 * failed + lossy + slower)) / total;
   const rank = 1e6 * share + (value ?? 0);
-  return { total, failed, lossy, slower, unmeasured, value, usual, tone, rank };
+  return { total, red, lossy, slower, unmeasured, value, usual, isSpike, tone, rank };
 }
 
 /** The median of a few pairs at each time. */

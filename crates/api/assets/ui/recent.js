@@ -38,21 +38,34 @@ export class Recent {
     const cell = matrix.cell(source, target);
     if (cell.word !== "ok" || matrix.unit === "ratio" || matrix.n > STEADY_NODES_MAX) return cell;
     const from = Date.parse(matrix.asOf) - STEADY;
-    const values = [cell.value];
+    const cells = [cell];
     for (let index = this.#entries.length - 1; index >= 0; index--) {
       const entry = this.#entries[index];
       if (Date.parse(entry.asOf) < from || entry.names !== matrix.names) break;
       const then = entry.cell(source, target);
       if (then.word !== "ok" || (then.usual === null) !== (cell.usual === null)) break;
-      values.push(then.value);
+      cells.push(then);
     }
-    const value = median(values);
+    const value = median(cells.map((then) => then.value));
+    if (matrix.metric !== "total") return { ...cell, value };
+    if (cell.usual !== null && cell.tone.startsWith("slow"))
+      return { ...cell, value, tone: value >= MUCH * cell.usual ? "slowest" : "slower" };
+    const isMarked = cells.some((then) => then.value === value && then.isSpike);
     // A new page has only one or two probes. The other direction shows whether they were slow.
-    const back = values.length < SETTLED ? matrix.cell(target, source).value : null;
-    const isMuch = value >= MUCH * (cell.usual ?? back ?? Infinity) && value > 0.005;
-    if (matrix.metric !== "total" || !["calm", "slower", "slowest"].includes(cell.tone))
-      return { ...cell, value };
-    return { ...cell, value, tone: isMuch ? "slowest" : cell.tone === "calm" ? "calm" : "slower" };
+    const back = cells.length < SETTLED ? matrix.cell(target, source).value : null;
+    const isMuch = value >= MUCH * (back ?? Infinity) && value > 0.005;
+    return { ...cell, value, isSpike: isMarked || isMuch };
+  }
+
+  /** A group of the latest matrix. Its value is the median of the values that its cells show. */
+  steadyGroup(matrix, sources, targets) {
+    const group = matrix.group(sources, targets);
+    if (matrix.unit === "ratio" || matrix.n > STEADY_NODES_MAX) return group;
+    const all = sources.flatMap((from) => targets.map((to) => this.steady(matrix, from, to)));
+    const cells = all.filter(({ word }) => word === "ok");
+    const value = median(cells.map((cell) => cell.value));
+    const isSlow = ({ isSpike, tone }) => isSpike || tone.startsWith("slow");
+    return { ...group, value, isSpike: cells.some((cell) => cell.value === value && isSlow(cell)) };
   }
 
   /** Every known result of a pair: `{ at, value, isFailed }`, with times in seconds. */
