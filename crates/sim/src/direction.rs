@@ -78,7 +78,7 @@ fn mesh(nodes: usize, seed: u64, rng: &mut Rng) -> World {
 /// Whether a summary names the direction from the first side, which has one of these names. `None`
 /// if it names no direction.
 fn is_from_first(summary: &str, first: &[String]) -> Option<bool> {
-    let openings = ["the way from ", "packets from ", "packets to "];
+    let openings = ["the path from ", "packets from ", "packets to "];
     let (opening, rest) =
         openings.into_iter().find_map(|opening| Some((opening, summary.split_once(opening)?.1)))?;
     // Without a known direction, "from" shows which side measures.

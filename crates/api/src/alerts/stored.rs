@@ -54,6 +54,11 @@ impl Stored {
         share: Share,
     ) -> Option<String> {
         alerts.incidents.retain(|id| share.id(*id) == *id);
+        // A bot that is cut off now has had witnesses of the alerts from before.
+        let are_old = alerts.incidents.iter().all(|id| self.open.contains_key(&id.0));
+        if alerts.witnesses.is_empty() && !alerts.incidents.is_empty() && are_old {
+            alerts.witnesses = self.alerts().witnesses;
+        }
         let mut has_changed = alerts != self.alerts();
         let mut before = std::mem::take(&mut self.open);
         for id in alerts.incidents {
@@ -103,6 +108,8 @@ mod tests {
         let (mut stored, open) = (Stored::default(), [Arc::clone(&incident)]);
         let text = stored.update(alerts.clone(), &open, share).unwrap();
         assert_eq!(stored.update(alerts.clone(), &[], share), None);
+        let cut_off = OpenAlerts { witnesses: Vec::new(), ..alerts.clone() };
+        assert_eq!(stored.update(cut_off, &[], share), None, "the witnesses stay");
 
         let restored = Stored::parse(&text, share);
         assert_eq!(restored.alerts(), alerts);

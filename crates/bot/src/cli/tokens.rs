@@ -16,7 +16,7 @@ use crate::command::setup::rotation::{Kind, Rotated, Step, rotate};
 const ROTATION: &str = "To rotate the mesh token, run add, use and prune, each on all hosts before the next. \
     To rotate the API token, run add, give the token to all clients, and run prune. \
     Each step reads the new token from standard input, restarts the service, and can be repeated. \
-    It is refused if a host that this one dials has missed the step before.\n\n\
+    With shared TLS, it is refused if a host that this one dials has missed the step before.\n\n\
     Example: sudo canary-bot token add mesh < new-token\n\n\
     Exit codes: 0 the step is done, 1 it is not, 2 usage or configuration error.";
 

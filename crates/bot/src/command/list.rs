@@ -344,12 +344,10 @@ pub(crate) async fn node_targets(server: &Server) -> Result<Vec<(String, String)
     Ok(nodes(server, None).await?.0.into_iter().map(|node| (node.name, node.target)).collect())
 }
 
-/// The names and addresses of the nodes to which the latest probe of `source` has worked.
-pub(crate) async fn reached_by(
-    server: &Server,
-    source: &str,
-) -> Result<Vec<(String, String)>, AskError> {
-    let filters = [("source", Some(source)), ("state", Some("ok"))];
+/// The names and addresses of the nodes to which the latest probe of a bot has worked.
+pub(crate) async fn reached_nodes(server: &Server) -> Result<Vec<(String, String)>, AskError> {
+    let source = server.verdict(None).await?.shape.node;
+    let filters = [("source", Some(source.as_str())), ("state", Some("ok"))];
     let split = |page: Pairs| (page.pairs, page.next_page_token);
     let (pairs, _) = all(server, "pairs", &filters, split).await?;
     let reached: BTreeSet<_> = pairs.into_iter().map(|pair| pair.target).collect();

@@ -10,7 +10,7 @@ use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
 use canary_net::{Token, with_causes};
 use canary_node::Prober;
 
-use super::changes::{Changes, PRIVATE};
+use super::changes::{Changes, PUBLIC};
 use super::error::SetupError;
 use super::invitation::PREFIX;
 use super::plan::{MESH_TOKEN, text_of};
@@ -103,18 +103,21 @@ pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotate
     let service = Service::find().filter(|service| service.was_active);
     let before = local_bot::server(Access::Read).verdict(None).await;
     let has_peer = before.as_ref().is_ok_and(|reply| reply.shape.pairs.ok > 0);
-    if let Some(reply) = before.as_ref().ok().filter(|_| kind == Kind::Mesh && step != Step::Add) {
+    // Without shared TLS, only the unit may know how the bot protects its token on the wire.
+    let may_cut_off = kind == Kind::Mesh && step != Step::Add && settings.shared.is_some();
+    if may_cut_off && (service.is_some() || before.is_ok()) {
         let others = tokens.into_iter().filter(|_| step == Step::Use);
         let given = [token].into_iter().chain(others).collect();
         let mesh_tokens = TokenSource { given, file: None, purpose: Purpose::Mesh };
-        check_peers(&reply.shape.node, &Settings { mesh_tokens, ..settings }).await?;
+        check_peers(&Settings { mesh_tokens, ..settings }).await?;
     }
     let is_outdated = needs_restart().await;
     let interruption = interruption()?;
     let mut changes = Changes::default();
     let mut is_restarted = false;
     let applying = async {
-        let written = changes.write(&path, text.as_bytes(), PRIVATE);
+        // The file keeps its mode, which may be what lets the bot read it.
+        let written = changes.write(&path, text.as_bytes(), PUBLIC);
         written.map_err(|error| SetupError::Write(path.clone(), error))?;
         let is_written = !changes.files().is_empty();
         match &service {
@@ -139,10 +142,10 @@ pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotate
     }
 }
 
-/// Fails if a node that `own` reaches now would refuse it with these settings.
-async fn check_peers(own: &str, settings: &Settings) -> Result<(), SetupError> {
+/// Fails if a node that the bot of this host reaches now would refuse it with these settings.
+async fn check_peers(settings: &Settings) -> Result<(), SetupError> {
     let prober = Prober::new(ANSWER_TIMEOUT, Secrets::load(settings)?.1.mesh);
-    let peers = list::reached_by(&local_bot::server(Access::Read), own).await;
+    let peers = list::reached_nodes(&local_bot::server(Access::Read)).await;
     let mut peers = peers.map_err(|error| SetupError::Service(with_causes(&error)))?;
     for attempt in 0..ATTEMPTS {
         if attempt > 0 && !peers.is_empty() {

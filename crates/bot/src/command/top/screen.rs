@@ -83,7 +83,8 @@ impl Loaded {
         });
         let stale = if stale > 0 { format!(", {stale} stale") } else { String::new() };
         let has_cause = verdict.severity.is_some() || verdict.isolated || grid.past.is_some();
-        let is_outdated = !has_cause && failed != verdict.pairs.failed;
+        let is_whole = verdict.nodes.visible == verdict.nodes.known;
+        let is_outdated = !has_cause && is_whole && failed != verdict.pairs.failed;
         let sentence = match failed {
             _ if !is_outdated => printable(&verdict.verdict),
             0 => "No pair fails now.".to_owned(),
