@@ -12,6 +12,7 @@ mod support;
 #[path = "soak/usage.rs"]
 mod usage;
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use alerts::{Expected, Message};
@@ -46,8 +47,11 @@ fn a_mesh_does_not_grow_and_sends_the_right_alerts() {
     let time = humantime::parse_duration(&time).expect("a time such as 30m or 12h");
     let program = std::env::var_os("CANARY_SOAK_PROGRAM");
     let program = program.unwrap_or_else(|| env!("CARGO_BIN_EXE_canary-bot").into());
-    // The bots inherit the priority. If other work starved them, they would rightly report that.
-    rustix::process::setpriority_process(None, -15).expect("the soak needs root");
+    // The bots inherit the priority. If other work delayed them, they would rightly report that. A
+    // nice value does not count against the work of other sessions or control groups.
+    let real_time = ["--all-tasks", "--rr", "--pid", "1", &std::process::id().to_string()];
+    let status = Command::new("chrt").args(real_time).status();
+    assert!(status.is_ok_and(|status| status.success()), "the soak needs root and chrt");
     let mesh = Mesh::start(program.into());
     let mut soak = Soak { mesh, begun: Instant::now(), failures: Vec::new() };
     soak.calm_down("the start");
