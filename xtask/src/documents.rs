@@ -40,7 +40,7 @@ const FOLDERS: &[&str] =
 /// iptables and Prometheus.
 const FOREIGN_FLAGS: &str = "--bench --bins --example --lib --locked --nocapture --release --show \
                              --test --workspace --from-literal --reuse-values --set --wait --now --web \
-                             --api-versions --field-selector --dport --length";
+                             --api-versions --field-selector --dport --length --patch-file";
 
 pub(crate) fn problems(root: &Path) -> Vec<String> {
     let mut problems = documents_name_what_exists(root);

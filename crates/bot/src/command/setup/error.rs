@@ -4,8 +4,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
+
 use super::invitation::InvitationError;
-use super::rotation::RotationError;
 use crate::daemon::error::DaemonError;
 use crate::settings::secrets::SecretsError;
 use crate::settings::sources::SettingError;
@@ -65,6 +66,35 @@ pub(crate) enum SetupError {
     Undone(Box<Self>),
     #[error("{}. These changes could not be undone: {}", .0, .1.join(", "))]
     NotUndone(Box<Self>, Vec<String>),
+}
+
+/// Why a step of a rotation was refused. No message contains a token.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum RotationError {
+    #[error(
+        "standard input has no token; make one by `canary-bot token new PATH`, and add `< PATH`"
+    )]
+    Missing,
+    #[error("standard input is not one token; give only the new one, from `canary-bot token new`")]
+    Malformed,
+    #[error(
+        "the new token has fewer than {SHARED_TOKEN_LENGTH_MIN} characters; make one by `canary-bot token new`"
+    )]
+    Short,
+    #[error("the settings of this host have a token that is not in a file; replace it there")]
+    NotInFile,
+    #[error(
+        "the bot of this host has no such token to replace; `canary-bot init` or `join` sets it up"
+    )]
+    NoFile,
+    #[error(
+        "this host does not accept the token yet; run `canary-bot token add` on all hosts first"
+    )]
+    NotAdded,
+    #[error(
+        "this host does not present the token yet; run `canary-bot token use` on all hosts first"
+    )]
+    NotUsed,
 }
 
 impl SetupError {

@@ -11,7 +11,7 @@ use canary_net::{Token, with_causes};
 use canary_node::Prober;
 
 use super::changes::{Changes, PUBLIC};
-use super::error::SetupError;
+use super::error::{RotationError, SetupError};
 use super::invitation::PREFIX;
 use super::plan::{MESH_TOKEN, text_of};
 use super::service::Service;
@@ -48,35 +48,6 @@ pub(crate) enum Step {
     Use,
     /// Accept only the new token.
     Prune,
-}
-
-/// Why a step was refused. No message contains a token.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum RotationError {
-    #[error(
-        "standard input has no token; make one by `canary-bot token new PATH`, and add `< PATH`"
-    )]
-    Missing,
-    #[error("standard input is not one token; give only the new one, from `canary-bot token new`")]
-    Malformed,
-    #[error(
-        "the new token has fewer than {SHARED_TOKEN_LENGTH_MIN} characters; make one by `canary-bot token new`"
-    )]
-    Short,
-    #[error("the settings of this host have a token that is not in a file; replace it there")]
-    NotInFile,
-    #[error(
-        "the bot of this host has no such token to replace; `canary-bot init` or `join` sets it up"
-    )]
-    NoFile,
-    #[error(
-        "this host does not accept the token yet; run `canary-bot token add` on all hosts first"
-    )]
-    NotAdded,
-    #[error(
-        "this host does not present the token yet; run `canary-bot token use` on all hosts first"
-    )]
-    NotUsed,
 }
 
 /// The result of a step.
