@@ -344,15 +344,15 @@ pub(crate) async fn node_targets(server: &Server) -> Result<Vec<(String, String)
     Ok(nodes(server, None).await?.0.into_iter().map(|node| (node.name, node.target)).collect())
 }
 
-/// The names and addresses of the nodes to which the latest probe of a bot has worked.
-pub(crate) async fn reached_nodes(server: &Server) -> Result<Vec<(String, String)>, AskError> {
+/// The nodes to which the latest probe of a bot has worked.
+pub(crate) async fn reached_nodes(server: &Server) -> Result<Vec<Node>, AskError> {
     let source = server.verdict(None).await?.shape.node;
     let filters = [("source", Some(source.as_str())), ("state", Some("ok"))];
     let split = |page: Pairs| (page.pairs, page.next_page_token);
     let (pairs, _) = all(server, "pairs", &filters, split).await?;
     let reached: BTreeSet<_> = pairs.into_iter().map(|pair| pair.target).collect();
-    let mut nodes = node_targets(server).await?;
-    nodes.retain(|(name, _)| reached.contains(name));
+    let (mut nodes, _) = nodes(server, None).await?;
+    nodes.retain(|node| reached.contains(&node.name));
     Ok(nodes)
 }
 

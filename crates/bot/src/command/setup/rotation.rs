@@ -5,6 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use canary_api::json::Node;
 use canary_core::Failure;
 use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
 use canary_net::{Token, with_causes};
@@ -124,18 +125,18 @@ async fn check_peers(settings: &Settings) -> Result<(), SetupError> {
         }
         peers = refusing(&prober, peers).await;
     }
-    let names: Vec<_> = peers.into_iter().map(|(name, _)| name).collect();
+    let names: Vec<_> = peers.into_iter().map(|peer| peer.name).collect();
     if names.is_empty() { Ok(()) } else { Err(SetupError::PeersBehind(names)) }
 }
 
-/// Those of the nodes, by name and address, that refuse the credentials of the prober.
-async fn refusing(prober: &Prober, peers: Vec<(String, String)>) -> Vec<(String, String)> {
+/// The peers that refuse the credentials of the prober.
+async fn refusing(prober: &Prober, peers: Vec<Node>) -> Vec<Node> {
     let mut refusing = Vec::new();
-    for (name, address) in peers {
-        let Ok(target) = crate::settings::target(&address) else { continue };
+    for peer in peers {
+        let Ok(target) = crate::settings::target(&peer.target) else { continue };
         let answer = prober.measure(&target).await;
         if answer.is_err_and(|failed| matches!(failed.kind, Failure::Tls | Failure::Auth)) {
-            refusing.push((name, address));
+            refusing.push(peer);
         }
         if refusing.len() == REFUSING_MAX {
             break;
