@@ -87,6 +87,8 @@ struct Member {
     bot: Bot,
     /// The last event that was checked.
     checked: u64,
+    /// Probes of a released bot that another released bot has ended by its stop.
+    abandoned: f64,
 }
 
 impl Member {
@@ -97,14 +99,22 @@ impl Member {
         answer["events"].as_array().unwrap().clone()
     }
 
-    /// Everything since the last check that should not happen during an upgrade.
-    fn false_alarms(&mut self) -> Vec<String> {
+    /// Everything since the last check that should not happen during an upgrade. `released` is the
+    /// released bot that has stopped since then, if any.
+    fn false_alarms(&mut self, released: Option<&str>) -> Vec<String> {
         let mut events = self.events();
         if let Some(last) = events.last().and_then(|event| event["sequence"].as_u64()) {
             self.checked = last;
         }
         events.retain(|event| !event["kind"].as_str().is_some_and(|kind| EVENTS.contains(&kind)));
         events.retain(|event| event["break"]["kind"] != "process_paused");
+        // Between two released bots, a probe that is under way at the goodbye fails.
+        if let Some(node) = released.filter(|_| self.program == Program::Released) {
+            let failed = json!({ "kind": "path_failed", "node": node });
+            let recovered = json!({ "kind": "path_recovered", "node": node });
+            self.abandoned += events.iter().filter(|event| includes(event, &failed)).count() as f64;
+            events.retain(|event| !includes(event, &failed) && !includes(event, &recovered));
+        }
         // A released bot also counts the handshake of a peer that stops, even of a released one. It
         // logs a warning for a handshake that it refuses, and that is a false alarm here.
         let is_exact =
@@ -114,7 +124,7 @@ impl Member {
             (counted(&self.bot, &series), series)
         });
         let incidents = (counted(&self.bot, "canary_incidents{"), "open incidents".to_owned());
-        let failures = (failures(&self.bot), "failed probes".to_owned());
+        let failures = (failures(&self.bot) - self.abandoned, "failed probes".to_owned());
         let counts = refusals.chain([incidents, failures]);
         let counts = counts.filter(|(count, _)| *count > 0.0);
         let events = events.into_iter().map(|event| event.to_string());
@@ -198,7 +208,7 @@ impl Mesh {
         // All bots start at the same time, so some call a target that does not listen yet. This is
         // not a false alarm.
         for member in &mut mesh.members {
-            member.false_alarms();
+            member.false_alarms(None);
         }
         mesh
     }
@@ -211,7 +221,7 @@ impl Mesh {
     }
 
     fn member(&self, plan: &Plan, program: Program) -> Member {
-        Member { program, bot: plan.start_by(self.command(program)), checked: 0 }
+        Member { program, bot: plan.start_by(self.command(program)), checked: 0, abandoned: 0.0 }
     }
 
     /// Replaces a bot by one of the other program, and checks the mesh.
@@ -221,7 +231,7 @@ impl Mesh {
         let started = Instant::now();
         self.members[index] = self.member(&plan, program);
         self.becomes_complete(started);
-        self.has_no_false_alarms();
+        self.has_no_false_alarms((program == Program::Current).then_some(&plan.name));
         self.answers_status_of_the_other_program();
     }
 
@@ -265,9 +275,9 @@ impl Mesh {
         eprintln!("{step}: complete after {:.1?}", taken.unwrap());
     }
 
-    fn has_no_false_alarms(&mut self) {
+    fn has_no_false_alarms(&mut self, released: Option<&str>) {
         for member in &mut self.members {
-            let alarms = member.false_alarms();
+            let alarms = member.false_alarms(released);
             let (name, program) = (member.bot.name(), member.program);
             assert!(alarms.is_empty(), "false alarms of {name} ({program:?}): {alarms:#?}");
         }
@@ -280,7 +290,7 @@ impl Mesh {
         let goals: Vec<_> = self.members.iter().map(enough).collect();
         let done = || self.members.iter().zip(&goals).all(|(member, goal)| series(member) >= *goal);
         eventually!(patience(STEP * 2), done, "the bots no longer measure each other");
-        self.has_no_false_alarms();
+        self.has_no_false_alarms(None);
     }
 
     fn answers_status_of_the_other_program(&self) {

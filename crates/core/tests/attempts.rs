@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::{Mock, answer_timed, at, fails, run, well, with_members};
+use crate::support::{
+    Mock, World, answer_timed, at, deliver, entry, fails, run, well, with_members,
+};
 use canary_core::limits::FLAWS_MAX;
 use canary_core::{
-    Attempts, Cell, Failure, Flaw, Frame, KernelTiming, Output, ProbeKind, Roster, Row, Timing,
-    Wall,
+    Attempts, Cell, EventKind, Exchange, Failure, Flaw, Frame, KernelTiming, Output, ProbeKind,
+    Roster, Row, Timing, Wall,
 };
 
 #[test]
@@ -92,4 +94,28 @@ fn attempts_with_too_many_flaws_are_ignored() {
         let flaws = vec![(1, Duration::ZERO, Flaw::Retransmitted); flaws];
         assert_eq!(received(&Attempts { count, flaws, ..Attempts::default() }, 0).attempts(), None);
     }
+}
+
+#[test]
+fn a_probe_that_fails_after_the_goodbye_of_its_target_is_no_result() {
+    let (mut core, [owl]) = with_members(["owl"]);
+    run(&mut core, 0, 10_000, |output, _| well(output));
+    let mut world = World::new(|output: &Output, _| match output {
+        Output::Probe { .. } => fails(output, Failure::Reset).after(40),
+        _ => well(output),
+    });
+    let mut times = (10_000..20_000).step_by(20);
+    let now = times.find(|now| {
+        world.step(&mut core, *now);
+        world.probes_open() > 0
+    });
+    let now = now.unwrap();
+    let mut goodbye = entry(&owl, 99);
+    goodbye.line.left = true;
+    deliver(&mut core, &owl, Exchange { entries: vec![goodbye], ..Exchange::default() }, at(now));
+    world.step(&mut core, now + 40);
+
+    let events = core.snapshot(at(now + 40)).events;
+    let last = events.since(0).last().unwrap();
+    assert_eq!(last.kind, EventKind::Left(owl.name.clone()));
 }

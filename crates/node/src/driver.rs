@@ -43,9 +43,9 @@ const PEER_EXPIRY_KEPT: Duration = Duration::from_secs(300);
 /// How often the driver closes idle connections and reports refused hosts.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long a bot that ends waits for its probes and calls. Released bots count a TLS handshake that
-/// it abandons as a failure.
-const FINISH_MAX: Duration = Duration::from_millis(250);
+/// How long a bot that ends lets its own probes and those of its peers finish. Released bots count
+/// an abandoned one as a failure, even after the goodbye.
+const FINISH: Duration = Duration::from_millis(250);
 
 /// Transport counters, which the core does not have.
 #[derive(Clone, Debug)]
@@ -177,8 +177,7 @@ impl Driver {
         loop {
             while let Some(output) = self.parts.core.poll_output() {
                 if let Some(end) = self.carry_out(output) {
-                    let finished = async { while self.running.join_next().await.is_some() {} };
-                    let _ = tokio::time::timeout(FINISH_MAX, finished).await;
+                    tokio::time::sleep(FINISH).await;
                     return end;
                 }
             }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::{DISCARDED_IN_A_ROW_MAX, PairTurns, Schedule, TurnReason};
 use crate::context::Context;
 use crate::context::counters::EventKind;
+use crate::context::liveness::Status;
 use crate::context::members::Slot;
 use crate::context::probes_in_flight::{Lane, ProbeOutcome, Probing, Purpose};
 use crate::identity::NodeName;
@@ -43,6 +44,10 @@ impl Schedule {
         let now = cx.now;
         let slot = probing.slot;
         let member = cx.members.get_mut(slot)?;
+        // A bot that stops ends the probes that are under way.
+        if outcome.failure().is_some() && member.liveness.status() == Status::Left {
+            return None;
+        }
         let turns = self.turns.get_mut(slot);
         let attempt = turns.attempt_to_record(outcome, probing.purpose)?;
 
