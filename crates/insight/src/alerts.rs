@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use canary_core::limits::SENT_ALERTS_MAX;
-use canary_core::{Attempt, Failure, Instance, Now, SentAlert, SentAlerts, Snapshot, Time, Wall};
+use canary_core::{Attempt, Failure, Now, SentAlert, SentAlerts, Snapshot, Time, Wall};
 
 pub use self::alert::MessageKind;
 use self::alert::{AlertState, SenderRole};
@@ -58,8 +58,8 @@ pub struct DueAlert {
 pub struct OpenAlerts {
     /// Their incidents.
     pub incidents: Vec<Id>,
-    /// Some other bots with this receiver. If one of them still runs, it knows better.
-    pub witnesses: Vec<Instance>,
+    /// The hashed names of some other bots that have this receiver, and know these alerts.
+    pub witnesses: Vec<u64>,
 }
 
 /// Decides which messages this bot sends to one receiver.
@@ -156,15 +156,12 @@ impl AlertScheduler {
         messages
     }
 
-    /// Takes over the alerts of the previous run, unless another bot knows better: it has kept running
-    /// since then, or has started earlier and read its own file. No other bot knows the alerts of
-    /// one that was cut off from all.
+    /// Takes over the alerts of the previous run, unless a witness knows better: it has kept running
+    /// since then, or has started earlier and read its own file. Other bots may have been on the
+    /// other side of a partition.
     fn restore(&mut self, stored: &OpenAlerts, senders: &Senders<'_>, started: Time) {
-        let is_witness = |instance| stored.witnesses.contains(&instance);
-        let was_alone = stored.witnesses.is_empty();
-        let is_known =
-            senders.instances().any(is_witness) || senders.has_earlier_run(ALERT_START / 2);
-        if is_known && !was_alone {
+        let mut earlier = senders.started_earlier(ALERT_START / 2);
+        if earlier.any(|name| stored.witnesses.contains(&name)) {
             return;
         }
         for id in &stored.incidents {
@@ -204,7 +201,7 @@ impl AlertScheduler {
             OpenAlerts { incidents: open.map(|(id, _)| *id).collect(), witnesses: Vec::new() };
         if !alerts.incidents.is_empty() {
             let senders = Senders::read(snapshot, self.receiver);
-            alerts.witnesses.extend(senders.instances().take(ALERT_TURNS_MAX));
+            alerts.witnesses.extend(senders.names().take(ALERT_TURNS_MAX));
         }
         Some(alerts)
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use canary_core::{Instance, stable_hash};
+use canary_core::stable_hash;
 use canary_insight::{Id, IncidentState, OpenAlerts};
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +42,7 @@ impl Stored {
     pub(super) fn alerts(&self) -> OpenAlerts {
         OpenAlerts {
             incidents: self.open.keys().copied().map(Id).collect(),
-            witnesses: self.witnesses.iter().copied().map(Instance).collect(),
+            witnesses: self.witnesses.clone(),
         }
     }
 
@@ -57,7 +57,7 @@ impl Stored {
         // A bot that is cut off now has had witnesses of the alerts from before.
         let are_old = alerts.incidents.iter().all(|id| self.open.contains_key(&id.0));
         if alerts.witnesses.is_empty() && !alerts.incidents.is_empty() && are_old {
-            alerts.witnesses = self.alerts().witnesses;
+            alerts.witnesses.clone_from(&self.witnesses);
         }
         let mut has_changed = alerts != self.alerts();
         let mut before = std::mem::take(&mut self.open);
@@ -70,7 +70,7 @@ impl Stored {
             }
             self.open.insert(id.0, incident);
         }
-        self.witnesses = alerts.witnesses.iter().map(|instance| instance.0).collect();
+        self.witnesses = alerts.witnesses;
         has_changed.then(|| serde_json::to_string(self).ok())?
     }
 
@@ -104,7 +104,7 @@ mod tests {
         });
         let share = Share { group: 1, number: Some(2) };
         let id = share.id(incident.id);
-        let alerts = OpenAlerts { incidents: vec![id], witnesses: vec![Instance(7)] };
+        let alerts = OpenAlerts { incidents: vec![id], witnesses: vec![7] };
         let (mut stored, open) = (Stored::default(), [Arc::clone(&incident)]);
         let text = stored.update(alerts.clone(), &open, share).unwrap();
         assert_eq!(stored.update(alerts.clone(), &[], share), None);

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use canary_core::{
-    Instance, MemberView, NodeName, Record, SentAlert, SentAlerts, Snapshot, stable_hash,
-};
+use canary_core::{MemberView, NodeName, Record, SentAlert, SentAlerts, Snapshot, stable_hash};
 
 use crate::incident::Id;
 use crate::roll::takes_part;
@@ -21,6 +19,12 @@ struct OtherSender<'a> {
     published: SentAlerts,
 }
 
+impl OtherSender<'_> {
+    fn hashed_name(&self) -> u64 {
+        stable_hash(self.member.record.name.as_str().bytes())
+    }
+}
+
 impl<'a> Senders<'a> {
     pub(super) fn read(snapshot: &'a Snapshot, receiver: u64) -> Self {
         let mut others = Vec::new();
@@ -34,16 +38,18 @@ impl<'a> Senders<'a> {
         Self { me: &snapshot.me, others }
     }
 
-    /// The present runs of the other bots.
-    pub(super) fn instances(&self) -> impl Iterator<Item = Instance> {
-        self.others.iter().map(|other| other.member.record.instance)
+    /// The hashed names of the other bots.
+    pub(super) fn names(&self) -> impl Iterator<Item = u64> {
+        self.others.iter().map(OtherSender::hashed_name)
     }
 
-    /// Whether another bot has run for longer than this one by more than `lead`. An incarnation is the
-    /// time of a start in milliseconds.
-    pub(super) fn has_earlier_run(&self, lead: Duration) -> bool {
+    /// The hashed names of those that have run for longer than this one by more than `lead`. An
+    /// incarnation is the time of a start in milliseconds.
+    pub(super) fn started_earlier(&self, lead: Duration) -> impl Iterator<Item = u64> {
         let limit = self.me.incarnation.0.saturating_sub(lead.as_millis() as u64);
-        self.others.iter().any(|other| other.member.record.incarnation.0 < limit)
+        let earlier =
+            self.others.iter().filter(move |other| other.member.record.incarnation.0 < limit);
+        earlier.map(OtherSender::hashed_name)
     }
 
     /// The alerts that the other bots publish.

@@ -651,17 +651,19 @@ fn an_alert_is_sent_once_and_gets_its_end_whichever_bots_restart() {
 }
 
 #[test]
-fn an_alert_of_a_bot_that_was_cut_off_gets_its_end_after_a_restart_of_that_bot() {
-    let mut play = Play::new(3, false);
-    play.bots[0].side = Some(1);
-    play.bots[0].sees = true;
-    // No row leaves it, so the others know nothing of the alert.
-    play.bots[1..].iter_mut().for_each(|bot| bot.side = None);
-    play.pass(60);
-    play.restart(0, play.open_alerts(0));
-    play.bots.iter_mut().for_each(|bot| bot.side = Some(0));
-    play.pass(600);
-    assert_eq!(play.kinds(), [Opened, Ended]);
+fn an_alert_of_bots_that_were_cut_off_gets_its_end_after_their_restart() {
+    for cut_off in 1..=3 {
+        let mut play = Play::new(5, false);
+        play.bots[..cut_off].iter_mut().for_each(|bot| bot.sees = true);
+        // No row leaves them, so the others know nothing of the alert.
+        play.bots[cut_off..].iter_mut().for_each(|bot| bot.side = None);
+        play.pass(60);
+        let files: Vec<_> = (0..cut_off).map(|bot| play.open_alerts(bot)).collect();
+        files.into_iter().enumerate().for_each(|(bot, file)| play.restart(bot, file));
+        play.bots.iter_mut().for_each(|bot| bot.side = Some(0));
+        play.pass(600);
+        assert_eq!(play.kinds(), [Opened, Ended], "{cut_off}");
+    }
 }
 
 #[test]
