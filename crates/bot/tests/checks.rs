@@ -305,6 +305,14 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
     assert!(bots[0].ask(&["checks"]).1.contains("camera-140"));
     only(&bots, &[]);
 
+    // The device rejects one request in ten, which is loss and no failure.
+    let every_tenth = "-m statistic --mode nth --every 10 --packet 0";
+    let rule = format!("INPUT -p icmp -d {} {every_tenth} -j REJECT", lab.address(140));
+    assert!(inside(&lab.hosts[3], &format!("iptables -A {rule}")));
+    let has_loss = || bots[0].series("canary_check_loss_ratio").iter().any(|(_, loss)| *loss > 0.0);
+    eventually!(patience(MINUTE), has_loss, "{}", bots[0].ask(&["checks"]).1);
+    assert!(inside(&lab.hosts[3], &format!("iptables -D {rule}")));
+
     lab.cut(4, true);
     only(&bots, &["41 checks (".to_owned()]);
     lab.cut(4, false);

@@ -79,9 +79,12 @@ impl Ping {
         {
             times = Ok(others);
         }
-        let mut times = times.map_err(|error| self.problem(&error))?;
         let sent = u32::from(REQUESTS);
-        losses.add(PingLoss { lost: sent - times.len() as u32, sent });
+        if !matches!(times, Err(PingError::Forbidden)) {
+            let answered = times.as_ref().map_or(0, Vec::len) as u32;
+            losses.add(PingLoss { lost: sent - answered, sent });
+        }
+        let mut times = times.map_err(|error| self.problem(&error))?;
         times.sort_unstable();
         let Some(median) = times.get(times.len() / 2) else {
             return Err(match self.size {
@@ -130,7 +133,7 @@ pub(super) async fn answers(address: SocketAddr) -> Option<Duration> {
     None
 }
 
-/// Why no requests were sent, or not all.
+/// Why no request was answered.
 #[derive(Debug, thiserror::Error)]
 enum PingError {
     #[error("the kernel does not allow the socket")]
@@ -139,7 +142,8 @@ enum PingError {
     Io(#[from] io::Error),
 }
 
-/// Sends `count` echo requests, and returns the round trips of those that were answered.
+/// Sends `count` echo requests, and returns the round trips of those that were answered. A request
+/// that a router rejects is lost like any other. Its error is the result only if all are lost.
 async fn exchange(
     address: SocketAddr,
     size: Option<u16>,
@@ -150,24 +154,30 @@ async fn exchange(
     // The kernel fills in the identifier and the checksum, and passes on only our answers.
     let mut request = vec![0; HEADER_BYTES + usize::from(size.unwrap_or(USUAL_BYTES))];
     request[0] = if address.is_ipv4() { 8 } else { 128 };
-    let (mut unanswered, mut times) = (Vec::new(), Vec::new());
+    let (mut unanswered, mut times, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     for sequence in 0..count {
         request[6..HEADER_BYTES].copy_from_slice(&sequence.to_be_bytes());
         socket.writable().await?;
         unanswered.push(Some(Instant::now()));
-        socket.send(&request).await?;
+        errors.extend(socket.send(&request).await.err());
         let until = Instant::now() + if sequence + 1 < count { PAUSE } else { timeout };
         let mut header = [0; HEADER_BYTES];
-        while times.len() < usize::from(count)
+        while times.len() + errors.len() < usize::from(count)
             && let Ok(received) = timeout_at(until, socket.recv(&mut header)).await
         {
-            received?;
+            if let Err(error) = received {
+                errors.push(error);
+                continue;
+            }
             let answered = usize::from(u16::from_be_bytes([header[6], header[7]]));
             let sent_at = unanswered.get_mut(answered).and_then(Option::take);
             times.extend(sent_at.map(|at| at.elapsed()));
         }
     }
-    Ok(times)
+    match errors.pop() {
+        Some(error) if times.is_empty() => Err(error.into()),
+        _ => Ok(times),
+    }
 }
 
 fn open(address: SocketAddr, is_whole: bool) -> Result<UdpSocket, PingError> {
