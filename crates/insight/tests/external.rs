@@ -234,6 +234,26 @@ fn devices_that_fail_together_stay_one_incident_while_they_return_one_by_one() {
 }
 
 #[test]
+fn a_device_that_stays_dead_hides_no_later_fault_of_those_that_failed_with_it() {
+    const REFUSED: CheckState = CheckState::Failed(Failure::Refused);
+    let checks = ["ping:10.0.0.51", "ping:10.0.0.52", "ping:10.0.0.53"];
+    for later in [[TIMEOUT, TIMEOUT], [TIMEOUT, WORKS], [WORKS, TIMEOUT], [REFUSED, WORKS]] {
+        let mut outside = Outside::new(3, 0);
+        let mut watch = |seconds, states: [CheckState; 3]| {
+            let position = |text: &str| checks.iter().position(|check| *check == text).unwrap();
+            let report = outside.watch(seconds, &checks, |_, text| states[position(text)]);
+            BTreeSet::from_iter(report.open.iter().map(|incident| incident.id))
+        };
+        watch(10, [WORKS; 3]);
+        let first = watch(40, [TIMEOUT; 3]);
+        assert_eq!(watch(100, [WORKS, WORKS, TIMEOUT]), first);
+        let both = watch(40, [later[0], later[1], TIMEOUT]);
+        assert!(both.len() == 2 && both.is_superset(&first), "{later:?}: {both:?}");
+        assert_eq!(watch(100, [later[0], later[1], WORKS]), &both - &first, "{later:?}");
+    }
+}
+
+#[test]
 fn a_restart_does_not_join_the_incidents_of_devices_that_failed_apart() {
     let checks = ["ping:10.0.0.51", "ping:10.0.0.52"];
     let mut outside = Outside::new(3, 0);

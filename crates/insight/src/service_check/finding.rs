@@ -8,6 +8,7 @@ use canary_core::{CheckKind, NodeName, ServiceCheck, Snapshot};
 use super::CheckResults;
 use super::failing::FailingCheck;
 use super::lasting::{culprit_of, note};
+use super::together::Leader;
 use crate::facts::service_check::{
     CheckFailure, CheckProblem, FailingChecks, RecentResults, Scope,
 };
@@ -21,7 +22,7 @@ use crate::model::MODEL;
 /// key of their `leader`.
 pub(super) fn key(
     failing: &FailingCheck<'_>,
-    leader: Option<&ServiceCheck>,
+    leader: Option<&Leader>,
     servers: &Servers<'_>,
 ) -> Key {
     match (&failing.scope, failing.kind()) {
@@ -32,7 +33,11 @@ pub(super) fn key(
         _ => {
             // A server that answers may fail for each of its names for another reason.
             let is_dead = !failing.is_answered() && !failing.lacks_name();
-            Key::checks(servers.first_of(leader.unwrap_or(failing.check), is_dead))
+            let first = servers.first_of(leader.map_or(failing.check, |of| &of.check), is_dead);
+            match leader.map_or(0, |leader| leader.outage) {
+                0 => Key::checks(first),
+                outage => Key::checks(format_args!("{first} {outage}")),
+            }
         }
     }
 }

@@ -14,11 +14,19 @@ use crate::limits::{CHECK_ATTEMPT, TIME_ERROR};
 #[derive(Debug, Default)]
 pub(super) struct Groups {
     /// For each, the check whose key its finding has.
-    leaders: BTreeMap<ServiceCheck, ServiceCheck>,
+    leaders: BTreeMap<ServiceCheck, Leader>,
+}
+
+/// The check that gives a finding its key.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Leader {
+    pub(super) check: ServiceCheck,
+    /// Above 0 if it fails again while other checks still have its earlier key.
+    pub(super) outage: usize,
 }
 
 impl Groups {
-    pub(super) fn leader(&self, check: &ServiceCheck) -> Option<&ServiceCheck> {
+    pub(super) fn leader(&self, check: &ServiceCheck) -> Option<&Leader> {
         self.leaders.get(check)
     }
 
@@ -45,12 +53,31 @@ impl Groups {
             }
             let known = checks().filter_map(|check| self.leader(check)).min();
             let resumed = checks().filter(|check| is_resumed(check)).min();
-            let Some(first) = known.or(resumed).or(checks().min()).cloned() else { continue };
+            let new = resumed.or(checks().min()).map(|check| self.new_leader(check));
+            let Some(first) = known.cloned().or(new) else { continue };
             for check in checks() {
-                let leader = if is_resumed(check) { check } else { &first };
-                self.leaders.entry(check.clone()).or_insert_with(|| leader.clone());
+                let leader = match is_resumed(check) {
+                    true => Leader { check: check.clone(), outage: 0 },
+                    false => first.clone(),
+                };
+                self.leaders.entry(check.clone()).or_insert(leader);
             }
         }
+        for one in failing.iter().filter(|one| !was_due(one.check)) {
+            let leader = self.new_leader(one.check);
+            if leader.outage > 0 {
+                self.leaders.entry(one.check.clone()).or_insert(leader);
+            }
+        }
+    }
+
+    /// Makes a leader of a check, with a key that no other check has.
+    fn new_leader(&self, check: &ServiceCheck) -> Leader {
+        let mut leader = Leader { check: check.clone(), outage: 0 };
+        while self.leaders.values().any(|held| *held == leader) {
+            leader.outage += 1;
+        }
+        leader
     }
 }
 
