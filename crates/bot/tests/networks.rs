@@ -88,6 +88,13 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     assert!(bots[0].ask(&["pairs", "--network", "storage"]).1.contains("failed"));
     eventually!(patience(LIMIT), || bots[3].verdict()["green"] == false, "{}", bots[3].verdict());
 
+    bots[2].signal("TERM");
+    assert!(bots[2].ended(LIMIT).is_some());
+    bots[2] = start(3);
+    wait_for_incident(&bots[..3], summary);
+    let events = get_json(bots[0].api(), "/api/v2/events").unwrap().to_string();
+    assert!(!events.contains("incident_closed"), "a goodbye is no repair: {events}");
+
     // The bots that start later have never reached it there.
     for bot in &mut bots {
         bot.signal("TERM");
@@ -116,6 +123,36 @@ fn a_network_that_has_never_worked_fails_the_acceptance_test_and_is_one_incident
     assert_eq!(ids.len(), 1);
     lab.hosts.iter().for_each(|host| assert!(inside(host, "iptables -F INPUT")));
     wait_for_green(&bots, "storage", 3);
+}
+
+#[test]
+fn with_rules_each_part_of_a_network_that_dies_is_one_incident_that_outlasts_a_restart() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(6) else { return };
+    (2..=6).for_each(|number| set_address(&lab, number, "add", "198.19.5."));
+    // Without host-1, there is a hub with two spokes, and apart from them a pair.
+    let rules = "host-1<->*,host-2<->host-3,host-2<->host-4,host-5<->host-6";
+    let start = |number| start(&lab, number, &["--network", STORAGE, "--reach", rules]);
+    let mut bots: Vec<_> = (1..=6).map(start).collect();
+    let all_green = |bots: &[Bot]| bots.iter().all(|bot| bot.verdict()["green"] == true);
+    eventually!(patience(LIMIT), || all_green(&bots), "{}", bots[1].verdict());
+
+    set_address(&lab, 2, "del", "198.19.5.");
+    let of_hub = "host-2 is unreachable on the network storage; its main network works";
+    wait_for_incident(&bots[1..4], of_hub);
+    let knows = || bots[4].verdict().to_string().contains("This host measures other pairs there");
+    eventually!(patience(LIMIT), knows, "{}", bots[4].verdict());
+
+    set_address(&lab, 5, "del", "198.19.5.");
+    bots[2].signal("TERM");
+    assert!(bots[2].ended(LIMIT).is_some());
+    bots[2] = start(3);
+    wait_for_incident(&bots[4..], "None of 2 hosts reaches another on the network storage");
+    wait_for_incident(&bots[1..4], of_hub);
+    let ids: Vec<_> = bots[1..].iter().map(|bot| bot.incidents()[0]["id"].to_string()).collect();
+    assert_eq!(BTreeSet::from_iter(&ids).len(), 2, "{ids:?}");
+    let events = get_json(bots[1].api(), "/api/v2/events").unwrap().to_string();
+    assert!(!events.contains("incident_closed"), "{events}");
 }
 
 #[test]

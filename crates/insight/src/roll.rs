@@ -5,11 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Incarnation, Instance, MemberView, NodeName, Record, RowEntry, Snapshot, Status, Target, Time,
-    Topic,
+    Incarnation, Instance, MemberView, NodeName, Record, Row, RowEntry, Snapshot, Status, Target,
+    Time, Topic,
 };
 
 use crate::assessment::Assessment;
+use crate::networks::contact::Contact;
+use crate::reported::silent_joiners::is_removed;
 use crate::wording::networks as wording;
 
 /// The most further networks of a bot.
@@ -25,7 +27,7 @@ pub struct Part {
     incarnation: Incarnation,
     instance: Instance,
     has_incident: bool,
-    is_alone: bool,
+    pub(crate) contact: Contact,
 }
 
 impl Part {
@@ -38,18 +40,16 @@ impl Part {
             incarnation: me.incarnation,
             instance: me.instance,
             has_incident: open.any(|of| of.network.as_deref() == Some(network)),
-            is_alone: is_alone(own),
+            contact: Contact::of(own),
         }
     }
 
     /// The entry of a row: one line for each network. Later releases may add words.
     pub fn pack(parts: &[Self]) -> Option<RowEntry> {
         let line =
-            |Self { network, target, incarnation, instance, has_incident, is_alone }: &Self| {
-                format!(
-                    "{network} {target} {} {} {has_incident} {is_alone}\n",
-                    incarnation.0, instance.0
-                )
+            |Self { network, target, incarnation, instance, has_incident, contact }: &Self| {
+                let (incarnation, instance, contact) = (incarnation.0, instance.0, contact.word());
+                format!("{network} {target} {incarnation} {instance} {has_incident} {contact}\n")
             };
         RowEntry::new(Topic::Networks, parts.iter().map(line).collect::<String>().into_bytes())
     }
@@ -62,13 +62,17 @@ impl Part {
             incarnation: Incarnation(words.next()?.parse().ok()?),
             instance: Instance(words.next()?.parse().ok()?),
             has_incident: words.next()?.parse().ok()?,
-            is_alone: words.next()?.parse().ok()?,
+            contact: Contact::parse(words.next()?),
         })
     }
 
     /// The part of a member of the main mesh.
-    fn of(member: &MemberView, network: &str) -> Option<Self> {
-        let (packed, _) = member.row.as_ref()?.entry(Topic::Networks, Time::ZERO)?;
+    pub(crate) fn of(member: &MemberView, network: &str) -> Option<Self> {
+        Self::in_row(member.row.as_ref()?, network)
+    }
+
+    fn in_row(row: &Row, network: &str) -> Option<Self> {
+        let (packed, _) = row.entry(Topic::Networks, Time::ZERO)?;
         let mut lines = std::str::from_utf8(packed).ok()?.lines().take(NETWORKS_MAX);
         Self::parse(lines.find(|line| line.split(' ').next() == Some(network))?)
     }
@@ -92,11 +96,6 @@ pub fn present(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<Arc<Record
     main.present().filter(|member| !member.row_is_of_before).filter_map(record).collect()
 }
 
-/// Whether a bot has peers in a network, and all of them are dead there.
-pub(crate) fn is_alone(own: &Snapshot) -> bool {
-    own.present().next().is_none() && own.nodes().any(|node| node.status == Status::Dead)
-}
-
 /// Whether the bot of a network has found all nodes that it must reach.
 pub(crate) fn is_complete(network: &str, main: &Snapshot, own: &Snapshot) -> bool {
     let is_found = |member: &MemberView| match Part::of(member, network) {
@@ -110,18 +109,16 @@ pub(crate) fn is_complete(network: &str, main: &Snapshot, own: &Snapshot) -> boo
     main.present().all(is_found)
 }
 
-/// The other nodes that run now and take part in a network, each with whether it is alone there.
-pub(crate) fn peers<'a>(network: &str, main: &'a Snapshot) -> Vec<(&'a NodeName, bool)> {
-    let peer =
-        |member: &'a MemberView| Some((&member.record.name, Part::of(member, network)?.is_alone));
-    main.present().filter_map(peer).collect()
-}
-
-/// The dead nodes of a network that have left the main mesh, or run without that network now.
+/// The dead nodes of a network that have left the main mesh, or run without that network now. A
+/// goodbye is no repair, so a node that has failed before it stays while its incident is open.
 pub fn gone(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<NodeName> {
-    let is_gone = |name: &NodeName| match main.member(name) {
+    let own_part = main.own_row.as_ref().and_then(|row| Part::in_row(row, network));
+    let has_incident = own_part.is_some_and(|part| part.has_incident);
+    let is_gone = |dead: &&MemberView| match main.member(&dead.record.name) {
         None => true,
-        Some(member) if member.status == Status::Left => true,
+        Some(member) if member.status == Status::Left => {
+            !has_incident || member.since < dead.since || is_removed(member, main)
+        }
         Some(member) => {
             member.status == Status::Alive
                 && main.now.time.since(member.since) >= PUBLISHED_AFTER
@@ -133,15 +130,25 @@ pub fn gone(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<NodeName> {
     // A bot that has not joined the main mesh knows nothing about it.
     let knows_the_mesh = main.settled && main.present().next().is_some();
     let dead = own.nodes().filter(|node| knows_the_mesh && node.status == Status::Dead);
-    dead.map(|node| node.record.name.clone()).filter(is_gone).collect()
+    dead.filter(is_gone).map(|node| node.record.name.clone()).collect()
 }
 
-/// Keeps the verdict from being green if another bot has an incident in a network without this host.
-pub fn follow_others(network: &str, main: &Snapshot, report: &mut Assessment) {
+/// Keeps the verdict from being green if another bot has an incident in a part of a network that
+/// this one does not see. `own` is the snapshot of that network, if this host has an address there.
+pub fn follow_others(
+    network: &str,
+    main: &Snapshot,
+    own: Option<&Snapshot>,
+    report: &mut Assessment,
+) {
+    let is_unseen =
+        |member: &&MemberView| own.is_none_or(|own| own.member(&member.record.name).is_none());
     let reports =
         |member: &&MemberView| Part::of(member, network).is_some_and(|of| of.has_incident);
-    if let Some(member) = main.present().find(reports).filter(|_| report.is_green) {
+    if report.is_green
+        && let Some(member) = main.present().filter(is_unseen).find(reports)
+    {
         report.is_green = false;
-        report.verdict = wording::reported_by(&member.record.name, network);
+        report.verdict = wording::reported_by(&member.record.name, network, own.is_some());
     }
 }

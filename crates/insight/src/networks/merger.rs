@@ -9,8 +9,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{NodeName, Now, Snapshot, Status, Wall};
+use canary_core::{Now, Snapshot, Status, Wall, stable_hash};
 
+use super::contact::Island;
 use super::{Main, is_outage, translate};
 use crate::assessment::Assessment;
 use crate::finding::wall;
@@ -18,7 +19,6 @@ use crate::incident::{
     Change, Confidence, Course, Culprit, Group, Id, IncidentEvent, IncidentState, Kind, Pairs,
 };
 use crate::limits::EVENTS_MAX;
-use crate::roll;
 use crate::wording::networks as wording;
 use crate::wording::silences::add_to_incident;
 use crate::wording::verdict::worst_of;
@@ -26,8 +26,7 @@ use crate::wording::verdict::worst_of;
 /// How long the main network may take to show the same outage, and any other problem.
 const OUTAGE_WAIT: Duration = Duration::from_secs(6);
 const OTHER_WAIT: Duration = Duration::from_secs(30);
-/// All bots give this id to an outage in which each host is alone, and keep it for a day.
-const SHARED_OUTAGE: Id = Id(0);
+/// How long an outage in which each host was alone is listed after its end.
 const SHARED_KEPT: Duration = Duration::from_secs(24 * 3600);
 
 /// The state and the problems of one further network.
@@ -114,58 +113,74 @@ impl Merger {
     /// leave the fault to the bots that see more, or share one incident if there are none.
     fn follow_network(&mut self, further: &mut Assessed, main: Main<'_>) -> BTreeSet<Id> {
         let Assessed { name, snapshot, report } = further;
-        let peers =
-            if roll::is_alone(snapshot) { roll::peers(name, main.snapshot) } else { Vec::new() };
-        let alone = peers.iter().filter(|(_, is_alone)| *is_alone).count();
-        let own =
-            report.open.iter().find(|own| alone > 0 && alone == peers.len() && is_outage(own));
-        let hosts = peers.iter().map(|(name, _)| *name).chain([&snapshot.me.name]);
+        let island = Island::find(name, main.snapshot, snapshot);
+        let was_shared = self.shared.get(name).is_some_and(IncidentState::is_open);
+        // While another bot restarts, it does not say that it is alone.
+        let island = island.filter(|island| was_shared || island.has_others_alone());
+        let own = report.open.iter().find(|own| is_outage(own));
+        let shared = match (&island, own) {
+            (Some(island), Some(own)) if !island.has_connection() => {
+                Some(self.continue_shared(name, island, own, report.now))
+            }
+            _ => self.end_shared(name, report.now),
+        };
         let mut known = BTreeSet::new();
-        if let Some(shared) = self.shared_outage(name, own, hosts.cloned().collect(), report.now) {
+        if let Some(shared) = shared {
             if shared.is_open() {
                 report.verdict = worst_of(&shared, 0);
             }
-            self.follow(&shared, name, main.explains(&shared, SHARED_OUTAGE), report.now);
+            let is_explained = main.explains(&shared, translate(shared.id, name));
+            self.follow(&shared, name, is_explained, report.now);
             known.insert(shared.id);
         }
         // A closed incident that came back is listed twice.
         for incident in report.incidents().filter(|incident| known.insert(incident.id)) {
-            let is_explained = alone > 0 || main.explains(incident, translate(incident.id, name));
+            let id = translate(incident.id, name);
+            let is_explained = island.is_some() || main.explains(incident, id);
             self.follow(incident, name, is_explained, report.now);
         }
         known
     }
 
-    /// The latest outage in which all `hosts` were alone. It lasts while there is an `own` one.
-    fn shared_outage(
+    /// The outage in which all hosts of an island are alone. `own` is how this bot sees it.
+    fn continue_shared(
         &mut self,
         network: &str,
-        own: Option<&Arc<IncidentState>>,
-        mut hosts: Vec<NodeName>,
+        island: &Island<'_>,
+        own: &IncidentState,
         now: Now,
-    ) -> Option<IncidentState> {
-        let Some(own) = own else {
-            let former = self.shared.get_mut(network)?;
-            let closed = *former.closed.get_or_insert(now.wall);
-            return (now.wall.since(closed) < SHARED_KEPT).then(|| former.clone());
-        };
-        hosts.sort_unstable();
-        let mut text = wording::all_alone(network, hosts.len());
+    ) -> IncidentState {
+        let hosts = island.names();
+        let mut text = wording::all_alone(network, hosts.len(), island.hub());
         own.silence.iter().for_each(|silence| add_to_incident(silence, &mut text));
         let all = Group { label: None, is_rest: true, nodes: hosts.clone() };
+        let (kind, culprit) = match island.hub() {
+            Some(hub) => (Kind::NodeUnreachable, Culprit::Node(hub.clone())),
+            None => {
+                (Kind::Partition, Culprit::Groups { from: all.clone(), to: all, both_ways: true })
+            }
+        };
+        let id = island.first_of_several().map_or(0, |first| stable_hash(first.as_str().bytes()));
         let former = self.shared.get(network).filter(|former| former.is_open());
         let shared = IncidentState {
-            id: translate(SHARED_OUTAGE, network),
-            kind: Kind::Partition,
+            id: former.map_or(translate(Id(id), network), |former| former.id),
+            kind,
             confidence: Confidence::High,
-            culprit: Culprit::Groups { from: all.clone(), to: all, both_ways: true },
+            culprit,
             opened: former.map_or(now.wall, |former| former.opened),
             pairs: Pairs { sources: hosts.clone(), targets: hosts, ..own.pairs.clone() },
             text,
-            ..IncidentState::clone(own)
+            ..own.clone()
         };
         self.shared.insert(network.to_owned(), shared.clone());
-        Some(shared)
+        shared
+    }
+
+    /// Closes the latest outage in which all hosts were alone, and returns it while it is kept.
+    fn end_shared(&mut self, network: &str, now: Now) -> Option<IncidentState> {
+        let former = self.shared.get_mut(network)?;
+        let closed = *former.closed.get_or_insert(now.wall);
+        (now.wall.since(closed) < SHARED_KEPT).then(|| former.clone())
     }
 
     fn follow(&mut self, incident: &IncidentState, network: &str, is_explained: bool, now: Now) {

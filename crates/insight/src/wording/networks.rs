@@ -89,18 +89,25 @@ fn unexplained(network: &str, coverage: &Coverage) -> String {
     }
 }
 
-pub(crate) fn reported_by(node: &NodeName, network: &str) -> String {
-    format!(
-        "{node} reports an incident{}. This host has no address there; ask that bot.",
-        on(network)
-    )
+pub(crate) fn reported_by(node: &NodeName, network: &str, has_address: bool) -> String {
+    let why = if has_address { "measures other pairs" } else { "has no address" };
+    format!("{node} reports an incident{}. This host {why} there; ask that bot.", on(network))
 }
 
-/// The text of an outage in which each host is alone.
-pub(crate) fn all_alone(network: &str, hosts: usize) -> IncidentText {
-    let advice = "the main network works; look at the links, the switch and the VLAN between them";
+/// The text of an outage in which each host is alone. All its pairs may include one `hub`.
+pub(crate) fn all_alone(network: &str, hosts: usize, hub: Option<&NodeName>) -> IncidentText {
+    let (problem, advice) = match hub {
+        Some(hub) => (
+            format!("{hub} is unreachable"),
+            "its main network works; look at its link, and at the switch and the VLAN",
+        ),
+        None => (
+            format!("None of {hosts} hosts reaches another"),
+            "the main network works; look at the links, the switch and the VLAN between them",
+        ),
+    };
     IncidentText {
-        summary: format!("None of {hosts} hosts reaches another{}; {advice}.", on(network)),
+        summary: format!("{problem}{}; {advice}.", on(network)),
         advice: advice.to_owned(),
         evidence: vec![format!("all {hosts} bots report that they reach no other node there")],
         ..IncidentText::default()

@@ -76,8 +76,9 @@ impl Networks {
         self.merger.merge(report, snapshot, &mut further);
         for (one, _) in &self.all {
             let assessed = further.iter().find(|assessed| assessed.name == one.network.name);
-            if assessed.is_none() && !one.is_main {
-                roll::follow_others(&one.network.name, snapshot, report);
+            if !one.is_main {
+                let own = assessed.map(|assessed| &*assessed.snapshot);
+                roll::follow_others(&one.network.name, snapshot, own, report);
             }
             report.networks.push(state(one, assessed, snapshot));
         }
