@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use canary_core::Snapshot;
 use canary_net::{Alarm, LogThrottle};
 use canary_node::{Reader, Seed};
 use tracing::error;
@@ -17,7 +18,7 @@ const FORMER_PEERS_MAX: usize = 4;
 /// Waits until the bot should move to another address, if the operator configured none. If a
 /// configured address no longer exists, logs an error. This blocks its thread.
 ///
-/// A bot that has peers at its address stays there, because they may not reach the new one.
+/// A bot that its peers accept at its address stays there, because they may not reach the new one.
 pub(super) async fn changed(settings: Settings, reader: Reader) -> IpAddr {
     let Settings { derived, seeds, .. } = &settings;
     let follows = (derived.listen || derived.join) && !own_address::any_on_loopback(seeds);
@@ -43,7 +44,7 @@ pub(super) async fn changed(settings: Settings, reader: Reader) -> IpAddr {
         }
         let is_lost = is_gone || current.is_loopback() || own_address::is_passing(current);
         let snapshot = reader.snapshot();
-        let is_alone = snapshot.present().next().is_none();
+        let is_alone = !is_accepted(&snapshot);
         let found = if is_lost || seeds.is_empty() && snapshot.nodes().next().is_none() {
             Some(fresh(&settings))
         } else if is_alone && seeds.is_empty() {
@@ -62,6 +63,13 @@ pub(super) async fn changed(settings: Settings, reader: Reader) -> IpAddr {
             error!(address = %found, %error, left_out, "this host has a new address, but the bot cannot use it there");
         }
     }
+}
+
+/// Whether peers send their rows to this bot, and no target refuses it. A peer that only answers
+/// its probes may be unable to connect to it.
+fn is_accepted(snapshot: &Snapshot) -> bool {
+    let is_refused = snapshot.join_failures.iter().any(|join| join.failure.is_none());
+    !is_refused && snapshot.present().any(|peer| peer.row.is_some())
 }
 
 /// The address that the bot would take at its next start. If that is on loopback, the names of its
