@@ -202,6 +202,8 @@ pub struct Silences {
     restored: BTreeSet<u32>,
     /// When the silences in that file end. They have expired once most clocks show this time.
     stored_ends: BTreeMap<u32, Wall>,
+    /// When that file was written.
+    stored_at: Wall,
     /// The latest ones that have expired, the newest first.
     expired: VecDeque<u32>,
     /// Those in the row of this bot.
@@ -270,7 +272,7 @@ impl Silences {
             lasts
         });
         self.stored_ends.retain(|id, end| {
-            let has_passed = has_passed_for_most(*end, snapshot);
+            let has_passed = has_passed_for_most(*end, self.stored_at, snapshot);
             over.extend(has_passed.then_some(*id));
             !has_passed
         });
@@ -329,7 +331,8 @@ impl Silences {
     pub fn restore(&mut self, text: &str, now: Now) {
         let Some((first_line, packed)) = text.split_once('\n') else { return };
         let Ok(stored_at_millis) = first_line.parse() else { return };
-        let age = Duration::from_millis(now.wall.unix_millis().saturating_sub(stored_at_millis));
+        self.stored_at = Wall::from_unix_millis(stored_at_millis);
+        let age = now.wall.since(self.stored_at);
         for silence in unpack(packed.as_bytes(), age, now.time) {
             self.restored.insert(silence.id);
             self.add(silence);
@@ -345,14 +348,20 @@ impl Silences {
     }
 }
 
-/// Whether a time has passed by the clocks of most bots. One clock alone decides nothing.
-fn has_passed_for_most(at: Wall, snapshot: &Snapshot) -> bool {
+/// Whether a time has passed by the clocks of most bots. One clock alone decides nothing. Half of
+/// them are enough if all bots were restarted since `stored_at`: more hosts boot with a late clock
+/// than with an early one.
+fn has_passed_for_most(at: Wall, stored_at: Wall, snapshot: &Snapshot) -> bool {
     let rows = snapshot.present().filter_map(|member| member.row.as_ref());
     let offsets: Vec<_> =
         rows.map(|row| row.clock_offset_millis(snapshot.now)).chain([0]).collect();
     let own = snapshot.now.wall.unix_millis();
     let passed = offsets.iter().filter(|by| own.saturating_add_signed(**by) >= at.unix_millis());
-    passed.count() > (offsets.len() / 2).max(1)
+    let passed = passed.count();
+    // An incarnation is the time of a start in milliseconds.
+    let mut starts = snapshot.present().map(|member| member.record.incarnation.0);
+    let decides_tie = starts.all(|start| start >= stored_at.unix_millis());
+    passed > (offsets.len() / 2).max(1) || 2 * passed == offsets.len() && decides_tie
 }
 
 /// The bots that send alerts, and whose release knows no silences.

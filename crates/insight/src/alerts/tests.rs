@@ -28,8 +28,8 @@ struct Bot {
     sees: bool,
     has_seen: bool,
     row: Option<Arc<Row>>,
-    /// How often it was restarted.
-    restarts: u64,
+    /// The second of its latest restart, or 0.
+    restarted_at: u64,
     /// How far its wall clock is ahead.
     ahead_seconds: i64,
 }
@@ -102,7 +102,7 @@ impl Play {
             sees: false,
             has_seen: false,
             row: None,
-            restarts: 0,
+            restarted_at: 0,
             ahead_seconds: 0,
         };
         let mut play = Self {
@@ -128,10 +128,10 @@ impl Play {
     }
 
     fn present_run(&self, bot: usize) -> Arc<Record> {
-        let restarts = self.bots[bot].restarts;
+        let restarted_at = self.bots[bot].restarted_at;
         Arc::new(Record {
-            instance: Instance(bot as u64 + 1 + 100 * restarts),
-            incarnation: Incarnation(1 + 60_000 * restarts),
+            instance: Instance(bot as u64 + 1 + 100 * restarted_at),
+            incarnation: Incarnation(1 + 1000 * restarted_at),
             ..Record::clone(&record(bot))
         })
     }
@@ -236,7 +236,7 @@ impl Play {
         let bot = &mut self.bots[bot];
         bot.sender.0 = AlertScheduler::new(1, false).with_stored(stored);
         (bot.row, bot.sees, bot.has_seen, bot.silences) = Default::default();
-        bot.restarts += 1;
+        bot.restarted_at = self.seconds;
     }
 
     fn open_alerts(&self, bot: usize) -> OpenAlerts {

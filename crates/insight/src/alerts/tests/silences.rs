@@ -137,7 +137,7 @@ fn the_author_of_a_silence_learns_that_another_bot_has_it() {
 fn an_expired_silence_does_not_return_with_a_bot_whose_clock_is_late() {
     // The number of bots, whether the others were off as well, and whether a person ended it.
     for (bots, all_are_off, is_ended) in
-        [(2, false, false), (2, false, true), (4, false, false), (3, true, false)]
+        [(2, false, false), (2, false, true), (4, false, false), (3, true, false), (2, true, false)]
     {
         let mut play = Play::new(bots, false);
         let silence = play.silence("*", 600);
