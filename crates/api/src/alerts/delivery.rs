@@ -118,10 +118,22 @@ fn reports_error(body: &[u8]) -> bool {
     fields.iter().any(|(name, value)| match name.as_str() {
         "ok" | "success" => *value == false,
         "errcode" => value.as_i64().is_some_and(|code| code != 0),
-        "error" => value.as_str().is_some_and(|text| !text.is_empty()),
-        "status" | "result" => *value == "error",
+        "code" => value.as_i64().is_some_and(|code| code >= 400),
+        "error" | "errors" => has_content(value),
+        "status" | "result" => ["error", "fail", "failed", "failure"].iter().any(|of| value == of),
         _ => false,
     })
+}
+
+fn has_content(value: &Value) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Bool(is_set) => *is_set,
+        Value::Number(number) => number.as_i64() != Some(0),
+        Value::String(text) => !text.is_empty(),
+        Value::Array(items) => items.iter().any(has_content),
+        Value::Object(fields) => fields.values().any(has_content),
+    }
 }
 
 /// How far the clock of the receiver is ahead of that of the mesh. 0 if that is unknown or little.

@@ -316,7 +316,13 @@ async fn an_error_in_the_body_of_an_answer_refuses_the_message() {
         (r#"{"errcode":0,"errmsg":"ok"}"#, true),
         (r#"{"status":"success"}"#, true),
         (r#"{"ok":false,"error":"invalid_auth"}"#, false),
+        (r#"{"code":200,"errors":[],"error":{"code":0,"message":null}}"#, true),
         (r#"{"success":false}"#, false),
+        (r#"{"error":true}"#, false),
+        (r#"{"error":{"code":401}}"#, false),
+        (r#"{"errors":["bad key"]}"#, false),
+        (r#"{"status":"failed"}"#, false),
+        (r#"{"code":19001,"msg":"token invalid"}"#, false),
         (r#"{"errcode":310000,"errmsg":"keywords not in content"}"#, false),
         ("Webhook message delivery failed with error: 413", false),
     ] {
