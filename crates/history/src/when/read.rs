@@ -216,6 +216,14 @@ impl Written {
 
 /// Reads a time, or a range of two.
 pub(super) fn read(text: &str) -> Option<(Written, Option<Written>)> {
+    typed(text).or_else(|| {
+        // The other forms of ISO 8601 and RFC 9557
+        let day = Day::Unix(text.trim().parse::<Timestamp>().ok()?.as_millisecond());
+        Some((Written { day, ..Written::default() }, None))
+    })
+}
+
+fn typed(text: &str) -> Option<(Written, Option<Written>)> {
     let text = Some(text.trim().trim_matches(['"', '[', ']'])).filter(|text| text.len() <= 200)?;
     let range = |first: &str, last: &str| {
         // In `2:15-3:15pm`, the first time may be in either half of the day.
@@ -313,6 +321,9 @@ fn one(text: &str) -> Option<Written> {
         let is_day =
             |word: &mut &str| word.ends_with("day") || ["tomorrow", "tonight"].contains(word);
         words.extend(after.pop_if(is_day));
+        if words.is_empty() && matches!(day(&after, &mut None), Some(Day::Date(_, _, Some(_)))) {
+            words.append(&mut after);
+        }
         match after[..] {
             [] => {}
             [word] if named_zone(word).is_some() => written.zone = named_zone(word),
@@ -343,9 +354,15 @@ fn one(text: &str) -> Option<Written> {
     if words.len() > 1 && weekday(words[0]).is_some() {
         written.weekday = weekday(words.remove(0));
     }
-    // The small hours of a night belong to the next day.
-    if words == ["tonight"] && written.time? < 12 * HOUR {
-        words.clear();
+    if words == ["tonight"] {
+        match written.time? / HOUR {
+            // The small hours of a night belong to the next day.
+            0..6 => words.clear(),
+            hour @ 6..12 => {
+                written.meanings = Some(format!("write {hour}pm, or tomorrow {hour}am"));
+            }
+            _ => {}
+        }
     }
     written.day = day(&words, &mut written.meanings)
         .filter(|day| *day != Day::Any || written.time.is_some())?;
@@ -362,11 +379,14 @@ fn relative(text: &str, meanings: &mut Option<String>) -> Option<Day> {
     }
     let lower = text.to_ascii_lowercase();
     match lower.as_str() {
+        "this week" => return Some(Day::Ago(0, 0, Some('w'))),
+        "last week" => return Some(Day::Ago(0, 7 * DAY, Some('w'))),
         "this month" => return Some(Day::Ago(0, 0, Some('M'))),
         "last month" => return Some(Day::Ago(1, 0, Some('M'))),
         _ => {}
     }
-    let ago = lower.strip_prefix('-').or_else(|| lower.strip_suffix("ago"));
+    let recent = lower.strip_prefix("last ").filter(|length| duration(length).is_some());
+    let ago = lower.strip_prefix('-').or_else(|| lower.strip_suffix("ago")).or(recent);
     let ahead = lower.strip_prefix('+').or_else(|| lower.strip_prefix("in "));
     if let Some(length) = ago.or(ahead) {
         let sign = if ago.is_some() { 1 } else { -1 };
@@ -391,14 +411,15 @@ fn relative(text: &str, meanings: &mut Option<String>) -> Option<Day> {
     })
 }
 
-/// Grafana and the settings read `1M` as a month. Without other units, it may also be a minute.
+/// Grafana and the settings read `1M` as a month. As the first unit, it may also be a minute.
 pub(super) fn minutes_or_months(text: &str) -> Option<String> {
-    let text = text
-        .trim()
-        .trim_start_matches("in ")
-        .trim_start_matches(['+', '-'])
-        .trim_end_matches("ago");
-    let number: u32 = text.trim().strip_suffix('M')?.trim().parse().ok()?;
+    let text = text.trim().trim_start_matches("in ").trim_start_matches("last ");
+    let (number, rest) = text.trim_start_matches(['+', '-']).split_once('M')?;
+    let number: f32 = number.trim().parse().ok()?;
+    // It is the first letter of a word.
+    if rest.trim_end_matches("ago").starts_with(char::is_alphabetic) {
+        return None;
+    }
     Some(format!("write {number}min for minutes, or {number}mo for months"))
 }
 
@@ -422,8 +443,11 @@ fn day(words: &[&str], meanings: &mut Option<String>) -> Option<Day> {
         ["tomorrow"] => Some(Day::Back(-1)),
         ["next", name] => Some(Day::Weekday(weekday(name)?, Some(1))),
         ["last", name] => Some(Day::Weekday(weekday(name)?, Some(-1))),
-        [name] if weekday(name).is_some() => Some(Day::Weekday(weekday(name)?, None)),
-        [date] if date.starts_with(|c: char| c.is_ascii_digit()) => {
+        [name] | ["this", name] if weekday(name).is_some() => {
+            Some(Day::Weekday(weekday(name)?, None))
+        }
+        [date] if date.contains(char::is_alphabetic) => named(&Vec::from_iter(date.split('-'))),
+        [date] => {
             let parts: Vec<_> = date.split(['-', '/', '.']).collect();
             let (year, month, day) = match (year(parts[0]), &parts[..]) {
                 (Some(year), [_, month]) => {
@@ -486,9 +510,14 @@ fn offset(text: &str) -> Option<i64> {
     Some(if text.starts_with('-') { -minutes } else { minutes })
 }
 
-/// A duration such as `2h`, `1h30m`, `1.5h` or `90 min`.
+/// A duration such as `2h`, `1h30m`, `1h30`, `1.5h`, `90 min`, `an hour` or `pt2h`.
 pub(super) fn duration(text: &str) -> Option<i64> {
-    let text: String = text.chars().filter(|c| !c.is_whitespace()).collect();
+    let words = text.strip_prefix("pt").unwrap_or(text).split_whitespace();
+    let mut text: String =
+        words.map(|word| if matches!(word, "a" | "an") { "1" } else { word }).collect();
+    if text.rsplit_once('h').is_some_and(|(_, minutes)| part(minutes, 59).is_some()) {
+        text.push('m');
+    }
     let (mut rest, mut sum) = (text.as_str(), 0_i64);
     while !rest.is_empty() {
         let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').filter(|len| *len > 0)?;
