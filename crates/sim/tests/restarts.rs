@@ -29,11 +29,16 @@ struct Mesh {
 
 impl Mesh {
     /// Four bots, which are called `a` to `d`.
-    fn settled() -> (Self, [HostId; 4]) {
+    fn started() -> (Self, [HostId; 4]) {
         let mut world = World::new(3, Config::default(), Link::default());
         let ids = ["a", "b", "c", "d"].map(|name| world.add_stopped(name, Labels::default()));
         let mut mesh = Self { world, bots: ids.map(|_| Bot::default()).into() };
         ids.into_iter().for_each(|id| mesh.start(id));
+        (mesh, ids)
+    }
+
+    fn settled() -> (Self, [HostId; 4]) {
+        let (mut mesh, ids) = Self::started();
         mesh.run(1);
         (mesh, ids)
     }
@@ -126,5 +131,22 @@ fn a_bot_is_missed_after_all_others_have_rebooted_until_it_is_forgotten() {
         assert!(mesh.bots[a.0].restarts.forget(&"d".parse().unwrap()));
         mesh.run(2);
         mesh.assert_open(&[]);
+    }
+}
+
+#[test]
+fn a_bot_that_restarts_while_the_mesh_forms_is_expected_by_all_that_know_it() {
+    for millis in (100..3000).step_by(100) {
+        let (mut mesh, [others @ .., d]) = Mesh::started();
+        mesh.world.run(Duration::from_millis(millis));
+        mesh.stop_for_restart(d);
+        mesh.world.run(Duration::from_secs(2));
+        for id in others {
+            let snapshot = mesh.world.snapshot(id).unwrap();
+            let Some(member) = snapshot.member(mesh.world.name(d)) else { continue };
+            let row = member.row.as_ref();
+            let returns = row.and_then(|row| row.entry(Topic::Returning, snapshot.now.time));
+            assert!(returns.is_some(), "after {millis} ms, on {}", mesh.world.name(id));
+        }
     }
 }

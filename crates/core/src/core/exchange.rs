@@ -79,7 +79,7 @@ impl Core {
     }
 
     /// The message that this bot leaves. If it will return, its row says so, and no peer could ask
-    /// for that row later.
+    /// for that row or its roster later.
     pub(super) fn goodbye(&self) -> Exchange {
         let now = self.cx.now.time;
         let mut entry = self.cx.members.me().entry(0, now);
@@ -87,6 +87,7 @@ impl Core {
         let mut goodbye = Exchange { entries: vec![entry], ..Exchange::default() };
         if let Some(row) = self.gossip.rows.row(ME).filter(|_| self.publisher.is_returning()) {
             goodbye.rows.extend(RowNews::since(entry.instance, row, 0, now));
+            goodbye.rosters.extend(row.roster().map(|roster| roster.pack()));
         }
         goodbye
     }
@@ -278,14 +279,15 @@ impl Core {
         let missing = (missing.0, missing.1.as_slice());
         let is_whole = range.is_some();
         self.membership.compare_missing(from, missing, is_whole, &mut reaction, &mut self.cx);
+        // A roster is accepted only for a row that waits for it, and a goodbye has both.
+        for news in exchange.rows.into_iter().take(WANTS_MAX) {
+            self.receive_row(&news);
+        }
         for roster in exchange.rosters {
             match self.gossip.rows.receive_roster(&roster, &self.cx.members) {
                 Ok(misfits) => self.cx.journal.refuse_many(Refusal::RowMismatch, misfits as u64),
                 Err(refusal) => self.cx.refuse(refusal),
             }
-        }
-        for news in exchange.rows.into_iter().take(WANTS_MAX) {
-            self.receive_row(&news);
         }
         for suspicion in exchange.suspicions.into_iter().take(SUSPICIONS_MAX) {
             self.detector.suspicion_reported(suspicion, pushed, &mut self.cx);

@@ -242,9 +242,8 @@ impl<'a> SilencedPart<'a> {
         !owners.is_empty() && owners.iter().all(|node| self.has_node(node))
     }
 
-    /// Also those that have left before this bot started.
     fn nodes(&self) -> impl Iterator<Item = &Record> {
-        self.snapshot.members.iter().map(|node| &*node.record).chain([&*self.snapshot.me])
+        self.snapshot.nodes().map(|node| &*node.record).chain([&*self.snapshot.me])
     }
 
     fn row(&self, node: &Record) -> Option<&Row> {
