@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::support::{Lab, name};
+use canary_core::ping_loss::{self, PingLoss};
 use canary_core::{
     CheckNote, CheckResult, CheckState, Failure, FailureDetail, HostChecks, JoinFailure, RowEntry,
     Secured, ServiceCheck, Wall, stable_hash,
@@ -250,6 +251,49 @@ fn a_device_that_stays_dead_hides_no_later_fault_of_those_that_failed_with_it() 
         let both = watch(40, [later[0], later[1], TIMEOUT]);
         assert!(both.len() == 2 && both.is_superset(&first), "{later:?}: {both:?}");
         assert_eq!(watch(100, [later[0], later[1], WORKS]), &both - &first, "{later:?}");
+    }
+}
+
+#[test]
+fn devices_behind_one_lossy_link_are_one_incident_and_hide_no_other_fault() {
+    const LOSSY: CheckState = CheckState::Failed(Failure::Other);
+    let checks = ["ping:10.0.0.51", "ping:10.0.0.52", "ping:10.0.0.53", "ping:10.0.0.54"];
+    let mut outside = Outside::new(3, 0);
+    let mut watch = |seconds, states: [CheckState; 4]| {
+        let position = |text: &str| checks.iter().position(|check| *check == text).unwrap();
+        let report = outside.watch(seconds, &checks, |_, text| states[position(text)]);
+        BTreeSet::from_iter(report.open.iter().map(|incident| incident.id))
+    };
+    watch(10, [WORKS; 4]);
+    watch(20, [WORKS, LOSSY, WORKS, WORKS]);
+    watch(20, [LOSSY, LOSSY, WORKS, WORKS]);
+    let first = watch(60, [LOSSY, LOSSY, LOSSY, WORKS]);
+    assert_eq!(first.len(), 1);
+    watch(100, [LOSSY, LOSSY, WORKS, WORKS]);
+    assert_eq!(watch(60, [LOSSY, LOSSY, LOSSY, WORKS]), first, "its loss is back");
+    watch(100, [LOSSY, LOSSY, LOSSY, WORKS]);
+    assert_eq!(watch(60, [LOSSY; 4]).len(), 2, "another device loses packets much later");
+}
+
+#[test]
+fn a_host_is_blamed_for_lost_pings_only_if_the_others_lose_far_fewer() {
+    const LOSSY: CheckState = CheckState::Failed(Failure::Other);
+    let checks = ["ping:10.0.0.51"];
+    let check: ServiceCheck = checks[0].parse().unwrap();
+    for (lost_by_others, is_blamed) in [(2, true), (15, false)] {
+        let mut outside = Outside::new(3, 0);
+        outside.watch(10, &checks, |_, _| WORKS);
+        for (host, lost) in [22, lost_by_others, lost_by_others].into_iter().enumerate() {
+            let losses = [(&check, PingLoss { lost, sent: 100 })].into_iter();
+            outside.lab.entries.insert(host, ping_loss::entry(losses).unwrap());
+        }
+        let report = outside.watch(90, &checks, |host, _| if host == 0 { LOSSY } else { WORKS });
+        assert_eq!(
+            only(&report).culprit == Culprit::Node(name(0)),
+            is_blamed,
+            "{}",
+            report.verdict
+        );
     }
 }
 

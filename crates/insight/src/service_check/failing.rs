@@ -2,11 +2,11 @@
 
 use canary_core::{
     CheckKind, CheckResult, CheckState, CheckedBy, Failure, Labels, NodeName, Record, ServiceCheck,
-    Snapshot, Time,
+    Snapshot, Time, ping_loss,
 };
 
 use super::column::CheckColumn;
-use super::lasting::{note, works};
+use super::lasting::{note, row, works};
 use crate::facts::Hold;
 use crate::facts::pairs::FailureCount;
 use crate::facts::service_check::Scope;
@@ -16,6 +16,9 @@ use crate::model::MODEL;
 
 /// The request of a URL takes up to so many round trips: name, connection, TLS and answer.
 const URL_ROUND_TRIPS: u32 = 4;
+
+/// The shares of lost pings of two hosts differ by up to this factor by chance.
+const LOSS_DIFFERS_BY: f64 = 4.0;
 
 /// A check that fails for some hosts.
 #[derive(Debug)]
@@ -46,7 +49,7 @@ pub(super) struct FailingCheck<'a> {
 #[derive(Debug)]
 pub(super) struct FailingHost<'a> {
     pub(super) record: &'a Record,
-    /// Its latest failure.
+    /// Its latest failure. For a host that only loses some pings, its latest result.
     pub(super) result: &'a CheckResult,
 }
 
@@ -59,7 +62,7 @@ impl<'a> FailingCheck<'a> {
         snapshot: &Snapshot,
     ) -> Option<Self> {
         let failures = column.failures(by).into_iter();
-        let hosts: Vec<_> =
+        let mut hosts: Vec<_> =
             failures.map(|(record, result)| FailingHost { record, result }).collect();
         let since = column.since(hosts.iter().map(|host| host.result.since).min()?);
         let kinds = hosts.iter().filter_map(|host| match host.result.state {
@@ -68,13 +71,15 @@ impl<'a> FailingCheck<'a> {
         });
         let failure = FailureCount::by_frequency(kinds).first()?.failure;
         let mut reason = None;
-        // Such a device answers, but loses packets or large ones.
-        let is_impaired = check.kind() == CheckKind::Ping && failure == Failure::Other;
+        let is_impaired = is_impaired(check, failure);
         if is_impaired
             || matches!(check.kind(), CheckKind::Http | CheckKind::Tcp | CheckKind::Ping)
                 && matches!(failure, Failure::Tls | Failure::Protocol | Failure::Dns)
         {
             reason = hosts.iter().find_map(|host| note(host.record, check, snapshot)?.reason);
+        }
+        if is_impaired {
+            add_lossy(&mut hosts, check, by, snapshot);
         }
         let spared = spared(by, &hosts, since);
         let measured = hosts.len() + spared.len();
@@ -137,6 +142,10 @@ impl<'a> FailingCheck<'a> {
         self.status.is_some() || matches!(self.failure, Failure::Tls | Failure::Protocol)
     }
 
+    pub(super) fn is_impaired(&self) -> bool {
+        is_impaired(self.check, self.failure)
+    }
+
     /// Whether nothing has answered, neither the server nor its host.
     pub(super) fn is_silent(&self) -> bool {
         matches!(self.failure, Failure::Timeout | Failure::Unreachable | Failure::Dns)
@@ -150,6 +159,31 @@ impl<'a> FailingCheck<'a> {
             _ => self.failure == Failure::Dns,
         }
     }
+}
+
+/// Adds the hosts that lose nearly as many packets to a device. Near the limit, chance decides for
+/// which of them the check fails.
+fn add_lossy<'a>(
+    hosts: &mut Vec<FailingHost<'a>>,
+    check: &ServiceCheck,
+    by: &'a CheckedBy,
+    snapshot: &Snapshot,
+) {
+    let loss = |host: &Record| ping_loss::ratio(row(host, snapshot)?, check);
+    let least = hosts.iter().filter_map(|host| loss(host.record)).fold(1.0, f64::min);
+    for (record, result) in &by.results {
+        let is_lossy = loss(record).is_some_and(|loss| loss > least / LOSS_DIFFERS_BY);
+        if let Err(place) = hosts.binary_search_by(|host| host.record.name.cmp(&record.name))
+            && is_lossy
+        {
+            hosts.insert(place, FailingHost { record, result });
+        }
+    }
+}
+
+/// Whether a device answers, but loses packets or large ones.
+fn is_impaired(check: &ServiceCheck, failure: Failure) -> bool {
+    check.kind() == CheckKind::Ping && failure == Failure::Other
 }
 
 /// Whether a check has failed without a pause for most of its hosts, whatever it did before.

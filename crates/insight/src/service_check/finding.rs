@@ -18,7 +18,7 @@ use crate::incident::{Culprit, Group, Kind, Severity, Subkind};
 use crate::limits::{LASTS_MIN, RESOLVING_HOSTS_MAX};
 use crate::model::MODEL;
 
-/// Checks with the same key have one cause. A check that fell silent together with others has the
+/// Checks with the same key have one cause. A check that began to fail together with others has the
 /// key of their `leader`.
 pub(super) fn key(
     failing: &FailingCheck<'_>,
@@ -119,7 +119,10 @@ pub(super) fn from_checks(
             || one.awaits_devices(checks)
     };
     let lasted = now.time.since(since);
-    if together.iter().any(|one| lasted < one.wait_max(checks, snapshot) && lacks_results(one)) {
+    let awaits_loss = together.iter().all(|one| one.awaits_loss(checks, now.time));
+    if awaits_loss
+        || together.iter().any(|one| lasted < one.wait_max(checks, snapshot) && lacks_results(one))
+    {
         finding.hold(Hold::ResultsMissing);
     }
     let beyond_chance: Vec<_> = together.iter().filter(|one| one.is_beyond_chance()).collect();

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{CheckKind, CheckNote, CheckedBy, Record, ServiceCheck, Snapshot, Time};
+use canary_core::{CheckKind, CheckNote, CheckedBy, Record, Row, ServiceCheck, Snapshot, Time};
 
 use super::CheckResults;
 use crate::expiry;
@@ -21,11 +21,14 @@ const UNMEASURABLE_MAX: Duration = Duration::from_secs(15);
 
 /// The details that a host publishes about a check.
 pub(super) fn note(host: &Record, check: &ServiceCheck, snapshot: &Snapshot) -> Option<CheckNote> {
-    let row = match snapshot.member(&host.name) {
-        Some(member) if host.name != snapshot.me.name => &member.row,
-        _ => &snapshot.own_row,
-    };
-    row.as_ref()?.check_note(check)
+    row(host, snapshot)?.check_note(check)
+}
+
+pub(super) fn row<'a>(host: &Record, snapshot: &'a Snapshot) -> Option<&'a Row> {
+    match snapshot.member(&host.name) {
+        Some(member) if host.name != snapshot.me.name => member.row.as_deref(),
+        _ => snapshot.own_row.as_deref(),
+    }
 }
 
 /// Whether a check works for any host.

@@ -1,20 +1,27 @@
-//! Devices that fall silent together. They share a gateway or a switch, so they are one finding.
+//! Devices that fall silent together, or begin to lose packets together. They share a gateway or a
+//! switch, so they are one finding.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use canary_core::limits::CHECK_INTERVAL;
-use canary_core::{CheckKind, ServiceCheck};
+use canary_core::{CheckKind, ServiceCheck, Time};
 
 use super::CheckResults;
 use super::failing::FailingCheck;
 use crate::facts::service_check::Scope;
 use crate::limits::{CHECK_ATTEMPT, TIME_ERROR};
 
-/// The checks that fell silent together with a device.
+/// Devices behind one lossy link pass the limit of their loss within this time of each other.
+const LOSS_SHOWN_WITHIN: Duration = Duration::from_secs(60);
+
+/// The checks that began to fail together with a device.
 #[derive(Debug, Default)]
 pub(super) struct Groups {
     /// For each, the check whose key its finding has.
     leaders: BTreeMap<ServiceCheck, Leader>,
+    /// Those whose device was impaired at its latest failure.
+    impaired: BTreeSet<ServiceCheck>,
 }
 
 /// The check that gives a finding its key.
@@ -38,16 +45,17 @@ impl Groups {
         was_due: impl Fn(&ServiceCheck) -> bool,
         is_resumed: impl Fn(&ServiceCheck) -> bool,
     ) {
-        self.leaders.retain(|check, _| was_due(check));
-        let mut silent: Vec<_> = failing.iter().filter(|one| one.may_be_behind_switch()).collect();
-        silent.retain(|one| matches!(one.scope, Scope::Service | Scope::Way));
-        silent.sort_by_key(|one| one.since);
+        self.forget(failing, &was_due);
+        let silent = failing.iter().filter(|one| {
+            one.may_be_behind_switch() && matches!(one.scope, Scope::Service | Scope::Way)
+        });
+        let impaired = failing.iter().filter(|one| one.is_impaired());
+        self.impaired.extend(impaired.clone().map(|one| one.check.clone()));
         // Each check is measured at its own moment.
-        let is_near = |one: &&FailingCheck<'_>, next: &&FailingCheck<'_>| {
-            next.since.since(one.since) <= CHECK_INTERVAL + CHECK_ATTEMPT
-        };
-        for group in silent.chunk_by(is_near) {
-            let checks = || group.iter().map(|one| one.check);
+        let mut groups = near(silent, CHECK_INTERVAL + CHECK_ATTEMPT);
+        groups.extend(near(impaired, LOSS_SHOWN_WITHIN));
+        for group in groups {
+            let checks = || group.iter().copied();
             if checks().all(|check| check.kind() != CheckKind::Ping) {
                 continue;
             }
@@ -71,6 +79,19 @@ impl Groups {
         }
     }
 
+    /// An impaired device fails and works in turn, so it keeps its leader while others have it.
+    fn forget(&mut self, failing: &[FailingCheck<'_>], was_due: impl Fn(&ServiceCheck) -> bool) {
+        for one in failing.iter().filter(|one| !one.is_impaired()) {
+            self.impaired.remove(one.check);
+        }
+        let due = self.leaders.iter().filter(|(check, _)| was_due(check));
+        let in_use: BTreeSet<_> = due.map(|(_, leader)| leader.clone()).collect();
+        self.leaders.retain(|check, leader| {
+            was_due(check) || self.impaired.contains(check) && in_use.contains(leader)
+        });
+        self.impaired.retain(|check| self.leaders.contains_key(check));
+    }
+
     /// Makes a leader of a check, with a key that no other check has.
     fn new_leader(&self, check: &ServiceCheck) -> Leader {
         let mut leader = Leader { check: check.clone(), outage: 0 };
@@ -81,7 +102,26 @@ impl Groups {
     }
 }
 
+/// Splits checks into groups in which each began to fail at most `gap` after another.
+fn near<'a>(
+    failing: impl Iterator<Item = &'a FailingCheck<'a>>,
+    gap: Duration,
+) -> Vec<Vec<&'a ServiceCheck>> {
+    let mut failing: Vec<_> = failing.collect();
+    failing.sort_by_key(|one| one.since);
+    let groups = failing.chunk_by(|one, next| next.since.since(one.since) <= gap);
+    groups.map(|group| group.iter().map(|one| one.check).collect()).collect()
+}
+
 impl FailingCheck<'_> {
+    /// Whether other devices may yet show the same loss.
+    pub(super) fn awaits_loss(&self, checks: &CheckResults, now: Time) -> bool {
+        let mut others = checks.keys().filter(|other| other.host() != self.check.host());
+        self.is_impaired()
+            && now.since(self.since) < LOSS_SHOWN_WITHIN / 2
+            && others.any(|other| other.kind() == CheckKind::Ping)
+    }
+
     fn may_be_behind_switch(&self) -> bool {
         let connects = matches!(self.kind(), CheckKind::Ping | CheckKind::Tcp | CheckKind::Http);
         connects && self.is_silent() && !self.lacks_name()
