@@ -37,6 +37,7 @@ use crate::command::error::RunError;
 use crate::command::history::with_whole_times;
 use crate::command::list::{self, Form, List};
 use crate::command::route::PairRoute;
+use crate::command::setup::uncopied_files;
 use crate::command::status::Status;
 use crate::command::{assets, config, credentials, demo, top};
 use crate::daemon::error::DaemonError;
@@ -354,6 +355,7 @@ fn logs_json(sources: &Sources) -> bool {
 fn doctor(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
     let sources = local_bot::sources(matches, &mut problems);
+    problems.extend(uncopied_files(&sources));
     let mut out = io::stdout().lock();
     let findings = FindingWriter::new(&mut out, matches.get_flag("json"), room());
     let is_well = match Settings::parse(&sources, problems) {

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use canary_api::json::{AlertTest, ReceiverTest, Setup};
-use canary_api::{TEST_TIMEOUT, receivers_digest};
+use canary_api::{AlertReceiver, TEST_TIMEOUT, receivers_digest};
 use clap::ArgMatches;
 
 use super::invocation::{FAILED, chosen, drive, print, refuse, request, server};
@@ -40,6 +40,10 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         let server = server(matches, Access::Operate)?;
         let setup = request(server.get(Setup::PATH))?;
         return test_at(server, &setup, None);
+    }
+    let uncopied = uncopied_files(&sources);
+    if !uncopied.is_empty() {
+        return Ok(refuse(&uncopied));
     }
     let server =
         settings.as_ref().map_or_else(|_| local_bot::server(Access::Read), local_bot::described);
@@ -112,9 +116,18 @@ fn test_at(
     if let Some(problem) = &problem {
         log::say(format!("canary-bot: {problem}"));
     }
-    // The settings of this shell show that a pending change leaves the receivers as they are.
-    let is_current = problem.is_none() || here.is_some() && !differs && setup.errors.is_empty();
+    // The settings of this shell show that a pending change leaves the receivers as they are,
+    // unless the change is in a secret file.
+    let is_unchanged = here.is_some() && !differs && !settings.is_some_and(has_secret_file);
+    let is_current = problem.is_none() || is_unchanged && setup.errors.is_empty();
     Ok(ExitCode::from(if has_all_accepted && is_current { 0 } else { FAILED }))
+}
+
+fn has_secret_file(settings: &Settings) -> bool {
+    settings.alerts.as_ref().is_some_and(|(receivers, token)| {
+        let mut urls = receivers.all().map(AlertReceiver::url);
+        token.file.is_some() || urls.any(|url| url.option("token-file").is_some())
+    })
 }
 
 /// Sends the test from this process, and says `why`.

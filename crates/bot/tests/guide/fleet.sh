@@ -31,6 +31,10 @@ ssh canary-2 "$join" <invitation | grep -x 'Started the service.'
 [ "$(ssh canary-2 cat /run/pid)" != "$pid" ]
 ssh canary-2 'grep -r another-key /run/credentials'
 fails canary-2 'cannot use the file of token-file' "canary-bot join canary-1.example.net --alert-url '$url-2'" </dev/null
+ssh canary-2 'cd /etc/canary-bot && canary-bot token new key-2 && sed -i s,/key,/key-2, environment'
+fails canary-2 'the service may not read' 'canary-bot doctor'
+fails canary-2 'the service may not read' 'canary-bot alert test'
+ssh canary-2 'sed -i s,/key-2,/key, /etc/canary-bot/environment'
 ssh canary-2 touch /run/does-not-start
 fails canary-2 'All changes were undone' "canary-bot join canary-1.example.net --alert-url ''" </dev/null
 ssh canary-2 'rm /run/does-not-start && systemctl start'
