@@ -27,8 +27,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use canary_core::{SentAlerts, Snapshot, Status};
-use canary_insight::setup::{DeliveryFailure, awaited_by_others};
-use canary_insight::{Assessment, DueAlert, Id, IncidentState, MessageKind};
+use canary_insight::setup::{DeliveryFailure, alerted_by_others, awaited_by_others};
+use canary_insight::{Assessment, DueAlert, Id, IncidentState, MessageKind, OpenAlerts};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -137,6 +137,7 @@ impl Sender<'_> {
         let filter = self.receiver.filter().unwrap_or_default();
         let mut stored = Stored::parse(&source.read_file(&stored::file(self.receiver)), share);
         let mut planner = share.planner(forgets).with_filter(filter).with_stored(stored.alerts());
+        self.set_failure(stored.failure());
         let (mut waiting, mut dropped) = (0, 0);
         let mut look_up = Instant::now();
         let mut alarm = canary_net::Alarm::default();
@@ -175,12 +176,8 @@ impl Sender<'_> {
                     self.ends.extend(times.map(|at| (at, message.clone())));
                 }
             }
-            self.publish(share, planner.published(&snapshot), lists);
-            if let Some(alerts) = planner.open_alerts(&snapshot)
-                && let Some(text) = stored.update(alerts, &report.open, share)
-            {
-                source.write_file(&stored::file(self.receiver), text);
-            }
+            self.store(&mut stored, planner.open_alerts(&snapshot), &report, &snapshot);
+            self.publish(planner.published(&snapshot), &stored, lists);
             // All receivers count together.
             let before = std::mem::replace(&mut waiting, planner.waiting() as u64);
             counts.waiting.fetch_add(waiting.wrapping_sub(before), Relaxed);
@@ -287,9 +284,31 @@ impl Sender<'_> {
         self.ends.retain(|(_, end)| report.open.iter().all(|open| open.id != end.incident.id));
     }
 
-    fn publish(&self, share: Share, planned: SentAlerts, lists: &Lists) {
+    /// Writes the file of this receiver if its contents have changed.
+    fn store(
+        &self,
+        stored: &mut Stored,
+        alerts: Option<OpenAlerts>,
+        report: &Assessment,
+        snapshot: &Snapshot,
+    ) {
+        let mut has_changed = stored.set_failure(self.failure());
+        if let Some(alerts) = alerts {
+            has_changed |= stored.update(alerts, &report.open, self.share);
+        }
+        if self.share.number.is_some() {
+            has_changed |= stored.learn_ids(alerted_by_others(snapshot));
+        }
+        if has_changed {
+            self.api.source.write_file(&stored::file(self.receiver), stored.text());
+        }
+    }
+
+    fn publish(&self, planned: SentAlerts, stored: &Stored, lists: &Lists) {
+        let ids = planned.alerts.iter().filter_map(|alert| stored.whole_id(alert.incident));
+        self.deliveries.set_incidents(self.share.number(), ids.collect());
         let (list, published) = &mut *canary_net::lock(lists);
-        share.update(list, planned);
+        self.share.update(list, planned);
         let is_known = published.as_ref().is_some_and(|before| before.says_the_same(list));
         if !is_known && self.api.source.publish_sent_alerts(list.clone()) {
             *published = Some(list.clone());

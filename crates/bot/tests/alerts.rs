@@ -13,7 +13,7 @@ use crate::support::tools::{Running, program, said, skip};
 use crate::support::web::secured;
 use crate::support::webhook::{Answer, Webhook};
 use crate::support::{
-    Bot, beside_others, bot_command, counted, eventually, free_port_at, get_with, mesh_of,
+    Bot, Plan, beside_others, bot_command, counted, eventually, free_port_at, get_with, mesh_of,
     own_address, patience, plans_with, secs, wait, wait_at_rest,
 };
 use serde_json::Value;
@@ -146,6 +146,42 @@ fn a_webhook_gets_one_message_when_an_incident_opens_and_one_when_it_ends() {
     assert!(ended.is_some(), "{:?}\n{}", webhook.texts(), bots[0].logged());
     assert_eq!(texts().len(), 2, "{:?}", webhook.texts());
     assert!(bots.iter().all(|bot| !bot.logged().contains("a-secret")), "{}", bots[0].logged());
+}
+
+#[test]
+fn with_several_receivers_a_bot_that_never_saw_an_incident_ends_its_alert_by_the_same_id() {
+    let _turn = beside_others();
+    let webhooks = [(); 2].map(|()| Webhook::start());
+    let urls = webhooks.each_ref().map(|hook| format!("http://{}/hook#wait=0s", hook.address));
+    let mut plans = plans_with(2, &[&format!("--alert-url={}", urls.join(" "))]);
+    let directory = Directory::new();
+    plans.iter_mut().for_each(|plan| plan.add(&["--data-dir", &directory.path(&plan.name)]));
+    let mut with_check = plans[0].clone();
+    with_check.add(&[&format!("--check=tcp:{}", free_port_at(own_address()))]);
+    let mut first = with_check.start();
+    // A busy machine may cause other warnings.
+    let of_check = |webhook: &Webhook| {
+        let got = webhook.got.lock().unwrap();
+        let mut incidents = got.iter().map(|message| &message["incident"]);
+        let opened =
+            incidents.find(|incident| incident["summary"].to_string().contains("has failed"));
+        let id = opened.map(|incident| &incident["id"]);
+        got.iter().filter(|message| Some(&message["incident"]["id"]) == id).count()
+    };
+    let all_have = |messages| webhooks.iter().all(|webhook| of_check(webhook) == messages);
+    let has_stored = |plan: &Plan| {
+        let files = std::fs::read_dir(directory.path(&plan.name)).into_iter().flatten().flatten();
+        let texts = files.filter_map(|file| std::fs::read_to_string(file.path()).ok());
+        texts.filter(|text| text.contains("\"ids\":[") && !text.contains("\"ids\":[]")).count() == 2
+    };
+    eventually!(patience(MINUTE), || all_have(1) && has_stored(&plans[0]), "{:?}", webhooks[0].got);
+    first.signal("TERM");
+    assert!(first.ended(MINUTE).is_some());
+
+    let bots = mesh_of(&plans);
+    eventually!(patience(MINUTE), || has_stored(&plans[1]));
+    bots[0].signal("TERM");
+    eventually!(patience(MINUTE * 3), || all_have(2), "{:?}", webhooks[0].got);
 }
 
 #[test]

@@ -101,6 +101,25 @@ fn the_running_bot_refuses_a_secret_file_that_only_the_command_can_read() {
 }
 
 #[test]
+fn a_pending_restart_fails_the_test_of_a_receiver_whose_secret_may_have_changed() {
+    let (directory, webhook) = (Directory::new(), Webhook::start());
+    let key = directory.write("key", "the-key-of-the-pager");
+    let config = format!("alert-url = 'http://{}/hook#token-file={key}'", webhook.address);
+    let mut plan = plans(1).remove(0);
+    plan.add(&["--config", &directory.write("config.toml", &config)]);
+    // Systemd gives the service copies of its secrets.
+    let copies = Directory::new();
+    copies.write("key", "the-key-of-the-pager");
+    let mut service = bot_command();
+    service.env("CREDENTIALS_DIRECTORY", &copies.0);
+    let bot = plan.start_by(service);
+    bot.wait_for_log(LIMIT, "started");
+    assert_exit(&on_host(&plan, &["alert", "test"]), 0, &["has sent the test"]);
+    directory.write("key", "another-key-of-the-pager");
+    assert_exit(&on_host(&plan, &["alert", "test"]), 1, &["restart it"]);
+}
+
+#[test]
 fn a_secret_file_that_disappears_is_reported_before_a_restart() {
     let (directory, webhook) = (Directory::new(), Webhook::start());
     let key = directory.write("key", "the-key-of-the-pager");
@@ -140,11 +159,22 @@ fn a_delivery_that_fails_is_known_to_every_bot_until_one_works() {
         directory.write("config.toml", &format!("alert-url = 'http://{address}/a-secret'"));
     let mut plans = plans(2);
     plans.iter_mut().for_each(|plan| plan.add(&["--config", &config]));
-    let bots = mesh_of(&plans);
+    plans[0].add(&["--data-dir", &directory.path("data")]);
+    let mut bots = mesh_of(&plans);
     wait_for(&bots[1], &[]);
     assert_exit(&on_host(&plans[0], &["alert", "test"]), 1, &["Connection refused"]);
     wait_for(&bots[1], &["delivery_fails"]);
     assert_contains(&bots[1].ask(&["status"]).1, &["fails on bot-00 (no connection)"]);
+
+    let is_stored = || {
+        let mut files = std::fs::read_dir(directory.path("data")).unwrap().flatten();
+        files.any(|file| file.file_name().to_string_lossy().starts_with("alerts-"))
+    };
+    eventually!(patience(LIMIT), is_stored);
+    bots[0].signal("TERM");
+    assert!(bots[0].ended(LIMIT).is_some());
+    bots[0] = plans[0].start();
+    wait_for(&bots[0], &["delivery_fails"]);
 
     let _webhook = Webhook::listen(address, None);
     assert_exit(&on_host(&plans[0], &["alert", "test"]), 0, &["has sent the test"]);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
+use canary_insight::Id;
 use canary_insight::setup::{DeliveryEntry, DeliveryFailure};
 use tokio::sync::Semaphore;
 
@@ -22,6 +23,7 @@ pub(crate) struct Deliveries {
 struct State {
     failures: BTreeMap<u8, DeliveryFailure>,
     waiting: u16,
+    incidents: BTreeMap<u8, Vec<Id>>,
     published: DeliveryEntry,
 }
 
@@ -47,11 +49,17 @@ impl Deliveries {
         *waiting = *waiting & !(1 << receiver) | u16::from(is_waiting) << receiver;
     }
 
+    /// Notes the incidents of the open alerts that this bot publishes for a receiver.
+    pub(super) fn set_incidents(&self, receiver: u8, incidents: Vec<Id>) {
+        canary_net::lock(&self.state).incidents.insert(receiver, incidents);
+    }
+
     /// Publishes the state if it has changed.
     pub(super) fn publish(&self, source: &dyn Source) {
         let state = &mut *canary_net::lock(&self.state);
         let failure = state.failures.values().next().copied();
-        let entry = DeliveryEntry { failure, waiting: state.waiting };
+        let incidents = state.incidents.values().flatten().copied().collect();
+        let entry = DeliveryEntry { failure, waiting: state.waiting, incidents };
         if entry != state.published && entry.pack().is_some_and(|packed| source.publish(packed)) {
             state.published = entry;
         }

@@ -15,6 +15,11 @@ use super::receiver::{AlertReceiver, RECEIVERS_MAX};
 /// The bits that name the receiver.
 const BITS: u64 = RECEIVERS_MAX as u64 - 1;
 
+/// Whether two ids are those of one incident, in the list or outside of it.
+pub(super) fn is_same(one: u64, other: u64) -> bool {
+    (one ^ other) & !BITS == 0
+}
+
 /// The part of the list that belongs to one receiver.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Share {

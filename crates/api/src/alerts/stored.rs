@@ -1,15 +1,16 @@
 //! Keeps the open alerts of one receiver in the data directory. After a restart of all bots, none is
-//! sent again, and each gets its end.
+//! sent again, each gets its end, and a delivery that failed is still reported.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use canary_core::stable_hash;
+use canary_insight::setup::DeliveryFailure;
 use canary_insight::{Id, IncidentState, OpenAlerts};
 use serde::{Deserialize, Serialize};
 
 use super::receiver::AlertReceiver;
-use super::share::Share;
+use super::share::{self, Share};
 use crate::json::Incident;
 
 /// The contents of the file.
@@ -19,6 +20,12 @@ pub(super) struct Stored {
     witnesses: Vec<u64>,
     /// The incident of each open alert, if this bot has seen it.
     open: BTreeMap<u64, Option<Incident>>,
+    /// The whole ids of these incidents, where there are several receivers.
+    #[serde(default)]
+    ids: Vec<u64>,
+    /// The code of the failure of the latest delivery, or 0.
+    #[serde(default)]
+    failure: u16,
 }
 
 /// The name of the file. It stays the same if other receivers are added or removed.
@@ -30,13 +37,50 @@ pub(super) fn file(receiver: &AlertReceiver) -> String {
 impl Stored {
     /// A damaged file has no alerts.
     pub(super) fn parse(text: &str, share: Share) -> Self {
-        let Self { witnesses, open } = serde_json::from_str(text).unwrap_or_default();
+        let stored: Self = serde_json::from_str(text).unwrap_or_default();
         // The receiver may have another share now.
         let renumber = |(id, incident): (u64, Option<Incident>)| {
-            let exact = incident.as_ref().and_then(|of| u64::from_str_radix(&of.id, 16).ok());
-            (share.id(Id(exact.unwrap_or(id))).0, incident)
+            let described = incident.as_ref().and_then(|of| u64::from_str_radix(&of.id, 16).ok());
+            let listed = stored.ids.iter().copied().find(|whole| share::is_same(*whole, id));
+            (share.id(Id(described.or(listed).unwrap_or(id))).0, incident)
         };
-        Self { witnesses, open: open.into_iter().map(renumber).collect() }
+        let open = stored.open.into_iter().map(renumber).collect();
+        Self { open, ..stored }
+    }
+
+    /// The text of the file.
+    pub(super) fn text(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    pub(super) fn failure(&self) -> Option<DeliveryFailure> {
+        DeliveryFailure::of_code(self.failure)
+    }
+
+    /// Returns whether it has changed.
+    pub(super) fn set_failure(&mut self, failure: Option<DeliveryFailure>) -> bool {
+        let code = failure.map_or(0, DeliveryFailure::code);
+        std::mem::replace(&mut self.failure, code) != code
+    }
+
+    /// The whole id of the incident of an open alert.
+    pub(super) fn whole_id(&self, alert: u64) -> Option<Id> {
+        self.ids.iter().copied().find(|whole| share::is_same(*whole, alert)).map(Id)
+    }
+
+    /// Finds the whole ids of the open alerts among `known` ones. Returns whether any is new.
+    pub(super) fn learn_ids(&mut self, known: impl Iterator<Item = Id>) -> bool {
+        let is_open = |id: u64| self.open.keys().any(|alert| share::is_same(id, *alert));
+        self.ids.retain(|id| is_open(*id));
+        let before = self.ids.len();
+        if before < self.open.len() {
+            let described = self.open.values().flatten();
+            let described = described.filter_map(|of| u64::from_str_radix(&of.id, 16).ok());
+            self.ids.extend(described.chain(known.map(|id| id.0)).filter(|id| is_open(*id)));
+            self.ids.sort_unstable();
+            self.ids.dedup();
+        }
+        self.ids.len() > before
     }
 
     pub(super) fn alerts(&self) -> OpenAlerts {
@@ -46,13 +90,13 @@ impl Stored {
         }
     }
 
-    /// Returns the new text of the file, if the alerts have changed.
+    /// Returns whether the alerts have changed.
     pub(super) fn update(
         &mut self,
         mut alerts: OpenAlerts,
         incidents: &[Arc<IncidentState>],
         share: Share,
-    ) -> Option<String> {
+    ) -> bool {
         alerts.incidents.retain(|id| share.id(*id) == *id);
         // A bot that is cut off now has had witnesses of the alerts from before.
         let are_old = alerts.incidents.iter().all(|id| self.open.contains_key(&id.0));
@@ -71,13 +115,15 @@ impl Stored {
             self.open.insert(id.0, incident);
         }
         self.witnesses = alerts.witnesses;
-        has_changed.then(|| serde_json::to_string(self).ok())?
+        has_changed
     }
 
     /// Adds the stored description to an incident that no bot knows any more.
     pub(super) fn describe(&self, orphan: &mut IncidentState) {
         if let Some(Some(stored)) = self.open.get(&orphan.id.0) {
             stored.describe(orphan);
+        } else if let Some(id) = self.whole_id(orphan.id.0) {
+            orphan.id = id;
         }
     }
 }
@@ -106,10 +152,11 @@ mod tests {
         let id = share.id(incident.id);
         let alerts = OpenAlerts { incidents: vec![id], witnesses: vec![7] };
         let (mut stored, open) = (Stored::default(), [Arc::clone(&incident)]);
-        let text = stored.update(alerts.clone(), &open, share).unwrap();
-        assert_eq!(stored.update(alerts.clone(), &[], share), None);
+        assert!(stored.update(alerts.clone(), &open, share));
+        let text = stored.text();
+        assert!(!stored.update(alerts.clone(), &[], share));
         let cut_off = OpenAlerts { witnesses: Vec::new(), ..alerts.clone() };
-        assert_eq!(stored.update(cut_off, &[], share), None, "the witnesses stay");
+        assert!(!stored.update(cut_off, &[], share), "the witnesses stay");
 
         let restored = Stored::parse(&text, share);
         assert_eq!(restored.alerts(), alerts);

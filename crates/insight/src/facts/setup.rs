@@ -76,8 +76,8 @@ pub enum DeliveryFailure {
 }
 
 impl DeliveryFailure {
-    /// The number in a row. It is never 0.
-    pub(crate) fn code(self) -> u16 {
+    /// The number in a row or a file. It is never 0.
+    pub fn code(self) -> u16 {
         match self {
             Self::NoConnection => 1,
             Self::Credentials => 2,
@@ -86,7 +86,8 @@ impl DeliveryFailure {
         }
     }
 
-    pub(crate) fn of_code(code: u16) -> Option<Self> {
+    /// Reads a [`Self::code`]. 0 stands for no failure.
+    pub fn of_code(code: u16) -> Option<Self> {
         match code {
             0 => None,
             1 => Some(Self::NoConnection),
