@@ -236,12 +236,16 @@ impl AlertScheduler {
     fn message(&mut self, incident: &Arc<IncidentState>, round: &Round<'_>) -> Option<DueAlert> {
         let now = round.assessment.now.time;
         let id = self.without_receiver(incident.id);
+        let alert = self.alerts.get(&incident.id)?;
+        let rank = match &incident.network {
+            Some(network) => round.senders.rank_in(network, id, round.snapshot),
+            None => round.senders.rank(id),
+        };
         let role = SenderRole {
-            rank: round.senders.rank(id, incident.network.as_deref()).min(ALERT_TURNS_MAX),
+            rank: rank.min(ALERT_TURNS_MAX),
             receiver_forgets: self.forgets,
             is_seen_by_others: round.seen_by_others.contains(&incident.id),
         };
-        let alert = self.alerts.get(&incident.id)?;
         let severity = self.severity(incident, alert, round.assessment.now);
         let is_late = self.is_late(incident, alert, round.assessment.now);
         let mut missing = alert.missing(role, now);
@@ -257,12 +261,15 @@ impl AlertScheduler {
             missing = None;
         }
         let severity_before = alert.lower_severity(severity, now).filter(|_| incident.is_open());
-        // The bot that opened an alert raises it at once. The others follow in their turns.
-        let turns = match severity_before {
-            Some(_) if alert.is_mine() => 0,
-            Some(_) => role.rank + 1,
-            None if missing == Some(MessageKind::Repeated) => 0,
-            None => role.rank,
+        // The bot that opened an alert raises it at once. The others follow in their turns. So
+        // it is for the end in a further network, where other bots may never have listed it.
+        let ends_in_network = incident.network.is_some() && missing == Some(MessageKind::Ended);
+        let turns = if severity_before.is_some() || ends_in_network {
+            if alert.is_mine() { 0 } else { role.rank + 1 }
+        } else if missing == Some(MessageKind::Repeated) {
+            0
+        } else {
+            role.rank
         };
         let kind = missing.or(severity_before.map(|_| MessageKind::Opened));
 
@@ -416,7 +423,7 @@ impl AlertScheduler {
         let mut alerts = Vec::new();
         for (id, alert) in &self.alerts {
             let Some(latest) = alert.latest else { continue };
-            if latest.is_mine || senders.rank(self.without_receiver(*id), None) < ALERT_KEEPERS {
+            if latest.is_mine || senders.rank(self.without_receiver(*id)) < ALERT_KEEPERS {
                 let is_seen = alert.seen_since.is_some();
                 alerts.push(SentAlert {
                     incident: id.0,

@@ -12,7 +12,7 @@ use canary_core::{
 use crate::assessment::Assessment;
 use crate::networks::contact::Contact;
 use crate::reported::silent_joiners::is_removed;
-use crate::wording::networks as wording;
+use crate::wording::networks::{self as wording, Sight};
 
 /// The most further networks of a bot.
 pub const NETWORKS_MAX: usize = 4;
@@ -71,16 +71,16 @@ impl Part {
         Self::in_row(member.row.as_ref()?, network)
     }
 
+    /// The part that this bot has published.
+    pub(crate) fn own(main: &Snapshot, network: &str) -> Option<Self> {
+        Self::in_row(main.own_row.as_ref()?, network)
+    }
+
     fn in_row(row: &Row, network: &str) -> Option<Self> {
         let (packed, _) = row.entry(Topic::Networks, Time::ZERO)?;
         let mut lines = std::str::from_utf8(packed).ok()?.lines().take(NETWORKS_MAX);
         Self::parse(lines.find(|line| line.split(' ').next() == Some(network))?)
     }
-}
-
-/// Whether a member of the main mesh takes part in a network.
-pub(crate) fn takes_part(member: &MemberView, network: &str) -> bool {
-    Part::of(member, network).is_some()
 }
 
 /// The nodes that run now and take part in a network. `own` is the snapshot of that network.
@@ -112,8 +112,7 @@ pub(crate) fn is_complete(network: &str, main: &Snapshot, own: &Snapshot) -> boo
 /// The dead nodes of a network that have left the main mesh, or run without that network now. A
 /// goodbye is no repair, so a node that has failed before it stays while its incident is open.
 pub fn gone(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<NodeName> {
-    let own_part = main.own_row.as_ref().and_then(|row| Part::in_row(row, network));
-    let has_incident = own_part.is_some_and(|part| part.has_incident);
+    let has_incident = Part::own(main, network).is_some_and(|part| part.has_incident);
     let is_gone = |dead: &&MemberView| match main.member(&dead.record.name) {
         None => true,
         Some(member) if member.status == Status::Left => {
@@ -124,7 +123,7 @@ pub fn gone(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<NodeName> {
                 && main.now.time.since(member.since) >= PUBLISHED_AFTER
                 && member.row.is_some()
                 && !member.row_is_of_before
-                && !takes_part(member, network)
+                && Part::of(member, network).is_none()
         }
     };
     // A bot that has not joined the main mesh knows nothing about it.
@@ -133,22 +132,28 @@ pub fn gone(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<NodeName> {
     dead.filter(is_gone).map(|node| node.record.name.clone()).collect()
 }
 
-/// Keeps the verdict from being green if another bot has an incident in a part of a network that
-/// this one does not see. `own` is the snapshot of that network, if this host has an address there.
+/// Lets the verdict name a bot that has an incident in a network, if this one cannot list it. `own`
+/// is the snapshot of that network, if this host has an address there.
 pub fn follow_others(
     network: &str,
     main: &Snapshot,
     own: Option<&Snapshot>,
     report: &mut Assessment,
 ) {
-    let is_unseen =
-        |member: &&MemberView| own.is_none_or(|own| own.member(&member.record.name).is_none());
+    let sight = match own {
+        None if report.is_green => Sight::NoAddress,
+        Some(_) if report.is_green => Sight::OtherPairs,
+        Some(own) if report.open.is_empty() && Contact::of(own).is_alone() => Sight::Alone,
+        _ => return,
+    };
+    let is_unseen = |member: &&MemberView| {
+        let seen = own.and_then(|own| own.member(&member.record.name));
+        seen.is_none_or(|seen| !seen.status.is_present())
+    };
     let reports =
         |member: &&MemberView| Part::of(member, network).is_some_and(|of| of.has_incident);
-    if report.is_green
-        && let Some(member) = main.present().filter(is_unseen).find(reports)
-    {
+    if let Some(member) = main.present().filter(is_unseen).find(reports) {
         report.is_green = false;
-        report.verdict = wording::reported_by(&member.record.name, network, own.is_some());
+        report.verdict = wording::reported_by(&member.record.name, network, sight);
     }
 }

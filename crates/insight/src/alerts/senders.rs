@@ -6,11 +6,13 @@ use std::time::Duration;
 use canary_core::{MemberView, NodeName, Record, SentAlert, SentAlerts, Snapshot, stable_hash};
 
 use crate::incident::Id;
-use crate::roll::takes_part;
+use crate::networks::contact::{Contact, Island};
+use crate::roll::Part;
 
 /// This bot, and the others that have the same receiver.
 pub(super) struct Senders<'a> {
     me: &'a Record,
+    /// Sorted by name.
     others: Vec<OtherSender<'a>>,
 }
 
@@ -62,13 +64,24 @@ impl<'a> Senders<'a> {
         self.sent().filter(|alert| alert.is_seen).map(|alert| Id(alert.incident)).collect()
     }
 
-    /// How many of the others come before this bot for one incident (rendezvous hashing). Only the
-    /// bots in a further `network` can see its incidents.
-    pub(super) fn rank(&self, incident: Id, network: Option<&str>) -> usize {
+    /// How many of the others come before this bot for one incident (rendezvous hashing).
+    pub(super) fn rank(&self, incident: Id) -> usize {
         let own = priority(&self.me.name, incident);
-        let others = self.others.iter().map(|other| other.member);
-        let before = others.filter(|other| priority(&other.record.name, incident) > own);
-        before.filter(|other| network.is_none_or(|network| takes_part(other, network))).count()
+        let names = self.others.iter().map(|other| &other.member.record.name);
+        names.filter(|name| priority(name, incident) > own).count()
+    }
+
+    /// The same for an incident of a further network. Only the bots that can see it count. Those that
+    /// are alone there come last, because they may not list it.
+    pub(super) fn rank_in(&self, network: &str, incident: Id, snapshot: &Snapshot) -> usize {
+        let contact = Part::own(snapshot, network).map_or(Contact::Unknown, |own| own.contact);
+        let own = (!contact.is_alone(), priority(&self.me.name, incident));
+        let sends = |name: &NodeName| {
+            self.others.binary_search_by(|other| other.member.record.name.cmp(name)).is_ok()
+        };
+        let island = Island::find(network, snapshot, contact);
+        let senders = island.others().filter(|(name, _)| sends(name));
+        senders.filter(|(name, its)| (!its.is_alone(), priority(name, incident)) > own).count()
     }
 }
 

@@ -51,13 +51,14 @@ impl Contact {
         Self::ALL.into_iter().find(|contact| contact.word() == word).unwrap_or(Self::Unknown)
     }
 
-    fn is_alone(self) -> bool {
+    pub(crate) fn is_alone(self) -> bool {
         matches!(self, Self::LostOnlyPeer | Self::LostAllPeers)
     }
 }
 
-/// This bot, which is alone in a network, and the running bots that required pairs lead to.
-pub(super) struct Island<'a> {
+/// This bot, and the running bots of a network that required pairs lead to. Only these can see the
+/// same incidents there.
+pub(crate) struct Island<'a> {
     /// This bot is the first.
     hosts: Vec<(&'a NodeName, Contact)>,
     /// Whether it has all running bots of the network.
@@ -65,9 +66,8 @@ pub(super) struct Island<'a> {
 }
 
 impl<'a> Island<'a> {
-    /// `None` unless this bot is alone.
-    pub(super) fn find(network: &str, main: &'a Snapshot, own: &Snapshot) -> Option<Self> {
-        let contact = Some(Contact::of(own)).filter(|contact| contact.is_alone())?;
+    /// `contact` is that of this bot.
+    pub(crate) fn find(network: &str, main: &'a Snapshot, contact: Contact) -> Self {
         let rules = main.rules();
         let host = |member: &'a MemberView| {
             let contact = Part::of(member, network)?.contact;
@@ -80,11 +80,16 @@ impl<'a> Island<'a> {
             pending.extend(outside.extract_if(.., |other| is_pair(rules, &host.role, &other.role)));
             hosts.push((host.name, host.contact));
         }
-        Some(Self { hosts, is_whole: outside.is_empty() })
+        Self { hosts, is_whole: outside.is_empty() }
+    }
+
+    /// The other hosts.
+    pub(crate) fn others(&self) -> impl Iterator<Item = (&'a NodeName, Contact)> {
+        self.hosts[1..].iter().copied()
     }
 
     pub(super) fn has_others_alone(&self) -> bool {
-        self.hosts[1..].iter().any(|(_, contact)| contact.is_alone())
+        self.others().any(|(_, contact)| contact.is_alone())
     }
 
     pub(super) fn has_connection(&self) -> bool {

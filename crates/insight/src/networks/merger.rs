@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Status, Wall, stable_hash};
 
-use super::contact::Island;
+use super::contact::{Contact, Island};
 use super::{Main, is_outage, translate};
 use crate::assessment::Assessment;
 use crate::finding::wall;
@@ -46,6 +46,8 @@ pub struct Merger {
     incidents: BTreeMap<Id, Followed>,
     /// For each network, its latest outage in which all hosts were alone.
     shared: BTreeMap<String, IncidentState>,
+    /// For each opening of an incident about a host that is up, a network on which it answers.
+    living: BTreeMap<(Id, Wall), String>,
     /// The events of all networks, with numbers of their own.
     events: VecDeque<IncidentEvent>,
     /// The number of the latest event of the main network.
@@ -87,10 +89,21 @@ impl Merger {
                 self.add_event(event.change, &event.incident, event.at);
             }
         }
+        // The end of an incident keeps what was known last.
+        let is_over = |one: &&Arc<IncidentState>| one.seems_over || !one.is_open();
+        let over: BTreeSet<_> =
+            main.incidents().filter(is_over).map(|one| (one.id, one.opened)).collect();
+        self.living.retain(|opening, _| over.contains(opening));
         let mut known = BTreeSet::new();
         for one in further.iter_mut() {
             known.extend(self.follow_network(one, Main { snapshot, report: main }));
-            add_living_hosts(main, one);
+            self.find_living(main, one);
+        }
+        for incident in main.open.iter_mut().chain(&mut main.closed) {
+            if let Some(network) = self.living.get(&(incident.id, incident.opened)) {
+                let text = &mut Arc::make_mut(incident).text;
+                wording::add_host_is_up(network, text, &mut main.verdict);
+            }
         }
         self.incidents.retain(|id, _| known.contains(id));
 
@@ -113,7 +126,8 @@ impl Merger {
     /// leave the fault to the bots that see more, or share one incident if there are none.
     fn follow_network(&mut self, further: &mut Assessed, main: Main<'_>) -> BTreeSet<Id> {
         let Assessed { name, snapshot, report } = further;
-        let island = Island::find(name, main.snapshot, snapshot);
+        let contact = Contact::of(snapshot);
+        let island = contact.is_alone().then(|| Island::find(name, main.snapshot, contact));
         let was_shared = self.shared.get(name).is_some_and(IncidentState::is_open);
         // While another bot restarts, it does not say that it is alone.
         let island = island.filter(|island| was_shared || island.has_others_alone());
@@ -183,6 +197,25 @@ impl Merger {
         (now.wall.since(closed) < SHARED_KEPT).then(|| former.clone())
     }
 
+    /// Notes the hosts that the main network has lost, and that have answered on a further one since.
+    fn find_living(&mut self, main: &Assessment, Assessed { name, snapshot, .. }: &Assessed) {
+        for incident in main.open.iter().filter(|incident| !incident.seems_over) {
+            let (Kind::NodeUnreachable, None, Culprit::Node(node)) =
+                (incident.kind, incident.subkind, &incident.culprit)
+            else {
+                continue;
+            };
+            let Some(alive) = snapshot.member(node).filter(|of| of.status == Status::Alive) else {
+                continue;
+            };
+            // A host that boots is back on its networks at slightly different times.
+            let since = incident.since.max(wall(alive.since, main.now));
+            if wall(alive.evidence_at, main.now).since(since) > OUTAGE_WAIT {
+                self.living.insert((incident.id, incident.opened), name.clone());
+            }
+        }
+    }
+
     fn follow(&mut self, incident: &IncidentState, network: &str, is_explained: bool, now: Now) {
         let followed = self.incidents.entry(incident.id).or_default();
         let may_show = followed.may_show(incident, is_explained, now.wall);
@@ -217,23 +250,6 @@ impl Merger {
             self.events.pop_front();
         }
         self.events.push_back(IncidentEvent { sequence, at, change, incident: incident.clone() });
-    }
-}
-
-/// Says that a host which the main network has lost is up, if it has answered on a further one since.
-fn add_living_hosts(main: &mut Assessment, Assessed { name, snapshot, .. }: &Assessed) {
-    for incident in &mut main.open {
-        let (Kind::NodeUnreachable, None, Culprit::Node(node)) =
-            (incident.kind, incident.subkind, &incident.culprit)
-        else {
-            continue;
-        };
-        let answered = snapshot.member(node).filter(|member| member.status == Status::Alive);
-        let answered = answered.map(|member| wall(member.evidence_at, main.now));
-        if answered.is_some_and(|at| at.since(incident.since) > OUTAGE_WAIT) && !incident.seems_over
-        {
-            wording::add_host_is_up(name, &mut Arc::make_mut(incident).text, &mut main.verdict);
-        }
     }
 }
 

@@ -89,8 +89,20 @@ fn unexplained(network: &str, coverage: &Coverage) -> String {
     }
 }
 
-pub(crate) fn reported_by(node: &NodeName, network: &str, has_address: bool) -> String {
-    let why = if has_address { "measures other pairs" } else { "has no address" };
+/// Why this bot does not list an incident of a network.
+#[derive(Clone, Copy)]
+pub(crate) enum Sight {
+    NoAddress,
+    OtherPairs,
+    Alone,
+}
+
+pub(crate) fn reported_by(node: &NodeName, network: &str, sight: Sight) -> String {
+    let why = match sight {
+        Sight::NoAddress => "has no address",
+        Sight::OtherPairs => "measures other pairs",
+        Sight::Alone => "reaches no node",
+    };
     format!("{node} reports an incident{}. This host {why} there; ask that bot.", on(network))
 }
 
