@@ -5,17 +5,18 @@ mod alone;
 mod certificates;
 pub(crate) mod clocks;
 mod dns_listings;
+mod join_targets;
 mod refused_hosts;
 pub(crate) mod silent_joiners;
 pub(crate) mod unheard;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use canary_core::{NodeName, Release, Row, Snapshot, Target, Wall};
 
 use self::clocks::Clocks;
 use crate::evidence::matrix::Matrix;
-use crate::facts::reported::{JoinProblem, Reported, UnansweredJoins};
+use crate::facts::reported::{Reported, UnansweredJoins};
 use crate::finding::{Finding, Key};
 use crate::incident::{Culprit, Kind, Subkind};
 use crate::limits::{REPORTED_LASTS_MIN, SETUP_LASTS_MIN, SKEW_LASTS_MIN, STUCK_LASTS_MIN};
@@ -28,7 +29,7 @@ pub(crate) fn findings(matrix: &Matrix, clocks: &Clocks, snapshot: &Snapshot) ->
     findings.extend(certificates::expiring(matrix, snapshot));
     findings.extend(name_conflict(snapshot));
     findings.extend(stuck.iter().map(|target| stuck_old_bot(target, snapshot)));
-    findings.extend(join_targets(&stuck, snapshot));
+    findings.extend(join_targets::findings(&stuck, snapshot));
     findings.extend(version_skew(snapshot));
     findings.extend(unresolved_names(snapshot));
     findings.extend(dns_listings::findings(snapshot));
@@ -102,25 +103,6 @@ fn stuck_old_bot(target: &Target, snapshot: &Snapshot) -> Finding {
         lasts_min: STUCK_LASTS_MIN,
         ..Finding::reported(Kind::OriginalStuck, culprit, problem)
     }
-}
-
-/// Targets that did not admit this bot at the latest attempt.
-fn join_targets(stuck: &BTreeSet<&Target>, snapshot: &Snapshot) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for (target, _) in snapshot.targets.iter().filter(|(_, has_admitted)| !has_admitted) {
-        // A member at that address is measured, so its failures are in the matrix.
-        let is_member = snapshot.members.iter().any(|member| member.record.target == *target);
-        let is_listed = snapshot.silent_addresses.iter().any(|silent| silent.address == *target);
-        if is_member || is_listed || stuck.contains(target) {
-            continue;
-        }
-        let known = JoinProblem::all(snapshot).find(|problem| problem.target == *target);
-        let problem = Reported::JoinTarget { why: known.map(|problem| problem.why) };
-        let culprit = Culprit::Target(target.to_string());
-        let finding = Finding::reported(Kind::TargetUnanswered, culprit, problem);
-        findings.push(Finding { lasts_min: SETUP_LASTS_MIN, ..finding });
-    }
-    findings
 }
 
 /// Hosts that cannot resolve names. Their bots continue with the last known addresses, so no pair

@@ -243,3 +243,31 @@ fn behind_proxies_an_expiring_certificate_is_blamed_on_the_host_that_presented_i
     assert_eq!(only(&report).kind, Kind::CertificateExpiring);
     assert_eq!(only(&report).culprit.to_string(), "host-0003");
 }
+
+#[test]
+fn a_join_target_that_falls_silent_with_a_node_is_no_incident_of_its_own() {
+    // The new state of the node, after how many seconds, and whether the target is reported.
+    for (status, after, is_reported) in [
+        (Status::Dead, 0, false),
+        (Status::Left, 0, false),
+        (Status::Alive, 0, true),
+        (Status::Dead, 100, true),
+    ] {
+        let (mut lab, mut insight) = (Lab::new(4, 0), Insight::new());
+        watch(&mut lab, &mut insight, 5);
+        let target: Target = "db.example.net:8081".parse().unwrap();
+        let join = JoinFailure { target, failure: Some(Failure::Timeout), since: lab.now().time };
+        let mut open = Vec::new();
+        for second in 0..200 {
+            if second == after {
+                (lab.status[3], lab.changed[3]) = (status, Some(lab.seconds));
+            }
+            let mut snapshot = lab.second();
+            snapshot.targets.push((join.target.clone(), false));
+            snapshot.join_failures.push(join.clone());
+            open = insight.observe(&snapshot).open;
+        }
+        let has_it = open.iter().any(|incident| incident.kind == Kind::TargetUnanswered);
+        assert_eq!(has_it, is_reported, "{status:?} after {after} s");
+    }
+}

@@ -1,0 +1,50 @@
+//! Join targets that do not admit a bot which has other ways into the mesh.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use canary_core::{Failure, MemberView, Snapshot, Status, Target};
+
+use crate::facts::reported::{JoinProblem, Reported};
+use crate::finding::Finding;
+use crate::incident::{Culprit, Kind};
+use crate::limits::SETUP_LASTS_MIN;
+
+/// A node is known to be lost within this time after its target has fallen silent.
+const LOST_WITHIN: Duration = Duration::from_secs(45);
+/// In the largest mesh, a bot calls a target within this time after the goodbye of its node.
+const CALLED_WITHIN: Duration = Duration::from_secs(600);
+
+/// Targets that did not admit this bot at the latest attempt.
+pub(super) fn findings(stuck: &BTreeSet<&Target>, snapshot: &Snapshot) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (target, _) in snapshot.targets.iter().filter(|(_, has_admitted)| !has_admitted) {
+        // A member at that address is measured, so its failures are in the matrix.
+        let is_member = snapshot.members.iter().any(|member| member.record.target == *target);
+        let is_listed = snapshot.silent_addresses.iter().any(|silent| silent.address == *target);
+        if is_member || is_listed || stuck.contains(target) || is_of_lost_node(target, snapshot) {
+            continue;
+        }
+        let known = JoinProblem::all(snapshot).find(|problem| problem.target == *target);
+        let problem = Reported::JoinTarget { why: known.map(|problem| problem.why) };
+        let culprit = Culprit::Target(target.to_string());
+        let finding = Finding::reported(Kind::TargetUnanswered, culprit, problem);
+        findings.push(Finding { lasts_min: SETUP_LASTS_MIN, ..finding });
+    }
+    findings
+}
+
+/// Whether a target has been silent only since a node was lost or has left. A target is usually
+/// a name, and a node is known by its address.
+fn is_of_lost_node(target: &Target, snapshot: &Snapshot) -> bool {
+    let join = snapshot.join_failures.iter().find(|join| join.target == *target);
+    let Some(join) = join.filter(|join| join.failure.is_some_and(Failure::is_silence)) else {
+        return false;
+    };
+    let lost_at = |member: &MemberView| match member.status {
+        Status::Left => Some(member.since).filter(|at| join.since.since(*at) <= CALLED_WITHIN),
+        Status::Dead => Some(member.since),
+        Status::Alive | Status::Suspect => member.pair.failing_since(),
+    };
+    snapshot.nodes().filter_map(lost_at).any(|at| at.since(join.since) <= LOST_WITHIN)
+}
