@@ -3,7 +3,6 @@
 //! Each is a mesh of its own, with the same diagnosis as the main network. [`roll`] says which nodes
 //! belong to it, and [`Merger`] adds its incidents to those of the main network.
 
-pub(crate) mod contact;
 mod merger;
 
 use std::collections::BTreeMap;

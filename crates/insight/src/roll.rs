@@ -1,6 +1,9 @@
 //! Which nodes belong to a further network. Each bot publishes its networks in its row of the main
 //! mesh, so a node is expected even if it has never been reached on a network.
 
+pub(crate) mod contact;
+pub(crate) mod island;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,8 +12,8 @@ use canary_core::{
     Time, Topic,
 };
 
+use self::contact::Contact;
 use crate::assessment::Assessment;
-use crate::networks::contact::Contact;
 use crate::reported::silent_joiners::is_removed;
 use crate::wording::networks::{self as wording, Sight};
 

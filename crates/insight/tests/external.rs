@@ -1,12 +1,12 @@
 //! Tests incidents about services outside the mesh.
 
 mod changes;
+mod devices;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::support::{Lab, name};
-use canary_core::ping_loss::{self, PingLoss};
 use canary_core::{
     CheckNote, CheckResult, CheckState, Failure, FailureDetail, HostChecks, JoinFailure, RowEntry,
     Secured, ServiceCheck, Wall, stable_hash,
@@ -218,98 +218,6 @@ fn what_follows_from_a_failure_opens_no_incident_of_its_own() {
     outside.watch(10, &checks, |_, _| WORKS);
     let report = outside.watch(40, &checks, |_, _| TIMEOUT);
     assert!(only(&report).summary.starts_with("the gateway 10.0.0.1"), "{}", report.verdict);
-}
-
-#[test]
-fn devices_that_fail_together_stay_one_incident_while_they_return_one_by_one() {
-    let checks = ["ping:10.0.0.51", "ping:10.0.0.52", "ping:10.0.0.53"];
-    let mut outside = Outside::new(3, 0);
-    outside.watch(10, &checks, |_, _| WORKS);
-    let id = only(&outside.watch(40, &checks, |_, _| TIMEOUT)).id;
-    for back in 1..checks.len() {
-        let state = |_, text: &str| if checks[..back].contains(&text) { WORKS } else { TIMEOUT };
-        let report = outside.watch(200, &checks, state);
-        assert_eq!(only(&report).id, id);
-        assert!(!only(&report).summary.contains("10.0.0.51"), "{}", report.verdict);
-    }
-}
-
-#[test]
-fn a_device_that_stays_dead_hides_no_later_fault_of_those_that_failed_with_it() {
-    const REFUSED: CheckState = CheckState::Failed(Failure::Refused);
-    let checks = ["ping:10.0.0.51", "ping:10.0.0.52", "ping:10.0.0.53"];
-    for later in [[TIMEOUT, TIMEOUT], [TIMEOUT, WORKS], [WORKS, TIMEOUT], [REFUSED, WORKS]] {
-        let mut outside = Outside::new(3, 0);
-        let mut watch = |seconds, states: [CheckState; 3]| {
-            let position = |text: &str| checks.iter().position(|check| *check == text).unwrap();
-            let report = outside.watch(seconds, &checks, |_, text| states[position(text)]);
-            BTreeSet::from_iter(report.open.iter().map(|incident| incident.id))
-        };
-        watch(10, [WORKS; 3]);
-        let first = watch(40, [TIMEOUT; 3]);
-        assert_eq!(watch(100, [WORKS, WORKS, TIMEOUT]), first);
-        let both = watch(40, [later[0], later[1], TIMEOUT]);
-        assert!(both.len() == 2 && both.is_superset(&first), "{later:?}: {both:?}");
-        assert_eq!(watch(100, [later[0], later[1], WORKS]), &both - &first, "{later:?}");
-    }
-}
-
-#[test]
-fn devices_behind_one_lossy_link_are_one_incident_and_hide_no_other_fault() {
-    const LOSSY: CheckState = CheckState::Failed(Failure::Other);
-    let checks = ["ping:10.0.0.51", "ping:10.0.0.52", "ping:10.0.0.53", "ping:10.0.0.54"];
-    let mut outside = Outside::new(3, 0);
-    let mut watch = |seconds, states: [CheckState; 4]| {
-        let position = |text: &str| checks.iter().position(|check| *check == text).unwrap();
-        let report = outside.watch(seconds, &checks, |_, text| states[position(text)]);
-        BTreeSet::from_iter(report.open.iter().map(|incident| incident.id))
-    };
-    watch(10, [WORKS; 4]);
-    watch(20, [WORKS, LOSSY, WORKS, WORKS]);
-    watch(20, [LOSSY, LOSSY, WORKS, WORKS]);
-    let first = watch(60, [LOSSY, LOSSY, LOSSY, WORKS]);
-    assert_eq!(first.len(), 1);
-    watch(100, [LOSSY, LOSSY, WORKS, WORKS]);
-    assert_eq!(watch(60, [LOSSY, LOSSY, LOSSY, WORKS]), first, "its loss is back");
-    watch(100, [LOSSY, LOSSY, LOSSY, WORKS]);
-    assert_eq!(watch(60, [LOSSY; 4]).len(), 2, "another device loses packets much later");
-}
-
-#[test]
-fn a_host_is_blamed_for_lost_pings_only_if_the_others_lose_far_fewer() {
-    const LOSSY: CheckState = CheckState::Failed(Failure::Other);
-    let checks = ["ping:10.0.0.51"];
-    let check: ServiceCheck = checks[0].parse().unwrap();
-    for (lost_by_others, is_blamed) in [(2, true), (15, false)] {
-        let mut outside = Outside::new(3, 0);
-        outside.watch(10, &checks, |_, _| WORKS);
-        for (host, lost) in [22, lost_by_others, lost_by_others].into_iter().enumerate() {
-            let losses = [(&check, PingLoss { lost, sent: 100 })].into_iter();
-            outside.lab.entries.insert(host, ping_loss::entry(losses).unwrap());
-        }
-        let report = outside.watch(90, &checks, |host, _| if host == 0 { LOSSY } else { WORKS });
-        assert_eq!(
-            only(&report).culprit == Culprit::Node(name(0)),
-            is_blamed,
-            "{}",
-            report.verdict
-        );
-    }
-}
-
-#[test]
-fn a_restart_does_not_join_the_incidents_of_devices_that_failed_apart() {
-    let checks = ["ping:10.0.0.51", "ping:10.0.0.52"];
-    let mut outside = Outside::new(3, 0);
-    outside.watch(10, &checks, |_, _| WORKS);
-    outside.watch(60, &checks, |_, text| if text == checks[1] { TIMEOUT } else { WORKS });
-    let before = outside.watch(60, &checks, |_, _| TIMEOUT);
-    assert_eq!(before.open.len(), 2);
-
-    let mut outside = Outside::new(3, 0);
-    let open = before.open.iter().map(|incident| (incident.id, incident.since));
-    outside.insight.resume(open.collect(), outside.lab.second().now);
-    assert_eq!(outside.watch(40, &checks, |_, _| TIMEOUT).open.len(), 2);
 }
 
 #[test]

@@ -6,8 +6,9 @@ use std::time::Duration;
 use canary_core::{MemberView, NodeName, Record, SentAlert, SentAlerts, Snapshot, stable_hash};
 
 use crate::incident::Id;
-use crate::networks::contact::{Contact, Island};
 use crate::roll::Part;
+use crate::roll::contact::Contact;
+use crate::roll::island::Island;
 
 /// This bot, and the others that have the same receiver.
 pub(super) struct Senders<'a> {

@@ -251,7 +251,7 @@ impl Play {
     /// The bots in the order in which they send the alert.
     fn order(&self) -> Vec<usize> {
         let mut order: Vec<_> = (0..self.bots.len()).collect();
-        order.sort_by_key(|bot| Senders::read(&self.snapshot(*bot), 1).rank(FAULT, None));
+        order.sort_by_key(|bot| Senders::read(&self.snapshot(*bot), 1).rank(FAULT));
         order
     }
 

@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Status, Wall, stable_hash};
 
-use super::contact::{Contact, Island};
 use super::{Main, is_outage, translate};
 use crate::assessment::Assessment;
 use crate::finding::wall;
@@ -19,6 +18,8 @@ use crate::incident::{
     Change, Confidence, Course, Culprit, Group, Id, IncidentEvent, IncidentState, Kind, Pairs,
 };
 use crate::limits::EVENTS_MAX;
+use crate::roll::contact::Contact;
+use crate::roll::island::Island;
 use crate::wording::networks as wording;
 use crate::wording::silences::add_to_incident;
 use crate::wording::verdict::worst_of;
