@@ -5,7 +5,7 @@ mod alone;
 mod certificates;
 pub(crate) mod clocks;
 mod dns_listings;
-mod join_targets;
+pub(crate) mod join_targets;
 mod refused_hosts;
 pub(crate) mod silent_joiners;
 pub(crate) mod unheard;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::reach::RuleKind;
-use canary_core::{NodeName, Snapshot, Status, Target, Unmeasured};
+use canary_core::{NodeName, Snapshot, Status, Unmeasured};
 
 pub(crate) use self::tally::PairTally;
 use crate::cluster::Clusters;
@@ -15,6 +15,7 @@ use crate::facts::reported::JoinProblem;
 use crate::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
 use crate::incident::{Culprit, IncidentState, Kind};
 use crate::reach::ReachState;
+use crate::reported::join_targets::is_member;
 
 /// For this long the green verdict names a node that left.
 const LEFT_NAMED_FOR: Duration = Duration::from_secs(3600);
@@ -156,10 +157,6 @@ fn members_problem(tally: &PairTally, clusters: &Clusters, snapshot: &Snapshot) 
         }
     }
     None
-}
-
-fn is_member(target: &Target, snapshot: &Snapshot) -> bool {
-    snapshot.members.iter().any(|member| member.record.target == *target)
 }
 
 fn why_no_peer(snapshot: &Snapshot) -> WhyNoPeer {

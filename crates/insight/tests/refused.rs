@@ -257,7 +257,7 @@ fn a_join_target_that_falls_silent_with_a_node_is_no_incident_of_its_own() {
         watch(&mut lab, &mut insight, 5);
         let target: Target = "db.example.net:8081".parse().unwrap();
         let join = JoinFailure { target, failure: Some(Failure::Timeout), since: lab.now().time };
-        let mut open = Vec::new();
+        let mut report = watch(&mut lab, &mut insight, 1);
         for second in 0..200 {
             if second == after {
                 (lab.status[3], lab.changed[3]) = (status, Some(lab.seconds));
@@ -265,9 +265,10 @@ fn a_join_target_that_falls_silent_with_a_node_is_no_incident_of_its_own() {
             let mut snapshot = lab.second();
             snapshot.targets.push((join.target.clone(), false));
             snapshot.join_failures.push(join.clone());
-            open = insight.observe(&snapshot).open;
+            report = insight.observe(&snapshot);
         }
-        let has_it = open.iter().any(|incident| incident.kind == Kind::TargetUnanswered);
+        assert_eq!(report.is_green, status == Status::Left, "{}", report.verdict);
+        let has_it = report.open.iter().any(|incident| incident.kind == Kind::TargetUnanswered);
         assert_eq!(has_it, is_reported, "{status:?} after {after} s");
     }
 }

@@ -19,10 +19,8 @@ const CALLED_WITHIN: Duration = Duration::from_secs(600);
 pub(super) fn findings(stuck: &BTreeSet<&Target>, snapshot: &Snapshot) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (target, _) in snapshot.targets.iter().filter(|(_, has_admitted)| !has_admitted) {
-        // A member at that address is measured, so its failures are in the matrix.
-        let is_member = snapshot.members.iter().any(|member| member.record.target == *target);
         let is_listed = snapshot.silent_addresses.iter().any(|silent| silent.address == *target);
-        if is_member || is_listed || stuck.contains(target) || is_of_lost_node(target, snapshot) {
+        if is_member(target, snapshot) || is_listed || stuck.contains(target) {
             continue;
         }
         let known = JoinProblem::all(snapshot).find(|problem| problem.target == *target);
@@ -32,6 +30,12 @@ pub(super) fn findings(stuck: &BTreeSet<&Target>, snapshot: &Snapshot) -> Vec<Fi
         findings.push(Finding { lasts_min: SETUP_LASTS_MIN, ..finding });
     }
     findings
+}
+
+/// Whether a target is a member of the mesh. That one is measured, so its failures are in the matrix.
+pub(crate) fn is_member(target: &Target, snapshot: &Snapshot) -> bool {
+    snapshot.members.iter().any(|member| member.record.target == *target)
+        || is_of_lost_node(target, snapshot)
 }
 
 /// Whether a target has been silent only since a node was lost or has left. A target is usually
