@@ -216,7 +216,7 @@ impl Sender<'_> {
     /// Call this when no message waits any more. If the receiver itself was down, another bot has
     /// shown that it is back.
     fn forget_outage(&self) {
-        if let Some(DeliveryFailure::Refused(429 | 500..)) = self.failure() {
+        if self.failure().is_some_and(is_outage) {
             self.set_failure(None);
         }
     }
@@ -292,7 +292,8 @@ impl Sender<'_> {
         report: &Assessment,
         snapshot: &Snapshot,
     ) {
-        let mut has_changed = stored.set_failure(self.failure());
+        let lasting = self.failure().filter(|failure| !is_outage(*failure));
+        let mut has_changed = stored.set_failure(lasting);
         if let Some(alerts) = alerts {
             has_changed |= stored.update(alerts, &report.open, self.share);
         }
@@ -400,6 +401,11 @@ impl Sender<'_> {
             );
         }
     }
+}
+
+/// Whether the receiver itself was down, so that the next attempt of any bot may work.
+fn is_outage(failure: DeliveryFailure) -> bool {
+    matches!(failure, DeliveryFailure::Refused(429 | 500..))
 }
 
 fn failure_of(problem: &PostError) -> DeliveryFailure {

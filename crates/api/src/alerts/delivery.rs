@@ -118,7 +118,7 @@ fn reports_error(body: &[u8]) -> bool {
     fields.iter().any(|(name, value)| match name.as_str() {
         "ok" | "success" => *value == false,
         "errcode" => value.as_i64().is_some_and(|code| code != 0),
-        "code" => value.as_i64().is_some_and(|code| code >= 400),
+        "code" => value.as_i64().is_some_and(|code| (400..600).contains(&code)),
         "error" | "errors" => has_content(value),
         "status" | "result" => ["error", "fail", "failed", "failure"].iter().any(|of| value == of),
         _ => false,

@@ -322,7 +322,8 @@ async fn an_error_in_the_body_of_an_answer_refuses_the_message() {
         (r#"{"error":{"code":401}}"#, false),
         (r#"{"errors":["bad key"]}"#, false),
         (r#"{"status":"failed"}"#, false),
-        (r#"{"code":19001,"msg":"token invalid"}"#, false),
+        (r#"{"code":403,"msg":"token invalid"}"#, false),
+        (r#"{"code":1000,"msg":"ok"}"#, true),
         (r#"{"errcode":310000,"errmsg":"keywords not in content"}"#, false),
         ("Webhook message delivery failed with error: 413", false),
     ] {

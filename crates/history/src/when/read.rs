@@ -217,8 +217,9 @@ impl Written {
 /// Reads a time, or a range of two.
 pub(super) fn read(text: &str) -> Option<(Written, Option<Written>)> {
     typed(text).or_else(|| {
-        // The other forms of ISO 8601 and RFC 9557
-        let day = Day::Unix(text.trim().parse::<Timestamp>().ok()?.as_millisecond());
+        // The other forms of ISO 8601 and RFC 9557. With a space, `0900-1000` may be a range.
+        let exact = Some(text.trim()).filter(|text| !text.contains(' '))?;
+        let day = Day::Unix(exact.parse::<Timestamp>().ok()?.as_millisecond());
         Some((Written { day, ..Written::default() }, None))
     })
 }
@@ -512,12 +513,13 @@ fn offset(text: &str) -> Option<i64> {
 
 /// A duration such as `2h`, `1h30m`, `1h30`, `1.5h`, `90 min`, `an hour` or `pt2h`.
 pub(super) fn duration(text: &str) -> Option<i64> {
-    let words = text.strip_prefix("pt").unwrap_or(text).split_whitespace();
-    let mut text: String =
-        words.map(|word| if matches!(word, "a" | "an") { "1" } else { word }).collect();
-    if text.rsplit_once('h').is_some_and(|(_, minutes)| part(minutes, 59).is_some()) {
-        text.push('m');
-    }
+    let text = text.trim().trim_start_matches("pt");
+    let text = match (text.split_once(' '), text.split_once('h')) {
+        (Some(("a" | "an", unit)), _) => format!("1{unit}"),
+        (_, Some((_, minutes))) if part(minutes, 59).is_some() => format!("{text}m"),
+        _ => text.to_owned(),
+    };
+    let text: String = text.split_whitespace().collect();
     let (mut rest, mut sum) = (text.as_str(), 0_i64);
     while !rest.is_empty() {
         let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').filter(|len| *len > 0)?;
