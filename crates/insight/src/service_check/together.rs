@@ -92,13 +92,16 @@ impl Groups {
         self.impaired.retain(|check| self.leaders.contains_key(check));
     }
 
-    /// Makes a leader of a check, with a key that no other check has.
+    /// Makes a leader of a check. All checks of a host have one key, so its key must not be one that
+    /// only other hosts still have.
     fn new_leader(&self, check: &ServiceCheck) -> Leader {
-        let mut leader = Leader { check: check.clone(), outage: 0 };
-        while self.leaders.values().any(|held| *held == leader) {
-            leader.outage += 1;
-        }
-        leader
+        let is_taken = |outage: usize| {
+            let has_it = |held: &Leader| held.outage == outage && held.check.host() == check.host();
+            let mut holders = self.leaders.iter().filter(|(_, held)| has_it(held)).peekable();
+            holders.peek().is_some() && holders.all(|(holder, _)| holder.host() != check.host())
+        };
+        let outage = (0..).take_while(|outage| is_taken(*outage)).count();
+        Leader { check: check.clone(), outage }
     }
 }
 

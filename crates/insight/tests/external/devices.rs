@@ -50,6 +50,17 @@ fn a_device_that_stays_dead_hides_no_later_fault_of_those_that_failed_with_it() 
 }
 
 #[test]
+fn a_device_that_stays_dead_hides_no_fault_of_a_service_on_one_that_failed_with_it() {
+    let checks = ["ping:10.0.0.51", "ping:10.0.0.52", "tcp:10.0.0.51:22"];
+    let mut outside = Outside::new(3, 0);
+    let mut watch = |seconds, states| open_after(&mut outside, seconds, checks, states);
+    watch(10, [WORKS; 3]);
+    watch(40, [TIMEOUT; 3]);
+    assert_eq!(watch(100, [WORKS, TIMEOUT, WORKS]).len(), 1);
+    assert_eq!(watch(40, [WORKS, TIMEOUT, CheckState::Failed(Failure::Refused)]).len(), 2);
+}
+
+#[test]
 fn devices_behind_one_lossy_link_are_one_incident_and_hide_no_other_fault() {
     let checks = ["ping:10.0.0.51", "ping:10.0.0.52", "ping:10.0.0.53", "ping:10.0.0.54"];
     let mut outside = Outside::new(3, 0);
