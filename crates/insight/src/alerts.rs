@@ -261,15 +261,16 @@ impl AlertScheduler {
             missing = None;
         }
         let severity_before = alert.lower_severity(severity, now).filter(|_| incident.is_open());
-        // The bot that opened an alert raises it at once. The others follow in their turns. So
-        // it is for the end in a further network, where other bots may never have listed it.
-        let ends_in_network = incident.network.is_some() && missing == Some(MessageKind::Ended);
-        let turns = if severity_before.is_some() || ends_in_network {
-            if alert.is_mine() { 0 } else { role.rank + 1 }
-        } else if missing == Some(MessageKind::Repeated) {
-            0
-        } else {
-            role.rank
+        // The bot that opened an alert raises it at once. The others follow in their turns.
+        let turns = match (severity_before, missing) {
+            (Some(_), _) if alert.is_mine() => 0,
+            (Some(_), _) => role.rank + 1,
+            (None, Some(MessageKind::Repeated)) => 0,
+            // It also ends one of a further network, which other bots may never have listed.
+            (None, Some(MessageKind::Ended)) if incident.network.is_some() => {
+                if alert.is_mine() && !alert.is_adopted { 0 } else { role.rank + 1 }
+            }
+            (None, _) => role.rank,
         };
         let kind = missing.or(severity_before.map(|_| MessageKind::Opened));
 

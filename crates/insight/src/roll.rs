@@ -115,11 +115,15 @@ pub(crate) fn is_complete(network: &str, main: &Snapshot, own: &Snapshot) -> boo
 /// The dead nodes of a network that have left the main mesh, or run without that network now. A
 /// goodbye is no repair, so a node that has failed before it stays while its incident is open.
 pub fn gone(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<NodeName> {
-    let has_incident = Part::own(main, network).is_some_and(|part| part.has_incident);
+    let has_incident = || {
+        let parts = main.present().filter_map(|member| Part::of(member, network));
+        parts.chain(Part::own(main, network)).any(|part| part.has_incident)
+    };
     let is_gone = |dead: &&MemberView| match main.member(&dead.record.name) {
-        None => true,
+        // It may have left before this bot started.
+        None => !has_incident(),
         Some(member) if member.status == Status::Left => {
-            !has_incident || member.since < dead.since || is_removed(member, main)
+            member.since < dead.since || is_removed(member, main) || !has_incident()
         }
         Some(member) => {
             member.status == Status::Alive

@@ -69,6 +69,8 @@ pub(super) struct AlertState {
     pub(super) is_owed: bool,
     /// Whether the alert may come from a file, and this bot has not seen its incident.
     may_be_outdated: bool,
+    /// Whether the latest message only counts as that of this bot. Several bots may adopt it.
+    pub(super) is_adopted: bool,
 }
 
 /// The position of this bot among those that could send a message about one incident.
@@ -220,7 +222,9 @@ impl AlertState {
         }
         if let Some(latest) = self.latest.as_mut().filter(|latest| latest.is_open) {
             let is_alone = now.since(latest.at.max(self.seen_by_others_at)) >= ALERT_REPLACED;
-            latest.is_mine |= is_alone && self.seen_since.is_some();
+            if !latest.is_mine && is_alone && self.seen_since.is_some() {
+                (latest.is_mine, self.is_adopted) = (true, true);
+            }
         }
     }
 

@@ -27,6 +27,8 @@ use crate::wording::verdict::worst_of;
 /// How long the main network may take to show the same outage, and any other problem.
 const OUTAGE_WAIT: Duration = Duration::from_secs(6);
 const OTHER_WAIT: Duration = Duration::from_secs(30);
+/// How long the bots that see more may take to list the fault of those that are alone.
+const OTHERS_WAIT: Duration = Duration::from_secs(60);
 /// How long an outage in which each host was alone is listed after its end.
 const SHARED_KEPT: Duration = Duration::from_secs(24 * 3600);
 
@@ -151,7 +153,12 @@ impl Merger {
         // A closed incident that came back is listed twice.
         for incident in report.incidents().filter(|incident| known.insert(incident.id)) {
             let id = translate(incident.id, name);
-            let is_explained = island.is_some() || main.explains(incident, id);
+            // A bot that is only called does not miss a caller that it has never heard.
+            let is_left_to_others = island.as_ref().is_some_and(|island| {
+                let is_recent = report.now.wall.since(incident.opened) < OTHERS_WAIT;
+                !island.has_connection() || island.is_reported || is_recent
+            });
+            let is_explained = is_left_to_others || main.explains(incident, id);
             self.follow(incident, name, is_explained, report.now);
         }
         known
@@ -165,18 +172,26 @@ impl Merger {
         own: &IncidentState,
         now: Now,
     ) -> IncidentState {
-        let hosts = island.names();
-        let mut text = wording::all_alone(network, hosts.len(), island.hub());
+        let former = self.shared.get(network).filter(|former| former.is_open());
+        // Hosts that stop during the outage still belong to it.
+        let earlier = former.iter().flat_map(|former| &former.pairs.sources);
+        let hosts: BTreeSet<_> = island.names().chain(earlier).cloned().collect();
+        let hosts = Vec::from_iter(hosts);
+        let hub = match former.map(|former| &former.culprit) {
+            Some(Culprit::Node(hub)) => Some(hub),
+            Some(_) => None,
+            None => island.hub(),
+        };
+        let mut text = wording::all_alone(network, hosts.len(), hub);
         own.silence.iter().for_each(|silence| add_to_incident(silence, &mut text));
         let all = Group { label: None, is_rest: true, nodes: hosts.clone() };
-        let (kind, culprit) = match island.hub() {
+        let (kind, culprit) = match hub {
             Some(hub) => (Kind::NodeUnreachable, Culprit::Node(hub.clone())),
             None => {
                 (Kind::Partition, Culprit::Groups { from: all.clone(), to: all, both_ways: true })
             }
         };
         let id = island.first_of_several().map_or(0, |first| stable_hash(first.as_str().bytes()));
-        let former = self.shared.get(network).filter(|former| former.is_open());
         let shared = IncidentState {
             id: former.map_or(translate(Id(id), network), |former| former.id),
             kind,

@@ -13,6 +13,8 @@ pub(crate) struct Island<'a> {
     hosts: Vec<(&'a NodeName, Contact)>,
     /// Whether it has all running bots of the network.
     is_whole: bool,
+    /// Whether a bot that still has a peer lists an incident.
+    pub(crate) is_reported: bool,
 }
 
 impl<'a> Island<'a> {
@@ -20,17 +22,20 @@ impl<'a> Island<'a> {
     pub(crate) fn find(network: &str, main: &'a Snapshot, contact: Contact) -> Self {
         let rules = main.rules();
         let host = |member: &'a MemberView| {
-            let contact = Part::of(member, network)?.contact;
-            Some(Host { name: &member.record.name, contact, role: rules.role(&member.record) })
+            let Part { contact, has_incident, .. } = Part::of(member, network)?;
+            let role = rules.role(&member.record);
+            Some(Host { name: &member.record.name, contact, has_incident, role })
         };
         let mut outside: Vec<_> = main.present().filter_map(host).collect();
-        let mut pending = vec![Host { name: &main.me.name, contact, role: rules.role(&main.me) }];
-        let mut hosts = Vec::new();
+        let role = rules.role(&main.me);
+        let mut pending = vec![Host { name: &main.me.name, contact, has_incident: false, role }];
+        let (mut hosts, mut is_reported) = (Vec::new(), false);
         while let Some(host) = pending.pop() {
             pending.extend(outside.extract_if(.., |other| is_pair(rules, &host.role, &other.role)));
             hosts.push((host.name, host.contact));
+            is_reported |= host.has_incident && host.contact == Contact::Connected;
         }
-        Self { hosts, is_whole: outside.is_empty() }
+        Self { hosts, is_whole: outside.is_empty(), is_reported }
     }
 
     /// The other hosts.
@@ -46,16 +51,13 @@ impl<'a> Island<'a> {
         self.with(Contact::Connected).next().is_some()
     }
 
-    /// Its hosts, sorted.
-    pub(crate) fn names(&self) -> Vec<NodeName> {
-        let mut names: Vec<_> = self.hosts.iter().map(|(name, _)| (*name).clone()).collect();
-        names.sort_unstable();
-        names
+    pub(crate) fn names(&self) -> impl Iterator<Item = &'a NodeName> {
+        self.hosts.iter().map(|(name, _)| *name)
     }
 
     /// The name that tells it from the other islands of its network, if there are any.
     pub(crate) fn first_of_several(&self) -> Option<&NodeName> {
-        self.hosts.iter().map(|(name, _)| *name).min().filter(|_| !self.is_whole)
+        self.names().min().filter(|_| !self.is_whole)
     }
 
     /// The host that is the only peer of several others.
@@ -74,5 +76,6 @@ impl<'a> Island<'a> {
 struct Host<'a> {
     name: &'a NodeName,
     contact: Contact,
+    has_incident: bool,
     role: Role,
 }
