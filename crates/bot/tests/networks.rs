@@ -156,6 +156,22 @@ fn with_rules_each_part_of_a_network_that_dies_is_one_incident_that_outlasts_a_r
 }
 
 #[test]
+fn callers_that_have_never_reached_their_hub_on_a_network_report_that_themselves() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(4) else { return };
+    (1..=4).for_each(|number| set_address(&lab, number, "add", "198.19.5."));
+    for host in &lab.hosts[2..] {
+        assert!(inside(host, "iptables -A OUTPUT -d 198.19.5.0/24 -j DROP"));
+    }
+    let flags = ["--network", STORAGE, "--reach", "*->host-1"];
+    let bots: Vec<_> = (1..=4).map(|number| start(&lab, number, &flags)).collect();
+    let knows = || bots[0].verdict().to_string().contains("reports an incident on the network");
+    eventually!(patience(LIMIT * 2), knows, "{}", bots[0].verdict());
+    wait_for_incident(&bots[2..], "host-3, host-4 reach no other node on the network storage");
+    assert_eq!(bots[2].incidents()[0]["id"], bots[3].incidents()[0]["id"]);
+}
+
+#[test]
 fn a_host_that_dies_on_all_networks_is_one_incident_and_one_alert() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };

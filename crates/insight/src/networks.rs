@@ -4,6 +4,7 @@
 //! belong to it, and [`Merger`] adds its incidents to those of the main network.
 
 mod merger;
+mod shared;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

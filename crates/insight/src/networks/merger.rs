@@ -9,28 +9,20 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Now, Snapshot, Status, Wall, stable_hash};
+use canary_core::{Now, Snapshot, Status, Wall};
 
-use super::{Main, is_outage, translate};
+use super::shared::SharedOutage;
+use super::{Main, translate};
 use crate::assessment::Assessment;
 use crate::finding::wall;
-use crate::incident::{
-    Change, Confidence, Course, Culprit, Group, Id, IncidentEvent, IncidentState, Kind, Pairs,
-};
+use crate::incident::{Change, Course, Culprit, Id, IncidentEvent, IncidentState, Kind};
 use crate::limits::EVENTS_MAX;
-use crate::roll::contact::Contact;
-use crate::roll::island::Island;
 use crate::wording::networks as wording;
-use crate::wording::silences::add_to_incident;
 use crate::wording::verdict::worst_of;
 
 /// How long the main network may take to show the same outage, and any other problem.
 const OUTAGE_WAIT: Duration = Duration::from_secs(6);
 const OTHER_WAIT: Duration = Duration::from_secs(30);
-/// How long the bots that see more may take to list the fault of those that are alone.
-const OTHERS_WAIT: Duration = Duration::from_secs(60);
-/// How long an outage in which each host was alone is listed after its end.
-const SHARED_KEPT: Duration = Duration::from_secs(24 * 3600);
 
 /// The state and the problems of one further network.
 #[derive(Debug)]
@@ -47,8 +39,8 @@ pub struct Assessed {
 #[derive(Debug, Default)]
 pub struct Merger {
     incidents: BTreeMap<Id, Followed>,
-    /// For each network, its latest outage in which all hosts were alone.
-    shared: BTreeMap<String, IncidentState>,
+    /// For each network, the outage of the bots that are alone in it.
+    shared: BTreeMap<String, SharedOutage>,
     /// For each opening of an incident about a host that is up, a network on which it answers.
     living: BTreeMap<(Id, Wall), String>,
     /// The events of all networks, with numbers of their own.
@@ -124,23 +116,11 @@ impl Merger {
     }
 
     /// Returns the ids of all incidents of a network.
-    ///
-    /// A bot that is alone blames its own host. If several are, each would send an alert. So they
-    /// leave the fault to the bots that see more, or share one incident if there are none.
     fn follow_network(&mut self, further: &mut Assessed, main: Main<'_>) -> BTreeSet<Id> {
         let Assessed { name, snapshot, report } = further;
-        let contact = Contact::of(snapshot);
-        let island = contact.is_alone().then(|| Island::find(name, main.snapshot, contact));
-        let was_shared = self.shared.get(name).is_some_and(IncidentState::is_open);
-        // While another bot restarts, it does not say that it is alone.
-        let island = island.filter(|island| was_shared || island.has_others_alone());
-        let own = report.open.iter().find(|own| is_outage(own));
-        let shared = match (&island, own) {
-            (Some(island), Some(own)) if !island.has_connection() => {
-                Some(self.continue_shared(name, island, own, report.now))
-            }
-            _ => self.end_shared(name, report.now),
-        };
+        let outage = self.shared.entry(name.clone()).or_default();
+        let shared = outage.update(name, main.snapshot, snapshot, report).cloned();
+        let hides_own = outage.hides_own;
         let mut known = BTreeSet::new();
         if let Some(shared) = shared {
             if shared.is_open() {
@@ -152,65 +132,10 @@ impl Merger {
         }
         // A closed incident that came back is listed twice.
         for incident in report.incidents().filter(|incident| known.insert(incident.id)) {
-            let id = translate(incident.id, name);
-            // A bot that is only called does not miss a caller that it has never heard.
-            let is_left_to_others = island.as_ref().is_some_and(|island| {
-                let is_recent = report.now.wall.since(incident.opened) < OTHERS_WAIT;
-                !island.has_connection() || island.is_reported || is_recent
-            });
-            let is_explained = is_left_to_others || main.explains(incident, id);
+            let is_explained = hides_own || main.explains(incident, translate(incident.id, name));
             self.follow(incident, name, is_explained, report.now);
         }
         known
-    }
-
-    /// The outage in which all hosts of an island are alone. `own` is how this bot sees it.
-    fn continue_shared(
-        &mut self,
-        network: &str,
-        island: &Island<'_>,
-        own: &IncidentState,
-        now: Now,
-    ) -> IncidentState {
-        let former = self.shared.get(network).filter(|former| former.is_open());
-        // Hosts that stop during the outage still belong to it.
-        let earlier = former.iter().flat_map(|former| &former.pairs.sources);
-        let hosts: BTreeSet<_> = island.names().chain(earlier).cloned().collect();
-        let hosts = Vec::from_iter(hosts);
-        let hub = match former.map(|former| &former.culprit) {
-            Some(Culprit::Node(hub)) => Some(hub),
-            Some(_) => None,
-            None => island.hub(),
-        };
-        let mut text = wording::all_alone(network, hosts.len(), hub);
-        own.silence.iter().for_each(|silence| add_to_incident(silence, &mut text));
-        let all = Group { label: None, is_rest: true, nodes: hosts.clone() };
-        let (kind, culprit) = match hub {
-            Some(hub) => (Kind::NodeUnreachable, Culprit::Node(hub.clone())),
-            None => {
-                (Kind::Partition, Culprit::Groups { from: all.clone(), to: all, both_ways: true })
-            }
-        };
-        let id = island.first_of_several().map_or(0, |first| stable_hash(first.as_str().bytes()));
-        let shared = IncidentState {
-            id: former.map_or(translate(Id(id), network), |former| former.id),
-            kind,
-            confidence: Confidence::High,
-            culprit,
-            opened: former.map_or(now.wall, |former| former.opened),
-            pairs: Pairs { sources: hosts.clone(), targets: hosts, ..own.pairs.clone() },
-            text,
-            ..own.clone()
-        };
-        self.shared.insert(network.to_owned(), shared.clone());
-        shared
-    }
-
-    /// Closes the latest outage in which all hosts were alone, and returns it while it is kept.
-    fn end_shared(&mut self, network: &str, now: Now) -> Option<IncidentState> {
-        let former = self.shared.get_mut(network)?;
-        let closed = *former.closed.get_or_insert(now.wall);
-        (now.wall.since(closed) < SHARED_KEPT).then(|| former.clone())
     }
 
     /// Notes the hosts that the main network has lost, and that have answered on a further one since.
@@ -286,7 +211,7 @@ fn add_open(main: &mut Assessment, further: Vec<Arc<IncidentState>>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::incident::{IncidentText, Severity};
+    use crate::incident::{Confidence, IncidentText, Pairs, Severity};
 
     fn at(second: u64) -> Wall {
         Wall::from_unix_millis(1_000_000 + 1_000 * second)

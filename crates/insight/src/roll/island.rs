@@ -51,13 +51,14 @@ impl<'a> Island<'a> {
         self.with(Contact::Connected).next().is_some()
     }
 
-    pub(crate) fn names(&self) -> impl Iterator<Item = &'a NodeName> {
-        self.hosts.iter().map(|(name, _)| *name)
+    /// The hosts that are alone.
+    pub(crate) fn alone(&self) -> impl Iterator<Item = &NodeName> {
+        self.with(Contact::LostOnlyPeer).chain(self.with(Contact::LostAllPeers))
     }
 
     /// The name that tells it from the other islands of its network, if there are any.
     pub(crate) fn first_of_several(&self) -> Option<&NodeName> {
-        self.names().min().filter(|_| !self.is_whole)
+        self.hosts.iter().map(|(name, _)| *name).min().filter(|_| !self.is_whole)
     }
 
     /// The host that is the only peer of several others.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use canary_core::NodeName;
 
 use super::headline::{Headline, Tense, on_network as on};
-use super::phrase::{count, inflect};
+use super::phrase::{count, inflect, list};
 use super::verdict::worst_of;
 use crate::facts::coverage::Coverage;
 use crate::incident::{Culprit, IncidentState, IncidentText, Kind};
@@ -106,22 +106,31 @@ pub(crate) fn reported_by(node: &NodeName, network: &str, sight: Sight) -> Strin
     format!("{node} reports an incident{}. This host {why} there; ask that bot.", on(network))
 }
 
-/// The text of an outage in which each host is alone. All its pairs may include one `hub`.
-pub(crate) fn all_alone(network: &str, hosts: usize, hub: Option<&NodeName>) -> IncidentText {
-    let (problem, advice) = match hub {
-        Some(hub) => (
-            format!("{hub} is unreachable"),
-            "its main network works; look at its link, and at the switch and the VLAN",
-        ),
-        None => (
-            format!("None of {hosts} hosts reaches another"),
-            "the main network works; look at the links, the switch and the VLAN between them",
-        ),
-    };
+/// The text of an outage in which each host is alone.
+pub(crate) fn all_alone(network: &str, hosts: usize) -> IncidentText {
+    let advice = "the main network works; look at the links, the switch and the VLAN between them";
+    alone(&format!("None of {hosts} hosts reaches another{}", on(network)), advice, hosts)
+}
+
+/// The same if all pairs include one host.
+pub(crate) fn hub_alone(network: &str, hub: &NodeName, hosts: usize) -> IncidentText {
+    let advice = "its main network works; look at its link, and at the switch and the VLAN";
+    alone(&format!("{hub} is unreachable{}", on(network)), advice, hosts)
+}
+
+/// The text about hosts that are alone while the others miss none.
+pub(crate) fn unheard(network: &str, hosts: &[NodeName]) -> IncidentText {
+    let (names, reach) = (list(hosts), inflect(hosts.len(), "reaches", "reach"));
+    let advice = "the main network works; look at the links and routes from there";
+    alone(&format!("{names} {reach} no other node{}", on(network)), advice, hosts.len())
+}
+
+fn alone(problem: &str, advice: &str, hosts: usize) -> IncidentText {
+    let (bots, report) = (count(hosts, "bot"), inflect(hosts, "reports", "report"));
     IncidentText {
-        summary: format!("{problem}{}; {advice}.", on(network)),
+        summary: format!("{problem}; {advice}."),
         advice: advice.to_owned(),
-        evidence: vec![format!("all {hosts} bots report that they reach no other node there")],
+        evidence: vec![format!("{bots} {report} that no other node answers there")],
         ..IncidentText::default()
     }
 }
