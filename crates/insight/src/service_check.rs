@@ -162,7 +162,7 @@ impl ServiceFaults {
         let lacking = LackingHosts::new(&failing, checks);
         output.knowledge.extend(knowledge_of_names(&lacking.names, snapshot));
         let mut causes: BTreeMap<Key, Vec<&FailingCheck<'_>>> = BTreeMap::new();
-        let is_resumed = |check: &ServiceCheck| tracker.is_resumed(&Key::checks(check));
+        let is_resumed = |key: &Key| tracker.is_resumed(key);
         self.groups.update(&failing, |check| self.were_due.contains(check), is_resumed);
         let servers = finding::Servers::new(&failing, checks, snapshot);
         for one in &failing {

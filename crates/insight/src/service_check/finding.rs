@@ -8,7 +8,7 @@ use canary_core::{CheckKind, NodeName, ServiceCheck, Snapshot};
 use super::CheckResults;
 use super::failing::FailingCheck;
 use super::lasting::{culprit_of, note};
-use super::together::Leader;
+use super::together::{self, Leader};
 use crate::facts::service_check::{
     CheckFailure, CheckProblem, FailingChecks, RecentResults, Scope,
 };
@@ -34,10 +34,7 @@ pub(super) fn key(
             // A server that answers may fail for each of its names for another reason.
             let is_dead = !failing.is_answered() && !failing.lacks_name();
             let first = servers.first_of(leader.map_or(failing.check, |of| &of.check), is_dead);
-            match leader.map_or(0, |leader| leader.outage) {
-                0 => Key::checks(first),
-                outage => Key::checks(format_args!("{first} {outage}")),
-            }
+            together::key(first, leader.map_or(0, |leader| leader.outage))
         }
     }
 }

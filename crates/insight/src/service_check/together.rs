@@ -10,10 +10,13 @@ use canary_core::{CheckKind, ServiceCheck, Time};
 use super::CheckResults;
 use super::failing::FailingCheck;
 use crate::facts::service_check::Scope;
+use crate::finding::Key;
 use crate::limits::{CHECK_ATTEMPT, TIME_ERROR};
 
 /// Devices behind one lossy link pass the limit of their loss within this time of each other.
 const LOSS_SHOWN_WITHIN: Duration = Duration::from_secs(60);
+/// After a restart, a bot knows only the ids of its incidents, so it tries the keys up to this one.
+const OUTAGE_RESUMED_MAX: usize = 3;
 
 /// The checks that began to fail together with a device.
 #[derive(Debug, Default)]
@@ -32,6 +35,14 @@ pub(super) struct Leader {
     pub(super) outage: usize,
 }
 
+/// The key of the checks whose leader has this check and this [`Leader::outage`].
+pub(super) fn key(check: &ServiceCheck, outage: usize) -> Key {
+    match outage {
+        0 => Key::checks(check),
+        _ => Key::checks(format_args!("{check} {outage}")),
+    }
+}
+
 impl Groups {
     pub(super) fn leader(&self, check: &ServiceCheck) -> Option<&Leader> {
         self.leaders.get(check)
@@ -43,8 +54,13 @@ impl Groups {
         &mut self,
         failing: &[FailingCheck<'_>],
         was_due: impl Fn(&ServiceCheck) -> bool,
-        is_resumed: impl Fn(&ServiceCheck) -> bool,
+        is_resumed: impl Fn(&Key) -> bool,
     ) {
+        let resumed = |check: &ServiceCheck| {
+            let outage =
+                (0..=OUTAGE_RESUMED_MAX).rfind(|outage| is_resumed(&key(check, *outage)))?;
+            Some(Leader { check: check.clone(), outage })
+        };
         self.forget(failing, &was_due);
         let silent = failing.iter().filter(|one| {
             one.may_be_behind_switch() && matches!(one.scope, Scope::Service | Scope::Way)
@@ -59,20 +75,17 @@ impl Groups {
             if checks().all(|check| check.kind() != CheckKind::Ping) {
                 continue;
             }
-            let known = checks().filter_map(|check| self.leader(check)).min();
-            let resumed = checks().filter(|check| is_resumed(check)).min();
-            let new = resumed.or(checks().min()).map(|check| self.new_leader(check));
-            let Some(first) = known.cloned().or(new) else { continue };
+            let known = checks().filter_map(|check| self.leader(check)).min().cloned();
+            let earlier = known.or_else(|| checks().filter_map(resumed).min());
+            let new = || checks().min().map(|check| self.new_leader(check));
+            let Some(first) = earlier.or_else(new) else { continue };
             for check in checks() {
-                let leader = match is_resumed(check) {
-                    true => Leader { check: check.clone(), outage: 0 },
-                    false => first.clone(),
-                };
+                let leader = resumed(check).unwrap_or_else(|| first.clone());
                 self.leaders.entry(check.clone()).or_insert(leader);
             }
         }
         for one in failing.iter().filter(|one| !was_due(one.check)) {
-            let leader = self.new_leader(one.check);
+            let leader = resumed(one.check).unwrap_or_else(|| self.new_leader(one.check));
             if leader.outage > 0 {
                 self.leaders.entry(one.check.clone()).or_insert(leader);
             }

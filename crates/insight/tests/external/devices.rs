@@ -61,6 +61,22 @@ fn a_device_that_stays_dead_hides_no_fault_of_a_service_on_one_that_failed_with_
 }
 
 #[test]
+fn the_second_outage_of_a_device_keeps_its_incident_after_a_restart() {
+    let checks = ["ping:10.0.0.51", "ping:10.0.0.52"];
+    let mut outside = Outside::new(3, 0);
+    open_after(&mut outside, 10, checks, [WORKS; 2]);
+    open_after(&mut outside, 40, checks, [TIMEOUT; 2]);
+    let first = open_after(&mut outside, 100, checks, [WORKS, TIMEOUT]);
+    let before = outside.watch(40, &checks, |_, _| TIMEOUT).open;
+    let second = before.iter().find(|incident| !first.contains(&incident.id)).unwrap();
+
+    let mut outside = Outside::new(3, 0);
+    let open = before.iter().map(|incident| (incident.id, incident.since));
+    outside.insight.resume(open.collect(), outside.lab.second().now);
+    assert!(open_after(&mut outside, 40, checks, [TIMEOUT; 2]).contains(&second.id));
+}
+
+#[test]
 fn devices_behind_one_lossy_link_are_one_incident_and_hide_no_other_fault() {
     let checks = ["ping:10.0.0.51", "ping:10.0.0.52", "ping:10.0.0.53", "ping:10.0.0.54"];
     let mut outside = Outside::new(3, 0);
