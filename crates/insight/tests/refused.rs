@@ -272,3 +272,16 @@ fn a_join_target_that_falls_silent_with_a_node_is_no_incident_of_its_own() {
         assert_eq!(has_it, is_reported, "{status:?} after {after} s");
     }
 }
+
+#[test]
+fn a_node_that_left_minutes_ago_does_not_explain_a_join_target_that_falls_silent_now() {
+    let (mut lab, mut insight) = (Lab::new(4, 0), Insight::new());
+    (lab.status[3], lab.changed[3]) = (Status::Left, Some(lab.seconds));
+    watch(&mut lab, &mut insight, 120);
+    let target: Target = "db.example.net:8081".parse().unwrap();
+    let mut snapshot = lab.second();
+    snapshot.targets.push((target.clone(), false));
+    let since = snapshot.now.time;
+    snapshot.join_failures.push(JoinFailure { target, failure: Some(Failure::Timeout), since });
+    assert!(!insight.observe(&snapshot).is_green);
+}

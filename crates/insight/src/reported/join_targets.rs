@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use canary_core::limits::JOIN_PAUSE_PER_NODE;
 use canary_core::{Failure, MemberView, Snapshot, Status, Target};
 
 use crate::facts::reported::{JoinProblem, Reported};
@@ -10,10 +11,8 @@ use crate::finding::Finding;
 use crate::incident::{Culprit, Kind};
 use crate::limits::SETUP_LASTS_MIN;
 
-/// A node is known to be lost within this time after its target has fallen silent.
+/// In a small mesh, a bot notices within this time that both a node and its target are lost.
 const LOST_WITHIN: Duration = Duration::from_secs(45);
-/// In the largest mesh, a bot calls a target within this time after the goodbye of its node.
-const CALLED_WITHIN: Duration = Duration::from_secs(600);
 
 /// Targets that did not admit this bot at the latest attempt.
 pub(super) fn findings(stuck: &BTreeSet<&Target>, snapshot: &Snapshot) -> Vec<Finding> {
@@ -45,8 +44,10 @@ fn is_of_lost_node(target: &Target, snapshot: &Snapshot) -> bool {
     let Some(join) = join.filter(|join| join.failure.is_some_and(Failure::is_silence)) else {
         return false;
     };
+    // A bot of a large mesh calls its targets less often.
+    let called_within = LOST_WITHIN + 2 * JOIN_PAUSE_PER_NODE * snapshot.members.len() as u32;
     let lost_at = |member: &MemberView| match member.status {
-        Status::Left => Some(member.since).filter(|at| join.since.since(*at) <= CALLED_WITHIN),
+        Status::Left => Some(member.since).filter(|at| join.since.since(*at) <= called_within),
         Status::Dead => Some(member.since),
         Status::Alive | Status::Suspect => member.pair.failing_since(),
     };
