@@ -122,10 +122,8 @@ impl SharedOutage {
             }
         };
         own.silence.iter().for_each(|silence| add_to_incident(silence, &mut text));
-        let of_island = island.first_of_several().map(|first| stable_hash(first.as_str().bytes()));
-        let id = Id(of_island.unwrap_or(0) ^ u64::from(matches!(extent, Extent::Unheard)) << 32);
         IncidentState {
-            id: former.map_or(translate(id, network), |former| former.id),
+            id: former.map_or_else(|| new_id(network, island, extent), |former| former.id),
             kind,
             confidence: Confidence::High,
             culprit,
@@ -142,4 +140,15 @@ impl SharedOutage {
         let closed = *latest.closed.get_or_insert(now);
         (now.since(closed) < KEPT).then_some(latest)
     }
+}
+
+/// The id that all bots of an island give to its outage.
+fn new_id(network: &str, island: &Island<'_>, extent: &Extent) -> Id {
+    let kind = match extent {
+        Extent::All | Extent::Hub(_) => "all alone",
+        Extent::Unheard => "unheard",
+    };
+    let first = island.first_of_several().map_or("", NodeName::as_str);
+    let key = format!("{kind} {first}");
+    translate(Id(stable_hash(key.bytes())), network)
 }
