@@ -1,7 +1,6 @@
 //! The result of one observation.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use canary_core::{Now, Wall};
 
@@ -9,7 +8,6 @@ use crate::facts::Hold;
 use crate::facts::coverage::{Coverage, Sight};
 use crate::facts::reach::ReachState;
 use crate::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Subkind};
-use crate::wording;
 
 /// The problems that one observation found.
 ///
@@ -63,19 +61,6 @@ pub struct NetworkState {
 }
 
 impl Assessment {
-    /// A green assessment that should have been replaced long ago. Its pairs count as not measured.
-    #[must_use]
-    pub fn outdated(&self, age: Duration) -> Self {
-        Self {
-            verdict: wording::verdict::outdated(age),
-            quoted: None,
-            is_green: false,
-            sight: Sight { ok: 0, unknown: self.sight.unknown + self.sight.ok, ..self.sight },
-            coverage: self.coverage.outdated(),
-            ..self.clone()
-        }
-    }
-
     /// The open incidents, and then the closed ones.
     pub fn incidents(&self) -> impl Iterator<Item = &Arc<IncidentState>> {
         self.open.iter().chain(&self.closed)
@@ -103,10 +88,5 @@ impl WaitingFinding {
     /// The name of its kind, as in metrics and APIs.
     pub fn kind_name(&self) -> &'static str {
         self.kind.name_with(self.subkind)
-    }
-
-    /// Its kind, its culprit and why it waits, in one sentence.
-    pub fn summary(&self) -> String {
-        wording::describe_waiting(self.kind_name(), &self.culprit, &self.holds)
     }
 }

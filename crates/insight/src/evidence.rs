@@ -20,12 +20,19 @@ mod required_part;
 
 use std::time::Duration;
 
-use canary_core::{Failure, FailureDetail, Time};
+use canary_core::{Failure, FailureDetail, NodeName, Time};
 use fixedbitset::FixedBitSet;
 
 use crate::evidence::matrix::{Index, Matrix, NodeState};
 use crate::limits::{ALIVE_AFTER, ATTEMPT, LASTS_MIN, PROPAGATION};
 use crate::model::{Layer, MODEL};
+
+/// One direction between two nodes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct NamedPair {
+    pub(crate) source: NodeName,
+    pub(crate) target: NodeName,
+}
 
 /// The weight of a working pair against a cause, in nats.
 pub(crate) fn contradiction() -> f64 {

@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use canary_core::{ServiceCheck, Wall};
 
-pub(crate) use self::culprit::NamedPair;
 pub use self::culprit::{Culprit, Group, Pairs, Way};
 pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
 

@@ -27,7 +27,6 @@ pub(crate) mod verdict;
 use canary_core::Wall;
 
 pub use self::headline::{Headline, Tense};
-pub(crate) use self::hold::describe_waiting;
 pub(crate) use self::pairs::latency_notice;
 use self::phrase::count;
 use self::sentence::Draft;

@@ -14,9 +14,9 @@ use canary_core::{
 };
 use fixedbitset::FixedBitSet;
 
+use crate::evidence::NamedPair;
 use crate::evidence::attempts::FlawedAttempt;
 use crate::harm::Tolerance;
-use crate::incident::NamedPair;
 use crate::limits::{ATTEMPT, PROPAGATION};
 use crate::model::MODEL;
 

@@ -6,7 +6,7 @@ use canary_core::NodeName;
 use canary_core::reach::Rule;
 
 use super::pairs::FailureCount;
-use crate::incident::NamedPair;
+use crate::evidence::NamedPair;
 
 /// The state of the rules of one bot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

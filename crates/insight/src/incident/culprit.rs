@@ -5,12 +5,7 @@ use std::fmt;
 
 use canary_core::NodeName;
 
-/// One direction between two nodes.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct NamedPair {
-    pub(crate) source: NodeName,
-    pub(crate) target: NodeName,
-}
+use crate::evidence::NamedPair;
 
 /// The node, path or address that an incident blames.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

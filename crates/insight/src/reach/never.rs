@@ -8,11 +8,12 @@ use canary_core::reach::RuleId;
 use canary_core::{NeverOutcome, Snapshot, Status};
 
 use super::RuleState;
+use crate::evidence::NamedPair;
 use crate::evidence::matrix::{Matrix, NodeState};
 use crate::facts::Statement;
 use crate::facts::reach::{Breaches, ReachProblem};
 use crate::finding::{Finding, Key, wall};
-use crate::incident::{Culprit, Kind, NamedPair, Severity, Subkind};
+use crate::incident::{Culprit, Kind, Severity, Subkind};
 use crate::limits::PROPAGATION;
 use crate::reported::silent_joiners::is_removed;
 use crate::tracker::Tracker;

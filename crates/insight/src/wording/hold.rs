@@ -1,12 +1,15 @@
 //! Why a finding is no incident yet.
 
+use crate::assessment::WaitingFinding;
 use crate::facts::Hold;
-use crate::incident::Culprit;
 
-/// Says why a finding of this kind and culprit is no incident yet.
-pub(crate) fn describe_waiting(kind_name: &str, culprit: &Culprit, holds: &[Hold]) -> String {
-    let reasons: Vec<_> = holds.iter().map(|hold| hold.explanation()).collect();
-    format!("A possible {kind_name} ({culprit}) is no incident yet: {}.", reasons.join("; "))
+impl WaitingFinding {
+    /// Its kind, its culprit and why it waits, in one sentence.
+    pub fn summary(&self) -> String {
+        let reasons: Vec<_> = self.holds.iter().map(|hold| hold.explanation()).collect();
+        let reasons = reasons.join("; ");
+        format!("A possible {} ({}) is no incident yet: {reasons}.", self.kind_name(), self.culprit)
+    }
 }
 
 impl Hold {

@@ -7,6 +7,7 @@ use canary_core::{NodeName, Unmeasured, Wall, rounded_time};
 use super::cluster::{blind_spot, nodes_without_bot};
 use super::phrase::{clock, count, inflect, list};
 use super::reported::join_problem;
+use crate::assessment::Assessment;
 use crate::facts::cluster::BlindSpot;
 use crate::facts::coverage::{Coverage, Sight};
 use crate::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
@@ -25,12 +26,23 @@ pub(crate) fn describe(
     sentences.join(" ")
 }
 
-/// The verdict of a bot that has not read new results for this long.
-pub(crate) fn outdated(age: Duration) -> String {
-    format!(
-        "No fault is known, but the results are {} old: this bot was paused or had no CPU time.",
-        rounded_time(age)
-    )
+impl Assessment {
+    /// A green assessment that should have been replaced long ago. Its pairs count as not measured.
+    #[must_use]
+    pub fn outdated(&self, age: Duration) -> Self {
+        let verdict = format!(
+            "No fault is known, but the results are {} old: this bot was paused or had no CPU time.",
+            rounded_time(age)
+        );
+        Self {
+            verdict,
+            quoted: None,
+            is_green: false,
+            sight: Sight { ok: 0, unknown: self.sight.unknown + self.sight.ok, ..self.sight },
+            coverage: self.coverage.outdated(),
+            ..self.clone()
+        }
+    }
 }
 
 /// A verdict that quotes one of several incidents.
