@@ -29,15 +29,17 @@ pub use self::alert::MessageKind;
 use self::alert::{AlertState, SenderRole};
 pub use self::filter::AlertFilter;
 use self::senders::Senders;
-use crate::assessment::Assessment;
-use crate::cluster::{pod_network_id, rank_among_lost};
-use crate::finding::wall;
-use crate::incident::{Confidence, Course, Culprit, Id, IncidentState, Kind, Pairs, Severity};
-use crate::limits::{
+use crate::find::cluster::{pod_network_id, rank_among_lost};
+use crate::model::limits::{
     ALERT_DISAGREED, ALERT_KEEPERS, ALERT_ORPHANED, ALERT_REMEMBERED, ALERT_REPLACED, ALERT_START,
     ALERT_TURN, ALERT_TURNS_MAX, ALERTS_MAX,
 };
-use crate::same_fault::{FaultFacts, Link, is_same_fault};
+use crate::track::same_fault::{FaultFacts, Link, is_same_fault};
+use crate::types::assessment::Assessment;
+use crate::types::finding::wall;
+use crate::types::incident::{
+    Confidence, Course, Culprit, Id, IncidentState, Kind, Pairs, Severity,
+};
 use crate::wording;
 
 /// A message that a receiver needs.

@@ -5,26 +5,29 @@ use std::sync::Arc;
 
 use canary_core::{Now, Snapshot, Wall};
 
-use crate::assessment::Assessment;
-use crate::cluster::Clusters;
-use crate::departures::Departures;
-use crate::diagnosis::Diagnosis;
-use crate::evidence::matrix::Matrix;
-use crate::facts::pulse::View;
-use crate::facts::verdict::{OpenIncidents, Verdict, Worst};
-use crate::finding::Findings;
-use crate::incident::Id;
-use crate::limits::ATTEMPT;
-use crate::pulse::Pulses;
-use crate::reach::Reach;
+use crate::conclude::verdict;
+use crate::conclude::verdict::PairTally;
+use crate::find::cluster::Clusters;
+use crate::find::diagnosis::Diagnosis;
+use crate::find::pulse::Pulses;
+use crate::find::reach::Reach;
+use crate::find::reported::clocks::Clocks;
+use crate::find::reported::silent_joiners::SilentJoiners;
+use crate::find::reported::unheard::Unheard;
+use crate::find::service_check::ServiceFaults;
+use crate::find::{reported, restarts};
+use crate::model::limits::ATTEMPT;
+use crate::read::matrix::Matrix;
+use crate::refine::agreement;
+use crate::refine::departures::Departures;
 use crate::released::Report;
-use crate::reported::clocks::Clocks;
-use crate::reported::silent_joiners::SilentJoiners;
-use crate::reported::unheard::Unheard;
-use crate::service_check::ServiceFaults;
-use crate::tracker::{Fate, Tracker};
-use crate::verdict::PairTally;
-use crate::{agreement, reported, restarts, verdict, wording};
+use crate::track::{Fate, Tracker};
+use crate::types::assessment::Assessment;
+use crate::types::facts::pulse::View;
+use crate::types::facts::verdict::{OpenIncidents, Verdict, Worst};
+use crate::types::finding::Findings;
+use crate::types::incident::Id;
+use crate::wording;
 
 /// Explains the snapshots of one bot. It stores which pairs lost packets, and which incidents are
 /// open.

@@ -33,60 +33,46 @@
 //!
 //! `insight.rs` has the five steps of an observation. Read it first.
 //!
-//! | step | folders |
+//! | folder | does |
 //! |---|---|
-//! | read the rows | `evidence` |
-//! | find problems | the *sources*: `diagnosis` with `search` and `route`, `reported`, `restarts`, `reach`, `service_check`, `cluster`, `pulse` |
-//! | keep one finding for each cause | `finding`, with the table in `finding/absorb.rs` |
-//! | open and close incidents | `tracker`, `same_fault.rs` |
-//! | make sentences from the types in `facts` | `wording` |
-//! | act on the [`Assessment`] | `silences`, `alerts` |
-//! | compare the settings of the bots | `setup` |
-//! | convert it to the frozen types of the library | `released` |
+//! | `read` | step 1: reads the rows into evidence |
+//! | `find` | step 2: each source returns its findings |
+//! | `refine` | step 3: adds holds and remarks |
+//! | `track` | step 4: opens and closes incidents |
+//! | `conclude` | step 5: applies the silences, and gives the verdict |
+//! | `alerts` | step 6: decides which messages this bot sends |
+//! | `monitor` | drives all steps |
+//! | `types` | the data that one step passes to the next |
+//! | `model` | the parameters, the limits and the measure of harm |
+//! | `wording` | makes all sentences |
+//! | `released` | converts to the frozen types of the library |
 
-mod agreement;
 mod alerts;
-mod assessment;
-pub mod cluster;
-mod departures;
-mod diagnosis;
-mod evidence;
-pub mod expiry;
-mod facts;
-mod finding;
-mod harm;
-mod incident;
+mod conclude;
+mod find;
 mod insight;
-pub mod limits;
 mod model;
-pub mod networks;
-mod pace;
-pub mod pulse;
-pub mod reach;
-pub mod recorded;
+mod monitor;
+mod read;
+mod refine;
 pub mod released;
-mod reported;
-pub mod restarts;
-pub mod roll;
-mod route;
-mod same_fault;
-mod search;
-mod service_check;
-pub mod setup;
-pub mod silences;
-mod tracker;
-mod verdict;
+mod track;
+mod types;
 mod wording;
 
 pub use alerts::{AlertFilter, AlertScheduler, DueAlert, MessageKind, OpenAlerts};
-pub use assessment::{Assessment, NetworkState, WaitingFinding};
-pub use facts::Hold;
-pub use facts::coverage::{Coverage, Sight};
-pub use incident::{
+pub use conclude::{setup, silences};
+pub use find::{cluster, pulse, reach, restarts, roll};
+pub use insight::{Insight, assess};
+pub use model::pace::pause_after;
+pub use model::{expiry, limits, recorded};
+pub use monitor::networks;
+pub use released::{AlertMessage, AlertPlanner, Event, Incident, Report};
+pub use types::assessment::{Assessment, NetworkState, WaitingFinding};
+pub use types::facts::Hold;
+pub use types::facts::coverage::{Coverage, Sight};
+pub use types::incident::{
     Change, Confidence, Course, Culprit, Group, Id, IncidentEvent, IncidentState, IncidentText,
     Kind, Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way,
 };
-pub use insight::{Insight, assess};
-pub use pace::pause_after;
-pub use released::{AlertMessage, AlertPlanner, Event, Incident, Report};
 pub use wording::{Headline, Tense, route_text};

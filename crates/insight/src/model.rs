@@ -4,6 +4,12 @@
 //! thousand times as probable with the cause as without it. The *price* of a cause is also in nats.
 //! It is the length of its description, and is subtracted from its evidence.
 
+pub mod expiry;
+pub(crate) mod harm;
+pub mod limits;
+pub(crate) mod pace;
+pub mod recorded;
+
 use std::time::Duration;
 
 /// A way in which pairs can be bad. Each layer is explained separately.

@@ -12,13 +12,13 @@ use std::time::Duration;
 use canary_core::{Now, Snapshot, Wall};
 
 pub use self::alerts::{AlertMessage, AlertPlanner};
-use crate::assessment::Assessment;
-use crate::facts::coverage::{Coverage, Sight};
-use crate::incident::{
+use crate::conclude::silences::{Silence, SilenceMarker};
+use crate::types::assessment::Assessment;
+use crate::types::facts::coverage::{Coverage, Sight};
+use crate::types::incident::{
     Change, Confidence, Culprit, Id, IncidentEvent, IncidentState, IncidentText, Kind, Pairs,
     Severity, Subkind, SummaryParts,
 };
-use crate::silences::{Silence, SilenceMarker};
 
 /// The problems that one observation found.
 #[derive(Clone, Debug)]

@@ -31,10 +31,10 @@ pub(crate) use self::pairs::latency_notice;
 use self::phrase::count;
 use self::sentence::Draft;
 pub use self::trace::route_text;
-use crate::facts::{Remark, Statement};
-use crate::finding::Finding;
-use crate::harm::Activity;
-use crate::incident::IncidentText;
+use crate::model::harm::Activity;
+use crate::types::facts::{Remark, Statement};
+use crate::types::finding::Finding;
+use crate::types::incident::IncidentText;
 
 /// Begins the advice of an incident that seems to be over.
 pub(crate) const ADVICE_SEEMS_OVER: &str = "it seems to be over; ";

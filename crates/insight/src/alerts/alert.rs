@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use canary_core::{SentAlert, Time};
 
-use crate::incident::Severity;
-use crate::limits::{
+use crate::model::limits::{
     ALERT_DISAGREED, ALERT_OPEN_MIN, ALERT_REFUSED_MAX, ALERT_REFUSED_MIN, ALERT_REMEMBERED,
     ALERT_REPEATED, ALERT_REPEATED_BY_OTHERS, ALERT_REPLACED, ALERT_RETRIED, ALERT_TURN,
     ALERT_TURNS_MAX,
 };
+use crate::types::incident::Severity;
 
 /// So many bots repeat an open alert often, so that it does not end while a dead one is replaced.
 const REPEATERS: usize = 2;

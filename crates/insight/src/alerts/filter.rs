@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use canary_core::Wall;
 
-use crate::harm::{Activity, Harm, REPEATS_MIN};
-use crate::incident::{Course, IncidentState, Severity};
-use crate::limits::{ALERT_QUIET_MAX, REPAIR_KNOWN_WITHIN};
+use crate::model::harm::{Activity, Harm, REPEATS_MIN};
+use crate::model::limits::{ALERT_QUIET_MAX, REPAIR_KNOWN_WITHIN};
+use crate::types::incident::{Course, IncidentState, Severity};
 
 /// The incidents that one receiver wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

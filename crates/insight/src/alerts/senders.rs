@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use canary_core::{MemberView, NodeName, Record, SentAlert, SentAlerts, Snapshot, stable_hash};
 
-use crate::incident::Id;
-use crate::roll::Part;
-use crate::roll::contact::Contact;
-use crate::roll::island::Island;
+use crate::find::roll::Part;
+use crate::find::roll::contact::Contact;
+use crate::find::roll::island::Island;
+use crate::types::incident::Id;
 
 /// This bot, and the others that have the same receiver.
 pub(super) struct Senders<'a> {

@@ -9,9 +9,9 @@ use canary_core::{
 };
 
 use super::*;
-use crate::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
+use crate::conclude::silences::Silences;
 use crate::released::{AlertMessage, AlertPlanner, Incident, Planned, Report};
-use crate::silences::Silences;
+use crate::types::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
 use crate::{Coverage, Sight};
 
 mod silences;

@@ -6,7 +6,7 @@ use canary_core::{SentAlerts, Snapshot, Time};
 
 use super::{Incident, Report};
 use crate::alerts::{AlertScheduler, DueAlert, MessageKind};
-use crate::incident::Severity;
+use crate::types::incident::Severity;
 
 /// A message that a receiver needs.
 #[derive(Clone, Debug)]

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 use canary_core::ServiceCheck;
 
-use crate::incident::{Subkind, SummaryParts};
+use crate::types::incident::{Subkind, SummaryParts};
 use crate::wording::ADVICE_SEEMS_OVER;
 use crate::wording::silences::EVIDENCE_PLANNED;
 

@@ -4,7 +4,7 @@ use canary_core::NodeName;
 
 use super::phrase::{count, inflect, list};
 use super::sentence::Draft;
-use crate::facts::cluster::{
+use crate::types::facts::cluster::{
     BlindSpot, Census, ClusterRemark, MISSING_LISTED_MAX, Missing, MissingBots, Phase, Problem,
     State,
 };

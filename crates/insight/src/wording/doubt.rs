@@ -1,7 +1,7 @@
 //! Why the confidence is not high.
 
-use crate::facts::Doubt;
-use crate::incident::Culprit;
+use crate::types::facts::Doubt;
+use crate::types::incident::Culprit;
 
 /// The line of evidence about a doubt.
 pub(super) fn evidence(doubt: &Doubt) -> String {

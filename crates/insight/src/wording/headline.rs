@@ -1,7 +1,7 @@
 //! An incident in about ten words.
 
 use super::phrase::{capitalized, count, list};
-use crate::incident::{Culprit, Group, Kind, Subkind, SummaryParts};
+use crate::types::incident::{Culprit, Group, Kind, Subkind, SummaryParts};
 
 /// Whether a headline describes the present or the past.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

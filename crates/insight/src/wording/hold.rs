@@ -1,7 +1,7 @@
 //! Why a finding is no incident yet.
 
-use crate::assessment::WaitingFinding;
-use crate::facts::Hold;
+use crate::types::assessment::WaitingFinding;
+use crate::types::facts::Hold;
 
 impl WaitingFinding {
     /// Its kind, its culprit and why it waits, in one sentence.

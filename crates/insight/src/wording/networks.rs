@@ -7,8 +7,8 @@ use canary_core::NodeName;
 use super::headline::{Headline, Tense, on_network as on};
 use super::phrase::{count, inflect, list};
 use super::verdict::worst_of;
-use crate::facts::coverage::Coverage;
-use crate::incident::{Culprit, IncidentState, IncidentText, Kind};
+use crate::types::facts::coverage::Coverage;
+use crate::types::incident::{Culprit, IncidentState, IncidentText, Kind};
 
 /// Names the network in an incident. The usual sentences about an outage say that a host may be
 /// down, which only the main network can show.

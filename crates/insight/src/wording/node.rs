@@ -5,9 +5,9 @@ use canary_core::{Failure, FailureDetail};
 use super::phrase::{count, inflect, list, rounded_latency};
 use super::rates::{LOOK_AT_FILTER, packets_lost, slow, some_connections};
 use super::sentence::Draft;
-use crate::facts::pairs::{BadPairs, FailureSummary, NodeFacts, Reach, Shortage};
-use crate::finding::Finding;
-use crate::incident::{Kind, Subkind, Way};
+use crate::types::facts::pairs::{BadPairs, FailureSummary, NodeFacts, Reach, Shortage};
+use crate::types::finding::Finding;
+use crate::types::incident::{Kind, Subkind, Way};
 
 const LOOK_FOR_REFUSER: &str =
     "look at the firewall in front of it, and for another machine with the same address";

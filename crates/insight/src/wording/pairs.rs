@@ -7,13 +7,13 @@ use super::phrase::{clock, count, grouped, inflect, list, rounded_latency};
 use super::rates::{LOOK_AT_FILTER, latency, packets_lost, slow, some_connections};
 use super::sentence::{Clause, Draft};
 use super::{node, quorum, route};
-use crate::facts::pairs::{
+use crate::model::Layer;
+use crate::types::facts::pairs::{
     BadPairs, CulpritFacts, FailureCount, GroupsFacts, NamedSide, PairsRemark, PathFacts,
     SharedFacts,
 };
-use crate::finding::Finding;
-use crate::incident::{Kind, Pairs, Subkind, Way};
-use crate::model::Layer;
+use crate::types::finding::Finding;
+use crate::types::incident::{Kind, Pairs, Subkind, Way};
 
 const LOOK_AT_LINK: &str = "look at the link between them";
 

@@ -4,7 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use canary_core::Wall;
 
-use crate::limits::NAMES_LISTED;
+use crate::model::limits::NAMES_LISTED;
 
 /// A time that is at least this far away has its date.
 const UNDATED_MAX: Duration = Duration::from_secs(20 * 3600);

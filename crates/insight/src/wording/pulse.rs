@@ -8,7 +8,7 @@ use canary_core::pulse::{Counter, Hindrance, IdleLimit, Rise};
 
 use super::phrase::{capitalized, clock, count, exact_clock, grouped, list};
 use super::sentence::Draft;
-use crate::facts::pulse::{
+use crate::types::facts::pulse::{
     Break, BreakKind, Direction, IdleRoute, LastingFault, Location, PulseRemark, PulseSymptom,
     Repetition,
 };

@@ -1,7 +1,7 @@
 //! Which side of a cut has the majority of a quorum.
 
 use super::phrase::{count, list};
-use crate::facts::quorum::{Majority, Quorum, QuorumSide};
+use crate::types::facts::quorum::{Majority, Quorum, QuorumSide};
 
 pub(super) fn majorities(listed: &[Quorum], more: usize) -> String {
     let mut parts: Vec<_> = listed.iter().map(majority).collect();

@@ -3,8 +3,8 @@
 
 use super::phrase::{nearest, rounded_latency};
 use super::sentence::{Clause, Draft};
-use crate::facts::pairs::{BadPairs, CulpritFacts};
-use crate::incident::Way;
+use crate::types::facts::pairs::{BadPairs, CulpritFacts};
+use crate::types::incident::Way;
 
 /// If a smaller share of the probes is slow, the sentence names it.
 const MOSTLY: f64 = 0.6;

@@ -8,8 +8,8 @@ use canary_core::reach::{Rule, Side};
 use super::pairs::how_they_fail;
 use super::phrase::{clock, count, inflect, list};
 use super::sentence::Draft;
-use crate::evidence::NamedPair;
-use crate::facts::reach::{Breaches, Exceeded, Excess, Pattern, ReachProblem, RuleProblem};
+use crate::read::NamedPair;
+use crate::types::facts::reach::{Breaches, Exceeded, Excess, Pattern, ReachProblem, RuleProblem};
 
 /// The most pairs that one line of evidence lists.
 const PAIRS_LISTED: usize = 12;

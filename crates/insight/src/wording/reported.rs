@@ -7,10 +7,10 @@ use canary_core::{RefusedFor, Release, Wall, rounded_time};
 
 use super::phrase::{clock, count, dated, inflect, list};
 use super::sentence::{Clause, Draft};
-use crate::facts::reported::{
+use crate::types::facts::reported::{
     JoinProblem, JoinerIdentity, RefusedJoiner, Reported, UnansweredJoins, WhyAlone,
 };
-use crate::incident::Culprit;
+use crate::types::incident::Culprit;
 
 pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draft {
     match problem {

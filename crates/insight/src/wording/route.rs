@@ -2,7 +2,7 @@
 
 use super::phrase::{inflect, list};
 use super::sentence::{Clause, Draft};
-use crate::facts::route::{Agreement, FaultyRoute, Onward, RouteEnd};
+use crate::types::facts::route::{Agreement, FaultyRoute, Onward, RouteEnd};
 
 pub(super) fn add(route: &FaultyRoute, draft: &mut Draft) {
     match route {

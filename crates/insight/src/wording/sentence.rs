@@ -3,7 +3,7 @@
 use canary_core::Wall;
 
 use super::phrase::clock;
-use crate::incident::{IncidentText, SummaryParts};
+use crate::types::incident::{IncidentText, SummaryParts};
 
 /// The text of an incident while remarks are added to it.
 #[derive(Debug)]

@@ -5,11 +5,11 @@ use canary_core::{CheckKind, Failure, ServiceCheck};
 use super::phrase::{count, inflect, list};
 use super::reported::certificate_expires;
 use super::sentence::{Clause, Draft};
-use crate::facts::service_check::{
+use crate::model::limits::CHECKS_LISTED;
+use crate::types::facts::service_check::{
     CheckFailure, CheckProblem, CheckRemark, ClusterPart, FailingChecks, RecentResults, Scope,
 };
-use crate::incident::Culprit;
-use crate::limits::CHECKS_LISTED;
+use crate::types::incident::Culprit;
 
 pub(super) fn describe(problem: &CheckProblem, culprit: &Culprit) -> Draft {
     match problem {

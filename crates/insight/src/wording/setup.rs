@@ -1,7 +1,7 @@
 //! The sentences about problems of the set-up.
 
 use super::phrase::{inflect, list};
-use crate::facts::setup::{DeliveryFailure, ProblemKind, SetupProblem};
+use crate::types::facts::setup::{DeliveryFailure, ProblemKind, SetupProblem};
 
 impl SetupProblem {
     /// The problem and its remedy.

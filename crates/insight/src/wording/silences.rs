@@ -3,7 +3,7 @@
 use canary_core::Wall;
 
 use super::phrase::minute;
-use crate::incident::IncidentText;
+use crate::types::incident::IncidentText;
 
 /// Begins the last line of evidence of such an incident.
 pub(crate) const EVIDENCE_PLANNED: &str = "planned maintenance: ";

@@ -7,11 +7,11 @@ use canary_core::{NodeName, Unmeasured, Wall, rounded_time};
 use super::cluster::{blind_spot, nodes_without_bot};
 use super::phrase::{clock, count, inflect, list};
 use super::reported::join_problem;
-use crate::assessment::Assessment;
-use crate::facts::cluster::BlindSpot;
-use crate::facts::coverage::{Coverage, Sight};
-use crate::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
-use crate::incident::IncidentState;
+use crate::types::assessment::Assessment;
+use crate::types::facts::cluster::BlindSpot;
+use crate::types::facts::coverage::{Coverage, Sight};
+use crate::types::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
+use crate::types::incident::IncidentState;
 
 /// The verdict, the blind spots in a cluster, and the first problem of the rules.
 pub(crate) fn describe(

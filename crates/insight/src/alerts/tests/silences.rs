@@ -3,8 +3,8 @@
 use canary_core::{CheckResult, CheckState, HostChecks, ServiceCheck, addresses};
 
 use super::*;
-use crate::incident::Group;
-use crate::silences::{Silence, SilenceMarker, ignored_by, is_passed_on};
+use crate::conclude::silences::{Silence, SilenceMarker, ignored_by, is_passed_on};
+use crate::types::incident::Group;
 
 impl Play {
     fn silence(&self, covers: &str, seconds: u64) -> Silence {

@@ -1,0 +1,5 @@
+//! Step 5: marks the planned incidents, and gives the verdict with the problems beside it.
+
+pub mod setup;
+pub mod silences;
+pub(crate) mod verdict;

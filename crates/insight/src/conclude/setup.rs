@@ -1,0 +1,212 @@
+//! Problems of the set-up: reasons why the mesh may send no alert, and settings that differ between
+//! hosts. They stand beside the verdict, and are no incidents.
+//!
+//! Each bot publishes what it runs with. No secret travels, and no bot changes another's settings.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use canary_core::limits::SENT_ALERTS_MAX;
+use canary_core::{
+    NodeName, Reader, Record, Row, RowEntry, Snapshot, Time, Topic, Wall, put_varint,
+};
+
+pub use crate::types::facts::setup::{DeliveryFailure, ProblemKind, SetupProblem};
+use crate::types::incident::Id;
+
+/// A bot that claims to wait for a receiver for longer than this has stopped publishing.
+const WAITING_MAX: Duration = Duration::from_secs(150);
+/// A row of this age has all entries of its bot.
+const PUBLISHED_AFTER: Duration = Duration::from_secs(3);
+
+/// Digests of the settings that should be equal on all hosts, and the state of their files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SettingsEntry {
+    /// The digest of the checks.
+    pub checks: u32,
+    /// The digest of the receivers of alerts, with their options.
+    pub receivers: u32,
+    /// Whether the files of the bot have other settings than those in force.
+    pub needs_restart: bool,
+    /// Whether the bot would refuse these settings.
+    pub would_not_start: bool,
+}
+
+impl SettingsEntry {
+    /// The form for a row. Later releases may append to it.
+    pub fn pack(self) -> Option<RowEntry> {
+        let mut packed = Vec::new();
+        put_varint(&mut packed, self.checks.into());
+        put_varint(&mut packed, self.receivers.into());
+        packed.push(u8::from(self.needs_restart) | u8::from(self.would_not_start) << 1);
+        RowEntry::new(Topic::Settings, packed)
+    }
+
+    fn of(row: &Row) -> Option<Self> {
+        let mut reader = Reader(row.entry(Topic::Settings, Time::ZERO)?.0);
+        let checks = reader.varint().ok()?.try_into().ok()?;
+        let receivers = reader.varint().ok()?.try_into().ok()?;
+        let flags = reader.byte().ok()?;
+        Some(Self {
+            checks,
+            receivers,
+            needs_restart: flags & 1 != 0,
+            would_not_start: flags & 2 != 0,
+        })
+    }
+}
+
+/// The state of the deliveries of one bot.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DeliveryEntry {
+    /// Why the latest delivery to a receiver failed.
+    pub failure: Option<DeliveryFailure>,
+    /// One bit for each receiver that has a message of this bot, and is slow to answer.
+    pub waiting: u16,
+    /// The incidents of its open alerts. With several receivers, the list of sent alerts lacks the
+    /// last bits of their ids.
+    pub incidents: BTreeSet<Id>,
+}
+
+impl DeliveryEntry {
+    /// The form for a row. It is empty while all is well.
+    pub fn pack(&self) -> Option<RowEntry> {
+        let mut packed = Vec::new();
+        if *self != Self::default() {
+            put_varint(&mut packed, self.failure.map_or(0, DeliveryFailure::code).into());
+            put_varint(&mut packed, self.waiting.into());
+            put_varint(&mut packed, self.incidents.len() as u64);
+            self.incidents.iter().for_each(|id| put_varint(&mut packed, id.0));
+        }
+        RowEntry::new(Topic::Deliveries, packed)
+    }
+
+    fn of(row: &Row, now: Time) -> Option<Self> {
+        let (packed, age) = row.entry(Topic::Deliveries, now)?;
+        let mut reader = Reader(packed);
+        let failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);
+        let waiting = reader.varint().ok()?.try_into().ok()?;
+        let count = reader.varint().unwrap_or(0).min(SENT_ALERTS_MAX as u64);
+        let incidents = (0..count).map_while(|_| reader.varint().ok()).map(Id).collect();
+        Some(Self { failure, waiting: if age < WAITING_MAX { waiting } else { 0 }, incidents })
+    }
+}
+
+/// The incidents of the open alerts of other bots, see [`DeliveryEntry::incidents`].
+pub fn alerted_by_others(snapshot: &Snapshot) -> impl Iterator<Item = Id> {
+    let rows = snapshot.present().filter_map(|member| member.row.as_ref());
+    let entries = rows.filter_map(|row| DeliveryEntry::of(row, snapshot.now.time));
+    entries.flat_map(|entry| entry.incidents)
+}
+
+/// The bits of the receivers for whose answer another bot waits. `receivers` identifies all
+/// receivers of this bot together.
+pub fn awaited_by_others(snapshot: &Snapshot, receivers: u64) -> u16 {
+    let mut awaited = 0;
+    for row in snapshot.present().filter_map(|member| member.row.as_ref()) {
+        if let Some(entry) = DeliveryEntry::of(row, snapshot.now.time)
+            && row.sent_alerts().is_some_and(|sent| sent.receiver == receivers)
+        {
+            awaited |= entry.waiting;
+        }
+    }
+    awaited
+}
+
+/// The published set-up of one running bot.
+struct BotSetup<'a> {
+    name: &'a NodeName,
+    /// Identifies its receivers. Released bots publish this, too.
+    receivers: Option<u64>,
+    rules: Option<u32>,
+    settings: Option<SettingsEntry>,
+    failure: Option<DeliveryFailure>,
+    has_receiver: bool,
+    /// Whether its row would show a receiver by now.
+    has_published: bool,
+}
+
+impl<'a> BotSetup<'a> {
+    fn of(node: &'a Record, row: &Row, now: Time) -> Self {
+        // Both times are of the clock of that bot.
+        let uptime = row.frame().wall().since(Wall::from_unix_millis(node.incarnation.0));
+        let (sent, settings) = (row.sent_alerts(), SettingsEntry::of(row));
+        Self {
+            name: &node.name,
+            has_receiver: sent.is_some() || settings.is_some_and(|of| of.receivers != 0),
+            has_published: uptime >= PUBLISHED_AFTER || settings.is_some(),
+            receivers: sent.map(|sent| sent.receiver),
+            rules: row.reach().map(|reach| reach.digest),
+            settings,
+            failure: DeliveryEntry::of(row, now).and_then(|entry| entry.failure),
+        }
+    }
+}
+
+/// All problems, the most serious first.
+pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
+    let now = snapshot.now.time;
+    let mut bots = Vec::new();
+    for member in snapshot.present().filter(|member| member.takes_part) {
+        bots.extend(member.row.as_ref().map(|row| BotSetup::of(&member.record, row, now)));
+    }
+    bots.extend(snapshot.own_row.as_ref().map(|row| BotSetup::of(&snapshot.me, row, now)));
+    bots.sort_unstable_by_key(|bot| bot.name);
+
+    let would_not_start = |bot: &BotSetup<'_>| bot.settings.is_some_and(|of| of.would_not_start);
+    let needs_restart = |bot: &BotSetup<'_>| bot.settings.is_some_and(|of| of.needs_restart);
+    let found = [
+        (ProblemKind::DeliveryFails, names(&bots, |bot| bot.failure.is_some())),
+        (ProblemKind::WouldNotStart, names(&bots, would_not_start)),
+        (
+            ProblemKind::NeedsRestart,
+            names(&bots, |bot| needs_restart(bot) && !would_not_start(bot)),
+        ),
+        of_receivers(&bots),
+        (ProblemKind::OtherChecks, unusual(&bots, |bot| Some(bot.settings?.checks))),
+        (ProblemKind::OtherRules, unusual(&bots, |bot| bot.rules)),
+    ];
+    let mut problems = Vec::new();
+    for (kind, nodes) in found.into_iter().filter(|(_, nodes)| !nodes.is_empty()) {
+        let failure = bots.iter().find_map(|bot| bot.failure);
+        let failure = failure.filter(|_| kind == ProblemKind::DeliveryFails);
+        problems.push(SetupProblem { kind, nodes, failure });
+    }
+    problems
+}
+
+fn of_receivers(bots: &[BotSetup<'_>]) -> (ProblemKind, Vec<NodeName>) {
+    let senders = names(bots, |bot| bot.has_receiver);
+    let lacks_receiver = |bot: &BotSetup<'_>| !bot.has_receiver && bot.has_published;
+    let is_known = bots.iter().all(|bot| bot.has_receiver || bot.has_published);
+    match senders.len() {
+        0 | 1 if !is_known => (ProblemKind::NoReceiver, Vec::new()),
+        0 => (ProblemKind::NoReceiver, names(bots, |_| true)),
+        1 if bots.len() > 1 => (ProblemKind::OneReceiver, senders),
+        _ => {
+            let mut others = names(bots, lacks_receiver);
+            others.extend(unusual(bots, |bot| bot.receivers));
+            others.extend(unusual(bots, |bot| Some(bot.receivers.and(bot.settings)?.receivers)));
+            others.sort_unstable();
+            others.dedup();
+            (ProblemKind::OtherReceivers, others)
+        }
+    }
+}
+
+fn names(bots: &[BotSetup<'_>], fits: impl Fn(&BotSetup<'_>) -> bool) -> Vec<NodeName> {
+    bots.iter().filter(|bot| fits(bot)).map(|bot| bot.name.clone()).collect()
+}
+
+/// The bots whose value is known, and is not the most common one.
+fn unusual<T: Ord>(
+    bots: &[BotSetup<'_>],
+    value: impl Fn(&BotSetup<'_>) -> Option<T>,
+) -> Vec<NodeName> {
+    let mut counts: BTreeMap<T, usize> = BTreeMap::new();
+    for value in bots.iter().filter_map(&value) {
+        *counts.entry(value).or_default() += 1;
+    }
+    let usual = counts.into_iter().max_by_key(|(_, count)| *count).map(|(usual, _)| usual);
+    names(bots, |bot| value(bot).is_some_and(|own| Some(own) != usual))
+}

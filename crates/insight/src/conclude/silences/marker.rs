@@ -1,0 +1,255 @@
+//! Marks the incidents that silences cover.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{
+    CheckedBy, NodeName, Now, Record, Row, ServiceCheck, Snapshot, Target, Wall, addresses,
+};
+
+use super::{KEPT_MAX, Silence};
+use crate::model::limits::{CHECK_ATTEMPT, RESOLVING_HOSTS_MAX};
+use crate::types::assessment::Assessment;
+use crate::types::finding::wall;
+use crate::types::incident::{Culprit, Group, Id, IncidentState, Subkind};
+use crate::wording::silences as wording;
+
+/// Covers the whole mesh.
+pub const EVERYTHING: &str = "*";
+/// No incident stays open for longer after the last sign of its fault.
+const LINGERS_MAX: Duration = Duration::from_secs(3600);
+
+/// Whether one entry of a silence covers a node.
+pub fn covers_node(entry: &str, node: &Record) -> bool {
+    let label = entry.split_once('=');
+    let has_label = label.is_some_and(|(key, value)| node.labels.value(key) == Some(value));
+    entry == EVERYTHING || entry == node.name.as_str() || has_label
+}
+
+/// Remembers which incidents of one bot were planned.
+#[derive(Debug, Default)]
+pub struct SilenceMarker {
+    /// The description of the silence of each such incident.
+    marks: BTreeMap<Opening, String>,
+    /// The silences that are active, and then those that were lately. Each of these lasts `until` the
+    /// time at which it was found to be over.
+    recent: Vec<Silence>,
+}
+
+/// An incident from one opening to its end. If it comes back, it may not be planned.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Opening {
+    id: Id,
+    at: Wall,
+}
+
+impl Opening {
+    fn new(incident: &IncidentState) -> Self {
+        Self { id: incident.id, at: incident.opened }
+    }
+}
+
+impl SilenceMarker {
+    /// Marks the open incidents that silences cover, and those that ended as planned ones. An
+    /// incident stays planned after its silence, until there is a new sign of its fault.
+    pub fn mark(&mut self, assessment: &mut Assessment, silences: &[Silence], snapshot: &Snapshot) {
+        self.update(assessment, silences, snapshot);
+        let Assessment { open, closed, events, verdict, .. } = assessment;
+        let of_events = events.iter_mut().map(|event| &mut event.incident);
+        for incident in open.iter_mut().chain(closed).chain(of_events) {
+            if let Some(silence) = self.marks.get(&Opening::new(incident)) {
+                let incident = Arc::make_mut(incident);
+                incident.silence = Some(silence.clone());
+                wording::add_to_incident(silence, &mut incident.text);
+            }
+        }
+        // A planned incident must not hide another one.
+        if open.iter().position(|incident| incident.silence.is_none()) > Some(0) {
+            open.sort_by_key(|incident| incident.silence.is_some());
+            *verdict = crate::wording::verdict::worst_of(&open[0], open.len() - 1);
+            assessment.quoted = Some(open[0].id);
+        }
+        if let Some(silence) = open.first().and_then(|first| first.silence.as_ref())
+            && open.iter().all(|incident| incident.silence.is_some())
+        {
+            wording::add_to_sentence(silence, verdict);
+            assessment.silence = Some(silence.clone());
+        }
+    }
+
+    fn update(&mut self, assessment: &Assessment, silences: &[Silence], snapshot: &Snapshot) {
+        let now = assessment.now;
+        self.remember(silences, now);
+        let mut before = std::mem::take(&mut self.marks);
+        for incident in &assessment.open {
+            let opening = Opening::new(incident);
+            let was_planned = before.contains_key(&opening);
+            let silences: Vec<_> =
+                self.recent.iter().filter(|one| has_no_later_sign(incident, one, now)).collect();
+            let all = SilencedPart { silences: &silences, snapshot, was_planned };
+            if let Some(silence) = all.silence_of(incident) {
+                self.marks.insert(opening, describe(silence, now));
+            }
+        }
+        for incident in &assessment.closed {
+            self.marks.extend(before.remove_entry(&Opening::new(incident)));
+        }
+    }
+
+    fn remember(&mut self, silences: &[Silence], now: Now) {
+        let active = silences.iter().filter(|one| one.is_active(now.time)).cloned().collect();
+        for mut former in std::mem::replace(&mut self.recent, active) {
+            former.until = former.until.min(now.time);
+            let is_listed = self.recent.iter().any(|one| one.id == former.id);
+            if !is_listed && now.time.since(former.until) < LINGERS_MAX {
+                self.recent.push(former);
+            }
+        }
+        self.recent.truncate(KEPT_MAX);
+    }
+}
+
+/// Whether all signs of a fault are from before the end of a silence. An attempt that began before
+/// the end may fail after it.
+fn has_no_later_sign(incident: &IncidentState, silence: &Silence, now: Now) -> bool {
+    now.time < silence.until || incident.last_sign.since(wall(silence.until, now)) <= CHECK_ATTEMPT
+}
+
+fn describe(silence: &Silence, now: Now) -> String {
+    let left_millis = silence.until.since(now.time).as_millis() as u64;
+    let until = Wall::from_unix_millis(wall(silence.until, now).unix_millis() + left_millis);
+    wording::silence(&silence.reason, &silence.by, until, now.wall)
+}
+
+/// The part of the mesh that some silences cover together.
+#[derive(Clone, Copy)]
+struct SilencedPart<'a> {
+    silences: &'a [&'a Silence],
+    snapshot: &'a Snapshot,
+    /// Whether the incident was planned in the observation before.
+    was_planned: bool,
+}
+
+impl<'a> SilencedPart<'a> {
+    /// The first silence that covers an incident alone. If only all together do, it is the last.
+    fn silence_of(self, incident: &IncidentState) -> Option<&'a Silence> {
+        for one in self.silences.chunks(1) {
+            if (Self { silences: one, ..self }).includes(incident) {
+                return Some(one[0]);
+            }
+        }
+        let last = self.silences.last()?;
+        self.includes(incident).then_some(last)
+    }
+
+    fn includes(&self, incident: &IncidentState) -> bool {
+        // A bot that hears only covered nodes cannot tell their outage from that of all others.
+        let mut heard = self.snapshot.present().map(|member| &member.record);
+        self.has_culprit(&incident.culprit)
+            || self.has_entry(EVERYTHING)
+            || self.has_node(&self.snapshot.me) && heard.all(|node| self.has_node(node))
+            || incident.subkind == Some(Subkind::CheckFailed) && self.has_checks(&incident.checks)
+    }
+
+    fn has_culprit(&self, culprit: &Culprit) -> bool {
+        match culprit {
+            Culprit::Node(node) => self.has_name(node),
+            Culprit::Nodes(group) => self.has_group(group),
+            Culprit::Path { source, target, .. } => self.has_name(source) || self.has_name(target),
+            Culprit::Groups { from, to, .. } => self.has_group(from) || self.has_group(to),
+            Culprit::Target(target) => {
+                self.has_entry(target)
+                    || target.parse::<Target>().is_ok_and(|target| self.has_host(target.host()))
+            }
+        }
+    }
+
+    /// Whether all of these checks that still exist are covered.
+    fn has_checks(&self, checks: &[ServiceCheck]) -> bool {
+        let all = self.snapshot.checks();
+        let existing: Vec<_> = checks.iter().filter(|check| all.contains_key(check)).collect();
+        if existing.is_empty() {
+            return self.was_planned;
+        }
+        existing.into_iter().all(|check| self.has_check(check, &all[check]))
+    }
+
+    /// Whether a check is covered, runs on a covered node, or fails only for such nodes.
+    fn has_check(&self, check: &ServiceCheck, by: &CheckedBy) -> bool {
+        if self.entries().any(|entry| check.is_called(entry)) || self.has_host(check.host()) {
+            return true;
+        }
+        let hosts = by.results.iter().map(|(host, _)| host).chain(&by.others);
+        if hosts.take(RESOLVING_HOSTS_MAX).any(|host| self.resolves_to_covered(host, check)) {
+            return true;
+        }
+        let failed: Vec<_> = by.results.iter().filter(|(_, one)| one.state.is_failed()).collect();
+        if failed.is_empty() {
+            // An incident stays open for some time after the repair.
+            return self.was_planned;
+        }
+        failed.iter().all(|(host, _)| self.has_node(host))
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &str> {
+        self.silences.iter().flat_map(|silence| &silence.covers).map(String::as_str)
+    }
+
+    fn has_entry(&self, text: &str) -> bool {
+        self.entries().any(|entry| entry == text)
+    }
+
+    fn has_node(&self, node: &Record) -> bool {
+        self.entries().any(|entry| covers_node(entry, node))
+    }
+
+    fn has_group(&self, group: &Group) -> bool {
+        group.nodes.iter().all(|node| self.has_name(node))
+    }
+
+    fn has_name(&self, name: &NodeName) -> bool {
+        if *name == self.snapshot.me.name {
+            return self.has_node(&self.snapshot.me);
+        }
+        match self.snapshot.member(name) {
+            Some(member) => self.has_node(&member.record),
+            None => self.has_entry(name.as_str()),
+        }
+    }
+
+    /// Whether a host has found only addresses of covered nodes for a check.
+    fn resolves_to_covered(&self, host: &Record, check: &ServiceCheck) -> bool {
+        let found = self.row(host).map(|row| addresses::of_check(row, check)).unwrap_or_default();
+        !found.is_empty() && found.iter().all(|address| self.has_host(&address.to_string()))
+    }
+
+    /// Whether this name or address is that of a covered node.
+    fn has_host(&self, host: &str) -> bool {
+        let is_host = |name: &str| {
+            name.trim_end_matches('.').eq_ignore_ascii_case(host.trim_end_matches('.'))
+        };
+        let is_named = |node: &&Record| is_host(node.target.host()) || is_host(node.name.as_str());
+        let mut owners: Vec<_> = self.nodes().filter(is_named).collect();
+        if !owners.is_empty() {
+            return owners.iter().any(|node| self.has_node(node));
+        }
+        let Ok(address) = host.parse::<IpAddr>() else { return false };
+        let has_address = |row: &Row| addresses::of_host(row).contains(&address);
+        owners.extend(self.nodes().filter(|node| self.row(node).is_some_and(has_address)));
+        // Many hosts may have the same address, such as that of a bridge for containers.
+        !owners.is_empty() && owners.iter().all(|node| self.has_node(node))
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = &Record> {
+        self.snapshot.nodes().map(|node| &*node.record).chain([&*self.snapshot.me])
+    }
+
+    fn row(&self, node: &Record) -> Option<&Row> {
+        if node.name == self.snapshot.me.name {
+            return self.snapshot.own_row.as_deref();
+        }
+        self.snapshot.member(&node.name)?.row.as_deref()
+    }
+}

@@ -1,0 +1,15 @@
+//! Step 2: each source returns its findings, the problems that it sees now.
+//!
+//! The sources are [`reported`], [`diagnosis`], [`restarts`], [`reach`], [`service_check`],
+//! [`cluster`] and [`pulse`]. The diagnosis uses [`search`] and [`route`].
+
+pub mod cluster;
+pub(crate) mod diagnosis;
+pub mod pulse;
+pub mod reach;
+pub(crate) mod reported;
+pub mod restarts;
+pub mod roll;
+mod route;
+mod search;
+pub(crate) mod service_check;

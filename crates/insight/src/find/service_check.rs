@@ -1,0 +1,233 @@
+//! The source of problems of services outside the mesh, such as name servers.
+//!
+//! The hosts for which a check fails show where the fault is: at the service, on the way from a
+//! group of hosts, or on one host (`column.rs`, `failing.rs`). A check gets no finding if a fault of
+//! the network explains it (`crossing.rs`), or a failing service that it needs (`needs.rs`). The
+//! remaining checks are joined by their cause (`finding.rs`).
+
+mod cluster;
+mod column;
+mod crossing;
+mod failing;
+mod finding;
+mod gateways;
+mod lasting;
+mod needs;
+mod repairs;
+mod together;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use canary_core::{CheckedBy, Failure, NodeName, ServiceCheck, Snapshot, Time};
+
+use self::cluster::ClusterChecks;
+use self::column::CheckColumn;
+use self::crossing::Crossing;
+use self::failing::FailingCheck;
+use self::lasting::{LastingProblems, works};
+use self::needs::LackingHosts;
+use self::repairs::Repairs;
+use crate::model::limits::CHECKS_READ;
+use crate::track::Tracker;
+use crate::types::facts::service_check::CheckRemark;
+use crate::types::facts::{Doubt, Hold, Remark};
+use crate::types::finding::{Finding, Key, Knowledge, SourceOutput};
+use crate::types::incident::IncidentState;
+
+/// All checks, with their results.
+type CheckResults = BTreeMap<ServiceCheck, CheckedBy>;
+
+/// Finds the problems of services.
+#[derive(Debug, Default)]
+pub(crate) struct ServiceFaults {
+    repairs: Repairs,
+    /// The recent results of each check that has failures.
+    columns: BTreeMap<ServiceCheck, CheckColumn>,
+    cluster: ClusterChecks,
+    lasting: LastingProblems,
+    groups: together::Groups,
+    /// When all results were read last.
+    read_at: Option<Time>,
+    due: Vec<DueFinding>,
+    /// The checks of the due findings of the previous observation.
+    were_due: BTreeSet<ServiceCheck>,
+}
+
+/// The latest finding about failing checks that nothing holds.
+#[derive(Debug)]
+struct DueFinding {
+    finding: Finding,
+    checks: Vec<ServiceCheck>,
+    /// How many results these checks had.
+    results: usize,
+}
+
+impl DueFinding {
+    /// Whether results of its checks are gone, and none works. That is no repair, and says nothing
+    /// new about the cause. So the finding stays as it is.
+    fn lost_results(&self, checks: &CheckResults) -> bool {
+        let own: Vec<_> = self.checks.iter().filter_map(|check| checks.get(check)).collect();
+        own.iter().map(|by| by.results.len()).sum::<usize>() < self.results
+            && own.iter().any(|by| !by.others.is_empty())
+            && !own.iter().any(|by| works(by))
+    }
+}
+
+/// The inputs of one observation.
+#[derive(Clone, Copy)]
+struct CheckInputs<'a> {
+    checks: &'a CheckResults,
+    /// The findings of earlier sources.
+    faults: &'a [Finding],
+    /// For each of them that breaks the network of some hosts, these hosts.
+    cut_off: &'a [BTreeSet<NodeName>],
+    snapshot: &'a Snapshot,
+}
+
+impl ServiceFaults {
+    /// The findings about services. `faults` are the findings of earlier sources.
+    pub(crate) fn findings(
+        &mut self,
+        faults: &[Finding],
+        tracker: &Tracker,
+        snapshot: &Snapshot,
+    ) -> SourceOutput {
+        let now = snapshot.now.time;
+        let mut output = SourceOutput::default();
+        let cut_off: Vec<_> = faults.iter().filter_map(crossing::cut_off_hosts).collect();
+        self.repairs.read(faults, &cut_off, now);
+        self.repairs.explain_look_ups(faults, now, &mut output);
+        if self.needs_reading(snapshot) {
+            let mut checks = snapshot.checks();
+            self.cluster.prepare(&mut checks, faults, snapshot, &mut output);
+            gateways::discard_remembered(&mut checks);
+            self.read(&checks, snapshot);
+            output.findings.extend(self.due.iter().map(|due| due.finding.clone()));
+            let inputs = CheckInputs { checks: &checks, faults, cut_off: &cut_off, snapshot };
+            self.add_failing(inputs, tracker, &mut output);
+        }
+        output.knowledge.extend(self.cluster.knowledge(snapshot));
+        output.findings.extend(self.lasting.expiring().cloned());
+        // A bot whose own network was broken lately gets no results.
+        if !self.repairs.was_cut_off(&snapshot.me.name) {
+            output
+                .findings
+                .extend(self.lasting.unmeasured(|check| !is_due(&self.due, check), snapshot));
+        }
+        output
+    }
+
+    /// Whether a check of an incident without a finding still fails, with another culprit.
+    pub(crate) fn is_replaced(&self, incident: &IncidentState) -> bool {
+        incident.checks.iter().any(|check| is_due(&self.due, check))
+    }
+
+    fn needs_reading(&self, snapshot: &Snapshot) -> bool {
+        let is_old = self.read_at.is_none_or(|at| snapshot.now.time.since(at) >= CHECKS_READ);
+        is_old || !self.columns.is_empty() || !self.due.is_empty() || snapshot.has_failed_check()
+    }
+
+    fn read(&mut self, checks: &CheckResults, snapshot: &Snapshot) {
+        self.read_at = Some(snapshot.now.time);
+        let mut before = std::mem::take(&mut self.columns);
+        let flaky = before.iter().filter(|(_, column)| column.is_flaky());
+        let flaky_servers: BTreeSet<_> = flaky.map(|(check, _)| check.host().to_owned()).collect();
+        for (check, by) in checks {
+            let column = before.remove(check).unwrap_or_default();
+            if let Some(column) = column.read(by, flaky_servers.contains(check.host()), snapshot) {
+                self.columns.insert(check.clone(), column);
+            }
+        }
+        self.lasting.read(checks, snapshot);
+        self.were_due = self.due.iter().flat_map(|due| &due.checks).cloned().collect();
+        self.due.retain(|due| due.lost_results(checks));
+    }
+
+    /// Adds a finding for each cause of failing checks that no other fault explains.
+    fn add_failing(
+        &mut self,
+        inputs: CheckInputs<'_>,
+        tracker: &Tracker,
+        output: &mut SourceOutput,
+    ) {
+        let CheckInputs { checks, snapshot, .. } = inputs;
+        let mut failing = Vec::new();
+        for (check, column) in &self.columns {
+            failing.extend(FailingCheck::new(check, &checks[check], column, snapshot));
+        }
+        let Crossing { mut explained, hosts } =
+            crossing::remove_explained(&mut failing, inputs, output);
+        self.repairs.add_cut_off(hosts.iter(), snapshot.now.time);
+
+        let lacking = LackingHosts::new(&failing, checks);
+        output.knowledge.extend(knowledge_of_names(&lacking.names, snapshot));
+        let mut causes: BTreeMap<Key, Vec<&FailingCheck<'_>>> = BTreeMap::new();
+        let is_resumed = |key: &Key| tracker.is_resumed(key);
+        self.groups.update(&failing, |check| self.were_due.contains(check), is_resumed);
+        let servers = finding::Servers::new(&failing, checks, snapshot);
+        for one in &failing {
+            // A check that was known to fail while its gateway worked keeps its incident.
+            let follows_gateway = !self.were_due.contains(one.check) && one.lacks_gateway(&lacking);
+            if follows_gateway || one.follows_from_other(&lacking, &failing) {
+                explained.push(one.check.clone());
+            } else if !is_due(&self.due, one.check) {
+                let leader = self.groups.leader(one.check);
+                causes.entry(finding::key(one, leader, &servers)).or_default().push(one);
+            }
+        }
+        causes.retain(|key, _| self.due.iter().all(|due| due.finding.key != *key));
+
+        for (key, together) in causes {
+            let finding = self.finding(key, &together, inputs);
+            if finding.has_no_hold() {
+                let own = finding.checks();
+                let results = own.iter().map(|check| checks[check].results.len()).sum();
+                self.due.push(DueFinding { finding: finding.clone(), checks: own, results });
+            }
+            output.findings.push(finding);
+        }
+        for check in explained {
+            self.columns.entry(check).and_modify(CheckColumn::clear);
+        }
+    }
+
+    /// The finding about checks that fail `together`.
+    fn finding(
+        &self,
+        key: Key,
+        together: &[&FailingCheck<'_>],
+        inputs: CheckInputs<'_>,
+    ) -> Finding {
+        let CheckInputs { checks, snapshot, .. } = inputs;
+        let mut finding = finding::from_checks(key, together, checks, snapshot);
+        if !together.iter().any(|one| self.repairs.fails_after_repair(one, checks, snapshot)) {
+            finding.hold(Hold::MayBeRepaired);
+        }
+        if finding.since.is_some_and(|since| self.repairs.has_fault_about(since)) {
+            finding.doubt(Doubt::NetworkFaultNearby);
+        }
+        self.cluster.refine(&mut finding, together, snapshot.now.time);
+        finding
+    }
+}
+
+fn is_due(due: &[DueFinding], check: &ServiceCheck) -> bool {
+    due.iter().any(|due| due.checks.contains(check))
+}
+
+/// The knowledge that these hosts cannot resolve names, as their checks show.
+fn knowledge_of_names(hosts: &BTreeSet<&NodeName>, snapshot: &Snapshot) -> Vec<Knowledge> {
+    let mut knowledge =
+        vec![Knowledge::NoNameServer { hosts: hosts.iter().copied().cloned().collect() }];
+    if hosts.contains(&snapshot.me.name) {
+        let joins = snapshot.join_failures.iter().filter(|join| join.failure == Some(Failure::Dns));
+        let targets = joins.map(|join| join.target.to_string()).collect();
+        knowledge.push(Knowledge::UnresolvedTargets { targets });
+    }
+    knowledge
+}
+
+/// Adds a fact about checks to the finding at this position among those of earlier sources.
+fn remark(output: &mut SourceOutput, position: usize, remark: CheckRemark) {
+    output.remark(position, Remark::Check(remark));
+}

@@ -1,0 +1,157 @@
+//! Checks that only fail because their packets cross a fault of the network. They are evidence of
+//! that fault, and get no finding.
+
+use std::collections::BTreeSet;
+
+use canary_core::{CheckKind, Failure, NodeName, Now, ServiceCheck};
+
+use super::failing::FailingCheck;
+use super::{CheckInputs, remark};
+use crate::model::limits::CHECKS_MISSING_MAX;
+use crate::model::{Layer, MODEL};
+use crate::types::facts::service_check::{CheckRemark, Scope};
+use crate::types::finding::{Finding, SourceOutput, apart, wall};
+use crate::types::incident::{Culprit, Kind, Subkind};
+
+/// The hosts whose network a fault breaks. All services must fail for them, too.
+pub(super) fn cut_off_hosts(fault: &Finding) -> Option<BTreeSet<NodeName>> {
+    use Kind::{HostCutOff, NodeUnreachable, OneWay, OutboundBroken, Partition};
+    let is_hard = matches!(fault.layer(), None | Some(Layer::Failing));
+    let is_cut =
+        matches!(fault.kind, NodeUnreachable | HostCutOff | OutboundBroken | Partition | OneWay)
+            || fault.subkind == Some(Subkind::NoNewConnections);
+    let hosts = match &fault.culprit {
+        _ if !is_hard || !is_cut => return None,
+        Culprit::Path { .. } | Culprit::Target(_) => return None,
+        // The service is on the larger side.
+        Culprit::Groups { from, to, .. } if from.nodes.len() <= to.nodes.len() => &from.nodes,
+        Culprit::Groups { to, .. } => &to.nodes,
+        culprit => culprit.nodes(),
+    };
+    Some(hosts.iter().cloned().collect())
+}
+
+/// The checks that faults of the network explain.
+#[derive(Debug, Default)]
+pub(super) struct Crossing {
+    /// Their failures must not count after the repair.
+    pub(super) explained: Vec<ServiceCheck>,
+    /// The hosts whose checks cross a fault that does not cut these hosts off.
+    pub(super) hosts: BTreeSet<NodeName>,
+}
+
+/// Removes the checks that a fault explains, and adds them to the evidence of that fault.
+pub(super) fn remove_explained(
+    failing: &mut Vec<FailingCheck<'_>>,
+    CheckInputs { faults, cut_off, snapshot, .. }: CheckInputs<'_>,
+    output: &mut SourceOutput,
+) -> Crossing {
+    let mut crossing = Crossing::default();
+    for one in std::mem::take(failing) {
+        if one.kind() == CheckKind::Gateway {
+            name_gateway(&one, faults, output);
+        }
+        if cut_off.iter().any(|hosts| one.names().all(|host| hosts.contains(host))) {
+            crossing.explained.push(one.check.clone());
+            continue;
+        }
+        let Some(position) = faults.iter().position(|fault| crosses(&one, fault, snapshot.now))
+        else {
+            failing.push(one);
+            continue;
+        };
+        // Further results may show more failures than a mild loss explains.
+        if !is_mild_loss(&faults[position]) {
+            crossing.explained.push(one.check.clone());
+        }
+        let hosts = Some(one.hosts.len());
+        remark(output, position, CheckRemark::AlsoFails { check: one.check.clone(), hosts });
+        crossing.hosts.extend(one.names().cloned());
+    }
+    crossing
+}
+
+/// Adds a gateway to the cut of the hosts for which it fails. It is the first hop, so it places the
+/// cut, while other checks only follow from it.
+fn name_gateway(gateway: &FailingCheck<'_>, faults: &[Finding], output: &mut SourceOutput) {
+    for (position, fault) in faults.iter().enumerate() {
+        let is_cut =
+            matches!(fault.kind, Kind::Partition | Kind::HostCutOff) && fault.subkind.is_none();
+        if is_cut && is_on_one_side(gateway, fault) {
+            let hosts = gateway.hosts.len();
+            remark(
+                output,
+                position,
+                CheckRemark::GatewaySilent { gateway: gateway.check.clone(), hosts },
+            );
+        }
+    }
+}
+
+/// Whether a fault explains a check: it can cause that failure, and for these hosts.
+fn crosses(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> bool {
+    can_cause_failure(check, fault, now) && fits_hosts(check, fault, now)
+}
+
+fn can_cause_failure(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> bool {
+    // A fault that drops packets makes no service refuse connections.
+    if fault.failure() == Some(Failure::Timeout) && check.failure == Failure::Refused {
+        return false;
+    }
+    if is_mild_loss(fault) && check.column.fit.exceeds(MODEL.fails_often) {
+        return false;
+    }
+    match fault.layer() {
+        Some(Layer::Failing) => true,
+        // A mild loss may never become an incident, so it must not hide one.
+        Some(Layer::Lossy) if fault.subkind.is_none() => check.is_silent() && fault.has_no_hold(),
+        Some(Layer::Lossy) => {
+            fault.has_no_hold() || now.time.since(check.since) < MODEL.undecided_max
+        }
+        Some(Layer::Large) => {
+            check.failure == Failure::Timeout
+                && matches!(check.kind(), CheckKind::ApiServer | CheckKind::Http)
+        }
+        Some(Layer::Slow) | None => false,
+    }
+}
+
+fn fits_hosts(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> bool {
+    let has_two_nodes = fault.pairs.sources.len() + fault.pairs.targets.len() == 2;
+    match &fault.culprit {
+        Culprit::Node(_) if fault.kind.is_down() && has_two_nodes => {
+            is_own_outage(check, fault, now)
+        }
+        Culprit::Node(node) => {
+            (fault.kind == Kind::NodeLossy || fault.layer() == Some(Layer::Large))
+                && check.is_within(std::slice::from_ref(node))
+        }
+        // The only path of a mesh stands for the links of both hosts.
+        Culprit::Path { .. } => check.measured + check.missing == 2 && check.hosts.len() == 1,
+        // A fault that all paths share makes a check fail here and there.
+        culprit if culprit.is_shared() => check.scope != Scope::Service,
+        Culprit::Groups { .. } => is_on_one_side(check, fault),
+        Culprit::Nodes(_) | Culprit::Target(_) => false,
+    }
+}
+
+/// The last witness of a lost node may be cut off or refused itself. Then its checks fail in the
+/// same way, and from about the same time.
+fn is_own_outage(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> bool {
+    let began = wall(check.hosts[0].result.since, now);
+    let is_alike = if fault.kind == Kind::BotDown {
+        fault.failure() == Some(check.failure) && now.wall.since(began) < MODEL.undecided_max
+    } else {
+        check.is_silent()
+    };
+    is_alike && fault.since.is_some_and(|since| apart(since, began) < CHECKS_MISSING_MAX)
+}
+
+fn is_on_one_side(check: &FailingCheck<'_>, fault: &Finding) -> bool {
+    check.is_within(&fault.pairs.sources) || check.is_within(&fault.pairs.targets)
+}
+
+/// Whether a fault is a loss between many hosts under which few connections fail.
+fn is_mild_loss(fault: &Finding) -> bool {
+    fault.kind == Kind::GroupLossy && fault.subkind.is_none()
+}

@@ -1,0 +1,253 @@
+//! A check that fails: for which hosts, since when, and how.
+
+use canary_core::{
+    CheckKind, CheckResult, CheckState, CheckedBy, Failure, Labels, NodeName, Record, ServiceCheck,
+    Snapshot, Time, ping_loss,
+};
+
+use super::column::CheckColumn;
+use super::lasting::{note, row, works};
+use crate::model::MODEL;
+use crate::model::harm::Tolerance;
+use crate::model::limits::{CHECKS_MISSING_MAX, TIME_ERROR};
+use crate::types::facts::Hold;
+use crate::types::facts::pairs::FailureCount;
+use crate::types::facts::service_check::Scope;
+
+/// The request of a URL takes up to so many round trips: name, connection, TLS and answer.
+const URL_ROUND_TRIPS: u32 = 4;
+
+/// The shares of lost pings of two hosts differ by up to this factor by chance.
+const LOSS_DIFFERS_BY: f64 = 4.0;
+
+/// A check that fails for some hosts.
+#[derive(Debug)]
+pub(super) struct FailingCheck<'a> {
+    pub(super) check: &'a ServiceCheck,
+    pub(super) column: &'a CheckColumn,
+    /// The hosts for which it fails, sorted by name. There is at least one.
+    pub(super) hosts: Vec<FailingHost<'a>>,
+    /// How many hosts have measured it since it began to fail.
+    pub(super) measured: usize,
+    /// How many have not.
+    pub(super) missing: usize,
+    pub(super) scope: Scope,
+    pub(super) since: Time,
+    /// The most frequent failure.
+    pub(super) failure: Failure,
+    /// The HTTP status.
+    pub(super) status: Option<u16>,
+    /// Why it fails, if the kind of failure does not show that.
+    pub(super) reason: Option<String>,
+    /// Why its harm is no reason for an incident. Only a check that fails at times has one.
+    pub(super) hold: Option<Hold>,
+    /// Whether many of the requests of its hosts fail.
+    pub(super) fails_often: bool,
+}
+
+/// A host for which a check fails.
+#[derive(Debug)]
+pub(super) struct FailingHost<'a> {
+    pub(super) record: &'a Record,
+    /// Its latest failure. For a host that only loses some pings, its latest result.
+    pub(super) result: &'a CheckResult,
+}
+
+impl<'a> FailingCheck<'a> {
+    /// `None` if it does not fail now.
+    pub(super) fn new(
+        check: &'a ServiceCheck,
+        by: &'a CheckedBy,
+        column: &'a CheckColumn,
+        snapshot: &Snapshot,
+    ) -> Option<Self> {
+        let failures = column.failures(by).into_iter();
+        let mut hosts: Vec<_> =
+            failures.map(|(record, result)| FailingHost { record, result }).collect();
+        let since = column.since(hosts.iter().map(|host| host.result.since).min()?);
+        let kinds = hosts.iter().filter_map(|host| match host.result.state {
+            CheckState::Failed(failure) => Some(failure),
+            _ => None,
+        });
+        let failure = FailureCount::by_frequency(kinds).first()?.failure;
+        let mut reason = None;
+        let is_impaired = is_impaired(check, failure);
+        if is_impaired
+            || matches!(check.kind(), CheckKind::Http | CheckKind::Tcp | CheckKind::Ping)
+                && matches!(failure, Failure::Tls | Failure::Protocol | Failure::Dns)
+        {
+            reason = hosts.iter().find_map(|host| note(host.record, check, snapshot)?.reason);
+        }
+        if is_impaired {
+            add_lossy(&mut hosts, check, by, snapshot);
+        }
+        let spared = spared(by, &hosts, since);
+        let measured = hosts.len() + spared.len();
+        let harm = column.harm();
+        let is_outage = !column.comes_and_goes || is_down(by);
+        Some(Self {
+            hold: Hold::for_harm(&harm, Tolerance::WAN)
+                .filter(|_| !is_outage && is_line_suspect(check, by, failure)),
+            fails_often: !is_impaired && (is_outage || harm.is_critical()),
+            check,
+            column,
+            measured,
+            missing: (by.results.len() + by.others.len()).saturating_sub(measured),
+            scope: scope(by, column, &hosts, &spared),
+            since,
+            failure,
+            status: hosts.iter().find_map(|host| host.result.status),
+            reason,
+            hosts,
+        })
+    }
+
+    pub(super) fn kind(&self) -> CheckKind {
+        self.check.kind()
+    }
+
+    /// The names of the hosts for which it fails, sorted.
+    pub(super) fn names(&self) -> impl Iterator<Item = &'a NodeName> {
+        self.hosts.iter().map(|host| &host.record.name)
+    }
+
+    pub(super) fn fails_for(&self, name: &NodeName) -> bool {
+        has_host(&self.hosts, name)
+    }
+
+    /// Whether it fails only for hosts of a sorted list.
+    pub(super) fn is_within(&self, nodes: &[NodeName]) -> bool {
+        self.names().all(|host| nodes.binary_search(host).is_ok())
+    }
+
+    /// Whether it has failed often enough, and still does.
+    pub(super) fn is_beyond_chance(&self) -> bool {
+        self.column.fit.nats >= MODEL.opens_failing && self.column.fit.goes_on()
+    }
+
+    /// Whether it is clear for which hosts it fails, or it has lasted too long to wait for that.
+    pub(super) fn is_decided(&self, now: Time) -> bool {
+        let column = self.column;
+        let is_clear = match self.scope {
+            Scope::AtTimes => column.comes_and_goes && column.lead >= 0.0,
+            // Whichever hosts they are, the culprit is the same.
+            Scope::Way => true,
+            _ => self.hosts.len() == self.measured || !column.blames_service(),
+        };
+        is_clear || !column.comes_and_goes && now.since(self.since) >= MODEL.undecided_max
+    }
+
+    /// Whether the server itself has answered. One host that differs does not change this.
+    pub(super) fn is_answered(&self) -> bool {
+        self.status.is_some() || matches!(self.failure, Failure::Tls | Failure::Protocol)
+    }
+
+    pub(super) fn is_impaired(&self) -> bool {
+        is_impaired(self.check, self.failure)
+    }
+
+    /// Whether nothing has answered, neither the server nor its host.
+    pub(super) fn is_silent(&self) -> bool {
+        matches!(self.failure, Failure::Timeout | Failure::Unreachable | Failure::Dns)
+    }
+
+    /// Whether it fails because a name is not resolved.
+    pub(super) fn lacks_name(&self) -> bool {
+        match self.kind() {
+            CheckKind::Gateway | CheckKind::NameServer => false,
+            CheckKind::Dns => true,
+            _ => self.failure == Failure::Dns,
+        }
+    }
+}
+
+/// Adds the hosts that lose nearly as many packets to a device. Near the limit, chance decides for
+/// which of them the check fails.
+fn add_lossy<'a>(
+    hosts: &mut Vec<FailingHost<'a>>,
+    check: &ServiceCheck,
+    by: &'a CheckedBy,
+    snapshot: &Snapshot,
+) {
+    let loss = |host: &Record| ping_loss::ratio(row(host, snapshot)?, check);
+    let least = hosts.iter().filter_map(|host| loss(host.record)).fold(1.0, f64::min);
+    for (record, result) in &by.results {
+        let is_lossy = loss(record).is_some_and(|loss| loss > least / LOSS_DIFFERS_BY);
+        if let Err(place) = hosts.binary_search_by(|host| host.record.name.cmp(&record.name))
+            && is_lossy
+        {
+            hosts.insert(place, FailingHost { record, result });
+        }
+    }
+}
+
+/// Whether a device answers, but loses packets or large ones.
+fn is_impaired(check: &ServiceCheck, failure: Failure) -> bool {
+    check.kind() == CheckKind::Ping && failure == Failure::Other
+}
+
+/// Whether a check has failed without a pause for most of its hosts, whatever it did before.
+fn is_down(by: &CheckedBy) -> bool {
+    let failing = by.results.iter().filter(|(_, result)| result.state.is_failed());
+    let lasting = failing.filter(|(_, result)| result.at.since(result.since) >= CHECKS_MISSING_MAX);
+    2 * lasting.count() > by.results.len()
+}
+
+/// Whether a WAN may cause the failures: they are timeouts, and the good results take long. Other
+/// failures do not happen on a working path at all.
+fn is_line_suspect(check: &ServiceCheck, by: &CheckedBy, failure: Failure) -> bool {
+    let round_trips = if check.kind() == CheckKind::Http { URL_ROUND_TRIPS } else { 1 };
+    let good = by.results.iter().filter_map(|(_, result)| match result.state {
+        CheckState::Ok(Some(latency)) => Some(latency / round_trips),
+        _ => None,
+    });
+    failure == Failure::Timeout && Tolerance::new(good) == Tolerance::WAN
+}
+
+fn has_host(hosts: &[FailingHost<'_>], name: &NodeName) -> bool {
+    hosts.binary_search_by(|host| host.record.name.cmp(name)).is_ok()
+}
+
+/// The labels of each other host for which a check has worked `since` it began to fail.
+fn spared<'a>(by: &'a CheckedBy, failing: &[FailingHost<'_>], since: Time) -> Vec<&'a Labels> {
+    let mut spared = Vec::new();
+    for (host, result) in &by.results {
+        let has_worked = !result.state.is_failed() && result.at > since + TIME_ERROR;
+        if has_worked && !has_host(failing, &host.name) {
+            spared.push(&host.labels);
+        }
+    }
+    spared
+}
+
+fn scope(
+    by: &CheckedBy,
+    column: &CheckColumn,
+    failing: &[FailingHost<'_>],
+    spared: &[&Labels],
+) -> Scope {
+    if failing.len() == 1 {
+        return Scope::Host;
+    }
+    if column.is_flaky() && works(by) {
+        return Scope::AtTimes;
+    }
+    if spared.is_empty() {
+        return Scope::Service;
+    }
+    let spares_many = spared.len() * MODEL.nearly > failing.len();
+    if column.blames_service() && column.is_answered() && spares_many {
+        return Scope::AtTimes;
+    }
+    common_label(failing, spared).map_or(Scope::Way, Scope::Label)
+}
+
+/// The label that all failing hosts have, and no spared one. The zone goes first.
+fn common_label(failing: &[FailingHost<'_>], spared: &[&Labels]) -> Option<String> {
+    let common = failing.first()?.record.labels.iter().filter(|&(key, value)| {
+        failing.iter().all(|host| host.record.labels.value(key) == Some(value))
+            && spared.iter().all(|labels| labels.value(key) != Some(value))
+    });
+    let (key, value) = common.min_by_key(|(key, _)| (*key != "zone", *key))?;
+    Some(format!("{key}={value}"))
+}

@@ -1,0 +1,175 @@
+//! Joins failing checks by their cause, and makes one finding of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use canary_core::{CheckKind, NodeName, ServiceCheck, Snapshot};
+
+use super::CheckResults;
+use super::failing::FailingCheck;
+use super::lasting::{culprit_of, note};
+use super::together::{self, Leader};
+use crate::model::MODEL;
+use crate::model::limits::{LASTS_MIN, RESOLVING_HOSTS_MAX};
+use crate::types::facts::service_check::{
+    CheckFailure, CheckProblem, FailingChecks, RecentResults, Scope,
+};
+use crate::types::facts::{Doubt, Hold, Statement};
+use crate::types::finding::{Finding, Key, wall};
+use crate::types::incident::{Culprit, Group, Kind, Severity, Subkind};
+
+/// Checks with the same key have one cause. A check that began to fail together with others has the
+/// key of their `leader`.
+pub(super) fn key(
+    failing: &FailingCheck<'_>,
+    leader: Option<&Leader>,
+    servers: &Servers<'_>,
+) -> Key {
+    match (&failing.scope, failing.kind()) {
+        (Scope::Host, _) => Key::checks(&failing.hosts[0].record.name),
+        (Scope::Label(label), _) => Key::checks(label),
+        (Scope::Service | Scope::AtTimes, CheckKind::NameServer) => Key::name_servers(),
+        (Scope::Way, CheckKind::NameServer) => Key::way_to_name_servers(),
+        _ => {
+            // A server that answers may fail for each of its names for another reason.
+            let is_dead = !failing.is_answered() && !failing.lacks_name();
+            let first = servers.first_of(leader.map_or(failing.check, |of| &of.check), is_dead);
+            together::key(first, leader.map_or(0, |leader| leader.outage))
+        }
+    }
+}
+
+/// The checks that connect to a server, each with its addresses.
+#[derive(Default)]
+pub(super) struct Servers<'a>(BTreeMap<&'a ServiceCheck, BTreeSet<IpAddr>>);
+
+impl<'a> Servers<'a> {
+    /// It is empty if no check is `failing`.
+    pub(super) fn new(
+        failing: &[FailingCheck<'_>],
+        checks: &'a CheckResults,
+        snapshot: &Snapshot,
+    ) -> Self {
+        if failing.is_empty() {
+            return Self::default();
+        }
+        let connecting = checks.keys().filter(|check| is_connection(check));
+        Self(connecting.map(|check| (check, addresses(check, checks, snapshot))).collect())
+    }
+
+    /// The first of all checks that connect to the same server.
+    fn first_of<'b>(&'b self, own: &'b ServiceCheck, is_dead: bool) -> &'b ServiceCheck {
+        let Some(own_addresses) = self.0.get(own) else { return own };
+        let host = own.host();
+        let first = self.0.iter().find(|(other, addresses)| {
+            other.host() == host || is_dead && !own_addresses.is_disjoint(addresses)
+        });
+        first.map_or(own, |(first, _)| first)
+    }
+}
+
+/// Whether a check connects to its host, so that it fails if that host is down.
+fn is_connection(check: &ServiceCheck) -> bool {
+    use CheckKind::{Closed, Dns, Gateway, NameServer};
+    !matches!(check.kind(), Dns | Closed | Gateway | NameServer)
+}
+
+/// The addresses of a service, as some hosts have resolved them.
+fn addresses(check: &ServiceCheck, checks: &CheckResults, snapshot: &Snapshot) -> BTreeSet<IpAddr> {
+    let results = checks[check].results.iter().take(RESOLVING_HOSTS_MAX);
+    results.filter_map(|(host, _)| note(host, check, snapshot)?.address).collect()
+}
+
+/// The finding about checks that fail `together`. There is at least one.
+pub(super) fn from_checks(
+    key: Key,
+    together: &[&FailingCheck<'_>],
+    checks: &CheckResults,
+    snapshot: &Snapshot,
+) -> Finding {
+    let now = snapshot.now;
+    let facts = facts(together);
+    let since = together.iter().map(|one| one.since).min().unwrap_or(now.time);
+    let culprit = culprit(together, &facts.hosts);
+    let is_critical = facts.hosts.len() > 1 && together.iter().any(|one| one.fails_often);
+    let failures = together.iter().flat_map(|one| &one.hosts);
+    let mut finding = Finding {
+        key,
+        subkind: Some(Subkind::CheckFailed),
+        severity: if is_critical { Severity::Critical } else { Severity::Warning },
+        since: Some(wall(since, now)),
+        last_sign: failures.map(|host| wall(host.result.at, now)).max(),
+        lasts_min: LASTS_MIN,
+        // The closest kind that programs know.
+        ..Finding::new(
+            Kind::TargetUnanswered,
+            culprit,
+            Statement::Check(CheckProblem::Failing(facts)),
+        )
+    };
+    // Without these results, a fault of the service looks like one of the first hosts that measured
+    // it, or the cause was not measured yet.
+    let lacks_results = |one: &FailingCheck<'_>| {
+        one.missing > 0
+            || one.may_follow_from_other(checks)
+            || one.has_silent_gateway(checks)
+            || one.awaits_devices(checks)
+    };
+    let lasted = now.time.since(since);
+    let awaits_loss = together.iter().all(|one| one.awaits_loss(checks, now.time));
+    if awaits_loss
+        || together.iter().any(|one| lasted < one.wait_max(checks, snapshot) && lacks_results(one))
+    {
+        finding.hold(Hold::ResultsMissing);
+    }
+    let beyond_chance: Vec<_> = together.iter().filter(|one| one.is_beyond_chance()).collect();
+    if beyond_chance.is_empty() {
+        finding.hold(Hold::MayBeChance);
+    } else if !beyond_chance.iter().any(|one| one.is_decided(now.time)) {
+        finding.hold(Hold::CulpritUnclear);
+    }
+    if together.iter().all(|one| one.hold.is_some()) {
+        finding.holds.extend(together[0].hold);
+    }
+    // Checks that fail together are no independent evidence.
+    if together.iter().all(|one| one.column.fit.nats < MODEL.opens + MODEL.lead_sure) {
+        finding.doubt(Doubt::FewMeasurements);
+    }
+    if together.iter().all(|one| one.hosts.len() < one.measured && one.column.lead < MODEL.lead) {
+        finding.doubt(Doubt::HostsUnclear);
+    }
+    finding
+}
+
+fn culprit(together: &[&FailingCheck<'_>], hosts: &[NodeName]) -> Culprit {
+    let first = together[0];
+    match &first.scope {
+        Scope::Host if first.measured > 1 => Culprit::Node(hosts[0].clone()),
+        Scope::Label(label) => Culprit::Nodes(Group {
+            label: Some(label.clone()),
+            is_rest: false,
+            nodes: hosts.to_vec(),
+        }),
+        _ => culprit_of(together.iter().map(|one| one.check)),
+    }
+}
+
+fn facts(together: &[&FailingCheck<'_>]) -> FailingChecks {
+    let first = together[0];
+    let hosts: BTreeSet<_> = together.iter().flat_map(|one| one.names()).cloned().collect();
+    let all = together.iter().map(|one| CheckFailure {
+        check: one.check.clone(),
+        failing: one.hosts.len(),
+        measured: one.measured,
+        failure: one.failure,
+        status: one.status,
+        reason: one.reason.clone(),
+    });
+    let recent = RecentResults { failed: first.column.fit.bad, all: first.column.fit.all };
+    FailingChecks {
+        all: all.collect(),
+        hosts: hosts.into_iter().collect(),
+        scope: first.scope.clone(),
+        at_times: first.column.comes_and_goes.then_some(recent),
+    }
+}

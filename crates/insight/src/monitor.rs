@@ -1,0 +1,3 @@
+//! Drives all steps for the networks of one bot.
+
+pub mod networks;

@@ -1,0 +1,40 @@
+//! Lets the bots agree on a fault near a limit.
+//!
+//! All bots read the same rows, but at different moments, and a restarted bot has fewer of them. So
+//! one bot may find that a fault has passed a limit, while another one just does not. That one
+//! follows if it has the same finding, so that its verdict is not green beside an alert.
+
+use std::collections::BTreeSet;
+
+use canary_core::Snapshot;
+
+use crate::types::facts::Hold;
+use crate::types::finding::Finding;
+
+/// Bots with several receivers publish the number of the receiver in these bits of an id.
+const RECEIVER_BITS: u64 = 0xff;
+
+/// Removes the holds of findings about which another bot has an open alert.
+pub(crate) fn follow_others(findings: &mut [Finding], snapshot: &Snapshot) {
+    let mut near: Vec<_> = findings.iter_mut().filter(|one| is_near_limit(one)).collect();
+    if near.is_empty() {
+        return;
+    }
+    let mut alerted = BTreeSet::new();
+    for published in snapshot.present().filter_map(|member| member.row.as_ref()?.sent_alerts()) {
+        let open = published.alerts.iter().filter(|alert| alert.is_open && alert.is_seen);
+        alerted.extend(open.map(|alert| alert.incident & !RECEIVER_BITS));
+    }
+    for finding in &mut near {
+        if alerted.contains(&(finding.key.id().0 & !RECEIVER_BITS)) {
+            finding.holds.clear();
+        }
+    }
+}
+
+/// Whether a fault does harm and goes on, and only needs more time.
+fn is_near_limit(finding: &Finding) -> bool {
+    let mut holds = finding.holds.iter();
+    !finding.has_no_hold()
+        && holds.all(|hold| matches!(hold, Hold::NotLasting | Hold::CulpritUnclear))
+}

@@ -1,0 +1,392 @@
+//! Step 4: turns findings into incidents. An incident is opened once its finding has lasted and
+//! nothing holds it. It is closed once there is no evidence for it. If it comes back, it is the same
+//! one.
+
+pub(crate) mod same_fault;
+mod tracked;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::limits::LARGE_EVERY_LOST;
+use canary_core::{Events, Now, Time, Wall};
+
+use self::tracked::{Returns, TrackedFinding};
+use crate::model::limits::{
+    ALERT_REPLACED, CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, OPEN_MAX,
+    REOPENED_WITHIN, RESUMED_WITHIN,
+};
+use crate::model::{Layer, MODEL};
+use crate::track::same_fault::{FaultFacts, Link, is_same_fault};
+use crate::types::assessment::WaitingFinding;
+use crate::types::cause::Cause;
+use crate::types::facts::{Doubt, Hold};
+use crate::types::finding::{Finding, Key};
+use crate::types::incident::{
+    Change, Confidence, Id, IncidentEvent, IncidentState, Pairs, Severity, Subkind,
+};
+use crate::wording;
+
+/// Why the finding of an open incident is gone.
+///
+/// | fate | the incident is closed | as |
+/// |---|---|---|
+/// | `Over` | after some time without evidence, in which it "seems to be over" | over |
+/// | `Unconfirmed` | not yet | |
+/// | `Replaced` | once the other incident is open, or after some time | replaced |
+/// | `Episode` | at once | replaced |
+/// | `Undecided` | after `MODEL.undecided_max`, and has low confidence until then | over |
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fate {
+    /// The fault is over, unless it comes back soon.
+    Over,
+    /// Most of its pairs work, and the others have not been measured again.
+    Unconfirmed,
+    /// Another cause explains its pairs.
+    Replaced,
+    /// It was one episode of another open incident.
+    Episode,
+    /// Another cause explains its pairs better, but is no incident yet.
+    Undecided,
+}
+
+/// Findings and their incidents, by the key of the finding.
+#[derive(Debug, Default)]
+pub(crate) struct Tracker {
+    tracked: BTreeMap<Key, TrackedFinding>,
+    /// Newest first.
+    closed: VecDeque<ClosedIncident>,
+    events: Events<IncidentEvent, EVENTS_MAX>,
+    /// When the incidents began that were open when this bot stopped.
+    before_restart: BTreeMap<Id, Wall>,
+    restarted_at: Time,
+}
+
+#[derive(Debug)]
+struct ClosedIncident {
+    at: Time,
+    key: Key,
+    incident: Arc<IncidentState>,
+}
+
+/// How an incident ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Ending {
+    Over,
+    Replaced,
+}
+
+impl Tracker {
+    /// The causes of the open incidents in one layer.
+    pub(crate) fn incumbents(&self, layer: Layer) -> BTreeSet<Cause> {
+        let causes = self.with_incident().filter_map(|tracked| tracked.finding.cause.as_ref());
+        causes.filter(|found| found.layer == layer).map(|found| found.cause.clone()).collect()
+    }
+
+    /// Whether an incident about a known reason, such as a certificate, has taken over these pairs.
+    pub(crate) fn has_claimed(&self, pairs: &Pairs) -> bool {
+        let mut findings = self.with_incident().map(|tracked| &tracked.finding);
+        findings.any(|finding| finding.cause.is_none() && finding.pairs.cover(pairs))
+    }
+
+    /// Whether this key had an open incident when the bot stopped a moment ago.
+    pub(crate) fn is_resumed(&self, key: &Key) -> bool {
+        self.before_restart.contains_key(&key.id())
+    }
+
+    /// Whether the finding with this key has an open incident.
+    pub(crate) fn is_open(&self, key: &Key) -> bool {
+        self.tracked.get(key).is_some_and(|tracked| tracked.incident.is_some())
+    }
+
+    /// Open incidents: the most severe first, then the largest.
+    pub(crate) fn open(&self) -> Vec<Arc<IncidentState>> {
+        let mut open: Vec<_> =
+            self.tracked.values().filter_map(|tracked| tracked.incident.clone()).collect();
+        open.sort_by_key(|one| (Reverse((one.severity, one.pairs.explained)), one.since, one.id));
+        open
+    }
+
+    /// Closed incidents, newest first.
+    pub(crate) fn closed(&self) -> Vec<Arc<IncidentState>> {
+        self.closed.iter().map(|closed| Arc::clone(&closed.incident)).collect()
+    }
+
+    /// The latest events, oldest first.
+    pub(crate) fn events(&self) -> Vec<IncidentEvent> {
+        self.events.iter().cloned().collect()
+    }
+
+    /// The findings of the observation at `now` that are no incidents yet, the oldest first.
+    pub(crate) fn waiting(&self, now: Now) -> Vec<WaitingFinding> {
+        let own = self.tracked.values().filter(|tracked| !self.is_found_as_outage(tracked));
+        let mut waiting: Vec<_> = own.filter_map(|tracked| tracked.waiting(now)).collect();
+        waiting.sort_by_key(|finding| finding.found_at);
+        waiting
+    }
+
+    /// The first failures of an outage also look like a loss. People need not see both.
+    fn is_found_as_outage(&self, loss: &TrackedFinding) -> bool {
+        let mut outages = self.tracked.values().filter(|other| other.finding.is_outage());
+        loss.finding.holds.contains(&Hold::MayBeOutage)
+            && outages
+                .any(|outage| is_same_fault(Link::BetterCulprit, loss.facts(), outage.facts()))
+    }
+
+    /// Continues with the incidents that were open when this bot stopped. Those that it finds again
+    /// soon keep the time at which they began.
+    pub(crate) fn resume(&mut self, open: BTreeMap<Id, Wall>, now: Time) {
+        for (key, tracked) in &mut self.tracked {
+            if let Some(since) = open.get(&key.id()) {
+                tracked.since = tracked.since.min(*since);
+            }
+        }
+        self.before_restart = open;
+        self.restarted_at = now;
+    }
+
+    /// Takes the findings of one observation. `ask_source` says why the finding of an incident is gone.
+    /// In one `turn`, every pair is measured.
+    pub(crate) fn update(
+        &mut self,
+        mut findings: Vec<Finding>,
+        now: Now,
+        turn: Duration,
+        ask_source: impl Fn(&Finding, &IncidentState) -> Fate,
+    ) {
+        for finding in &mut findings {
+            if self.continues_outage(finding, now.time) {
+                finding.key = Key::pairs(Layer::Failing, &finding.culprit);
+            }
+        }
+        keep_one_for_each_key(&mut findings);
+        // If there is no room for all findings, keep the most severe.
+        findings.sort_by_key(|finding| Reverse(finding.severity));
+        // A pair that loses large packets tries them again only once in so many turns.
+        let retried_since = now.time.back(turn * LARGE_EVERY_LOST);
+        findings.retain(|finding| !self.is_fading(finding, retried_since));
+
+        let seen: BTreeSet<Key> = findings.iter().map(|finding| finding.key.clone()).collect();
+        for finding in findings {
+            self.see(finding, now);
+        }
+        let gone: Vec<Key> =
+            self.tracked.keys().filter(|key| !seen.contains(key)).cloned().collect();
+        for key in &gone {
+            self.miss(key, &seen, now, &ask_source);
+        }
+        self.closed.retain(|closed| now.time.since(closed.at) < CLOSED_KEPT);
+    }
+
+    fn with_incident(&self) -> impl Iterator<Item = &TrackedFinding> {
+        self.tracked.values().filter(|tracked| tracked.incident.is_some())
+    }
+
+    /// Whether a new loss continues an incident in which its culprit has just failed completely.
+    fn continues_outage(&self, finding: &Finding, now: Time) -> bool {
+        if finding.layer() != Some(Layer::Lossy)
+            || !finding.has_no_hold()
+            || self.is_open(&finding.key)
+        {
+            return false;
+        }
+        let mut recent = self.closed.iter().filter(|closed| now.since(closed.at) < CLOSE_AFTER_MAX);
+        self.has_open_outage(finding)
+            || recent.any(|closed| {
+                is_same_fault(Link::Flapping, FaultFacts::from(&*closed.incident), finding.into())
+            })
+    }
+
+    fn has_open_outage(&self, loss: &Finding) -> bool {
+        self.with_incident().any(|open| is_same_fault(Link::Flapping, open.facts(), loss.into()))
+    }
+
+    /// Whether a new finding is a part of a larger incident that is open, or was `recently`.
+    fn is_fading(&self, finding: &Finding, recently: Time) -> bool {
+        if finding.layer() != Some(Layer::Large) || self.is_open(&finding.key) {
+            return false;
+        }
+        let mut earlier: Vec<_> = self.with_incident().map(TrackedFinding::facts).collect();
+        for ClosedIncident { at, key, incident } in &self.closed {
+            let is_large = incident.subkind == Some(Subkind::LargePacketsLost);
+            if is_large && *at > recently && *key != finding.key && !incident.is_replaced {
+                let facts = FaultFacts::from(&**incident);
+                earlier.push(FaultFacts { layer: Some(Layer::Large), ..facts });
+            }
+        }
+        earlier.into_iter().any(|earlier| is_same_fault(Link::Fading, earlier, finding.into()))
+    }
+
+    /// Takes one finding of the present observation.
+    fn see(&mut self, mut finding: Finding, now: Now) {
+        let key = finding.key.clone();
+        // Results from before the end of an earlier fault belong to that one.
+        if let Some(since) = finding.since
+            && self.tracked.get(&key).is_none_or(|tracked| since < tracked.since)
+            && finding.cause.is_some()
+            && let Some(repaired) = self.last_repair(&finding)
+        {
+            finding.since = Some(since.max(repaired));
+        }
+        if !self.tracked.contains_key(&key) {
+            self.start_tracking(&finding, now);
+        }
+        let Some(tracked) = self.tracked.get_mut(&key) else { return };
+        let Some(change) = tracked.see(finding, now) else { return };
+        let Some(incident) = tracked.incident.clone() else { return };
+        if change == Change::Opened {
+            self.closed.retain(|closed| closed.key != key);
+        }
+        self.add_event(change, incident, now);
+    }
+
+    /// When the latest earlier fault of these pairs ended.
+    fn last_repair(&self, finding: &Finding) -> Option<Wall> {
+        let earlier = self.closed.iter().map(|closed| &closed.incident);
+        let repaired = earlier.filter(|one| !one.is_replaced && one.pairs.cover(&finding.pairs));
+        repaired.filter_map(|incident| incident.closed).max()
+    }
+
+    /// Adds a new finding, if there is room for it.
+    fn start_tracking(&mut self, finding: &Finding, now: Now) {
+        if self.tracked.len() >= OPEN_MAX && !self.make_room(finding.severity, now) {
+            return;
+        }
+        if now.time.since(self.restarted_at) >= RESUMED_WITHIN {
+            self.before_restart.clear();
+        }
+        let mut since = finding.since.unwrap_or(now.wall);
+        // The entry stays, because a fault that comes and goes is found several times before it opens.
+        if let Some(before) = self.before_restart.get(&finding.key.id()) {
+            since = since.min(*before);
+        }
+        let returns = self.returns(&finding.key, now);
+        let tracked = TrackedFinding::new(finding.clone(), since, returns, now.time);
+        self.tracked.insert(finding.key.clone(), tracked);
+    }
+
+    /// How the incident with this key comes back, if it was closed recently.
+    fn returns(&self, key: &Key, now: Now) -> Returns {
+        let mut recent = self.closed.iter().filter(|one| now.time.since(one.at) < REOPENED_WITHIN);
+        let Some(before) = recent.find(|one| one.key == *key) else { return Returns::default() };
+        let pause = before.incident.closed.map(|at| now.wall.since(at)).unwrap_or_default();
+        Returns {
+            reopened: before.incident.reopened + 1,
+            pause_max: if pause < CLOSE_AFTER_MAX { pause } else { Duration::ZERO },
+            outages: before.incident.outages.clone(),
+        }
+    }
+
+    /// Drops a finding of lower severity, preferably one without an incident. Returns false if
+    /// there is none.
+    fn make_room(&mut self, severity: Severity, now: Now) -> bool {
+        let weaker = self.tracked.values().filter(|tracked| tracked.finding.severity < severity);
+        let Some(weakest) = weaker.min_by_key(|tracked| tracked.incident.is_some()) else {
+            return false;
+        };
+        self.close(&weakest.finding.key.clone(), Ending::Over, now);
+        true
+    }
+
+    /// Handles a finding that is gone. The present observation has the findings that were `seen`.
+    fn miss(
+        &mut self,
+        key: &Key,
+        seen: &BTreeSet<Key>,
+        now: Now,
+        ask_source: impl Fn(&Finding, &IncidentState) -> Fate,
+    ) {
+        let Some(tracked) = self.tracked.get(key) else { return };
+        let gone_for = now.time.since(tracked.seen_at);
+        match self.fate(tracked, seen, ask_source) {
+            Fate::Over if gone_for >= tracked.close_after() => self.close(key, Ending::Over, now),
+            Fate::Over if gone_for >= GAP => {
+                self.tracked.entry(key.clone()).and_modify(TrackedFinding::mark_seems_over);
+            }
+            Fate::Replaced
+                if self.has_successor(tracked, seen)
+                    || gone_for >= tracked.close_after().max(ALERT_REPLACED) =>
+            {
+                self.close(key, Ending::Replaced, now);
+            }
+            Fate::Episode => self.close(key, Ending::Replaced, now),
+            Fate::Undecided if gone_for < MODEL.undecided_max => self.keep_in_doubt(key, now),
+            Fate::Undecided => self.close(key, Ending::Over, now),
+            Fate::Over | Fate::Unconfirmed | Fate::Replaced => {}
+        }
+    }
+
+    /// Why a finding is gone. Other incidents may show that; otherwise its source knows.
+    fn fate(
+        &self,
+        gone: &TrackedFinding,
+        seen: &BTreeSet<Key>,
+        ask_source: impl Fn(&Finding, &IncidentState) -> Fate,
+    ) -> Fate {
+        let Some(incident) = &gone.incident else { return Fate::Over };
+        let is_loss = gone.finding.key == Key::pairs(Layer::Lossy, &gone.finding.culprit);
+        if is_loss && self.has_open_outage(&gone.finding) {
+            return Fate::Episode;
+        }
+        if self.has_remainder(gone, seen) {
+            return Fate::Replaced;
+        }
+        match ask_source(&gone.finding, incident) {
+            // No loss explains a long outage.
+            Fate::Episode if gone.seen_at.since(gone.found_at) > MODEL.episode_max => Fate::Over,
+            fate => fate,
+        }
+    }
+
+    fn has_successor(&self, gone: &TrackedFinding, seen: &BTreeSet<Key>) -> bool {
+        let mut present = self.with_incident().filter(|other| seen.contains(&other.finding.key));
+        present.any(|other| is_same_fault(Link::BetterCulprit, gone.facts(), other.facts()))
+    }
+
+    fn has_remainder(&self, gone: &TrackedFinding, seen: &BTreeSet<Key>) -> bool {
+        let Some(worst) = gone.worst.as_deref() else { return false };
+        let whole = FaultFacts { layer: gone.finding.layer(), ..FaultFacts::from(worst) };
+        let mut present = seen.iter().filter_map(|key| self.tracked.get(key));
+        present.any(|part| is_same_fault(Link::Remainder, whole, part.facts()))
+    }
+
+    /// Keeps an incident open with low confidence. This counts as no new evidence.
+    fn keep_in_doubt(&mut self, key: &Key, now: Now) {
+        let Some(tracked) = self.tracked.get(key) else { return };
+        let seen_at = tracked.seen_at;
+        let mut finding = tracked.finding.clone();
+        if finding.confidence > Confidence::Low {
+            finding.doubt(Doubt::BetterCause);
+        }
+        self.see(finding, now);
+        self.tracked.entry(key.clone()).and_modify(|tracked| tracked.seen_at = seen_at);
+    }
+
+    /// Forgets a finding. If it has an incident, that is remembered at its worst.
+    fn close(&mut self, key: &Key, ending: Ending, now: Now) {
+        let Some(tracked) = self.tracked.remove(key) else { return };
+        let Some(mut incident) = tracked.closed(now) else { return };
+        if ending == Ending::Replaced {
+            incident.is_replaced = true;
+            wording::add_replaced(&mut incident.text);
+        }
+        let incident = Arc::new(incident);
+        self.add_event(Change::Closed, Arc::clone(&incident), now);
+        self.closed.push_front(ClosedIncident { at: now.time, key: key.clone(), incident });
+        self.closed.truncate(CLOSED_MAX);
+    }
+
+    fn add_event(&mut self, change: Change, incident: Arc<IncidentState>, now: Now) {
+        let at = now.wall;
+        self.events.push(|before| IncidentEvent { sequence: before + 1, at, change, incident });
+    }
+}
+
+/// Of several findings with one key, keeps the first that is due, or else the first.
+fn keep_one_for_each_key(findings: &mut Vec<Finding>) {
+    findings.sort_by_key(|finding| !finding.has_no_hold());
+    let mut keys = BTreeSet::new();
+    findings.retain(|finding| keys.insert(finding.key.clone()));
+}

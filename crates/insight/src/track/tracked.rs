@@ -1,0 +1,273 @@
+//! The life of one finding: it waits, becomes an incident, and changes.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{Now, Time, Wall};
+
+use crate::model::Layer;
+use crate::model::limits::{
+    CLOSE_AFTER, CLOSE_AFTER_MAX, GAP, LASTS_MIN, REOPENED_WITHIN, REPAIR_KNOWN_WITHIN,
+    UNSETTLED_FACTOR,
+};
+use crate::track::same_fault::FaultFacts;
+use crate::types::assessment::WaitingFinding;
+use crate::types::facts::Hold;
+use crate::types::finding::{Finding, wall};
+use crate::types::incident::{Change, Course, IncidentState, Kind, Severity, Subkind};
+use crate::wording;
+
+/// A finding, and its incident once that is open.
+#[derive(Debug)]
+pub(super) struct TrackedFinding {
+    pub(super) finding: Finding,
+    pub(super) incident: Option<Arc<IncidentState>>,
+    /// The latest state with the largest extent. The incident is remembered in this state.
+    pub(super) worst: Option<Arc<IncidentState>>,
+    /// When the fault began.
+    pub(super) since: Wall,
+    /// When it was found for the first time.
+    pub(super) found_at: Time,
+    /// When it was found for the last time.
+    pub(super) seen_at: Time,
+    /// See [`IncidentState`].
+    last_sign: Wall,
+    /// Since when it has blamed the same culprit.
+    same_since: Time,
+    returns: Returns,
+    /// Set while the findings have another kind or culprit than the incident.
+    change: Option<PendingChange>,
+}
+
+/// How an incident has come back after it was over.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Returns {
+    /// How often it was closed, and opened again.
+    pub(super) reopened: u32,
+    /// The longest pause after which it came back. Very long ones do not count.
+    pub(super) pause_max: Duration,
+    /// See [`IncidentState`].
+    pub(super) outages: Vec<Range<Wall>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct PendingChange {
+    kind: Kind,
+    subkind: Option<Subkind>,
+    since: Time,
+}
+
+/// How bad an incident is. The fields are in the order of their importance.
+#[derive(PartialEq, PartialOrd)]
+struct Extent {
+    severity: Severity,
+    pairs: usize,
+    checks: usize,
+}
+
+impl Extent {
+    fn new(incident: &IncidentState) -> Self {
+        let IncidentState { severity, pairs, checks, .. } = incident;
+        Self { severity: *severity, pairs: pairs.explained, checks: checks.len() }
+    }
+}
+
+impl TrackedFinding {
+    pub(super) fn new(finding: Finding, since: Wall, returns: Returns, now: Time) -> Self {
+        Self {
+            finding,
+            incident: None,
+            worst: None,
+            since,
+            found_at: now,
+            seen_at: now,
+            last_sign: since,
+            same_since: now,
+            returns,
+            change: None,
+        }
+    }
+
+    /// Takes the finding of the present observation. Returns how that changed the incident.
+    pub(super) fn see(&mut self, finding: Finding, now: Now) -> Option<Change> {
+        let seemed_over = self.incident.as_ref().is_some_and(|incident| incident.seems_over);
+        if seemed_over {
+            self.returns.pause_max = self.returns.pause_max.max(now.time.since(self.seen_at));
+        }
+        self.seen_at = now.time;
+        // Later rows may report an earlier failure. A failure that is repaired does not change when
+        // the incident began.
+        self.since = finding.since.map_or(self.since, |since| since.min(self.since));
+        if self.finding.culprit != finding.culprit {
+            self.same_since = now.time;
+        }
+        self.record_times(&finding, seemed_over, now);
+        if self.delays_change(&finding, now.time) {
+            return None;
+        }
+        self.finding = finding;
+        let is_due = self.has_lasted(now.time) && self.finding.has_no_hold();
+        if self.incident.is_none() && !is_due {
+            return None;
+        }
+        let incident = Arc::new(self.state(now.wall));
+        if self.worst.as_ref().is_none_or(|worst| Extent::new(worst) <= Extent::new(&incident)) {
+            self.worst = Some(Arc::clone(&incident));
+        }
+        match self.incident.replace(incident) {
+            None => Some(Change::Opened),
+            Some(before) if before.kind != self.finding.kind => Some(Change::Changed),
+            Some(before) if before.severity != self.finding.severity => Some(Change::Changed),
+            Some(_) => None,
+        }
+    }
+
+    /// Notes until when the fault has lasted, and the times of its outages.
+    fn record_times(&mut self, finding: &Finding, seemed_over: bool, now: Now) {
+        let is_new = self.found_at == now.time;
+        let now = now.wall;
+        self.last_sign = finding.last_sign.unwrap_or(now.back(REPAIR_KNOWN_WITHIN));
+        let outages = &mut self.returns.outages;
+        // The clock may have been set back.
+        outages.retain(|outage| outage.start <= now && now.since(outage.end) < REOPENED_WITHIN);
+        if finding.course() != Course::Outage {
+            return;
+        }
+        let began = finding.since.unwrap_or(self.since);
+        match outages.last_mut() {
+            // It may have begun before a restart of this bot.
+            None if is_new => outages.push(self.since..now),
+            Some(latest) if began <= latest.end && (is_new || seemed_over) => {
+                // Old rows make it seem to have had no pause.
+                outages.push(now.back(REPAIR_KNOWN_WITHIN)..now);
+            }
+            Some(latest) if began <= latest.end => latest.end = now,
+            None | Some(_) => outages.push(began..now),
+        }
+    }
+
+    /// The incident at its worst, as it is remembered.
+    pub(super) fn closed(&self, now: Now) -> Option<IncidentState> {
+        Some(IncidentState {
+            closed: Some(wall(self.seen_at, now)),
+            last_sign: self.last_sign,
+            outages: self.returns.outages.clone(),
+            ..IncidentState::clone(self.worst.as_ref()?)
+        })
+    }
+
+    /// Whether a finding with another kind or culprit than the incident is still ignored. At the
+    /// beginning and the end of a fault, old and new rows are mixed. So a change must last.
+    fn delays_change(&mut self, finding: &Finding, now: Time) -> bool {
+        let Finding { kind, subkind, .. } = *finding;
+        let pending = self.change.take();
+        let Some(incident) = &self.incident else { return false };
+        let has_other_culprit = finding.cause.is_some() && incident.culprit != finding.culprit;
+        if incident.kind == kind && incident.subkind == subkind && !has_other_culprit {
+            return false;
+        }
+        let since = match pending {
+            Some(change) if change.kind == kind && change.subkind == subkind => change.since,
+            _ => now,
+        };
+        if now.since(since) >= finding.lasts_min.max(LASTS_MIN) * 2 {
+            return false;
+        }
+        self.change = Some(PendingChange { kind, subkind, since });
+        true
+    }
+
+    fn has_lasted(&self, now: Time) -> bool {
+        let needed = self.finding.lasts_min;
+        now.since(self.same_since) >= needed
+            || now.since(self.found_at) >= needed * UNSETTLED_FACTOR
+    }
+
+    fn state(&self, now: Wall) -> IncidentState {
+        let finding = &self.finding;
+        IncidentState {
+            id: finding.key.id(),
+            kind: finding.kind,
+            subkind: finding.subkind,
+            culprit: finding.culprit.clone(),
+            since: self.since,
+            last_sign: self.last_sign,
+            course: finding.course(),
+            outages: self.returns.outages.clone(),
+            opened: self.incident.as_ref().map_or(now, |incident| incident.opened),
+            closed: None,
+            seems_over: false,
+            is_replaced: false,
+            severity: finding.severity,
+            confidence: finding.confidence,
+            pairs: finding.pairs.clone(),
+            way: finding.way(),
+            checks: finding.checks(),
+            reopened: self.returns.reopened,
+            silence: None,
+            network: None,
+            text: wording::describe(finding, self.since, self.returns.reopened, now),
+        }
+    }
+
+    /// Why it is no incident yet. `None` if it is one, or was not found `now`.
+    pub(super) fn waiting(&self, now: Now) -> Option<WaitingFinding> {
+        if self.incident.is_some() || self.seen_at != now.time {
+            return None;
+        }
+        let Finding { key, kind, subkind, culprit, holds, .. } = &self.finding;
+        let mut holds = holds.clone();
+        if !self.has_lasted(now.time) {
+            holds.push(Hold::TooNew);
+        }
+        holds.sort_unstable();
+        holds.dedup();
+        Some(WaitingFinding {
+            id: key.id(),
+            kind: *kind,
+            subkind: *subkind,
+            culprit: culprit.clone(),
+            found_at: wall(self.found_at, now),
+            holds,
+        })
+    }
+
+    /// Marks an open incident for which there is no new evidence.
+    pub(super) fn mark_seems_over(&mut self) {
+        if let Some(incident) = &mut self.incident
+            && !incident.seems_over
+        {
+            let incident = Arc::make_mut(incident);
+            incident.seems_over = true;
+            wording::add_seems_over(&mut incident.text);
+        }
+    }
+
+    /// How long it is kept without evidence. This grows each time it comes back.
+    pub(super) fn close_after(&self) -> Duration {
+        let Returns { reopened, pause_max, .. } = self.returns;
+        let doubled = CLOSE_AFTER * 2u32.pow(reopened.min(8));
+        let time = match self.finding.layer() {
+            _ if self.incident.is_none() => GAP,
+            // The counts have shown the end already.
+            Some(Layer::Lossy | Layer::Slow) if reopened == 0 => LASTS_MIN,
+            // They may miss one episode of a fault that comes and goes.
+            Some(Layer::Lossy | Layer::Slow) => doubled + pause_max * 2,
+            _ => doubled,
+        };
+        time.min(CLOSE_AFTER_MAX)
+    }
+
+    /// The facts of its latest state.
+    pub(super) fn facts(&self) -> FaultFacts<'_> {
+        let mut facts = match &self.incident {
+            Some(incident) => FaultFacts::from(&**incident),
+            None => FaultFacts::from(&self.finding),
+        };
+        facts.layer = self.finding.layer();
+        facts.since = self.since;
+        facts.explained_max = self.worst.as_ref().map_or(0, |worst| worst.pairs.explained);
+        facts
+    }
+}

@@ -1,0 +1,92 @@
+//! The result of one observation.
+
+use std::sync::Arc;
+
+use canary_core::{Now, Wall};
+
+use crate::types::facts::Hold;
+use crate::types::facts::coverage::{Coverage, Sight};
+use crate::types::facts::reach::ReachState;
+use crate::types::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Subkind};
+
+/// The problems that one observation found.
+///
+/// The library exports the frozen [`crate::Report`] instead, so this type may change.
+#[derive(Clone, Debug)]
+pub struct Assessment {
+    /// When the snapshot was made.
+    pub now: Now,
+    /// The state of the mesh in one sentence.
+    pub verdict: String,
+    /// The incident with whose summary the verdict begins.
+    pub quoted: Option<Id>,
+    /// The silence that the verdict names, if all open incidents are planned.
+    pub silence: Option<String>,
+    /// Whether all nodes reach each other: every pair was measured in its latest turns and works,
+    /// every target has admitted this bot, and there is no other problem.
+    pub is_green: bool,
+    /// Open incidents, the most severe first.
+    pub open: Vec<Arc<IncidentState>>,
+    /// Closed incidents, newest first.
+    pub closed: Vec<Arc<IncidentState>>,
+    /// Findings that are no incidents yet, the oldest first.
+    pub waiting: Vec<WaitingFinding>,
+    /// Changes of incidents, oldest first.
+    pub events: Vec<IncidentEvent>,
+    /// How much of the mesh this bot sees.
+    pub sight: Sight,
+    /// How many pairs are measured, and why others are not.
+    pub coverage: Coverage,
+    /// The rules of this bot, and how far they are known to hold.
+    pub reach: Arc<ReachState>,
+    /// The further network that it is about. `None` for the main network.
+    pub network: Option<String>,
+    /// All further networks of this bot.
+    pub networks: Vec<NetworkState>,
+}
+
+/// One further network in brief.
+#[derive(Clone, Debug)]
+pub struct NetworkState {
+    /// Its name.
+    pub name: String,
+    /// Its prefix.
+    pub prefix: String,
+    /// The address of this host in it. `None` if it takes no part.
+    pub address: Option<String>,
+    /// Whether this bot knows of no problem in it.
+    pub is_green: bool,
+    /// Its state in one sentence.
+    pub summary: String,
+}
+
+impl Assessment {
+    /// The open incidents, and then the closed ones.
+    pub fn incidents(&self) -> impl Iterator<Item = &Arc<IncidentState>> {
+        self.open.iter().chain(&self.closed)
+    }
+}
+
+/// A possible problem that is no incident yet. It may disappear without becoming one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WaitingFinding {
+    /// The id that its incident would have, if it opened now.
+    pub id: Id,
+    /// The kind of problem.
+    pub kind: Kind,
+    /// The exact problem; `None` if the kind is specific enough.
+    pub subkind: Option<Subkind>,
+    /// The node, path or address that it would blame.
+    pub culprit: Culprit,
+    /// When this bot found it.
+    pub found_at: Wall,
+    /// Why it waits. There is at least one reason.
+    pub holds: Vec<Hold>,
+}
+
+impl WaitingFinding {
+    /// The name of its kind, as in metrics and APIs.
+    pub fn kind_name(&self) -> &'static str {
+        self.kind.name_with(self.subkind)
+    }
+}
