@@ -13,6 +13,7 @@ pub(crate) mod networks;
 pub(crate) mod restarts;
 pub(crate) mod setup;
 pub(crate) mod silences;
+pub(crate) mod small_files;
 pub(crate) mod systemd;
 
 use std::io::{self, Write as _};

@@ -23,10 +23,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::daemon::diagnosis::{Explained, explain};
 use crate::daemon::history::Archive;
-use crate::daemon::kept::{self, SmallFiles};
+use crate::daemon::kept;
 use crate::daemon::networks::{Further, call_roll};
 use crate::daemon::restarts;
 use crate::daemon::setup::Reviews;
+use crate::daemon::small_files::SmallFiles;
 
 /// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
 /// health paths. Clients present one of the tokens of `guard`. `content` selects what the API

@@ -6,7 +6,7 @@ use std::time::Duration;
 use canary_net::Alarm;
 use canary_node::Reader;
 
-use super::kept;
+use super::small_files;
 use crate::settings::Settings;
 
 const FILE: &str = "targets";
@@ -33,5 +33,5 @@ pub(super) async fn store(settings: Settings, reader: Reader) {
         alarm.after(CHECK_INTERVAL).await;
     }
     let text: String = settings.seeds.iter().map(|seed| format!("{seed}\n")).collect();
-    kept::replace(&directory.join(FILE), &text);
+    small_files::replace(&directory.join(FILE), &text);
 }

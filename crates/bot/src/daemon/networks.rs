@@ -11,7 +11,7 @@ use canary_net::Alarm;
 use canary_node::{Bot, Builder, Reader, StartError};
 use tracing::{info, warn};
 
-use crate::daemon::kept::{self, SmallFiles};
+use crate::daemon::small_files::{self, SmallFiles};
 use crate::settings::Settings;
 use crate::settings::networks::Network;
 
@@ -69,7 +69,7 @@ impl Addresses {
         // The history has created the directory by now.
         if let Some(path) = directory.filter(|_| Self::stored(directory) != self) {
             let line = |(network, address)| format!("{network} {address}\n");
-            kept::replace(&path.join(FILE), &self.0.iter().map(line).collect::<String>());
+            small_files::replace(&path.join(FILE), &self.0.iter().map(line).collect::<String>());
         }
         if settings.networks.is_empty() {
             return std::future::pending().await;

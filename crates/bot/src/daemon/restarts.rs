@@ -11,7 +11,7 @@ use canary_net::{Alarm, clock};
 use canary_node::Reader;
 use tokio_util::sync::CancellationToken;
 
-use crate::daemon::kept::SmallFiles;
+use crate::daemon::small_files::SmallFiles;
 
 const FILE: &str = "restarts";
 const INTERVAL: Duration = Duration::from_secs(2);

@@ -9,7 +9,7 @@ use canary_insight::silences::{Silence, SilenceMarker, Silences};
 use canary_net::clock;
 use canary_node::Reader;
 
-use crate::daemon::kept::SmallFiles;
+use crate::daemon::small_files::SmallFiles;
 
 const FILE: &str = "silences";
 /// The file has a time of the wall clock. It is written again if that clock jumps by more.
