@@ -42,7 +42,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 const DECIDES: &[(&str, &[&str])] = &[
     ("canary-core", &["fastrand", "thiserror", "tracing"]),
     ("canary-old-bots", &["tokio"]),
-    ("canary-insight", &["fixedbitset", "humantime"]),
+    ("canary-insight", &["base64", "fixedbitset", "humantime"]),
     ("canary-history", &["jiff", "thiserror"]),
 ];
 
@@ -78,7 +78,7 @@ const BANS: &[(&str, &str, &str, &str)] = &[
     (
         "crates/insight/src",
         ".text.",
-        "/wording,/released,insight/src/alerts.rs",
+        "/wording,/released,insight/src/alerts/scheduler.rs,insight/src/alerts/stored.rs,insight/src/alerts/message.rs",
         "decisions read the fields of an incident, and not its sentences",
     ),
     ("crates/api/src", "canary_node::", "", "node and api meet in bot"),

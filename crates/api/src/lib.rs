@@ -23,8 +23,9 @@ mod token;
 mod v1;
 mod v2;
 
+pub use alerts::released::{read_released_alerts, released_alerts_file};
 pub use alerts::trial::TEST_TIMEOUT;
-pub use alerts::{AlertProtocol, AlertReceiver, receivers_digest};
+pub use alerts::{AlertProtocol, AlertReceiver, receiver_settings, receivers_digest};
 pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig};
 pub use metrics::config::{Metrics, MetricsLevel};
 pub use metrics::push::{Push, PushProtocol};

@@ -28,14 +28,13 @@ use bytes::Bytes;
 use canary_core::{
     BUCKETS_SECONDS, Histogram, MemberView, NodeName, Pair, ServiceCheck, Snapshot, Status,
 };
-use canary_insight::Assessment;
 use canary_insight::silences::Silence;
+use canary_insight::{AlertCounts, Assessment};
 use canary_net::Guard;
 use canary_rpc::messages::exposition::MetricFamily;
 use http::{HeaderMap, header};
 use tokio::sync::Semaphore;
 
-use crate::alerts::counts::AlertCounts;
 use crate::metrics::exposition::{Exposition, Kind};
 use crate::metrics::format::Form;
 use crate::metrics::process::Process;
@@ -57,8 +56,7 @@ pub(crate) struct Exporter {
     pub(crate) whole_scrapes: Arc<Semaphore>,
     /// The counters of each push receiver.
     pub(crate) pushes: Arc<[Arc<Counts>]>,
-    /// `None` if the bot sends no alerts.
-    pub(crate) alerts: Option<Arc<AlertCounts>>,
+    pub(crate) sends_alerts: bool,
 }
 
 /// The data of one scrape.
@@ -76,7 +74,7 @@ struct Scrape {
     metrics: Metrics,
     version: &'static str,
     pushes: Arc<[Arc<Counts>]>,
-    alerts: Option<Arc<AlertCounts>>,
+    alerts: Option<AlertCounts>,
     history: HistoryState,
     pulse: Arc<canary_insight::pulse::View>,
     silences: Vec<Silence>,
@@ -107,7 +105,7 @@ impl Scrape {
             metrics: exporter.metrics,
             version: api.version,
             pushes: exporter.pushes.clone(),
-            alerts: exporter.alerts.clone(),
+            alerts: exporter.sends_alerts.then(|| api.source.alert_counts()),
             history: api.source.history(),
             pulse: api.source.pulse(),
             silences: api.source.silences(),

@@ -5,12 +5,11 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{
-    Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, RowEntry, SentAlerts, Snapshot, Wall,
-};
+use canary_core::{Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, Snapshot, Wall};
 use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
-use canary_insight::Assessment;
+use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
+use canary_insight::{AlertCounts, Answer, Assessment, Request};
 use canary_net::Boxed;
 
 use crate::permit::Permit;
@@ -62,28 +61,25 @@ pub trait Source: Send + Sync + 'static {
     fn spread_mark(&self, text: &str) {
         let _ = text;
     }
-    /// Publishes in the mesh which alerts a receiver has. Returns false if the bot is too busy.
-    fn publish_sent_alerts(&self, alerts: SentAlerts) -> bool {
-        drop(alerts);
-        true
+    /// See [`canary_insight::Monitor::next_request`].
+    fn next_alert_request(&self, _receiver: usize) -> Option<Request> {
+        None
     }
-    /// Publishes an entry in the row of this bot at once. Returns false if the bot is too busy.
-    fn publish(&self, entry: RowEntry) -> bool {
-        drop(entry);
-        true
+
+    /// See [`canary_insight::Monitor::answer`].
+    fn answer_alert_request(&self, _receiver: usize, _answer: Answer) {}
+
+    /// See [`canary_insight::Monitor::record_test`].
+    fn record_alert_test(&self, _receiver: usize, _failure: Option<DeliveryFailure>) {}
+
+    /// The counters of the messages to the receivers of alerts.
+    fn alert_counts(&self) -> AlertCounts {
+        AlertCounts::default()
     }
+
     /// Compares the files of this bot with the settings in force.
     fn review_files(&self) -> Boxed<FileReview> {
         Box::pin(async { FileReview::default() })
-    }
-    /// A small file of the data directory. It is empty if there is none. This may block.
-    fn read_file(&self, name: &str) -> String {
-        let _ = name;
-        String::new()
-    }
-    /// Replaces such a file soon, if there is a data directory.
-    fn write_file(&self, name: &str, text: String) {
-        drop((name, text));
     }
     /// The silences that this bot knows.
     fn silences(&self) -> Vec<Silence> {

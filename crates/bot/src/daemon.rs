@@ -10,9 +10,7 @@ mod join_targets;
 pub(crate) mod kept;
 pub(crate) mod log;
 pub(crate) mod networks;
-pub(crate) mod restarts;
 pub(crate) mod setup;
-pub(crate) mod silences;
 pub(crate) mod small_files;
 pub(crate) mod systemd;
 

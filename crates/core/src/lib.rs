@@ -92,7 +92,7 @@ pub use pair::series::{Attempt, BothEnds, KernelTiming, Outcome, Series, Timing}
 pub use pair::{Detail, Pair};
 pub use row::addresses;
 pub use row::cell::{Cell, Failure, PackError, Reader, State, put_varint};
-pub use row::entries::{RowEntry, Topic};
+pub use row::entries::{InnerTopic, RowEntry, Topic};
 pub use row::latency_code::{JitterCode, LatencyCode};
 pub use row::notes::CheckNote;
 pub use row::ping_loss;

@@ -60,19 +60,23 @@ mod track;
 mod types;
 mod wording;
 
-pub use alerts::{AlertFilter, AlertScheduler, DueAlert, MessageKind, OpenAlerts};
+pub use alerts::{
+    AlertCounts, AlertFilter, AlertLabels, AlertScheduler, Answer, DueAlert, MessageKind,
+    OpenAlerts, RECEIVERS_MAX, Receiver, ReleasedAlerts, Request, Undelivered,
+};
 pub use conclude::{setup, silences};
 pub use find::{cluster, pulse, reach, restarts, roll};
 pub use insight::{Insight, assess};
 pub use model::pace::pause_after;
 pub use model::{expiry, limits, recorded};
-pub use monitor::networks;
+pub use monitor::{Monitor, NetworkSetting, Observation, networks};
 pub use released::{AlertMessage, AlertPlanner, Event, Incident, Report};
-pub use types::assessment::{Assessment, NetworkState, WaitingFinding};
+pub use types::assessment::{Assessment, NetworkState, NetworkView, WaitingFinding};
 pub use types::facts::Hold;
 pub use types::facts::coverage::{Coverage, Sight};
 pub use types::incident::{
     Change, Confidence, Course, Culprit, Group, Id, IncidentEvent, IncidentState, IncidentText,
     Kind, Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way,
 };
+pub use types::output::Output;
 pub use wording::{Headline, Tense, route_text};

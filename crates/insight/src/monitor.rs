@@ -1,3 +1,174 @@
-//! Drives all steps for the networks of one bot.
+//! One value from the snapshots of a bot to its messages. The daemon and the simulator drive it.
+//!
+//! A driver does this:
+//!
+//! 1. It passes each of [`Monitor::files`] that exists to [`Monitor::restore`].
+//! 2. It calls [`Monitor::observe`] about once a second, and shows the result.
+//! 3. Once a second and after each answer, it asks for the [`Monitor::next_request`] of each
+//!    receiver. It carries that out, and passes the result to [`Monitor::answer`].
+//! 4. After each of these calls, it carries out [`Monitor::take_outputs`].
 
+mod further;
+mod lists;
 pub mod networks;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use canary_core::{NodeName, Now, Snapshot, Time, Wall};
+
+pub use self::further::NetworkSetting;
+use self::further::Networks;
+use self::lists::{RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList};
+use crate::alerts::{AlertCounts, Alerts, Answer, Receiver, ReleasedAlerts, Request};
+use crate::conclude::silences::{Silence, SilenceMarker};
+use crate::insight::{Insight, assess};
+use crate::types::assessment::{Assessment, NetworkView};
+use crate::types::facts::setup::DeliveryFailure;
+use crate::types::incident::Id;
+use crate::types::output::Output;
+
+/// The result of one observation.
+#[derive(Clone, Debug)]
+pub struct Observation {
+    /// The main network. Its assessment also has the incidents of the others.
+    pub main: NetworkView,
+    /// Each further network in which this host takes part, by its name.
+    pub further: BTreeMap<String, NetworkView>,
+}
+
+/// The diagnosis, the silences and the alerts of one bot, for all its networks.
+#[derive(Debug)]
+pub struct Monitor {
+    insight: Insight,
+    marker: SilenceMarker,
+    networks: Networks,
+    silences: SilenceList,
+    restarts: RestartList,
+    alerts: Alerts,
+    latest: Option<Arc<Assessment>>,
+    outputs: Vec<Output>,
+}
+
+/// The start.
+impl Monitor {
+    /// Creates an instance that has seen no snapshot. A receiver is known by its position, and all
+    /// bots must give the same receivers in the same order.
+    pub fn new(networks: Vec<NetworkSetting>, receivers: &[Receiver]) -> Self {
+        Self {
+            insight: Insight::new(),
+            marker: SilenceMarker::default(),
+            networks: Networks::new(networks),
+            silences: SilenceList::default(),
+            restarts: RestartList::default(),
+            alerts: Alerts::new(receivers),
+            latest: None,
+            outputs: Vec::new(),
+        }
+    }
+
+    /// The names of the files that it stores.
+    pub fn files(&self) -> Vec<String> {
+        let lists = [SILENCES_FILE, RESTARTS_FILE].map(str::to_owned);
+        lists.into_iter().chain(self.alerts.files()).collect()
+    }
+
+    /// Continues with a file of the previous run. A damaged file counts as empty.
+    pub fn restore(&mut self, name: &str, text: &str, now: Now) {
+        match name {
+            SILENCES_FILE => self.silences.restore(text, now),
+            RESTARTS_FILE => self.restarts.restore(text, now),
+            _ => self.alerts.restore(name, text, now),
+        }
+    }
+
+    /// Continues with the alerts that release 0.2 has stored. Call it before [`Self::restore`], which
+    /// replaces them if this release has stored any since.
+    pub fn restore_released(&mut self, receiver: usize, stored: ReleasedAlerts, now: Now) {
+        self.alerts.restore_released(receiver, stored, now);
+    }
+
+    /// See [`Insight::resume`]. `network` is `None` for the main one.
+    pub fn resume(&mut self, network: Option<&str>, open: BTreeMap<Id, Wall>, now: Now) {
+        match network {
+            Some(name) => self.networks.resume(name, open, now),
+            None => self.insight.resume(open, now),
+        }
+    }
+}
+
+/// Inputs.
+impl Monitor {
+    /// Finds the problems of all networks. `further` has the snapshot of each further network in
+    /// which this host takes part.
+    pub fn observe(
+        &mut self,
+        main: &Snapshot,
+        further: &BTreeMap<String, Arc<Snapshot>>,
+    ) -> Observation {
+        self.restarts.exchange(main, &mut self.outputs);
+        self.outputs.extend(self.silences.exchange(main));
+        let silences = self.silences();
+        let mut assessment = assess(&mut self.insight, main);
+        self.marker.mark(&mut assessment, &silences, main);
+        let further =
+            self.networks.observe(main, further, &mut assessment, &silences, &mut self.outputs);
+        self.outputs.extend(self.silences.store(assessment.now));
+        let assessment = Arc::new(assessment);
+        self.latest = Some(Arc::clone(&assessment));
+        Observation { main: NetworkView { assessment, pulse: self.insight.pulse() }, further }
+    }
+
+    /// Reads the last snapshot before the bot stops. All hosts may be rebooting together.
+    pub fn stop(&mut self, main: &Snapshot) {
+        self.restarts.exchange(main, &mut self.outputs);
+    }
+
+    /// Takes the result of the latest request for a receiver.
+    pub fn answer(&mut self, receiver: usize, answer: Answer, now: Time) {
+        self.alerts.answer(receiver, answer, now);
+    }
+
+    /// Takes the result of a test alert. It counts as the latest delivery.
+    pub fn record_test(&mut self, receiver: usize, failure: Option<DeliveryFailure>) {
+        self.alerts.record_test(receiver, failure);
+    }
+
+    /// Adds a silence, or its end.
+    pub fn add_silence(&mut self, silence: Silence) {
+        self.silences.silences.add(silence);
+    }
+
+    /// Stops expecting a node back from a restart. Returns whether it was expected.
+    pub fn forget(&mut self, node: &NodeName) -> bool {
+        self.restarts.restarts.forget(node)
+    }
+}
+
+/// Outputs.
+impl Monitor {
+    /// The next thing to do for a receiver. `None` if there is nothing, or if the previous request
+    /// has no answer yet.
+    pub fn next_request(&mut self, receiver: usize, main: &Snapshot) -> Option<Request> {
+        self.alerts.next_request(receiver, main, self.latest.as_ref()?)
+    }
+
+    /// The entries and the files that have changed since the previous call.
+    pub fn take_outputs(&mut self, now: Now) -> Vec<Output> {
+        // A row that lists sent alerts and has no entry of silences looks like an older release.
+        if self.latest.is_some() {
+            self.alerts.write(now, &mut self.outputs);
+        }
+        std::mem::take(&mut self.outputs)
+    }
+
+    /// The silences of the main mesh.
+    pub fn silences(&self) -> Vec<Silence> {
+        self.silences.silences.all()
+    }
+
+    /// The counters of the messages.
+    pub fn alert_counts(&self) -> AlertCounts {
+        self.alerts.counts()
+    }
+}

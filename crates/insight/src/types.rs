@@ -8,3 +8,4 @@ pub(crate) mod cause;
 pub(crate) mod facts;
 pub(crate) mod finding;
 pub(crate) mod incident;
+pub(crate) mod output;

@@ -5,7 +5,7 @@ use canary_core::rounded_time;
 use canary_insight::{DueAlert, MessageKind, Severity};
 use serde_json::{Value, json};
 
-use super::message::{RUNBOOK, Reporter, TEST, cut};
+use super::message::{RUNBOOK, Reporter, cut};
 
 /// The longest title and summary, in bytes. With the links, they fit the shortest limit of all
 /// tools: the 2,000 characters of Discord.
@@ -34,10 +34,7 @@ impl<'a> Notice<'a> {
             (_, Severity::Critical) => "Critical",
             (_, Severity::Warning) => "Warning",
         };
-        let subject = match incident.id {
-            TEST => "test alert".to_owned(),
-            _ => crate::json::Incident::of(incident).headline,
-        };
+        let subject = &message.headline;
         let summary = match incident.closed.filter(|closed| *closed > incident.since) {
             Some(closed) => {
                 let lasted = rounded_time(closed.since(incident.since));
@@ -45,7 +42,7 @@ impl<'a> Notice<'a> {
             }
             None => incident.text.summary.clone(),
         };
-        let page = from.link(incident).map(|link| ("Open the page", link));
+        let page = from.link(message).map(|link| ("Open the page", link));
         Self {
             message,
             from,
@@ -174,6 +171,8 @@ impl<'a> Notice<'a> {
     /// The object for a webhook of an unknown kind. Many chat tools show its `text`.
     pub(super) fn for_webhook(&self) -> Value {
         let Self { message, from, title, .. } = self;
+        let mut incident = crate::json::Incident::of(&message.incident);
+        incident.headline.clone_from(&message.headline);
         let has_ended = message.kind == MessageKind::Ended;
         json!({
             // Programs write it as one line of a log.
@@ -181,8 +180,8 @@ impl<'a> Notice<'a> {
             "event": if has_ended { "incident_closed" } else { "incident_opened" },
             "mesh": from.mesh.as_str(),
             "node": from.node.as_str(),
-            "incident": crate::json::Incident::of(&message.incident),
-            "page_url": from.link(&message.incident),
+            "incident": incident,
+            "page_url": from.link(message),
             "runbook_url": RUNBOOK,
         })
     }

@@ -1,12 +1,10 @@
 //! The messages to an Alertmanager, and what all messages have in common.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use canary_core::{MeshName, NodeName, Now, ServiceCheck, Snapshot, Wall};
+use canary_core::{MeshName, NodeName, Now, ServiceCheck, Wall};
 use canary_insight::{
-    Confidence, Culprit, DueAlert, Group, Id, IncidentState, IncidentText, Kind, MessageKind,
-    Pairs, Severity,
+    Confidence, Culprit, DueAlert, Id, IncidentState, IncidentText, MessageKind, Severity,
 };
 use serde_json::{Value, json};
 
@@ -17,9 +15,6 @@ pub(super) const RUNBOOK: &str =
 /// The id of the test alert.
 pub(super) const TEST: Id = Id(0);
 
-/// The labels `node` and `zone` of an alert, if it has them.
-pub(super) type Place = Vec<(&'static str, String)>;
-
 /// The bot that sends a message, and what it knows beyond the incident.
 #[derive(Clone, Debug)]
 pub(super) struct Reporter<'a> {
@@ -28,14 +23,13 @@ pub(super) struct Reporter<'a> {
     /// The URL of the page.
     pub(super) page: Option<String>,
     pub(super) checks: Vec<ServiceCheck>,
-    pub(super) place: Place,
     /// How far the clock of this host is behind that of the mesh, which incidents use.
     pub(super) clock_behind_millis: i64,
 }
 
 impl<'a> Reporter<'a> {
     pub(super) fn new(mesh: &'a MeshName, node: &'a NodeName, page: Option<String>) -> Self {
-        Self { mesh, node, page, checks: Vec::new(), place: Vec::new(), clock_behind_millis: 0 }
+        Self { mesh, node, page, checks: Vec::new(), clock_behind_millis: 0 }
     }
 
     /// The time on the clock of the mesh.
@@ -49,9 +43,10 @@ impl<'a> Reporter<'a> {
         if mesh.is_empty() { String::new() } else { format!(" in {mesh}") }
     }
 
-    /// The link to an incident on the page.
-    pub(super) fn link(&self, incident: &IncidentState) -> Option<String> {
+    /// The link to the first incident of a message on the page.
+    pub(super) fn link(&self, message: &DueAlert) -> Option<String> {
         let page = self.page.as_ref()?;
+        let incident = message.members.first().unwrap_or(&message.incident);
         Some(match &incident.network {
             _ if incident.id == TEST => page.clone(),
             Some(network) => format!("{page}?incident={}&network={network}", incident.id),
@@ -105,26 +100,6 @@ pub(super) fn cut(mut text: String, bytes_max: usize) -> String {
     text
 }
 
-/// The nodes and zones that an incident blames.
-pub(super) fn place(culprit: &Culprit, snapshot: &Snapshot) -> Place {
-    let (nodes, groups): (Vec<&NodeName>, Vec<&Group>) = match culprit {
-        Culprit::Node(node) => (vec![node], vec![]),
-        Culprit::Path { source, target, .. } => (vec![source, target], vec![]),
-        Culprit::Nodes(group) => (vec![], vec![group]),
-        Culprit::Groups { from, to, .. } => (vec![], vec![from, to]),
-        Culprit::Target(_) => (vec![], vec![]),
-    };
-    let of_nodes = nodes.iter().filter_map(|node| match snapshot.member(node) {
-        _ if **node == snapshot.me.name => snapshot.me.labels.value("zone"),
-        member => member?.record.labels.value("zone"),
-    });
-    let of_groups = groups.iter().filter_map(|group| group.label.as_ref()?.strip_prefix("zone="));
-    let zones: BTreeSet<_> = of_nodes.chain(of_groups).filter(|zone| *zone != "*").collect();
-    let nodes: BTreeSet<_> = nodes.iter().map(|node| node.as_str()).collect();
-    let labels = [("node", nodes), ("zone", zones)].into_iter().filter(|(_, all)| !all.is_empty());
-    labels.map(|(name, all)| (name, Vec::from_iter(all).join(","))).collect()
-}
-
 /// The alert for the API v2 of Alertmanager, whose clock is `ahead_millis` ahead of `now`.
 /// Alertmanager merges alerts with the same labels, so each bot has to give the same ones.
 pub(super) fn for_alertmanager(
@@ -160,13 +135,15 @@ pub(super) fn for_alertmanager(
         if !from.mesh.as_str().is_empty() {
             alert["labels"]["mesh"] = json!(from.mesh.as_str());
         }
-        for (name, value) in &from.place {
-            alert["labels"][name] = json!(from.plain(value));
+        for (name, value) in [("node", &message.labels.node), ("zone", &message.labels.zone)] {
+            if !value.is_empty() {
+                alert["labels"][name] = json!(from.plain(value));
+            }
         }
         if let Some(ends) = ends {
             alert["endsAt"] = json!(there(ends));
         }
-        if let Some(link) = from.link(incident) {
+        if let Some(link) = from.link(message) {
             alert["generatorURL"] = json!(link);
         }
         alert
@@ -188,33 +165,13 @@ pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> DueAlert {
         MessageKind::Ended => format!("The test alert of canary-bot on {node} has ended."),
         _ => format!("This is a test alert of canary-bot on {node}. Nothing is wrong."),
     };
+    let evidence = vec!["canary-bot alert test was run".to_owned()];
     let incident = IncidentState {
-        id: TEST,
-        kind: Kind::TargetUnanswered,
-        subkind: None,
         culprit: Culprit::Target("test".to_owned()),
-        since: now,
-        last_sign: now,
-        course: canary_insight::Course::Setup,
-        outages: Vec::new(),
-        opened: now,
         closed: (kind == MessageKind::Ended).then_some(now),
-        severity: Severity::Warning,
         confidence: Confidence::High,
-        pairs: Pairs::default(),
-        way: None,
-        checks: Vec::new(),
-        silence: None,
-        network: None,
-        text: IncidentText {
-            summary,
-            evidence: vec!["canary-bot alert test was run".to_owned()],
-            ..IncidentText::default()
-        },
-        seems_over: false,
-        reopened: 0,
-        is_replaced: false,
+        text: IncidentText { summary, evidence, ..IncidentText::default() },
+        ..IncidentState::unknown(TEST, now)
     };
-    let severity = incident.severity;
-    DueAlert { incident: Arc::new(incident), kind, severity, severity_before: None }
+    DueAlert { headline: "test alert".to_owned(), ..DueAlert::new(Arc::new(incident), kind) }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use canary_core::stable_hash;
-use canary_insight::{AlertFilter, Severity};
+use canary_insight::{AlertFilter, RECEIVERS_MAX, Receiver, Severity};
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
 use canary_net::{Live, Tokens, outbound};
@@ -12,8 +12,6 @@ use crate::outbound::Link;
 
 /// The path of the API that accepts alerts.
 const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
-/// Most receivers of one bot. They share the entries of its row.
-pub(super) const RECEIVERS_MAX: usize = 16;
 /// The names of the options in the URL of a receiver.
 const OPTIONS: &[&str] = &["format", "page", "severity", "token-file", "wait"];
 /// A longer wait is probably a mistake, such as `30h` for `30s`, and would hide all incidents.
@@ -228,10 +226,34 @@ impl AlertReceiver {
         Ok(own.unwrap_or_else(|| Tokens::clone(&self.credentials.get())))
     }
 
+    /// All receivers in the order in which every bot has them, whatever the order of its settings.
+    pub(super) fn in_order(&self) -> Vec<&Self> {
+        let mut all: Vec<_> = self.all().take(RECEIVERS_MAX).collect();
+        all.sort_by_key(|receiver| (receiver.id(), receiver.url.option("token-file")));
+        all
+    }
+
+    fn settings(&self) -> Receiver {
+        let key = self.url.option("token-file").unwrap_or_default();
+        Receiver {
+            id: self.id(),
+            file_id: self.id() ^ stable_hash(key.bytes()),
+            forgets: self.protocol == AlertProtocol::Alertmanager,
+            // A program that embeds the bot may not have reviewed the options.
+            filter: self.filter().unwrap_or_default(),
+        }
+    }
+
     /// Identifies it among the bots. They do not publish the URL, which may be a secret.
     pub(super) fn id(&self) -> u64 {
         stable_hash(self.url.authority().bytes().chain(self.url.path().bytes()))
     }
+}
+
+/// The settings of all receivers, for [`canary_insight::Monitor::new`].
+pub fn receiver_settings(receivers: Option<&AlertReceiver>) -> Vec<Receiver> {
+    let all = receivers.map(AlertReceiver::in_order).unwrap_or_default();
+    all.into_iter().map(AlertReceiver::settings).collect()
 }
 
 /// A digest of all receivers, with the options that decide which messages they get. It is 0 only

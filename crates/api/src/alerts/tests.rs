@@ -1,7 +1,12 @@
 //! Tests of the messages, of their delivery and of the URLs of receivers.
 #![allow(clippy::unwrap_used)]
 
-use canary_core::{MeshName, NodeName, SentAlert, Time, Wall};
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::atomic::Ordering::Relaxed;
+
+use canary_core::{MeshName, NodeName, Wall};
+use canary_insight::{AlertLabels, MessageKind};
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -370,9 +375,9 @@ async fn an_alert_fires_and_ends_by_the_clock_of_the_alertmanager() {
         for kind in [MessageKind::Opened, MessageKind::Ended] {
             let date = httpdate::fmt_http_date(there);
             let (address, got) = mock(move |_| format!("200 OK\r\nDate: {date}")).await;
-            let message = message::test(kind, &node, wall);
-            let place = vec![("node", "swan".to_owned()), ("zone", "b".to_owned())];
-            let from = Reporter { place, clock_behind_millis, ..Reporter::new(&mesh, &node, None) };
+            let labels = AlertLabels { node: "swan".to_owned(), zone: "b".to_owned() };
+            let message = DueAlert { labels, ..message::test(kind, &node, wall) };
+            let from = Reporter { clock_behind_millis, ..Reporter::new(&mesh, &node, None) };
             let receiver = AlertReceiver::new(&format!("http://{address}")).unwrap();
             receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
             let alert = got.lock().unwrap().last().unwrap().json()[0].clone();
@@ -391,27 +396,12 @@ async fn an_alert_fires_and_ends_by_the_clock_of_the_alertmanager() {
 }
 
 #[test]
-fn receivers_share_the_list_in_any_order_and_keep_their_secrets() {
+fn receivers_have_one_order_on_all_bots_and_keep_their_secrets() {
     let [one, other] = ["https://a/x", "https://b/x"].map(|url| AlertReceiver::new(url).unwrap());
-    // Released bots with the same single receiver use these ids.
-    let (_, alone) = Share::all(&one)[0];
-    assert_eq!((alone.group, alone.id(Id(77))), (one.id(), Id(77)));
-    let list = |receivers: AlertReceiver| {
-        let mut list = SentAlerts::default();
-        for (receiver, share) in Share::all(&receivers) {
-            let is_open = receiver.url.host() == "a";
-            // A planner also learns the entries of other receivers.
-            let alert = |incident| SentAlert { incident, at: Time::ZERO, is_open, is_seen: true };
-            share.update(
-                &mut list,
-                SentAlerts { receiver: 0, alerts: (64..80).map(alert).collect() },
-            );
-        }
-        list
+    let ids = |receivers: AlertReceiver| {
+        Vec::from_iter(receiver_settings(Some(&receivers)).iter().map(|receiver| receiver.id))
     };
-    let both = list(one.clone().and(other.clone()));
-    assert!(both.alerts.len() == 2 && both.alerts[0].is_open != both.alerts[1].is_open);
-    assert_eq!(list(other.clone().and(one)), both);
+    assert_eq!(ids(one.clone().and(other.clone())), ids(other.clone().and(one)));
     let all = with_token("https://a/x").and(other);
     let has_token = |receiver: &AlertReceiver| {
         let tokens = receiver.tokens(&mut Link::default()).now_or_never().unwrap();

@@ -5,11 +5,10 @@ use std::time::Duration;
 use canary_core::{MeshName, NodeName};
 use canary_insight::{DueAlert, MessageKind};
 use http::StatusCode;
+use tokio::sync::Semaphore;
 
-use super::deliveries::Deliveries;
 use super::message::{self, Reporter};
 use super::receiver::{AlertProtocol, AlertReceiver};
-use super::share::Share;
 use crate::json::ReceiverTest;
 use crate::outbound::{Delivered, Link, PostError};
 use crate::state::Api;
@@ -85,25 +84,40 @@ impl AlertReceiver {
     }
 }
 
-/// Tests all receivers of the running bot. Each result counts as its latest delivery.
-pub(crate) async fn test_all(api: &Api, deliveries: &Deliveries) -> Vec<ReceiverTest> {
-    let me = api.source.snapshot().me.clone();
-    let test = async |(receiver, share): (&AlertReceiver, Share)| {
-        let sending = receiver.send_tests(&me.mesh, &me.name, api.version);
-        let result = tokio::time::timeout(TEST_TIMEOUT, sending).await;
-        let result = result.unwrap_or_else(|_| Err(PostError::late(TEST_TIMEOUT)));
-        deliveries.set_failure(share.number(), result.as_ref().err().map(super::failure_of));
-        ReceiverTest::of(receiver, result.map_err(|problem| problem.why))
-    };
-    let shares: Vec<_> = deliveries.receivers.iter().flat_map(Share::all).collect();
-    let mut tests = Vec::new();
-    // The results have the order of the settings.
-    for receiver in deliveries.receivers.iter().flat_map(AlertReceiver::all) {
-        for share in shares.iter().filter(|(of, _)| std::ptr::eq(*of, receiver)) {
-            tests.push(test(*share));
-        }
+/// The receivers of the running bot.
+#[derive(Debug)]
+pub(crate) struct Receivers {
+    pub(crate) all: Option<AlertReceiver>,
+    /// Allows one test at a time.
+    pub(crate) tests: Semaphore,
+}
+
+impl Receivers {
+    pub(crate) fn new(all: Option<AlertReceiver>) -> Self {
+        Self { all, tests: Semaphore::new(1) }
     }
-    futures_util::future::join_all(tests).await
+
+    /// Tests all of them. The results have the order of the settings.
+    pub(crate) async fn test(&self, api: &Api) -> Vec<ReceiverTest> {
+        let Some(all) = &self.all else { return Vec::new() };
+        let in_order = all.in_order();
+        let mut tests = Vec::new();
+        for receiver in all.all() {
+            let position = in_order.iter().position(|one| std::ptr::eq(*one, receiver));
+            tests.extend(position.map(|position| test_one(api, receiver, position)));
+        }
+        futures_util::future::join_all(tests).await
+    }
+}
+
+/// The result counts as the latest delivery to that receiver.
+async fn test_one(api: &Api, receiver: &AlertReceiver, position: usize) -> ReceiverTest {
+    let me = api.source.snapshot().me.clone();
+    let sending = receiver.send_tests(&me.mesh, &me.name, api.version);
+    let result = tokio::time::timeout(TEST_TIMEOUT, sending).await;
+    let result = result.unwrap_or_else(|_| Err(PostError::late(TEST_TIMEOUT)));
+    api.source.record_alert_test(position, result.as_ref().err().map(super::failure_of));
+    ReceiverTest::of(receiver, result.map_err(|problem| problem.why))
 }
 
 impl ReceiverTest {

@@ -10,7 +10,6 @@ use canary_net::Guard;
 use super::of_mesh::described;
 use super::{Scrape, check_labels, counters, gauges, histograms};
 use crate::HistoryState;
-use crate::alerts::counts::AlertCounts;
 use crate::metrics::exposition::{Exposition, Kind};
 use crate::metrics::process::Process;
 use crate::metrics::push_counts::Counts;
@@ -162,14 +161,12 @@ fn pushed(scrape: &Scrape, out: &mut Exposition) {
 }
 
 /// The results of sending alerts.
-fn alerts(counts: &AlertCounts, out: &mut Exposition) {
-    use std::sync::atomic::Ordering::Relaxed;
-    let results =
-        [("sent", &counts.sent), ("failed", &counts.failed), ("dropped", &counts.dropped)];
-    let results = results.map(|(result, count)| (vec![("result", result)], count.load(Relaxed)));
+fn alerts(counts: &canary_insight::AlertCounts, out: &mut Exposition) {
+    let results = [("sent", counts.sent), ("failed", counts.failed), ("dropped", counts.dropped)];
+    let results = results.map(|(result, count)| (vec![("result", result)], count));
     let help = "Messages of this bot to the receiver of alerts: sent, failed (and tried again) or dropped (because the incident is too old).";
     counters(out, "canary_alert_messages", help, results);
-    let waiting = counts.waiting.load(Relaxed) as f64;
+    let waiting = counts.waiting as f64;
     let help = "Messages of this bot that the receiver of alerts has not accepted yet.";
     gauges(out, "canary_alert_messages_waiting", help, None, [(vec![], waiting)]);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use canary_net::Stats;
 use tokio::sync::Semaphore;
 
-use crate::alerts::deliveries::Deliveries;
+use crate::alerts::trial::Receivers;
 use crate::config::{Config, Content};
 use crate::metrics::push_counts::Counts;
 use crate::metrics::{Exporter, WHOLE_SCRAPES_MAX};
@@ -18,7 +18,7 @@ pub(crate) struct Parts {
     pub(crate) api: Arc<Api>,
     pub(crate) exporter: Arc<Exporter>,
     pub(crate) live: Arc<Live>,
-    pub(crate) deliveries: Arc<Deliveries>,
+    pub(crate) receivers: Arc<Receivers>,
 }
 
 impl Parts {
@@ -39,8 +39,8 @@ impl Parts {
             pins,
             whole_scrapes: Arc::new(Semaphore::new(WHOLE_SCRAPES_MAX)),
             pushes: pushes.iter().map(|push| Arc::new(Counts::new(push.protocol))).collect(),
-            alerts: alerts.as_ref().map(|_| Arc::default()),
+            sends_alerts: alerts.is_some(),
         });
-        Self { api, exporter, live, deliveries: Arc::new(Deliveries::new(alerts)) }
+        Self { api, exporter, live, receivers: Arc::new(Receivers::new(alerts)) }
     }
 }

@@ -79,7 +79,7 @@ fn authenticated(exporter: &Arc<Exporter>) -> Vec<(Dialect, Endpoint)> {
 }
 
 pub(crate) fn router(parts: Parts) -> Router {
-    let Parts { api, exporter, live, deliveries } = parts;
+    let Parts { api, exporter, live, receivers } = parts;
     let (calls, health) = rpc::services(&api);
     let in_turn = from_fn_with_state(turns::Turns::default(), turns::take);
     let behind_token = |dialect, routes: Router<Arc<Api>>| {
@@ -101,7 +101,7 @@ pub(crate) fn router(parts: Parts) -> Router {
         .method_not_allowed_fallback(no_such_method(Dialect::Problem))
         .route("/api/v2/", any(no_such_path_of_v2))
         .route("/api/v2/{*path}", any(no_such_path_of_v2))
-        .layer(Extension(deliveries))
+        .layer(Extension(receivers))
         .layer(DefaultBodyLimit::max(v2::BODY_BYTES_MAX))
         .layer(packed.clone());
     let mut router = Router::new()

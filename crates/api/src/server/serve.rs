@@ -112,11 +112,10 @@ pub async fn serve(
         ));
         pushing.spawn(push);
     }
-    if let Some(counts) = parts.exporter.alerts.clone() {
+    if let Some(receivers) = parts.receivers.all.clone() {
         let alerts: Boxed<_> = Box::pin(alerts::run(
             Arc::clone(&parts.api),
-            Arc::clone(&parts.deliveries),
-            counts,
+            receivers,
             listener.local_addr().ok(),
             stop.clone(),
         ));

@@ -52,7 +52,9 @@ impl Incident {
         incident.subkind = self.known_subkind();
         incident.severity = if self.is_critical() { Severity::Critical } else { Severity::Warning };
         incident.since = when::parse(&self.since, incident.since).ok()?;
-        incident.text.summary = format!("{} {}", self.summary, incident.text.summary);
+        incident.pairs.sources = parse_names(&self.pairs.sources)?;
+        incident.pairs.targets = parse_names(&self.pairs.targets)?;
+        incident.text.summary.clone_from(&self.summary);
         incident.text.parts = self.summary_parts();
         incident.network.clone_from(&self.network);
         Some(())
@@ -90,10 +92,13 @@ impl Culprit {
     }
 }
 
+fn parse_names(names: &[String]) -> Option<Vec<NodeName>> {
+    names.iter().map(|name| name.parse().ok()).collect()
+}
+
 impl Group {
     fn parse(&self) -> Option<canary_insight::Group> {
-        let nodes = self.nodes.iter().map(|name| name.parse::<NodeName>().ok());
-        let nodes = nodes.collect::<Option<_>>()?;
+        let nodes = parse_names(&self.nodes)?;
         Some(canary_insight::Group { label: self.label.clone(), is_rest: self.is_rest, nodes })
     }
 }

@@ -8,8 +8,8 @@ use axum::{Extension, Json};
 use http::{HeaderMap, StatusCode};
 
 use super::Problem;
-use crate::alerts::deliveries::Deliveries;
-use crate::alerts::{receivers_digest, trial};
+use crate::alerts::receivers_digest;
+use crate::alerts::trial::Receivers;
 use crate::json::{AlertTest, Setup};
 use crate::state::Api;
 use crate::token::is_operator;
@@ -20,12 +20,12 @@ use crate::token::is_operator;
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/setup", responses((status = 200, body = Setup), super::views::Refusals)))]
 pub(super) async fn setup(
     State(api): State<Arc<Api>>,
-    Extension(deliveries): Extension<Arc<Deliveries>>,
+    Extension(receivers): Extension<Arc<Receivers>>,
 ) -> Json<Setup> {
     let files = api.source.review_files().await;
     Json(Setup {
         node: api.source.snapshot().me.name.to_string(),
-        receivers_digest: receivers_digest(deliveries.receivers.as_ref()),
+        receivers_digest: receivers_digest(receivers.all.as_ref()),
         config_file: files.path,
         needs_restart: files.needs_restart,
         errors: files.errors,
@@ -48,7 +48,7 @@ pub(super) async fn setup(
 ))]
 pub(super) async fn test_alert(
     State(api): State<Arc<Api>>,
-    Extension(deliveries): Extension<Arc<Deliveries>>,
+    Extension(receivers): Extension<Arc<Receivers>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
 ) -> Result<Json<AlertTest>, Problem> {
@@ -56,10 +56,10 @@ pub(super) async fn test_alert(
         let detail = "a test from another host needs a token of --operator-token-file";
         return Err(Problem::new(StatusCode::FORBIDDEN, detail));
     }
-    let Ok(_only_test) = deliveries.tests.try_acquire() else {
+    let Ok(_only_test) = receivers.tests.try_acquire() else {
         return Err(Problem::new(StatusCode::CONFLICT, "another test is running; try again later"));
     };
-    Ok(Json(AlertTest { receivers: trial::test_all(&api, &deliveries).await }))
+    Ok(Json(AlertTest { receivers: receivers.test(&api).await }))
 }
 
 /// Whether the client has an address of this host, and does not say that it is a proxy.

@@ -163,10 +163,10 @@ async fn start(
     let api = tokio::net::TcpListener::bind("127.0.0.1:0").await.map_err(api_error)?;
     let url = format!("http://{}", api.local_addr().map_err(api_error)?);
     let stop = CancellationToken::new();
-    let (explained, _) = explain(bot.reader(), Vec::new(), stop.clone());
-    let (reader, content) = (bot.reader(), Content::default());
+    let content = Content::default();
+    let (explained, _) = explain(bot.reader(), Vec::new(), &content, stop.clone());
     tokio::spawn(api_source::serve(
-        reader,
+        bot.reader(),
         explained.clone(),
         api,
         guard,

@@ -1,20 +1,20 @@
 //! Connects a bot with its API.
 
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use canary_api::{
     Content, DetailFuture, FileReview, HistoryConfig, HistoryState, Messages, NetworkSource,
     PeerMark, Recalled, Recalling, Removing, Routing, Source, Summarizing, Transport,
 };
-use canary_core::{MemberView, NodeName, NotRemoved, RowEntry, SentAlerts, Snapshot};
+use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
 use canary_history::{Minute, StoredEvent, Summary, Wanted};
-use canary_insight::Assessment;
 use canary_insight::networks::silences_in;
-use canary_insight::restarts::Restarts;
 use canary_insight::roll::NETWORKS_MAX;
+use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
+use canary_insight::{AlertCounts, Answer, Assessment, Monitor, Request};
 use canary_net::{Boxed, Guard};
 use canary_node::{Direction, Kind, Reader};
 use tokio::net::TcpListener;
@@ -25,9 +25,7 @@ use crate::daemon::diagnosis::{Explained, explain};
 use crate::daemon::history::Archive;
 use crate::daemon::kept;
 use crate::daemon::networks::{Further, call_roll};
-use crate::daemon::restarts;
 use crate::daemon::setup::Reviews;
-use crate::daemon::small_files::SmallFiles;
 
 /// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
 /// health paths. Clients present one of the tokens of `guard`. `content` selects what the API
@@ -62,7 +60,7 @@ pub(crate) async fn serve_with_reviews(
                 return;
             }
         };
-    let (explained, explaining) = explain(reader.clone(), further, stop.clone());
+    let (explained, explaining) = explain(reader.clone(), further, &content, stop.clone());
     let serving = serve(reader, explained, listener, guard, content, reviews, stop.clone());
     tokio::pin!(serving);
     tokio::select! {
@@ -89,25 +87,21 @@ pub(crate) async fn serve(
     reviews: Option<Reviews>,
     stop: CancellationToken,
 ) {
-    let files = SmallFiles::new(content.history.directory.as_deref());
-    canary_net::lock(&explained.maintenance).keep_in(files.clone());
-    let facts = kept::follow(reader.clone(), guard.tls.clone(), files.clone());
+    let driver = Arc::clone(&explained.driver);
+    let facts = kept::follow(reader.clone(), guard.tls.clone(), driver.files.clone());
     let facts = stop.clone().run_until_cancelled_owned(facts);
     canary_net::spawn(async { facts.await.unwrap_or_default() });
-    let restarts = Arc::<Mutex<Restarts>>::default();
-    let following =
-        restarts::follow(reader.clone(), Arc::clone(&restarts), files.clone(), stop.clone());
-    let following = tokio::spawn(following);
     let mut source = ReaderSource::new(reader, explained, &content.history);
-    (source.restarts, source.reviews, source.files) = (restarts, reviews, files.clone());
+    source.reviews = reviews;
     let (mut archives, mut tasks) = (Vec::from_iter(source.archive.clone()), JoinSet::new());
-    for (Further { network, is_main, reader }, explained) in source.explained.networks.clone() {
-        let Some((reader, explained)) = reader.zip(explained) else {
+    for Further { network, is_main, reader } in driver.further.clone() {
+        let Some(reader) = reader else {
             let of = if is_main { NetworkSource::Main } else { NetworkSource::Absent };
             source.networks.push((network.name, of));
             continue;
         };
         tasks.spawn(call_roll(network.name.clone(), source.reader.clone(), reader.clone()));
+        let explained = source.explained.of_network(&network.name);
         let own =
             ReaderSource::new(reader, explained, &history_of(&network.name, &content.history));
         archives.extend(own.archive.clone());
@@ -128,8 +122,8 @@ pub(crate) async fn serve(
     for archive in archives {
         archive.close().await;
     }
-    let _ = following.await;
-    files.flush().await;
+    driver.call(|monitor, main| monitor.stop(main));
+    driver.files.flush().await;
 }
 
 /// The history of a further network has a folder and a size of its own.
@@ -145,9 +139,7 @@ struct ReaderSource {
     reader: Reader,
     explained: Explained,
     archive: Option<Arc<Archive>>,
-    restarts: Arc<Mutex<Restarts>>,
     reviews: Option<Reviews>,
-    files: SmallFiles,
     networks: Vec<(String, NetworkSource)>,
 }
 
@@ -157,15 +149,7 @@ impl ReaderSource {
         let archive = Archive::start(reader.clone(), history, explained.clone()).inspect_err(|error| {
             tracing::error!(%error, "no history is recorded, because its thread cannot be started");
         });
-        Self {
-            reader,
-            explained,
-            archive: archive.ok(),
-            restarts: Arc::default(),
-            reviews: None,
-            files: SmallFiles::default(),
-            networks: Vec::new(),
-        }
+        Self { reader, explained, archive: archive.ok(), reviews: None, networks: Vec::new() }
     }
 }
 
@@ -199,7 +183,7 @@ impl Source for ReaderSource {
     fn remove(&self, name: NodeName, by: String) -> Removing {
         let reader = self.reader.clone();
         // A bot that started after the goodbye knows the node only from this list.
-        let was_expected = canary_net::lock(&self.restarts).forget(&name);
+        let was_expected = self.explained.driver.call(|monitor, _| monitor.forget(&name));
         Box::pin(async move {
             match reader.remove(name, by).await {
                 Err(NotRemoved::Unknown) if was_expected => Ok(()),
@@ -257,16 +241,8 @@ impl Source for ReaderSource {
         self.reader.test_idle_timeout();
     }
 
-    fn read_file(&self, name: &str) -> String {
-        self.files.read(name)
-    }
-
-    fn write_file(&self, name: &str, text: String) {
-        self.files.write(name, text);
-    }
-
     fn silences(&self) -> Vec<Silence> {
-        let all = canary_net::lock(&self.explained.maintenance).silences.all();
+        let all = self.explained.driver.read(Monitor::silences);
         match &self.explained.report().network {
             Some(network) => silences_in(network, &all),
             None => all,
@@ -278,15 +254,23 @@ impl Source for ReaderSource {
     }
 
     fn add_silence(&self, silence: Silence) {
-        canary_net::lock(&self.explained.maintenance).silences.add(silence);
+        self.explained.driver.call(|monitor, _| monitor.add_silence(silence));
     }
 
-    fn publish_sent_alerts(&self, alerts: SentAlerts) -> bool {
-        self.reader.publish_sent_alerts(alerts)
+    fn next_alert_request(&self, receiver: usize) -> Option<Request> {
+        self.explained.driver.call(|monitor, main| monitor.next_request(receiver, main))
     }
 
-    fn publish(&self, entry: RowEntry) -> bool {
-        self.reader.publish_entry(entry, true)
+    fn answer_alert_request(&self, receiver: usize, answer: Answer) {
+        self.explained.driver.call(|monitor, main| monitor.answer(receiver, answer, main.now.time));
+    }
+
+    fn record_alert_test(&self, receiver: usize, failure: Option<DeliveryFailure>) {
+        self.explained.driver.call(|monitor, _| monitor.record_test(receiver, failure));
+    }
+
+    fn alert_counts(&self) -> AlertCounts {
+        self.explained.driver.read(Monitor::alert_counts)
     }
 
     fn review_files(&self) -> Boxed<FileReview> {

@@ -1,26 +1,27 @@
-//! Analyses the snapshots of one bot, and logs each incident once.
+//! Lets the monitor of one bot observe its snapshots, and logs each incident once.
 
-mod networks;
+mod driver;
 mod reports;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use canary_api::Content;
 use canary_core::Time;
-use canary_insight::{Change, IncidentEvent, Insight, assess, limits, pulse};
+use canary_insight::{Change, IncidentEvent, NetworkView, limits, pulse};
 use canary_net::Alarm;
 use canary_net::clock::cpu_time;
 use canary_node::Reader;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use self::networks::Networks;
+use self::driver::Driver;
 pub(crate) use self::reports::Explained;
-use self::reports::Reports;
+use self::reports::Latest;
 use crate::daemon::networks::Further;
-use crate::daemon::silences::Maintenance;
 
 /// A problem of the rules is logged once it has lasted this long. Shorter ones are usual while bots
 /// start, or get new rules one after the other.
@@ -31,60 +32,63 @@ const RULE_PROBLEM_LASTS_MIN: Duration = Duration::from_secs(30);
 pub(crate) fn explain(
     reader: Reader,
     further: Vec<Further>,
+    content: &Content,
     stop: CancellationToken,
 ) -> (Explained, JoinHandle<()>) {
-    let mut insight = Insight::new();
-    let snapshot = reader.snapshot();
-    let mut first = assess(&mut insight, &snapshot);
-    // A row that lists sent alerts must have the entry of silences, or it looks like an older release.
-    let mut maintenance = Maintenance::default();
-    maintenance.follow(&reader, &snapshot, &mut first);
-    let maintenance = Arc::new(Mutex::new(maintenance));
-    let (mut networks, of_networks) = Networks::new(further, &snapshot, &first, &maintenance);
-    let (reports, mut explained) = Reports::new(first, &maintenance);
-    explained.networks = of_networks;
+    let driver = Arc::new(Driver::new(reader, further, content));
+    let first = Latest { observation: driver.observe(), pause: Duration::ZERO };
+    let (sender, latest) = watch::channel(first);
+    let explained = Explained::new(Arc::clone(&driver), latest);
     let task = tokio::spawn(async move {
-        let mut said = 0;
-        let mut rule_problems = RuleProblems::default();
+        let mut log = Log::default();
         let mut pause = Duration::ZERO;
         let mut alarm = Alarm::default();
-        loop {
-            let waited = async {
-                match pause > limits::OBSERVE_INTERVAL {
-                    true => alarm.after(pause).await,
-                    false => alarm.tick(limits::OBSERVE_INTERVAL).await,
-                }
-            };
-            if stop.run_until_cancelled(waited).await.is_none() {
-                return;
-            }
-            let (begun, used) = (Instant::now(), cpu_time());
-            let snapshot = reader.snapshot();
-            if let Some(former) = reports.take_former() {
-                insight.resume(former, snapshot.now);
-            }
-            let mut report = assess(&mut insight, &snapshot);
-            canary_net::lock(&maintenance).follow(&reader, &snapshot, &mut report);
-            let silences = || canary_net::lock(&maintenance).silences.all();
-            networks.follow(&reader, &snapshot, &mut report, silences, pause);
-            for event in report.events.iter().filter(|event| event.sequence > said) {
-                say(event);
-            }
-            for problem in rule_problems.due(&report.reach.problems, snapshot.now.time) {
-                warn!("rules: {problem}");
-            }
-            let logged = reports.latest_break();
-            for found in insight.pulse().breaks.iter().filter(|found| {
-                found.number > logged && found.kind != pulse::BreakKind::ProcessPaused
-            }) {
-                info!(kind = found.kind.as_str(), "break: {}", found.text);
-            }
+        while stop.run_until_cancelled(wait(&mut alarm, pause)).await.is_some() {
+            let begun = Instant::now();
+            let used = cpu_time();
+            let observation = driver.observe();
+            log.write(&observation.main);
             pause = canary_insight::pause_after(cpu_time().saturating_sub(used), begun.elapsed());
-            said = report.events.last().map_or(said, |event| event.sequence);
-            reports.publish(report, insight.pulse(), pause);
+            sender.send_replace(Latest { observation, pause });
         }
     });
     (explained, task)
+}
+
+async fn wait(alarm: &mut Alarm, pause: Duration) {
+    if pause > limits::OBSERVE_INTERVAL {
+        alarm.after(pause).await;
+    } else {
+        alarm.tick(limits::OBSERVE_INTERVAL).await;
+    }
+}
+
+/// Remembers which events, breaks and problems were logged.
+#[derive(Debug, Default)]
+struct Log {
+    latest_event: u64,
+    latest_break: u64,
+    rule_problems: RuleProblems,
+}
+
+impl Log {
+    fn write(&mut self, NetworkView { assessment, pulse }: &NetworkView) {
+        for event in &assessment.events {
+            if event.sequence > self.latest_event {
+                self.latest_event = event.sequence;
+                say(event);
+            }
+        }
+        for problem in self.rule_problems.due(&assessment.reach.problems, assessment.now.time) {
+            warn!("rules: {problem}");
+        }
+        for found in pulse.breaks.iter().filter(|found| found.number > self.latest_break) {
+            if found.kind != pulse::BreakKind::ProcessPaused {
+                info!(kind = found.kind.as_str(), "break: {}", found.text);
+            }
+        }
+        self.latest_break = pulse.breaks.last().map_or(0, |last| last.number);
+    }
 }
 
 /// The current problems of the rules, each with its begin until it is logged.

@@ -43,18 +43,42 @@ pub enum Topic {
     Calm,
 }
 
+/// Further subjects of entries. The library exports [`Topic`], so new ones are added here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u32)]
+pub enum InnerTopic {
+    /// The record of the alerts that people were told.
+    Alerts = Topic::Calm as u32 + 1,
+}
+
+impl InnerTopic {
+    /// See [`RowEntry::new`].
+    pub fn entry(self, packed: Vec<u8>) -> Option<RowEntry> {
+        RowEntry::of_kind(self as u32, packed)
+    }
+
+    /// See [`Row::entry`].
+    pub fn read(self, row: &Row, now: Time) -> Option<(&[u8], Duration)> {
+        row.entry_of_kind(self as u32, now)
+    }
+}
+
 /// The packed data of one topic.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowEntry {
-    topic: Topic,
+    kind: u32,
     packed: Box<[u8]>,
 }
 
 impl RowEntry {
     /// `None` if the data is longer than [`ENTRY_BYTES_MAX`]. Empty data removes the topic.
     pub fn new(topic: Topic, packed: Vec<u8>) -> Option<Self> {
-        (packed.len() <= ENTRY_BYTES_MAX).then(|| Self { topic, packed: packed.into() })
+        Self::of_kind(topic as u32, packed)
+    }
+
+    fn of_kind(kind: u32, packed: Vec<u8>) -> Option<Self> {
+        (packed.len() <= ENTRY_BYTES_MAX).then(|| Self { kind, packed: packed.into() })
     }
 }
 
@@ -71,21 +95,21 @@ impl CalmEntry {
     /// `None` removes the entry.
     pub(crate) fn pack(entry: Option<Self>) -> RowEntry {
         let bytes = |entry: Self| vec![entry.has_fixed_rate.into(), entry.interval.as_secs() as u8];
-        RowEntry { topic: Topic::Calm, packed: entry.map(bytes).unwrap_or_default().into() }
+        RowEntry { kind: Topic::Calm as u32, packed: entry.map(bytes).unwrap_or_default().into() }
     }
 }
 
 /// The entries of this bot, each with the time at which it was given.
 #[derive(Debug, Default)]
-pub(crate) struct Entries(BTreeMap<Topic, (Time, Box<[u8]>)>);
+pub(crate) struct Entries(BTreeMap<u32, (Time, Box<[u8]>)>);
 
 impl Entries {
     pub(crate) fn has(&self, topic: Topic) -> bool {
-        self.0.contains_key(&topic)
+        self.0.contains_key(&(topic as u32))
     }
 
-    pub(crate) fn replace(&mut self, RowEntry { topic, packed }: RowEntry, now: Time) {
-        self.0.insert(topic, (now, packed));
+    pub(crate) fn replace(&mut self, RowEntry { kind, packed }: RowEntry, now: Time) {
+        self.0.insert(kind, (now, packed));
         self.0.retain(|_, (_, packed)| !packed.is_empty());
     }
 }
@@ -93,11 +117,11 @@ impl Entries {
 impl Frame {
     /// Adds entries. The frame is published at `now`.
     pub(crate) fn with_entries(self, entries: &Entries, now: Time) -> Self {
-        entries.0.iter().fold(self, |frame, (topic, (given_at, packed))| {
+        entries.0.iter().fold(self, |frame, (kind, (given_at, packed))| {
             let mut dated = Vec::new();
             put_varint(&mut dated, now.since(*given_at).as_millis() as u64);
             dated.extend(packed);
-            frame.and(Some((*topic as u32, dated.into())))
+            frame.and(Some((*kind, dated.into())))
         })
     }
 
@@ -124,7 +148,11 @@ impl Row {
     /// on wall clocks.
     #[doc(hidden)]
     pub fn entry(&self, topic: Topic, now: Time) -> Option<(&[u8], Duration)> {
-        let mut reader = Reader(self.frame.carried.get(topic as u32)?);
+        self.entry_of_kind(topic as u32, now)
+    }
+
+    fn entry_of_kind(&self, kind: u32, now: Time) -> Option<(&[u8], Duration)> {
+        let mut reader = Reader(self.frame.carried.get(kind)?);
         let age = Duration::from_millis(reader.varint().ok()?);
         (reader.0.len() <= ENTRY_BYTES_MAX).then(|| (reader.0, age + self.frame_age(now)))
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use canary_core::{SentAlert, Time};
 
+use super::message::MessageKind;
 use crate::model::limits::{
     ALERT_DISAGREED, ALERT_OPEN_MIN, ALERT_REFUSED_MAX, ALERT_REFUSED_MIN, ALERT_REMEMBERED,
     ALERT_REPEATED, ALERT_REPEATED_BY_OTHERS, ALERT_REPLACED, ALERT_RETRIED, ALERT_TURN,
@@ -19,17 +20,6 @@ const BOTS_DIFFER_BY: Duration = Duration::from_secs(5);
 const RAISED_AFTER: Duration = ALERT_TURN.saturating_add(BOTS_DIFFER_BY);
 /// A bot measures a fault that has outlasted its restart within this time.
 const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(12);
-
-/// The kind of a message about an incident.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MessageKind {
-    /// The incident was opened.
-    Opened,
-    /// The incident is still open. Only for receivers that forget alerts.
-    Repeated,
-    /// The incident is over.
-    Ended,
-}
 
 /// The latest message that the receiver got, apart from repetitions.
 #[derive(Clone, Copy, Debug)]

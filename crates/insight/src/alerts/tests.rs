@@ -8,9 +8,16 @@ use canary_core::{
     Pair, Record, Refusals, Roster, Row, RowEntry, Standing, Status, Target, Topic, Wall,
 };
 
-use super::*;
+use canary_core::{Failure, SentAlerts, Snapshot, Time};
+use std::sync::Arc;
+
+use super::senders::Senders;
+use super::{AlertScheduler, MessageKind, OpenAlerts};
 use crate::conclude::silences::Silences;
+use crate::find::cluster::pod_network_id;
+use crate::model::limits::{ALERT_REMEMBERED, ALERT_TURN};
 use crate::released::{AlertMessage, AlertPlanner, Incident, Planned, Report};
+use crate::types::incident::Id;
 use crate::types::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
 use crate::{Coverage, Sight};
 

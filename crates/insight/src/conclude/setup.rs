@@ -3,19 +3,16 @@
 //!
 //! Each bot publishes what it runs with. No secret travels, and no bot changes another's settings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::limits::SENT_ALERTS_MAX;
 use canary_core::{
     NodeName, Reader, Record, Row, RowEntry, Snapshot, Time, Topic, Wall, put_varint,
 };
 
+use crate::alerts::deliveries::DeliveryEntry;
 pub use crate::types::facts::setup::{DeliveryFailure, ProblemKind, SetupProblem};
-use crate::types::incident::Id;
 
-/// A bot that claims to wait for a receiver for longer than this has stopped publishing.
-const WAITING_MAX: Duration = Duration::from_secs(150);
 /// A row of this age has all entries of its bot.
 const PUBLISHED_AFTER: Duration = Duration::from_secs(3);
 
@@ -54,63 +51,6 @@ impl SettingsEntry {
             would_not_start: flags & 2 != 0,
         })
     }
-}
-
-/// The state of the deliveries of one bot.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DeliveryEntry {
-    /// Why the latest delivery to a receiver failed.
-    pub failure: Option<DeliveryFailure>,
-    /// One bit for each receiver that has a message of this bot, and is slow to answer.
-    pub waiting: u16,
-    /// The incidents of its open alerts. With several receivers, the list of sent alerts lacks the
-    /// last bits of their ids.
-    pub incidents: BTreeSet<Id>,
-}
-
-impl DeliveryEntry {
-    /// The form for a row. It is empty while all is well.
-    pub fn pack(&self) -> Option<RowEntry> {
-        let mut packed = Vec::new();
-        if *self != Self::default() {
-            put_varint(&mut packed, self.failure.map_or(0, DeliveryFailure::code).into());
-            put_varint(&mut packed, self.waiting.into());
-            put_varint(&mut packed, self.incidents.len() as u64);
-            self.incidents.iter().for_each(|id| put_varint(&mut packed, id.0));
-        }
-        RowEntry::new(Topic::Deliveries, packed)
-    }
-
-    fn of(row: &Row, now: Time) -> Option<Self> {
-        let (packed, age) = row.entry(Topic::Deliveries, now)?;
-        let mut reader = Reader(packed);
-        let failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);
-        let waiting = reader.varint().ok()?.try_into().ok()?;
-        let count = reader.varint().unwrap_or(0).min(SENT_ALERTS_MAX as u64);
-        let incidents = (0..count).map_while(|_| reader.varint().ok()).map(Id).collect();
-        Some(Self { failure, waiting: if age < WAITING_MAX { waiting } else { 0 }, incidents })
-    }
-}
-
-/// The incidents of the open alerts of other bots, see [`DeliveryEntry::incidents`].
-pub fn alerted_by_others(snapshot: &Snapshot) -> impl Iterator<Item = Id> {
-    let rows = snapshot.present().filter_map(|member| member.row.as_ref());
-    let entries = rows.filter_map(|row| DeliveryEntry::of(row, snapshot.now.time));
-    entries.flat_map(|entry| entry.incidents)
-}
-
-/// The bits of the receivers for whose answer another bot waits. `receivers` identifies all
-/// receivers of this bot together.
-pub fn awaited_by_others(snapshot: &Snapshot, receivers: u64) -> u16 {
-    let mut awaited = 0;
-    for row in snapshot.present().filter_map(|member| member.row.as_ref()) {
-        if let Some(entry) = DeliveryEntry::of(row, snapshot.now.time)
-            && row.sent_alerts().is_some_and(|sent| sent.receiver == receivers)
-        {
-            awaited |= entry.waiting;
-        }
-    }
-    awaited
 }
 
 /// The published set-up of one running bot.

@@ -29,7 +29,7 @@ impl AlertMessage {
 
     fn to_inner(&self) -> DueAlert {
         let Self { kind, severity, severity_before, .. } = *self;
-        DueAlert { incident: self.incident.to_state(), kind, severity, severity_before }
+        DueAlert { severity, severity_before, ..DueAlert::new(self.incident.to_state(), kind) }
     }
 }
 

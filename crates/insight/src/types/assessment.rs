@@ -6,6 +6,7 @@ use canary_core::{Now, Wall};
 
 use crate::types::facts::Hold;
 use crate::types::facts::coverage::{Coverage, Sight};
+use crate::types::facts::pulse::View;
 use crate::types::facts::reach::ReachState;
 use crate::types::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Subkind};
 
@@ -43,6 +44,15 @@ pub struct Assessment {
     pub network: Option<String>,
     /// All further networks of this bot.
     pub networks: Vec<NetworkState>,
+}
+
+/// All that one observation says about one network.
+#[derive(Clone, Debug)]
+pub struct NetworkView {
+    /// Its incidents and its verdict.
+    pub assessment: Arc<Assessment>,
+    /// The breaks and facts of its pulse.
+    pub pulse: Arc<View>,
 }
 
 /// One further network in brief.

@@ -2,6 +2,7 @@
 
 mod culprit;
 mod kind;
+pub(crate) mod packed;
 
 use std::fmt;
 use std::ops::Range;
@@ -63,6 +64,33 @@ pub struct IncidentState {
 }
 
 impl IncidentState {
+    /// An open incident of which only the id and the begin are known.
+    pub fn unknown(id: Id, since: Wall) -> Self {
+        Self {
+            id,
+            kind: Kind::TargetUnanswered,
+            subkind: None,
+            culprit: Culprit::unknown(),
+            since,
+            last_sign: since,
+            course: Course::Setup,
+            outages: Vec::new(),
+            opened: since,
+            closed: None,
+            seems_over: false,
+            is_replaced: false,
+            severity: Severity::Warning,
+            confidence: Confidence::Low,
+            pairs: Pairs::default(),
+            way: None,
+            checks: Vec::new(),
+            reopened: 0,
+            silence: None,
+            network: None,
+            text: IncidentText::default(),
+        }
+    }
+
     /// The name of its kind, as in metrics and APIs.
     pub fn kind_name(&self) -> &'static str {
         self.kind.name_with(self.subkind)

@@ -1,7 +1,7 @@
 //! An incident in about ten words.
 
 use super::phrase::{capitalized, count, list};
-use crate::types::incident::{Culprit, Group, Kind, Subkind, SummaryParts};
+use crate::types::incident::{Culprit, Group, IncidentState, Kind, Subkind, SummaryParts};
 
 /// Whether a headline describes the present or the past.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +29,17 @@ pub struct Headline<'a> {
     pub culprit: &'a Culprit,
     /// The figures.
     pub parts: &'a SummaryParts,
+}
+
+impl IncidentState {
+    /// Its headline: in the past tense if it is over.
+    pub(crate) fn headline(&self) -> String {
+        let Self { kind, subkind, culprit, text, .. } = self;
+        let headline =
+            Headline { kind: Some(*kind), subkind: *subkind, culprit, parts: &text.parts };
+        let tense = if self.is_open() { Tense::Present } else { Tense::Past };
+        headline.text(tense).unwrap_or_default()
+    }
 }
 
 impl Headline<'_> {

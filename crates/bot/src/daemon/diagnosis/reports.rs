@@ -1,101 +1,76 @@
 //! Passes the latest report about a network to its readers.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Time, Wall};
-use canary_insight::{Assessment, Id, limits, pulse};
+use canary_insight::{Assessment, Id, NetworkView, Observation, limits, pulse};
 use canary_net::clock;
 use tokio::sync::watch;
 
-use crate::daemon::networks::Further;
-use crate::daemon::silences::Maintenance;
+use super::driver::Driver;
 
 /// A green report expires if the next one is this late.
 const LATE_MAX: Duration = Duration::from_secs(5);
 
-/// The latest report about the mesh of one bot. Clones read the same report.
+/// The latest report about one network of a bot. Clones read the same report.
 #[derive(Clone, Debug)]
 pub(crate) struct Explained {
-    reports: watch::Receiver<Latest>,
-    former: Arc<Mutex<Option<Former>>>,
-    pub(crate) maintenance: Arc<Mutex<Maintenance>>,
-    /// The further networks, each with its own reports if this host takes part in it.
-    pub(crate) networks: Vec<(Further, Option<Explained>)>,
+    pub(crate) driver: Arc<Driver>,
+    latest: watch::Receiver<Latest>,
+    /// `None` for the main network.
+    network: Option<String>,
 }
 
-/// A report, and the planned pause until the next one.
+/// An observation, and the planned pause until the next one.
 #[derive(Debug)]
-struct Latest {
-    report: Arc<Assessment>,
-    pulse: Arc<pulse::View>,
-    pause: Duration,
+pub(super) struct Latest {
+    pub(super) observation: Observation,
+    pub(super) pause: Duration,
 }
 
 impl Latest {
-    /// The report as it holds at a later time.
-    fn at(&self, now: Time) -> Arc<Assessment> {
-        let age = now.since(self.report.now.time);
-        if self.report.is_green && age > self.pause.max(limits::OBSERVE_INTERVAL) + LATE_MAX {
-            return Arc::new(self.report.outdated(age));
+    fn view(&self, network: Option<&str>) -> &NetworkView {
+        let further = network.and_then(|name| self.observation.further.get(name));
+        further.unwrap_or(&self.observation.main)
+    }
+
+    /// The report about a network as it holds at a later time.
+    fn at(&self, network: Option<&str>, now: Time) -> Arc<Assessment> {
+        let report = &self.view(network).assessment;
+        let age = now.since(report.now.time);
+        if report.is_green && age > self.pause.max(limits::OBSERVE_INTERVAL) + LATE_MAX {
+            return Arc::new(report.outdated(age));
         }
-        Arc::clone(&self.report)
+        Arc::clone(report)
     }
 }
 
-/// The incidents that were open when the bot stopped, and when each began.
-pub(super) type Former = BTreeMap<Id, Wall>;
-
 impl Explained {
+    /// The report about the main network.
+    pub(super) fn new(driver: Arc<Driver>, latest: watch::Receiver<Latest>) -> Self {
+        Self { driver, latest, network: None }
+    }
+
+    /// The report about a further network in which this host takes part.
+    pub(crate) fn of_network(&self, name: &str) -> Self {
+        Self { network: Some(name.to_owned()), ..self.clone() }
+    }
+
     /// The latest report. It is not green if the bot has stood still since.
     pub(crate) fn report(&self) -> Arc<Assessment> {
-        self.reports.borrow().at(clock::now().time)
+        self.latest.borrow().at(self.network.as_deref(), clock::now().time)
     }
 
     /// The latest breaks and facts of the pulse.
     pub(crate) fn pulse(&self) -> Arc<pulse::View> {
-        Arc::clone(&self.reports.borrow().pulse)
+        Arc::clone(&self.latest.borrow().view(self.network.as_deref()).pulse)
     }
 
-    /// Continues with the incidents that were open when the bot stopped.
-    pub(crate) fn resume(&self, former: Former) {
-        *canary_net::lock(&self.former) = Some(former);
-    }
-}
-
-/// The side of an [`Explained`] that publishes its reports.
-pub(super) struct Reports {
-    sender: watch::Sender<Latest>,
-    former: Arc<Mutex<Option<Former>>>,
-}
-
-impl Reports {
-    pub(super) fn new(
-        first: Assessment,
-        maintenance: &Arc<Mutex<Maintenance>>,
-    ) -> (Self, Explained) {
-        let first =
-            Latest { report: Arc::new(first), pulse: Arc::default(), pause: Duration::ZERO };
-        let ((sender, reports), former) = (watch::channel(first), Arc::default());
-        let maintenance = Arc::clone(maintenance);
-        (
-            Self { sender, former: Arc::clone(&former) },
-            Explained { reports, former, maintenance, networks: Vec::new() },
-        )
-    }
-
-    pub(super) fn take_former(&self) -> Option<Former> {
-        canary_net::lock(&self.former).take()
-    }
-
-    /// The number of the latest break that was published.
-    pub(super) fn latest_break(&self) -> u64 {
-        self.sender.borrow().pulse.breaks.last().map_or(0, |last| last.number)
-    }
-
-    pub(super) fn publish(&self, report: Assessment, pulse: Arc<pulse::View>, pause: Duration) {
-        self.sender.send_replace(Latest { report: Arc::new(report), pulse, pause });
+    /// Continues with the incidents that were open when the bot stopped, and when each began.
+    pub(crate) fn resume(&self, open: BTreeMap<Id, Wall>) {
+        self.driver.call(|monitor, main| monitor.resume(self.network.as_deref(), open, main.now));
     }
 }
 
@@ -125,9 +100,9 @@ mod tests {
                 sight: canary_insight::Sight::default(),
                 coverage: canary_insight::Coverage::default(),
             };
-            let latest =
-                Latest { report: Arc::new(report), pulse: Arc::default(), pause: secs(pause) };
-            let report = latest.at(now.time + secs(age));
+            let main = NetworkView { assessment: Arc::new(report), pulse: Arc::default() };
+            let observation = Observation { main, further: BTreeMap::new() };
+            let report = Latest { observation, pause: secs(pause) }.at(None, now.time + secs(age));
             assert_eq!(report.is_green, is_green, "{age} s after a pause of {pause} s");
             assert_eq!(report.verdict.contains("this bot was paused"), !is_green);
         }

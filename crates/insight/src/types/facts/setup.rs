@@ -76,6 +76,11 @@ pub enum DeliveryFailure {
 }
 
 impl DeliveryFailure {
+    /// Whether the receiver itself was down, so that the next attempt of any bot may work.
+    pub(crate) fn is_outage(self) -> bool {
+        matches!(self, Self::Refused(429 | 500..))
+    }
+
     /// The number in a row or a file. It is never 0.
     pub fn code(self) -> u16 {
         match self {

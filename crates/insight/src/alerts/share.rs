@@ -8,10 +8,13 @@ use std::sync::Arc;
 
 use canary_core::limits::SENT_ALERTS_MAX;
 use canary_core::{SentAlerts, stable_hash};
-use canary_insight::{AlertScheduler, Assessment, Id, IncidentState};
 
-use super::receiver::{AlertReceiver, RECEIVERS_MAX};
+use super::scheduler::AlertScheduler;
+use crate::types::assessment::Assessment;
+use crate::types::incident::{Id, IncidentState};
 
+/// The most receivers of one bot.
+pub const RECEIVERS_MAX: usize = 16;
 /// The bits that name the receiver.
 const BITS: u64 = RECEIVERS_MAX as u64 - 1;
 
@@ -30,15 +33,13 @@ pub(super) struct Share {
 }
 
 impl Share {
-    /// The share of each receiver. It does not depend on the order of the settings.
-    pub(super) fn all(receivers: &AlertReceiver) -> Vec<(&AlertReceiver, Self)> {
-        let mut all: Vec<_> = receivers.all().take(RECEIVERS_MAX).collect();
-        if let [only] = all[..] {
-            return vec![(only, Self { group: only.id(), number: None })];
+    /// The share of the receiver at a position among the ids of all.
+    pub(super) fn new(position: usize, ids: &[u64]) -> Self {
+        if let [only] = ids {
+            return Self { group: *only, number: None };
         }
-        all.sort_by_key(|receiver| (receiver.id(), receiver.url.option("token-file")));
-        let group = stable_hash(all.iter().flat_map(|receiver| receiver.id().to_le_bytes()));
-        all.into_iter().zip((0..).map(|number| Self { group, number: Some(number) })).collect()
+        let group = stable_hash(ids.iter().flat_map(|id| id.to_le_bytes()));
+        Self { group, number: Some(position as u64) }
     }
 
     /// The position of this receiver among all.

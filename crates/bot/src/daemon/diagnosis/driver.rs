@@ -1,0 +1,96 @@
+//! Gives a [`Monitor`] its inputs, and carries out its outputs.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use canary_api::{Content, read_released_alerts, receiver_settings, released_alerts_file};
+use canary_core::Snapshot;
+use canary_insight::{Monitor, NetworkSetting, Observation, Output};
+use canary_net::clock;
+use canary_node::Reader;
+
+use crate::daemon::networks::Further;
+use crate::daemon::small_files::SmallFiles;
+
+/// The monitor of one bot, which several tasks share.
+#[derive(Debug)]
+pub(crate) struct Driver {
+    reader: Reader,
+    pub(crate) further: Vec<Further>,
+    pub(crate) files: SmallFiles,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    monitor: Monitor,
+    /// The outputs that the bot was too busy to take, the oldest first.
+    unpublished: Vec<Output>,
+}
+
+impl Driver {
+    /// Continues with the files of the data directory. This blocks.
+    pub(super) fn new(reader: Reader, further: Vec<Further>, content: &Content) -> Self {
+        let files = SmallFiles::new(content.history.directory.as_deref());
+        let receivers = receiver_settings(content.alerts.as_ref());
+        let mut monitor = Monitor::new(further.iter().map(setting).collect(), &receivers);
+        let now = clock::now();
+        for (position, receiver) in receivers.iter().enumerate() {
+            let text = files.read(&released_alerts_file(receiver));
+            monitor.restore_released(position, read_released_alerts(&text, now.wall), now);
+        }
+        for name in monitor.files() {
+            let text = files.read(&name);
+            if !text.is_empty() {
+                monitor.restore(&name, &text, now);
+            }
+        }
+        let state = Mutex::new(State { monitor, unpublished: Vec::new() });
+        Self { reader, further, files, state }
+    }
+
+    pub(super) fn observe(&self) -> Observation {
+        let mut snapshots = BTreeMap::new();
+        for Further { network, reader, .. } in &self.further {
+            snapshots.extend(reader.as_ref().map(|own| (network.name.clone(), own.snapshot())));
+        }
+        self.call(|monitor, main| monitor.observe(main, &snapshots))
+    }
+
+    /// Asks the monitor without changing it.
+    pub(crate) fn read<T>(&self, question: impl FnOnce(&Monitor) -> T) -> T {
+        question(&canary_net::lock(&self.state).monitor)
+    }
+
+    /// Calls the monitor with the snapshot of the main network, and carries out its outputs.
+    pub(crate) fn call<T>(&self, input: impl FnOnce(&mut Monitor, &Arc<Snapshot>) -> T) -> T {
+        let State { monitor, unpublished } = &mut *canary_net::lock(&self.state);
+        let result = input(monitor, &self.reader.snapshot());
+        for output in monitor.take_outputs(clock::now()) {
+            match output {
+                Output::File { name, text } => self.files.write(&name, text),
+                output => unpublished.push(output),
+            }
+        }
+        let published = unpublished.iter().take_while(|output| self.publish(output)).count();
+        unpublished.drain(..published);
+        result
+    }
+
+    /// Returns false if the bot is too busy.
+    fn publish(&self, output: &Output) -> bool {
+        match output.clone() {
+            Output::Entry { entry, is_urgent } => self.reader.publish_entry(entry, is_urgent),
+            Output::SentAlerts(alerts) => self.reader.publish_sent_alerts(alerts),
+            Output::File { .. } => true,
+        }
+    }
+}
+
+fn setting(further: &Further) -> NetworkSetting {
+    NetworkSetting {
+        name: further.network.name.clone(),
+        prefix: further.network.prefix.to_string(),
+        is_main: further.is_main,
+    }
+}

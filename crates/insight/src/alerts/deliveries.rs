@@ -1,0 +1,70 @@
+//! The state of the deliveries of a bot, as it publishes it in its row.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use canary_core::limits::SENT_ALERTS_MAX;
+use canary_core::{Reader, Row, RowEntry, Snapshot, Time, Topic, put_varint};
+
+use crate::types::facts::setup::DeliveryFailure;
+use crate::types::incident::Id;
+
+/// A bot that claims to wait for a receiver for longer than this has stopped publishing.
+const WAITING_MAX: Duration = Duration::from_secs(150);
+
+/// The state of the deliveries of one bot.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DeliveryEntry {
+    /// Why the latest delivery to a receiver failed.
+    pub(crate) failure: Option<DeliveryFailure>,
+    /// One bit for each receiver that has a message of this bot, and is slow to answer.
+    pub(crate) waiting: u16,
+    /// The incidents of its open alerts. With several receivers, the list of sent alerts lacks the
+    /// last bits of their ids.
+    pub(crate) incidents: BTreeSet<Id>,
+}
+
+impl DeliveryEntry {
+    /// The form for a row. It is empty while all is well.
+    pub(super) fn pack(&self) -> Option<RowEntry> {
+        let mut packed = Vec::new();
+        if *self != Self::default() {
+            put_varint(&mut packed, self.failure.map_or(0, DeliveryFailure::code).into());
+            put_varint(&mut packed, self.waiting.into());
+            put_varint(&mut packed, self.incidents.len() as u64);
+            self.incidents.iter().for_each(|id| put_varint(&mut packed, id.0));
+        }
+        RowEntry::new(Topic::Deliveries, packed)
+    }
+
+    pub(crate) fn of(row: &Row, now: Time) -> Option<Self> {
+        let (packed, age) = row.entry(Topic::Deliveries, now)?;
+        let mut reader = Reader(packed);
+        let failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);
+        let waiting = reader.varint().ok()?.try_into().ok()?;
+        let count = reader.varint().unwrap_or(0).min(SENT_ALERTS_MAX as u64);
+        let incidents = (0..count).map_while(|_| reader.varint().ok()).map(Id).collect();
+        Some(Self { failure, waiting: if age < WAITING_MAX { waiting } else { 0 }, incidents })
+    }
+}
+
+/// The incidents of the open alerts of other bots, see [`DeliveryEntry::incidents`].
+pub(super) fn alerted_by_others(snapshot: &Snapshot) -> impl Iterator<Item = Id> {
+    let rows = snapshot.present().filter_map(|member| member.row.as_ref());
+    let entries = rows.filter_map(|row| DeliveryEntry::of(row, snapshot.now.time));
+    entries.flat_map(|entry| entry.incidents)
+}
+
+/// The bits of the receivers for whose answer another bot waits. `receivers` identifies all
+/// receivers of this bot together.
+pub(super) fn awaited_by_others(snapshot: &Snapshot, receivers: u64) -> u16 {
+    let mut awaited = 0;
+    for row in snapshot.present().filter_map(|member| member.row.as_ref()) {
+        if let Some(entry) = DeliveryEntry::of(row, snapshot.now.time)
+            && row.sent_alerts().is_some_and(|sent| sent.receiver == receivers)
+        {
+            awaited |= entry.waiting;
+        }
+    }
+    awaited
+}

@@ -1,0 +1,267 @@
+//! Decides when the messages for one receiver leave this bot.
+//!
+//! The driver carries out one [`Request`] at a time, and passes in its [`Answer`]. A message that is
+//! not delivered stays due, so only the messages of one round wait here.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use canary_core::{Snapshot, Status, Time, stable_hash};
+
+use super::message::DueAlert;
+use crate::types::facts::setup::DeliveryFailure;
+
+/// If an answer takes longer, the other bots learn that this one waits for it.
+const ANSWER_LATE: Duration = Duration::from_secs(4);
+/// The first pause after a failure. It doubles up to the longest one.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// The longest pause that a receiver may request.
+const PAUSE_ASKED_MAX: Duration = Duration::from_secs(300);
+/// How often the bot prepares. Alerts may be months apart, and the address must be known when DNS
+/// fails.
+const PREPARE_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a bot that was cut off waits after the repair. By then it knows what the others sent.
+const REJOIN_PAUSE: Duration = Duration::from_secs(30);
+
+/// Something that the driver has to do for one receiver.
+#[derive(Clone, Debug)]
+pub enum Request {
+    /// Send a message.
+    Send(DueAlert),
+    /// Try to connect, and send nothing.
+    Connect,
+    /// Resolve the name of the receiver, and read its credentials.
+    Prepare,
+}
+
+/// The result of a [`Request`].
+pub type Answer = Result<(), Undelivered>;
+
+/// Why a [`Request`] failed.
+#[derive(Clone, Copy, Debug)]
+pub struct Undelivered {
+    /// How it failed.
+    pub failure: DeliveryFailure,
+    /// Whether the same request may work later. Otherwise the receiver has refused it.
+    pub is_temporary: bool,
+    /// The pause that the receiver asks for, or zero.
+    pub pause: Duration,
+}
+
+impl Undelivered {
+    /// A failure that may end at any time.
+    pub fn temporary(failure: DeliveryFailure) -> Self {
+        Self { failure, is_temporary: true, pause: Duration::ZERO }
+    }
+}
+
+/// What became of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Accepted,
+    /// The receiver works, and does not accept this message.
+    Refused,
+    /// The receiver cannot get messages before this time.
+    PausedUntil(Time),
+}
+
+/// Whether this bot is on the smaller side of a cut.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Side {
+    #[default]
+    Majority,
+    /// It is not known yet whether the receiver is on this side.
+    Minority,
+    MinorityWithReceiver,
+    /// This bot reaches neither the receiver nor most nodes.
+    CutOff,
+}
+
+#[derive(Debug)]
+struct Running {
+    request: Request,
+    since: Time,
+}
+
+/// The deliveries to one receiver.
+#[derive(Debug, Default)]
+pub(super) struct Sender {
+    /// Why the latest delivery failed.
+    pub(super) failure: Option<DeliveryFailure>,
+    pub(super) sent: u64,
+    pub(super) failed: u64,
+    queue: VecDeque<DueAlert>,
+    running: Option<Running>,
+    outcomes: Vec<(DueAlert, Outcome)>,
+    side: Side,
+    /// Whether a connection has worked since the latest failure.
+    has_connected: bool,
+    /// Whether to test that a failure to connect is over, although no message is due.
+    is_test_due: bool,
+    /// How many attempts in a row have failed.
+    failures: u32,
+    paused_until: Time,
+    prepare_at: Time,
+    /// Makes the pauses of the bots differ.
+    seed: u64,
+}
+
+impl Sender {
+    /// Whether the messages of the latest round are done.
+    pub(super) fn is_idle(&self) -> bool {
+        self.queue.is_empty() && self.running.is_none()
+    }
+
+    /// Begins a round with the messages that are due.
+    pub(super) fn begin(&mut self, messages: Vec<DueAlert>, snapshot: &Snapshot) {
+        self.queue = messages.into();
+        self.seed = snapshot.me.instance.0;
+        let dead = snapshot.nodes().filter(|node| node.status == Status::Dead).count();
+        if dead <= snapshot.present().count() {
+            self.rejoin(Side::Majority, snapshot.now.time);
+        } else if self.side == Side::Majority {
+            // An attempt to send would not show a cut that ends while the bot connects.
+            self.side = Side::Minority;
+        }
+    }
+
+    /// Puts off the messages of this round.
+    pub(super) fn postpone(&mut self, until: Time) {
+        let outcome = Outcome::PausedUntil(until);
+        self.outcomes.extend(self.queue.drain(..).map(|message| (message, outcome)));
+    }
+
+    /// What became of the messages since the latest call.
+    pub(super) fn take_outcomes(&mut self) -> Vec<(DueAlert, Outcome)> {
+        std::mem::take(&mut self.outcomes)
+    }
+
+    /// `None` while a request runs.
+    pub(super) fn next_request(&mut self, now: Time) -> Option<Request> {
+        if self.running.is_some() {
+            return None;
+        }
+        if now < self.paused_until {
+            self.postpone(self.paused_until);
+        }
+        let request = if self.needs_connection_test() {
+            Request::Connect
+        } else if let Some(message) = self.queue.pop_front() {
+            Request::Send(message)
+        } else if now >= self.prepare_at {
+            self.prepare_at = now + PREPARE_INTERVAL;
+            Request::Prepare
+        } else {
+            return None;
+        };
+        self.running = Some(Running { request: request.clone(), since: now });
+        Some(request)
+    }
+
+    fn needs_connection_test(&self) -> bool {
+        let had_no_connection = self.failure == Some(DeliveryFailure::NoConnection);
+        let may_fail = self.side == Side::CutOff || had_no_connection && !self.has_connected;
+        self.side == Side::Minority || self.is_test_due || may_fail && !self.queue.is_empty()
+    }
+
+    /// Takes the result of the request that runs.
+    pub(super) fn answer(&mut self, answer: Answer, now: Time) {
+        let Some(Running { request, since }) = self.running.take() else { return };
+        match request {
+            Request::Send(message) => self.record_delivery(message, answer, now),
+            Request::Connect => self.record_connection(answer, now),
+            Request::Prepare => self.record_preparation(answer),
+        }
+        // Other bots may have sent the remaining messages by now.
+        if now.since(since) >= ANSWER_LATE {
+            self.queue.clear();
+        }
+    }
+
+    fn record_delivery(&mut self, message: DueAlert, answer: Answer, now: Time) {
+        let outcome = match answer {
+            Ok(()) => {
+                self.sent += 1;
+                self.failure = None;
+                self.failures = 0;
+                Outcome::Accepted
+            }
+            Err(problem) => self.record_failure(problem, now),
+        };
+        self.outcomes.push((message, outcome));
+    }
+
+    fn record_connection(&mut self, answer: Answer, now: Time) {
+        let was_test = std::mem::take(&mut self.is_test_due);
+        match answer {
+            Ok(()) => {
+                self.has_connected = true;
+                self.failure
+                    .take_if(|failure| was_test && *failure == DeliveryFailure::NoConnection);
+                if self.side != Side::Majority {
+                    self.rejoin(Side::MinorityWithReceiver, now);
+                }
+            }
+            Err(problem) if !self.queue.is_empty() => {
+                self.record_failure(problem, now);
+                self.postpone(self.paused_until);
+            }
+            Err(_) => self.lose_connection(),
+        }
+    }
+
+    fn record_preparation(&mut self, answer: Answer) {
+        match answer {
+            Ok(()) => {
+                self.failure.take_if(|failure| *failure == DeliveryFailure::Credentials);
+                self.is_test_due = self.failure == Some(DeliveryFailure::NoConnection);
+            }
+            Err(problem) => self.failure = Some(problem.failure),
+        }
+    }
+
+    fn record_failure(&mut self, problem: Undelivered, now: Time) -> Outcome {
+        self.failed += 1;
+        self.failure = Some(problem.failure);
+        if problem.failure == DeliveryFailure::NoConnection {
+            self.lose_connection();
+        }
+        if !problem.is_temporary {
+            return Outcome::Refused;
+        }
+        let pause = (PAUSE_MIN * 2_u32.pow(self.failures.min(8))).min(PAUSE_MAX);
+        let percent = 50 + stable_hash((self.seed ^ self.failed).to_le_bytes().into_iter()) % 100;
+        let pause = (pause * percent as u32 / 100).max(problem.pause.min(PAUSE_ASKED_MAX));
+        self.failures = self.failures.saturating_add(1);
+        self.paused_until = now + pause;
+        Outcome::PausedUntil(self.paused_until)
+    }
+
+    fn lose_connection(&mut self) {
+        self.has_connected = false;
+        if self.side != Side::Majority {
+            self.side = Side::CutOff;
+        }
+    }
+
+    fn rejoin(&mut self, side: Side, now: Time) {
+        if std::mem::replace(&mut self.side, side) == Side::CutOff {
+            self.paused_until = now + REJOIN_PAUSE;
+        }
+    }
+
+    /// Whether the other bots should wait for the answer to a message, and not send it, too. A bot
+    /// that never gets an answer must not hold them up.
+    pub(super) fn is_waiting(&self, now: Time) -> bool {
+        let Some(Running { request: Request::Send(_), since }) = &self.running else {
+            return false;
+        };
+        match self.failure {
+            None => now.since(*since) >= ANSWER_LATE,
+            Some(DeliveryFailure::NoAnswer) => false,
+            // The other bots are about to try again, too.
+            Some(_) => now > *since,
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! Writes the parts of an incident as bytes, for a row or a file, and reads them again.
+//!
+//! A reader returns `None` if the bytes are malformed.
+
+use canary_core::{NodeName, Reader, put_varint};
+
+use super::{Culprit, Group, Kind, SUBKINDS, Severity, Subkind};
+
+pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    put_varint(out, bytes.len() as u64);
+    out.extend(bytes);
+}
+
+pub(crate) fn read_bytes<'a>(reader: &mut Reader<'a>) -> Option<&'a [u8]> {
+    let length = reader.varint().ok()?.try_into().ok()?;
+    reader.take(length).ok()
+}
+
+pub(crate) fn put_text(out: &mut Vec<u8>, text: &str) {
+    put_bytes(out, text.as_bytes());
+}
+
+/// Refuses invisible characters, because the text may reach a terminal.
+pub(crate) fn read_text<'a>(reader: &mut Reader<'a>) -> Option<&'a str> {
+    let text = std::str::from_utf8(read_bytes(reader)?).ok()?;
+    (!text.contains(canary_core::is_invisible)).then_some(text)
+}
+
+/// Reads a text that is empty if it is absent.
+pub(crate) fn read_optional_text(reader: &mut Reader<'_>) -> Option<Option<String>> {
+    let text = read_text(reader)?;
+    Some((!text.is_empty()).then(|| text.to_owned()))
+}
+
+pub(crate) fn read_flag(reader: &mut Reader<'_>) -> Option<bool> {
+    Some(reader.byte().ok()? != 0)
+}
+
+pub(crate) fn put_names(out: &mut Vec<u8>, names: &[NodeName]) {
+    put_varint(out, names.len() as u64);
+    for name in names {
+        put_text(out, name.as_str());
+    }
+}
+
+/// Returns the names sorted.
+pub(crate) fn read_names(reader: &mut Reader<'_>) -> Option<Vec<NodeName>> {
+    let mut names = Vec::new();
+    for _ in 0..reader.varint().ok()? {
+        names.push(read_name(reader)?);
+    }
+    names.sort_unstable();
+    Some(names)
+}
+
+fn read_name(reader: &mut Reader<'_>) -> Option<NodeName> {
+    read_text(reader)?.parse().ok()
+}
+
+pub(crate) fn put_severity(out: &mut Vec<u8>, severity: Severity) {
+    out.push((severity == Severity::Critical).into());
+}
+
+pub(crate) fn read_severity(reader: &mut Reader<'_>) -> Option<Severity> {
+    Some(if read_flag(reader)? { Severity::Critical } else { Severity::Warning })
+}
+
+pub(crate) fn put_kind(out: &mut Vec<u8>, kind: Kind, subkind: Option<Subkind>) {
+    put_text(out, kind.as_str());
+    put_text(out, subkind.map_or("", Subkind::as_str));
+}
+
+/// A subkind of a later release is left out.
+pub(crate) fn read_kind(reader: &mut Reader<'_>) -> Option<(Kind, Option<Subkind>)> {
+    let name = read_text(reader)?;
+    let kind = Kind::all().find(|kind| kind.as_str() == name)?;
+    let name = read_text(reader)?;
+    Some((kind, SUBKINDS.iter().copied().find(|subkind| subkind.as_str() == name)))
+}
+
+/// Writes at most `names_max` names of each group.
+pub(crate) fn put_culprit(out: &mut Vec<u8>, culprit: &Culprit, names_max: usize) {
+    match culprit {
+        Culprit::Node(node) => {
+            out.push(0);
+            put_text(out, node.as_str());
+        }
+        Culprit::Nodes(group) => {
+            out.push(1);
+            put_group(out, group, names_max);
+        }
+        Culprit::Path { source, target, both_ways } => {
+            out.push(2);
+            put_text(out, source.as_str());
+            put_text(out, target.as_str());
+            out.push((*both_ways).into());
+        }
+        Culprit::Groups { from, to, both_ways } => {
+            out.push(3);
+            put_group(out, from, names_max);
+            put_group(out, to, names_max);
+            out.push((*both_ways).into());
+        }
+        Culprit::Target(target) => {
+            out.push(4);
+            put_text(out, target);
+        }
+    }
+}
+
+pub(crate) fn read_culprit(reader: &mut Reader<'_>) -> Option<Culprit> {
+    Some(match reader.byte().ok()? {
+        0 => Culprit::Node(read_name(reader)?),
+        1 => Culprit::Nodes(read_group(reader)?),
+        2 => Culprit::Path {
+            source: read_name(reader)?,
+            target: read_name(reader)?,
+            both_ways: read_flag(reader)?,
+        },
+        3 => Culprit::Groups {
+            from: read_group(reader)?,
+            to: read_group(reader)?,
+            both_ways: read_flag(reader)?,
+        },
+        4 => Culprit::Target(read_text(reader)?.to_owned()),
+        _ => return None,
+    })
+}
+
+fn put_group(out: &mut Vec<u8>, group: &Group, names_max: usize) {
+    put_text(out, group.label.as_deref().unwrap_or_default());
+    out.push(group.is_rest.into());
+    put_names(out, &group.nodes[..group.nodes.len().min(names_max)]);
+}
+
+fn read_group(reader: &mut Reader<'_>) -> Option<Group> {
+    Some(Group {
+        label: read_optional_text(reader)?,
+        is_rest: read_flag(reader)?,
+        nodes: read_names(reader)?,
+    })
+}

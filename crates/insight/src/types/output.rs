@@ -1,0 +1,46 @@
+//! The data that a bot has to publish or to store.
+
+use canary_core::{RowEntry, SentAlerts};
+
+/// Something that the driver of a [`crate::Monitor`] has to carry out.
+#[derive(Clone, Debug)]
+pub enum Output {
+    /// Replace an entry in the row of the main network.
+    Entry {
+        /// The new entry.
+        entry: RowEntry,
+        /// Whether the other bots need it within seconds.
+        is_urgent: bool,
+    },
+    /// Replace the list of sent alerts in that row.
+    SentAlerts(SentAlerts),
+    /// Replace a file of the data directory, if there is one.
+    File {
+        /// Its name.
+        name: String,
+        /// Its new contents.
+        text: String,
+    },
+}
+
+impl Output {
+    /// `None` if there is no entry, because its data was too long.
+    pub(crate) fn entry(entry: Option<RowEntry>, is_urgent: bool) -> Option<Self> {
+        Some(Self::Entry { entry: entry?, is_urgent })
+    }
+}
+
+/// The latest value that was published or stored.
+#[derive(Debug, Default)]
+pub(crate) struct Latest<T>(T);
+
+impl<T: PartialEq> Latest<T> {
+    /// Returns whether the new value is another one.
+    pub(crate) fn replace(&mut self, new: T) -> bool {
+        std::mem::replace(&mut self.0, new) != self.0
+    }
+
+    pub(crate) fn value(&self) -> &T {
+        &self.0
+    }
+}
