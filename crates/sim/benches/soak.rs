@@ -4,10 +4,10 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
-#[path = "soak/bot.rs"]
-mod bot;
 #[path = "soak/heap.rs"]
 mod heap;
+#[path = "soak/history.rs"]
+mod history;
 #[path = "soak/mesh.rs"]
 mod mesh;
 #[path = "soak/usage.rs"]
@@ -247,8 +247,7 @@ impl Soak {
             self.fail(&format!("false alert with {step}: {kind:?} {id}: {summary}"));
         }
         let lost = Vec::from_iter(self.lost.as_ref().map(|lost| Culprit::Node(lost.name.clone())));
-        let mut assessments = self.mesh.bots.iter().map(|bot| &bot.assessment);
-        let wrong = assessments.find(|assessment| {
+        let wrong = self.mesh.assessments().find(|assessment| {
             let culprits = assessment.open.iter().map(|incident| &incident.culprit);
             !culprits.eq(&lost) || assessment.is_green != lost.is_empty()
         });
@@ -262,7 +261,7 @@ impl Soak {
         let [source, target] = [0, 1].map(|host| self.mesh.world.name(HostId(host)).clone());
         let mut records = Vec::new();
         let wanted = Wanted::all(minutes(&period));
-        let unread = self.mesh.bots[0].store.read(&wanted, &mut |record| records.push(record));
+        let unread = self.mesh.archives[0].store.read(&wanted, &mut |record| records.push(record));
         let there = History::of(&records, &source, &target);
         let back = History::of(&records, &target, &source);
         let finding = answer(&Question::new(&source, &target, period), &there, &back, &[]);

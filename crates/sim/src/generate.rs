@@ -6,7 +6,6 @@ mod case;
 mod harm;
 mod lines;
 pub mod messages;
-mod parallel;
 mod past;
 mod play;
 mod script;
@@ -24,12 +23,12 @@ use canary_insight::{Confidence, Incident};
 
 pub use self::case::Case;
 use self::case::Pattern;
-use self::parallel::for_each_played;
 use self::past::Past;
 pub use self::play::Detail;
 use self::play::{Life, Observer};
 use self::shape::Shape;
 use self::truth::{Expected, Truth};
+use crate::parallel::for_each_played;
 
 /// An incident that opens later than this after the repair is not merely late: all results of the
 /// fault have arrived by then.
@@ -45,7 +44,7 @@ pub struct Share {
 }
 
 impl Share {
-    fn add(&mut self, has: bool) {
+    pub(crate) fn add(&mut self, has: bool) {
         self.part += usize::from(has);
         self.of += 1;
     }

@@ -11,11 +11,17 @@
 //! The program `canary-sim` runs scenarios and prints their findings. [`hunt`] draws random
 //! scenarios, and [`fingerprint`] compares two builds. [`score`] tests the diagnosis with a table of faults,
 //! and [`generate`] with random ones.
+//!
+//! [`bots`] adds the rest of a bot to each core, up to its messages. A [`drill`] judges these.
 
+mod pace;
+mod parallel;
 mod setup;
 mod world;
 
+pub mod bots;
 pub mod direction;
+pub mod drill;
 pub mod fingerprint;
 pub mod generate;
 pub mod hunt;

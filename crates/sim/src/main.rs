@@ -4,6 +4,7 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use canary_sim::drill::{self, Drill, STORIES, Story};
 use canary_sim::generate::{self, Case, Detail};
 use canary_sim::hunt::hunt;
 use canary_sim::scenario::{ALL, Scenario};
@@ -71,6 +72,12 @@ struct Args {
     /// would be sent
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "script"])]
     messages: bool,
+    /// With --generate: draws small companies and their faults, and judges what their pagers get
+    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max"])]
+    pager: bool,
+    /// Plays a fixed story, or all, and judges what the pager gets; may be repeated
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["scenario", "hunt", "detector", "insight", "generate"])]
+    story: Vec<String>,
     /// With --generate: prints every change of every report and alert, to compare two builds
     #[arg(long, requires = "generate", conflicts_with = "brief")]
     transcript: bool,
@@ -93,7 +100,7 @@ struct Args {
     /// Prints what is done and found, while it happens
     #[arg(long)]
     script: bool,
-    /// Lists the scenarios
+    /// Lists the scenarios and the stories
     #[arg(long)]
     list: bool,
 }
@@ -117,13 +124,25 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         for scenario in ALL {
             writeln!(out, "{:<16} {}", scenario.name, scenario.about)?;
         }
+        writeln!(out, "\nFor --story:")?;
+        for story in STORIES {
+            writeln!(out, "{:<18} {}", story.name, story.about)?;
+        }
         return Ok(true);
     }
     if args.fingerprint {
         fingerprint::print(&mut out)?;
         return Ok(true);
     }
+    if !args.story.is_empty() {
+        let scores = drill::run(story_drills(args)?.into_iter(), args.script, &mut out)?;
+        return Ok(scores.violations.is_empty());
+    }
     if let Some(count) = args.generate {
+        if args.pager {
+            let drills = (0..count).map(|number| Drill::draw(args.seed.wrapping_add(number)));
+            return Ok(drill::run(drills, args.script, &mut out)?.are_good());
+        }
         let cases = (0..count).map(|number| Case::draw(args.seed.wrapping_add(number)));
         let cases = cases.filter(|case| args.nodes_max.is_none_or(|max| case.hosts() <= max));
         if args.brief {
@@ -202,6 +221,23 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         }
     }
     Ok(held)
+}
+
+/// Each chosen story with each seed.
+fn story_drills(args: &Args) -> Result<Vec<Drill>, String> {
+    let mut stories = Vec::new();
+    for name in &args.story {
+        match Story::named(name) {
+            Some(story) => stories.push(story),
+            None if name == "all" => stories.extend(STORIES),
+            None => return Err(format!("there is no story {name}; --list names them")),
+        }
+    }
+    let mut drills = Vec::new();
+    for story in stories {
+        drills.extend((0..args.seeds).map(|number| story.drill(args.seed.wrapping_add(number))));
+    }
+    Ok(drills)
 }
 
 #[cfg(test)]

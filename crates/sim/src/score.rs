@@ -8,11 +8,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::{Config, Labels, NodeName};
-use canary_insight::{Change, Confidence, Culprit, Incident, Insight, Sight};
+use canary_insight::{Change, Confidence, Culprit, Incident, Insight};
 use fastrand::Rng;
 
 use self::wording::Wording;
 use crate::invariant;
+use crate::pace::pause_after;
 use crate::world::{HostId, Link, World};
 
 mod expect;
@@ -34,15 +35,6 @@ const NAMED_WITHIN: Duration = Duration::from_secs(15);
 /// The most observers in a mesh of more than twenty. The bots that the fault affects are added to
 /// them.
 const OBSERVERS_MAX: usize = 12;
-
-/// The CPU time of an observation, for each pair and for each failing one.
-const COST: (Duration, Duration) = (Duration::from_nanos(10), Duration::from_nanos(550));
-
-/// How long a real bot waits after an observation of so many nodes and failing pairs.
-pub(crate) fn pause_after(sight: Sight) -> Duration {
-    let cost = COST.0 * sight.nodes.pow(2) as u32 + COST.1 * sight.failed as u32;
-    canary_insight::pause_after(cost, cost)
-}
 
 /// The culprit of a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -239,6 +239,11 @@ impl World {
 
     /// Starts a process on a host that has none, at the host's present target.
     pub fn start(&mut self, id: HostId, seeds: &[HostId]) {
+        self.start_with(id, seeds, |core| core);
+    }
+
+    /// The same with further options of its core.
+    pub fn start_with(&mut self, id: HostId, seeds: &[HostId], options: impl FnOnce(Core) -> Core) {
         let now = self.now_of(id);
         let seed = self.rng.u64(..);
         let seeds = seeds.iter().map(|seed| self.hosts[seed.0].target.clone()).collect();
@@ -251,7 +256,7 @@ impl World {
             seed,
             now,
         );
-        core = core.with_rules(self.rules.clone(), true);
+        core = options(core.with_rules(self.rules.clone(), true));
         if self.hosts_old_bots {
             core = core.with_outside_gossip(outside_gossip(&self.config));
         }
@@ -389,6 +394,11 @@ impl World {
     pub fn runs_freely(&self, id: HostId) -> bool {
         let host = &self.hosts[id.0];
         host.core.is_some() && !host.paused && host.starved.is_none()
+    }
+
+    /// Whether the process of a host is stopped.
+    pub fn is_paused(&self, id: HostId) -> bool {
+        self.hosts[id.0].paused
     }
 
     /// A hash of everything that happened. Equal runs have equal hashes.

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use canary_core::{Config, Failure, Labels, ServiceCheck};
-use canary_insight::{Culprit, DueAlert, Group, Kind};
+use canary_insight::{Assessment, Culprit, DueAlert, Group, Kind};
+use canary_sim::bots::{Bots, Pager};
 use canary_sim::{Clock, HostId, Link, World, target_of};
 
-use crate::bot::{Bot, Disk};
+use crate::history::{Archive, Disk};
 
 /// The zone of each host.
 pub(crate) const ZONES: [&str; 5] = ["a", "a", "a", "b", "b"];
@@ -34,11 +35,11 @@ pub(crate) enum Fault {
 
 pub(crate) struct Mesh {
     pub(crate) world: World,
-    pub(crate) bots: Vec<Bot>,
+    bots: Bots,
+    pub(crate) archives: Vec<Archive>,
     /// The messages that the receiver got in the present step.
     pub(crate) messages: Vec<DueAlert>,
     pub(crate) new_names: usize,
-    fault: Option<Fault>,
 }
 
 fn service() -> ServiceCheck {
@@ -56,27 +57,38 @@ impl Mesh {
         };
         // A good network loses a packet in 10,000.
         let mut world = World::new(seed, config, Link { loss: 1e-4, ..Link::default() });
-        let mut bots = Vec::new();
+        let mut bots = Bots::new(vec![Pager::new(1)]);
+        let mut archives = Vec::new();
         for (index, zone) in ZONES.into_iter().enumerate() {
             let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();
             let seeds = world.seeds_of(HostId(index));
             let host = world.add_labelled(&format!("bot-{index}"), labels, &seeds);
             world.set_clock(host, Clock { ahead_micros: 0, drift_ppm: 10 * index as i32 });
             world.set_checks(host, vec![service()]);
-            bots.push(Bot::start(&mut world, host, Disk::default()));
+            bots.give_directory(host);
+            bots.attach(&world, host);
+            archives.push(Archive::open(Disk::default(), world.wall()));
         }
-        Self { world, bots, messages: Vec::new(), new_names: 0, fault: None }
+        Self { world, bots, archives, messages: Vec::new(), new_names: 0 }
     }
 
     /// Lets time pass, and then lets each bot look at its snapshot.
     pub(crate) fn step(&mut self, duration: Duration) {
         self.world.run(duration);
-        for (host, bot) in self.world.ids().zip(&mut self.bots) {
-            if self.world.runs_freely(host) {
-                let is_cut_off = self.fault == Some(Fault::Link(host));
-                self.messages.extend(bot.observe(&mut self.world, is_cut_off));
-            }
+        self.bots.observe(&mut self.world);
+        self.messages.extend(self.bots.pagers[0].messages.drain(..).map(|message| message.alert));
+        self.record();
+    }
+
+    fn record(&mut self) {
+        for host in self.world.ids().filter(|host| self.world.runs_freely(*host)) {
+            self.archives[host.0].record(&self.world.snapshot(host).unwrap());
         }
+    }
+
+    /// The latest assessment of each running bot.
+    pub(crate) fn assessments(&self) -> impl Iterator<Item = &Assessment> {
+        self.world.running().filter_map(|host| self.bots.assessment(host))
     }
 
     /// Runs until the next minute begins. Only then do the bots look for incidents.
@@ -85,17 +97,17 @@ impl Mesh {
         for second in [15, 30, 45, 59] {
             let passed = Duration::from_millis(self.world.wall().unix_millis() % 60_000);
             self.world.run(Duration::from_secs(second).saturating_sub(passed));
-            for (bot, snapshot) in self.bots.iter_mut().zip(self.world.snapshots()) {
-                bot.record(&snapshot);
-            }
+            self.record();
         }
         self.step(Duration::from_secs(1));
     }
 
     /// Starts the next bot of a host, with its files.
     pub(crate) fn restart(&mut self, host: HostId) {
-        self.world.start(host, &self.world.seeds_of(host));
-        self.bots[host.0] = Bot::start(&mut self.world, host, self.bots[host.0].disk.clone());
+        let seeds = self.world.seeds_of(host);
+        self.bots.start(&mut self.world, host, &seeds);
+        self.archives[host.0] =
+            Archive::open(self.archives[host.0].disk.clone(), self.world.wall());
     }
 
     /// Starts a bot with a new name and without files, at the same address or at a new one.
@@ -105,19 +117,22 @@ impl Mesh {
         if has_new_address {
             self.world.move_to(RENAMED, target_of(HostId(ZONES.len() + self.new_names)));
         }
-        self.bots[RENAMED.0].disk = Disk::default();
+        self.bots.give_directory(RENAMED);
+        self.archives[RENAMED.0].disk = Disk::default();
         self.restart(RENAMED);
     }
 
     /// Begins a fault, or repairs it.
     pub(crate) fn set(&mut self, fault: Fault, is_broken: bool) {
-        self.fault = is_broken.then_some(fault);
         match fault {
             Fault::Crash(host) if is_broken => self.world.crash(host),
             Fault::Crash(host) => self.restart(host),
             Fault::Freeze(host) if is_broken => self.world.pause(host),
             Fault::Freeze(host) => self.world.resume(host),
-            Fault::Link(host) => self.world.silence(host, is_broken),
+            Fault::Link(host) => {
+                self.world.silence(host, is_broken);
+                self.bots.pagers[0].set_loss(host, if is_broken { 1.0 } else { 0.0 });
+            }
             Fault::Path(from, to) => self.world.cut(from, to, is_broken),
             Fault::Zones => {
                 for from in self.world.ids() {

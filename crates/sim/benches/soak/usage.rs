@@ -4,8 +4,8 @@ use std::fmt;
 
 use canary_core::Snapshot;
 
-use crate::bot::{Bot, HISTORY_BYTES};
 use crate::heap;
+use crate::history::HISTORY_BYTES;
 use crate::mesh::Mesh;
 
 struct Resource {
@@ -20,7 +20,7 @@ const RESOURCES: [Resource; 7] = [
     Resource {
         name: "heap (kB)",
         read: |mesh| {
-            let files: usize = mesh.bots.iter().map(|bot| bot.disk.bytes()).sum();
+            let files: usize = mesh.archives.iter().map(|archive| archive.disk.bytes()).sum();
             (heap::bytes() - files) / 1000
         },
         max: 3_000,
@@ -51,7 +51,7 @@ const RESOURCES: [Resource; 7] = [
     },
     Resource {
         name: "incidents",
-        read: |mesh| most(mesh, |bot| bot.assessment.open.len() + bot.assessment.closed.len()),
+        read: |mesh| most(mesh.assessments().map(|of| of.open.len() + of.closed.len())),
         max: 20,
         growth_max: 50,
     },
@@ -63,14 +63,14 @@ const RESOURCES: [Resource; 7] = [
     },
     Resource {
         name: "stored (B)",
-        read: |mesh| most(mesh, |bot| bot.disk.bytes()),
+        read: |mesh| most(mesh.archives.iter().map(|archive| archive.disk.bytes())),
         max: HISTORY_BYTES as usize,
         growth_max: 5,
     },
 ];
 
-fn most(mesh: &Mesh, count: fn(&Bot) -> usize) -> usize {
-    mesh.bots.iter().map(count).max().unwrap_or_default()
+fn most(figures: impl Iterator<Item = usize>) -> usize {
+    figures.max().unwrap_or_default()
 }
 
 fn most_in_snapshots(mesh: &Mesh, count: fn(&Snapshot) -> usize) -> usize {

@@ -16,8 +16,8 @@ use self::play::{CaseMessages, SentMessage, SideMessages};
 use super::Share;
 use super::case::{Case, Location, Planted};
 use super::harm::{Harm, Need};
-use super::parallel::for_each_played;
 use super::truth::{Blame, Expected, Truth, host};
+use crate::parallel::for_each_played;
 use crate::world::Effect;
 
 /// A message that comes later than this after the repair is not about that fault.

@@ -10,7 +10,7 @@ use super::case::Case;
 use super::past::Past;
 use super::script::{Script, choose_observers};
 use super::transcript::Transcript;
-use crate::score::pause_after;
+use crate::pace::pause_after;
 use crate::world::{HostId, World};
 
 /// How much is printed about each case.

@@ -1,21 +1,23 @@
-//! Plays a case, and records the messages that a bot on each side of a cut would send.
+//! Plays a case with whole bots, and records the messages from each side of a cut.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_insight::{
-    AlertFilter, AlertScheduler, Change, IncidentState, Insight, MessageKind, assess,
-};
+use canary_core::Wall;
+use canary_insight::{Id, IncidentState, MessageKind};
 use fastrand::Rng;
 
-use crate::generate::case::Case;
-use crate::generate::script::{Script, choose_observers};
-use crate::score::pause_after;
-use crate::world::{HostId, World};
+use crate::bots::{Bots, Message, Pager};
+use crate::generate::case::{Case, Pattern};
+use crate::generate::script::Script;
+use crate::world::HostId;
 
 /// The messages of so many sides are scored, the largest first.
 const SIDES_MAX: usize = 2;
+/// In a larger mesh, only so many bots of each side have the receiver and run the diagnosis. Its
+/// cost grows with the cube of their number.
+const SENDERS_MAX: usize = 20;
 
 /// A message that opens an alert, or makes it more severe.
 #[derive(Clone, Debug)]
@@ -43,68 +45,112 @@ pub(super) struct CaseMessages {
     pub(super) watched: Duration,
 }
 
-/// The bot whose turn it is to send, at the pace of a real one.
-struct SendingBot {
-    host: HostId,
-    insight: Insight,
-    scheduler: AlertScheduler,
-    due: Duration,
-    has_open_incident: bool,
-    side: SideMessages,
+/// One incident of one bot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct IncidentKey {
+    bot: HostId,
+    id: Id,
+    opened: Wall,
 }
 
-impl SendingBot {
-    fn observe(&mut self, world: &World, at: Duration) {
-        if world.elapsed() < self.due {
-            return;
-        }
-        let Some(snapshot) = world.snapshot(self.host) else { return };
-        let assessment = assess(&mut self.insight, &snapshot);
-        self.due = world.elapsed() + pause_after(assessment.sight);
-        self.has_open_incident = !assessment.open.is_empty();
-        for message in self.scheduler.due(&snapshot, &assessment) {
-            self.scheduler.sent(&message, assessment.now.time);
-            if message.kind == MessageKind::Opened {
-                let mut incident = message.incident;
-                Arc::make_mut(&mut incident).severity = message.severity;
-                self.side.sent.push(SentMessage { at, incident, was_replaced: false });
-            }
-        }
-        let closed = assessment.events.iter().filter(|event| event.change == Change::Closed);
-        let replaced: BTreeSet<_> = closed
-            .filter(|event| event.incident.is_replaced)
-            .map(|event| (event.incident.id, event.incident.opened))
-            .collect();
-        for message in &mut self.side.sent {
-            message.was_replaced |=
-                replaced.contains(&(message.incident.id, message.incident.opened));
-        }
+impl IncidentKey {
+    fn new(bot: HostId, incident: &IncidentState) -> Self {
+        Self { bot, id: incident.id, opened: incident.opened }
     }
+}
+
+/// All that the bots of a case have sent, and have taken back.
+struct Played {
+    messages: Vec<Message>,
+    replaced: BTreeSet<IncidentKey>,
+    warm_up: Duration,
+    watched: Duration,
 }
 
 pub(super) fn play(case: &Case) -> CaseMessages {
-    let mut rng = Rng::with_seed(case.seed);
-    let mut script = Script::new(case, &mut rng);
-    let mut bots = Vec::new();
-    for hosts in case.sides().into_iter().take(SIDES_MAX) {
-        bots.push(SendingBot {
-            host: HostId(choose_observers(case, &hosts, &mut rng)[0]),
-            insight: Insight::new(),
-            scheduler: AlertScheduler::new(0, false).with_filter(AlertFilter::default()),
-            due: Duration::ZERO,
-            has_open_incident: false,
-            side: SideMessages { hosts, sent: Vec::new() },
-        });
+    let played = Played::play(case);
+    let sides = case.sides().into_iter().take(SIDES_MAX);
+    let sides = sides.map(|hosts| played.side(case, hosts)).collect();
+    CaseMessages { sides, watched: played.watched }
+}
+
+/// The hosts of each side that have no receiver.
+fn choose_bystanders(case: &Case, rng: &mut Rng) -> BTreeSet<HostId> {
+    let mut bystanders = BTreeSet::new();
+    for mut hosts in case.sides() {
+        rng.shuffle(&mut hosts);
+        bystanders.extend(hosts.into_iter().skip(SENDERS_MAX).map(HostId));
     }
-    let observers: Vec<_> = bots.iter().map(|bot| bot.host.0).collect();
-    loop {
-        for bot in &mut bots {
-            bot.observe(&script.world, script.at());
+    bystanders
+}
+
+impl Played {
+    /// All bots reach the receiver, whatever the fault is.
+    fn play(case: &Case) -> Self {
+        let mut rng = Rng::with_seed(case.seed);
+        let mut script = Script::new(case, &mut rng);
+        let bystanders = choose_bystanders(case, &mut rng);
+        let mut bots = Bots::new(vec![Pager::new(0)]);
+        let mut replaced = BTreeSet::new();
+        loop {
+            for host in script.world.running().filter(|host| !bystanders.contains(host)) {
+                bots.attach(&script.world, host);
+            }
+            bots.observe(&mut script.world);
+            let mut has_open_incident = false;
+            for host in script.world.running() {
+                let Some(assessment) = bots.assessment(host) else { continue };
+                has_open_incident |= !assessment.open.is_empty();
+                let closed = assessment.closed.iter().filter(|incident| incident.is_replaced);
+                replaced.extend(closed.map(|incident| IncidentKey::new(host, incident)));
+            }
+            if script.is_over(has_open_incident) {
+                let watched = script.world.elapsed();
+                let messages = bots.pagers.swap_remove(0).messages;
+                return Self { messages, replaced, warm_up: watched - script.at(), watched };
+            }
+            script.advance(&[], &mut rng);
         }
-        if script.is_over(bots.iter().any(|bot| bot.has_open_incident)) {
-            let sides = bots.into_iter().map(|bot| bot.side).collect();
-            return CaseMessages { sides, watched: script.world.elapsed() };
-        }
-        script.advance(&observers, &mut rng);
     }
+
+    /// A message counts for a side if one of its bots sent it, or if they could learn of it and did
+    /// not send it themselves.
+    fn side(&self, case: &Case, hosts: Vec<usize>) -> SideMessages {
+        let openings = self.messages.iter().filter(|one| one.alert.kind == MessageKind::Opened);
+        let own: Vec<_> = openings.clone().filter(|one| hosts.contains(&one.sender.0)).collect();
+        let mut sent = Vec::new();
+        for message in openings {
+            let is_new = !own.iter().any(|other| is_copy(other, message));
+            if hosts.contains(&message.sender.0) || is_new && self.reaches(case, message, hosts[0])
+            {
+                sent.push(self.sent_message(message));
+            }
+        }
+        SideMessages { hosts, sent }
+    }
+
+    /// Whether no lasting cut lay between the sender of a message and a host.
+    fn reaches(&self, case: &Case, message: &Message, host: usize) -> bool {
+        let at = message.sent.saturating_sub(self.warm_up);
+        let mut then = case.clone();
+        then.faults
+            .retain(|fault| fault.is_active(at) && !matches!(fault.pattern, Pattern::Periodic(..)));
+        then.sides().iter().any(|side| side.contains(&host) && side.contains(&message.sender.0))
+    }
+
+    fn sent_message(&self, message: &Message) -> SentMessage {
+        let alert = &message.alert;
+        let leader = alert.members.first().unwrap_or(&alert.incident);
+        let mut incident = Arc::clone(&alert.incident);
+        Arc::make_mut(&mut incident).severity = alert.severity;
+        SentMessage {
+            at: message.arrived.saturating_sub(self.warm_up),
+            incident,
+            was_replaced: self.replaced.contains(&IncidentKey::new(message.sender, leader)),
+        }
+    }
+}
+
+fn is_copy(one: &Message, other: &Message) -> bool {
+    one.alert.incident.id == other.alert.incident.id && one.alert.severity == other.alert.severity
 }

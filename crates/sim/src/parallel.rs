@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, mpsc};
 use std::{io, thread};
 
-use super::case::Case;
-
 /// Plays each case, and passes its result to `score` in the order of the cases.
-pub(super) fn for_each_played<T: Send>(
+pub(crate) fn for_each_played<Case: Send, T: Send>(
     cases: impl Iterator<Item = Case> + Send,
     play: impl Fn(&Case) -> T + Sync,
     mut score: impl FnMut(&Case, T) -> io::Result<()>,

@@ -1,0 +1,140 @@
+//! Makes whole bots of the cores of a world. Each gets the [`Monitor`] that the daemon has, a data
+//! directory if wanted, and connections to simulated pagers.
+
+mod bot;
+mod directory;
+mod further;
+mod pager;
+
+use std::collections::BTreeMap;
+
+use canary_core::{Core, MemberList, RowEntry, Topic};
+use canary_insight::{Assessment, Monitor, NetworkSetting, Observation};
+
+use self::bot::Bot;
+use self::directory::DataDirectory;
+pub use self::further::FurtherNetwork;
+pub use self::pager::{Condition, Message, Pager};
+use crate::world::{HostId, World};
+
+/// The parts of all bots beside their cores.
+#[derive(Debug, Default)]
+pub struct Bots {
+    /// Each bot sends to all of them.
+    pub pagers: Vec<Pager>,
+    /// `None` if the hosts have only the main network.
+    pub further: Option<FurtherNetwork>,
+    running: BTreeMap<HostId, Bot>,
+    directories: BTreeMap<HostId, DataDirectory>,
+}
+
+impl Bots {
+    /// No bot runs yet, and no host has a data directory.
+    pub fn new(pagers: Vec<Pager>) -> Self {
+        Self { pagers, ..Self::default() }
+    }
+
+    /// Gives a host an empty data directory, in place of the one that it has.
+    pub fn give_directory(&mut self, host: HostId) {
+        self.directories.insert(host, DataDirectory::default());
+    }
+
+    /// Starts a bot on a host that runs none. It continues with the data directory of the host.
+    pub fn start(&mut self, world: &mut World, host: HostId, seeds: &[HostId]) {
+        let directory = self.directories.get(&host);
+        start_core(world, host, seeds, directory, None);
+        if let Some(further) = self.further.as_mut().filter(|of| of.hosts.contains(&host)) {
+            start_core(&mut further.world, host, &[], directory, Some(&further.name));
+        }
+        self.attach(world, host);
+    }
+
+    /// Makes a whole bot of the core that runs on a host, unless it is one already.
+    pub fn attach(&mut self, world: &World, host: HostId) {
+        if self.running.get(&host).is_some_and(|bot| bot.run == world.run_of(host)) {
+            return;
+        }
+        let Some(snapshot) = world.snapshot(host) else { return };
+        let networks = self.further.iter().map(|further| NetworkSetting {
+            name: further.name.clone(),
+            prefix: "10.200.0.0/16".to_owned(),
+            is_main: false,
+        });
+        let receivers: Vec<_> = self.pagers.iter().map(Pager::receiver).collect();
+        let mut monitor = Monitor::new(networks.collect(), &receivers);
+        if let Some(directory) = self.directories.get(&host) {
+            directory.restore(&mut monitor, snapshot.now);
+        }
+        self.running.insert(host, Bot::new(host, monitor, world));
+    }
+
+    /// Stops a bot for a restart. Its goodbye says that it will return, and may take some seconds.
+    pub fn stop(&mut self, world: &mut World, host: HostId) {
+        if let Some(mut bot) = self.running.remove(&host) {
+            bot.stop(world, self.further.as_ref(), self.directories.get_mut(&host));
+        }
+        let entry = RowEntry::new(Topic::Returning, vec![1]).expect("the entry is short");
+        world.tell(host, |core, now| core.handle_entry(entry, false, now));
+        world.leave(host);
+        if let Some(further) = &mut self.further {
+            further.world.leave(host);
+        }
+    }
+
+    /// Ends a bot without a goodbye.
+    pub fn kill(&mut self, world: &mut World, host: HostId) {
+        self.running.remove(&host);
+        world.crash(host);
+        if let Some(further) = &mut self.further {
+            further.world.crash(host);
+        }
+    }
+
+    /// Lets each bot read its snapshots, and send its messages. Call it once a second.
+    pub fn observe(&mut self, world: &mut World) {
+        if let Some(further) = &mut self.further {
+            further.world.run(world.elapsed().saturating_sub(further.world.elapsed()));
+        }
+        self.running.retain(|host, bot| bot.run == world.run_of(*host));
+        for (host, bot) in &mut self.running {
+            let directory = self.directories.get_mut(host);
+            bot.work(world, self.further.as_mut(), &mut self.pagers, directory);
+        }
+    }
+
+    /// The latest assessment of a bot; `None` if none runs, or before its first one.
+    pub fn assessment(&self, host: HostId) -> Option<&Assessment> {
+        Some(&self.observation(host)?.main.assessment)
+    }
+
+    /// The same for all its networks, and with the facts of the pulse.
+    pub fn observation(&self, host: HostId) -> Option<&Observation> {
+        self.running.get(&host)?.observation.as_ref()
+    }
+
+    /// The monitor of a bot, for the requests of operators; `None` if none runs.
+    pub fn monitor(&mut self, host: HostId) -> Option<&mut Monitor> {
+        Some(&mut self.running.get_mut(&host)?.monitor)
+    }
+}
+
+/// Starts the core of one network, which is `None` for the main one.
+fn start_core(
+    world: &mut World,
+    host: HostId,
+    seeds: &[HostId],
+    directory: Option<&DataDirectory>,
+    network: Option<&str>,
+) {
+    let Some(directory) = directory else { return world.start(host, seeds) };
+    match directory.members(network, world.wall()) {
+        Some(members) => {
+            world.start_with(host, seeds, |core| core.awaiting_stored().with_same_targets());
+            world.tell(host, |core, now| core.handle_stored(members, now));
+        }
+        None => {
+            world.start_with(host, seeds, Core::awaiting_stored);
+            world.tell(host, |core, now| core.handle_stored(MemberList::default(), now));
+        }
+    }
+}

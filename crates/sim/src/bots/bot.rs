@@ -1,0 +1,164 @@
+//! Drives the monitor of one bot, as the tasks of the daemon do.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{Now, Snapshot};
+use canary_history::Minute;
+use canary_insight::{Monitor, Observation, Output, roll};
+
+use super::directory::DataDirectory;
+use super::further::FurtherNetwork;
+use super::pager::{Call, Pager};
+use crate::pace::pause_after;
+use crate::world::{HostId, World};
+
+#[derive(Debug)]
+pub(super) struct Bot {
+    host: HostId,
+    /// The number of its process on the host.
+    pub(super) run: u64,
+    pub(super) monitor: Monitor,
+    pub(super) observation: Option<Observation>,
+    started: Duration,
+    observation_due: Duration,
+    /// The history is written when this minute is over.
+    minute: Minute,
+    /// By the position of the receiver.
+    calls: BTreeMap<usize, Call>,
+}
+
+impl Bot {
+    pub(super) fn new(host: HostId, monitor: Monitor, world: &World) -> Self {
+        Self {
+            host,
+            run: world.run_of(host),
+            monitor,
+            observation: None,
+            started: world.elapsed(),
+            observation_due: Duration::ZERO,
+            minute: Minute::of(world.wall()),
+            calls: BTreeMap::new(),
+        }
+    }
+
+    /// Does the work of one second.
+    pub(super) fn work(
+        &mut self,
+        world: &mut World,
+        mut further: Option<&mut FurtherNetwork>,
+        pagers: &mut [Pager],
+        mut directory: Option<&mut DataDirectory>,
+    ) {
+        if world.is_paused(self.host) {
+            return;
+        }
+        let Some(main) = world.snapshot(self.host) else { return };
+        let mut snapshots = BTreeMap::new();
+        if let Some(further) = &mut further
+            && let Some(own) = further.world.snapshot(self.host)
+        {
+            self.call_roll(further, &main, &own);
+            snapshots.insert(further.name.clone(), Arc::new(own));
+        }
+        if world.elapsed() >= self.observation_due {
+            let observation = self.monitor.observe(&main, &snapshots);
+            self.observation_due = world.elapsed() + pause_after(observation.main.assessment.sight);
+            self.observation = Some(observation);
+        }
+        for (position, pager) in pagers.iter_mut().enumerate() {
+            self.send(position, pager, &main, world);
+        }
+        self.carry_out(world, main.now, directory.as_deref_mut());
+        let minute = Minute::of(main.now.wall);
+        if std::mem::replace(&mut self.minute, minute) != minute
+            && let Some(directory) = directory
+        {
+            self.record(world, further.as_deref(), directory);
+        }
+    }
+
+    /// Does the last work before an orderly stop.
+    pub(super) fn stop(
+        &mut self,
+        world: &mut World,
+        further: Option<&FurtherNetwork>,
+        mut directory: Option<&mut DataDirectory>,
+    ) {
+        let Some(main) = world.snapshot(self.host) else { return };
+        self.monitor.stop(&main);
+        self.carry_out(world, main.now, directory.as_deref_mut());
+        if let Some(directory) = directory {
+            self.record(world, further, directory);
+        }
+    }
+
+    /// Lets the members of a further network follow those of the main mesh.
+    fn call_roll(&self, further: &mut FurtherNetwork, main: &Snapshot, own: &Snapshot) {
+        let present = roll::present(&further.name, main, own);
+        further.world.tell(self.host, |core, now| core.handle_roll(present, now));
+        for node in roll::gone(&further.name, main, own) {
+            // It may be back by now.
+            further.world.tell(self.host, |core, now| {
+                _ = core.remove_node(&node, "the main mesh", now);
+            });
+        }
+    }
+
+    /// Carries out the requests for one receiver, until one of them takes time.
+    fn send(&mut self, position: usize, pager: &mut Pager, main: &Snapshot, world: &World) {
+        loop {
+            // While a call is under way, the monitor only notes that it still waits.
+            if let Some(request) = self.monitor.next_request(position, main) {
+                self.calls.insert(position, Call::new(request, self.host, world));
+            }
+            let Some(call) = self.calls.get_mut(&position) else { return };
+            let Some(answer) = pager.serve(call, world.elapsed()) else { return };
+            self.calls.remove(&position);
+            self.monitor.answer(position, answer, main.now.time);
+        }
+    }
+
+    fn carry_out(
+        &mut self,
+        world: &mut World,
+        now: Now,
+        mut directory: Option<&mut DataDirectory>,
+    ) {
+        for output in self.monitor.take_outputs(now) {
+            match output {
+                Output::Entry { entry, is_urgent } => {
+                    world.tell(self.host, |core, now| core.handle_entry(entry, is_urgent, now));
+                }
+                Output::SentAlerts(alerts) => {
+                    world.tell(self.host, |core, now| core.handle_sent_alerts(alerts, now));
+                }
+                Output::File { name, text } => {
+                    if let Some(directory) = &mut directory {
+                        directory.files.insert(name, text);
+                    }
+                }
+            }
+        }
+    }
+
+    fn record(
+        &self,
+        world: &World,
+        further: Option<&FurtherNetwork>,
+        directory: &mut DataDirectory,
+    ) {
+        let Some(observation) = &self.observation else { return };
+        let uptime = world.elapsed() - self.started;
+        if let Some(main) = world.snapshot(self.host) {
+            directory.record(None, &main, &observation.main.assessment, uptime);
+        }
+        if let Some(further) = further
+            && let Some(own) = further.world.snapshot(self.host)
+            && let Some(view) = observation.further.get(&further.name)
+        {
+            directory.record(Some(&further.name), &own, &view.assessment, uptime);
+        }
+    }
+}

@@ -1,0 +1,17 @@
+//! A further network of the hosts.
+
+use std::collections::BTreeSet;
+
+use crate::world::{HostId, World};
+
+/// A further network. It is a world of its own, in which each host has the same number as in the
+/// main one.
+#[derive(Debug)]
+pub struct FurtherNetwork {
+    /// As in `--network`.
+    pub name: String,
+    /// Its hosts need addresses as their targets. [`Bots`](super::Bots) starts their cores, and lets time pass.
+    pub world: World,
+    /// The hosts that have an address in it.
+    pub hosts: BTreeSet<HostId>,
+}

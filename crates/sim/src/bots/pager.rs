@@ -1,0 +1,144 @@
+//! A receiver of alerts, and the requests that are on their way to it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use canary_core::Wall;
+use canary_insight::setup::DeliveryFailure;
+use canary_insight::{AlertFilter, Answer, DueAlert, Receiver, Request, Undelivered};
+use fastrand::Rng;
+
+use crate::world::{HostId, World};
+
+/// How long a real bot tries to connect.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const SERVICE_UNAVAILABLE: u16 = 503;
+
+/// How a receiver treats requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    /// It accepts each message at once.
+    Working,
+    /// It accepts each message, and answers after so many seconds.
+    Slow(u64),
+    /// It answers each message with an error.
+    Failing,
+    /// It refuses connections.
+    Down,
+}
+
+/// A message that a pager has accepted.
+#[derive(Clone, Debug)]
+pub struct Message {
+    /// The host of the bot that sent it.
+    pub sender: HostId,
+    /// When the bot began to connect, counted from the begin of the world.
+    pub sent: Duration,
+    /// The same on the wall clock.
+    pub wall: Wall,
+    /// When the pager got it.
+    pub arrived: Duration,
+    /// Its contents.
+    pub alert: DueAlert,
+}
+
+/// A receiver with the default options, which keeps each alert until it gets its end.
+#[derive(Debug)]
+pub struct Pager {
+    /// It works at first.
+    pub condition: Condition,
+    /// In the order of their arrival.
+    pub messages: Vec<Message>,
+    id: u64,
+    losses: BTreeMap<HostId, f64>,
+    rng: Rng,
+}
+
+/// A request that has no answer yet.
+#[derive(Debug)]
+pub(super) struct Call {
+    request: Request,
+    sender: HostId,
+    began: Duration,
+    wall: Wall,
+    /// `None` until the receiver has accepted the message.
+    answered_at: Option<Duration>,
+}
+
+impl Call {
+    pub(super) fn new(request: Request, sender: HostId, world: &World) -> Self {
+        Self { request, sender, began: world.elapsed(), wall: world.wall(), answered_at: None }
+    }
+}
+
+impl Pager {
+    /// All hosts reach it. The id tells it from other receivers, and is the seed of its losses.
+    pub fn new(id: u64) -> Self {
+        Self {
+            condition: Condition::Working,
+            messages: Vec::new(),
+            id,
+            losses: BTreeMap::new(),
+            rng: Rng::with_seed(id),
+        }
+    }
+
+    /// Sets the share of the packets that are lost in each direction between a host and the pager.
+    pub fn set_loss(&mut self, host: HostId, loss: f64) {
+        self.losses.insert(host, loss);
+    }
+
+    /// Whether it would accept a message from a host.
+    pub fn accepts(&self, host: HostId) -> bool {
+        matches!(self.condition, Condition::Working | Condition::Slow(_)) && self.loss(host) < 1.0
+    }
+
+    fn loss(&self, host: HostId) -> f64 {
+        self.losses.get(&host).copied().unwrap_or_default()
+    }
+
+    pub(super) fn receiver(&self) -> Receiver {
+        Receiver { id: self.id, file_id: self.id, forgets: false, filter: AlertFilter::default() }
+    }
+
+    /// Lets a call go on. Returns its answer if it has ended.
+    pub(super) fn serve(&mut self, call: &mut Call, now: Duration) -> Option<Answer> {
+        if let Some(answered_at) = call.answered_at {
+            return (now >= answered_at).then_some(Ok(()));
+        }
+        if matches!(call.request, Request::Prepare) {
+            return Some(Ok(()));
+        }
+        let no_connection = Err(Undelivered::temporary(DeliveryFailure::NoConnection));
+        let has_handshake = self.rng.f64() < (1.0 - self.loss(call.sender)).powi(2);
+        if !has_handshake {
+            return (now >= call.began + CONNECT_TIMEOUT).then_some(no_connection);
+        }
+        match (self.condition, &call.request) {
+            (Condition::Down, _) => Some(no_connection),
+            (_, Request::Connect | Request::Prepare) => Some(Ok(())),
+            (Condition::Failing, Request::Send(_)) => {
+                Some(Err(Undelivered::temporary(DeliveryFailure::Refused(SERVICE_UNAVAILABLE))))
+            }
+            (Condition::Working, Request::Send(alert)) => {
+                self.accept(alert, call, now);
+                Some(Ok(()))
+            }
+            (Condition::Slow(seconds), Request::Send(alert)) => {
+                self.accept(alert, call, now);
+                call.answered_at = Some(now + Duration::from_secs(seconds));
+                None
+            }
+        }
+    }
+
+    fn accept(&mut self, alert: &DueAlert, call: &Call, now: Duration) {
+        self.messages.push(Message {
+            sender: call.sender,
+            sent: call.began,
+            wall: call.wall,
+            arrived: now,
+            alert: alert.clone(),
+        });
+    }
+}

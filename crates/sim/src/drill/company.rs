@@ -1,0 +1,240 @@
+//! The hosts of a drill, their network, and the settings of their bots.
+
+use std::fmt;
+use std::ops::Range;
+
+use canary_core::reach::{Rule, RuleKind, Rules};
+use canary_core::{Labels, NodeName, ServiceCheck};
+
+/// The first so many hosts are the hubs.
+pub(super) const HUBS: usize = 2;
+/// The name of the further network.
+pub(super) const STORAGE: &str = "storage";
+
+/// Five to twelve hosts in up to three sites. Hosts are numbered site by site, and are named `a1`,
+/// `a2`, `b1` and so on.
+#[derive(Clone, Debug)]
+pub(super) struct Company {
+    /// The number of hosts in each site.
+    pub(super) sites: Vec<usize>,
+    pub(super) design: Design,
+    pub(super) labelling: Labelling,
+    /// The round trip of the uplink of each site.
+    pub(super) uplink_millis: u64,
+    /// Whether the hosts of the first site have a further network.
+    pub(super) has_storage: bool,
+    /// The site of the devices that all bots check.
+    pub(super) devices: Option<usize>,
+    pub(super) checks_gateways: bool,
+    pub(super) has_data_directories: bool,
+    pub(super) receivers: Vec<Attachment>,
+}
+
+/// Which hosts may connect to which. A firewall enforces it, and the rules of the bots state it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Design {
+    Flat,
+    /// All hosts have pairs only with the hubs.
+    Hubs,
+    /// The same, and only the hubs accept connections.
+    Nat,
+    /// Each site dials its own hosts, and those of the site before it.
+    Tiers,
+}
+
+/// The labels that say where a host is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Labelling {
+    Nothing,
+    /// Every third host has no zone.
+    SomeZones,
+    Zones,
+    /// The hosts of an access switch are one rack.
+    ZonesAndRacks,
+}
+
+/// How the hosts reach a receiver of alerts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Attachment {
+    /// It is in the LAN of this site.
+    Site(usize),
+    /// Each host has a port of its own to it.
+    OutOfBand,
+}
+
+/// A target of checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Service {
+    Printer,
+    Database,
+    /// That of this site.
+    Gateway(usize),
+}
+
+impl Service {
+    pub(super) const DEVICES: [Self; 2] = [Self::Printer, Self::Database];
+
+    pub(super) fn address(self) -> String {
+        match self {
+            Self::Printer => "10.9.0.20".to_owned(),
+            Self::Database => "10.9.0.21".to_owned(),
+            Self::Gateway(site) => format!("10.{site}.0.1"),
+        }
+    }
+
+    pub(super) fn check(self) -> ServiceCheck {
+        let address = self.address();
+        let text = match self {
+            Self::Printer => format!("ping:{address}"),
+            Self::Database => format!("tcp:{address}:5432"),
+            Self::Gateway(_) => format!("gateway:{address}"),
+        };
+        text.parse().expect("the checks are valid")
+    }
+}
+
+pub(super) fn site_name(site: usize) -> char {
+    char::from(b'a' + site as u8)
+}
+
+impl Company {
+    /// A flat network with all labels, data directories, and a receiver in the first site.
+    pub(super) fn new(sites: &[usize]) -> Self {
+        Self {
+            sites: sites.to_vec(),
+            design: Design::Flat,
+            labelling: Labelling::ZonesAndRacks,
+            uplink_millis: 0,
+            has_storage: false,
+            devices: None,
+            checks_gateways: false,
+            has_data_directories: true,
+            receivers: vec![Attachment::Site(0)],
+        }
+    }
+
+    pub(super) fn hosts(&self) -> Range<usize> {
+        0..self.sites.iter().sum()
+    }
+
+    pub(super) fn hosts_in(&self, site: usize) -> Range<usize> {
+        let first = self.sites[..site].iter().sum();
+        first..first + self.sites[site]
+    }
+
+    pub(super) fn site_of(&self, host: usize) -> usize {
+        let mut sites = 0..self.sites.len();
+        sites.find(|site| self.hosts_in(*site).contains(&host)).expect("each host has a site")
+    }
+
+    pub(super) fn name(&self, host: usize) -> String {
+        let site = self.site_of(host);
+        format!("{}{}", site_name(site), host - self.hosts_in(site).start + 1)
+    }
+
+    pub(super) fn host(&self, name: &NodeName) -> Option<usize> {
+        self.hosts().find(|host| self.name(*host) == name.as_str())
+    }
+
+    /// The hosts of the access switch of a site. The first host of all has another one.
+    pub(super) fn switch_hosts(&self, site: usize) -> Range<usize> {
+        let hosts = self.hosts_in(site);
+        let first = hosts.start.max(1);
+        let count = if self.sites[site] > 5 || site > 0 { 3 } else { 2 };
+        first..hosts.end.min(first + count)
+    }
+
+    pub(super) fn storage_hosts(&self) -> Range<usize> {
+        if self.has_storage { self.hosts_in(0) } else { 0..0 }
+    }
+
+    pub(super) fn has_hubs(&self) -> bool {
+        matches!(self.design, Design::Hubs | Design::Nat)
+    }
+
+    pub(super) fn services_of(&self, host: usize) -> Vec<Service> {
+        let mut services = Vec::new();
+        if self.devices.is_some() {
+            services.extend(Service::DEVICES);
+        }
+        if self.checks_gateways {
+            services.push(Service::Gateway(self.site_of(host)));
+        }
+        services
+    }
+
+    /// Whether at least one of two hosts must reach the other.
+    pub(super) fn are_paired(&self, one: usize, other: usize) -> bool {
+        match self.design {
+            _ if one == other => false,
+            Design::Flat => true,
+            Design::Hubs | Design::Nat => one.min(other) < HUBS,
+            Design::Tiers => self.site_of(one).abs_diff(self.site_of(other)) <= 1,
+        }
+    }
+
+    pub(super) fn join_targets(&self, host: usize) -> Vec<usize> {
+        let mut targets = match self.design {
+            Design::Flat if self.sites.len() > 1 => vec![0, self.sites[0]],
+            Design::Tiers if self.site_of(host) == 2 => self.hosts_in(1).take(2).collect(),
+            _ => vec![0, 1],
+        };
+        targets.retain(|target| *target != host);
+        targets
+    }
+
+    pub(super) fn rules(&self) -> Rules {
+        let texts = match self.design {
+            Design::Flat => &[][..],
+            Design::Hubs => &["role=hub<->*"],
+            Design::Nat => &["*->role=hub"],
+            Design::Tiers => &["same:tier", "tier=b->tier=a", "tier=c->tier=b"],
+        };
+        let rules = texts.iter().map(|text| Rule::parse(RuleKind::Reach, text));
+        Rules::new(rules.map(|rule| rule.expect("the rules are valid"))).expect("the rules are few")
+    }
+
+    pub(super) fn labels(&self, host: usize) -> Labels {
+        let site = self.site_of(host);
+        let letter = site_name(site).to_string();
+        let mut labels = Vec::new();
+        if self.has_hubs() {
+            labels.push(("role", if host < HUBS { "hub" } else { "spoke" }.to_owned()));
+        }
+        if self.design == Design::Tiers {
+            labels.push(("tier", letter.clone()));
+        }
+        if self.labelling == Labelling::ZonesAndRacks {
+            let rack = if self.switch_hosts(site).contains(&host) { 2 } else { 1 };
+            labels.push(("rack", format!("{letter}-{rack}")));
+        }
+        match self.labelling {
+            Labelling::Nothing => {}
+            Labelling::SomeZones if host % 3 == 2 => {}
+            _ if self.design == Design::Tiers => labels.push(("zone", "dc".to_owned())),
+            _ => labels.push(("zone", letter)),
+        }
+        let labels = labels.into_iter().map(|(key, value)| (key.to_owned(), value));
+        Labels::new(labels).expect("the labels are valid")
+    }
+}
+
+impl fmt::Display for Company {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "sites {:?}, {:?}, labels {:?}", self.sites, self.design, self.labelling)?;
+        write!(f, ", uplinks {} ms, receivers {:?}", self.uplink_millis, self.receivers)?;
+        if let Some(site) = self.devices {
+            write!(f, ", devices in {}", site_name(site))?;
+        }
+        for (has, feature) in [
+            (self.has_storage, "storage network"),
+            (self.checks_gateways, "gateway checks"),
+            (!self.has_data_directories, "no data directories"),
+        ] {
+            if has {
+                write!(f, ", {feature}")?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,339 @@
+//! Builds the worlds of a company, plays the steps of a drill, and records what happens.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{Config, Failure, Target};
+use canary_insight::MessageKind;
+use canary_insight::silences::Silence;
+use fastrand::Rng;
+
+use super::company::{Company, STORAGE, Service};
+use super::record::{Fault, Harm, Moment, Record};
+use super::step::{Damage, Part, Step};
+use super::wiring::{Broken, Path, Wiring};
+use crate::bots::{Bots, FurtherNetwork, Pager};
+use crate::world::{Clock, Effect, HostId, Impairment, Line, Link, World};
+
+// All times are in seconds.
+
+/// The bots learn the usual latencies in this time.
+const WARM_UP: usize = 60;
+/// A page may come long after the repair, so a drill goes on until it has been calm for so long.
+const CALM_AT_END: usize = 100;
+/// An alert that is still open after this time has no end.
+const SETTLING_MAX: usize = 600;
+/// The pause between two bots of a rolling restart.
+const ROLLING_PAUSE: usize = 3;
+
+struct Player<'a> {
+    company: &'a Company,
+    world: World,
+    bots: Bots,
+    broken: Vec<Broken>,
+    /// The end of the latest silence of each part.
+    silences: Vec<(Part, usize)>,
+    /// The truth since the latest change.
+    moment: Option<Arc<Moment>>,
+    record: Record,
+}
+
+pub(super) fn play(company: &Company, steps: &[Step], seed: u64) -> Record {
+    let mut player = Player::new(company, seed);
+    player.pass(WARM_UP);
+    for step in steps {
+        player.take(*step);
+    }
+    player.settle(CALM_AT_END);
+    player.record.messages = player.bots.pagers.into_iter().map(|pager| pager.messages).collect();
+    player.record
+}
+
+/// A world with all hosts of a company, on which no bot runs yet.
+fn empty_world(company: &Company, seed: u64, config: Config) -> World {
+    let mut rng = Rng::with_seed(seed);
+    let mut world = World::new(seed, config, Link::default());
+    world.start_pulses(seed);
+    world.set_rules(company.rules());
+    for host in company.hosts() {
+        let id = world.add_stopped(&company.name(host), company.labels(host));
+        world.set_clock(id, Clock { ahead_micros: rng.u32(..), drift_ppm: rng.i32(-100..=100) });
+    }
+    world
+}
+
+fn main_world(company: &Company, seed: u64) -> World {
+    let mut world = empty_world(company, seed, Config::default());
+    world.set_firewall(Some(company.rules()).filter(|rules| !rules.is_empty()));
+    let line = Line::LOCAL.longer_by(Duration::from_millis(company.uplink_millis));
+    for site in 0..company.sites.len() {
+        world.add_uplink(line, seed << 8 | site as u64);
+    }
+    for host in company.hosts() {
+        world.set_uplink(HostId(host), company.site_of(host));
+        let checks = company.services_of(host).into_iter().map(Service::check);
+        world.set_checks(HostId(host), checks.collect());
+    }
+    world
+}
+
+fn storage_network(company: &Company, seed: u64) -> FurtherNetwork {
+    let mesh_name = STORAGE.parse().expect("the name is valid");
+    let mut world = empty_world(company, !seed, Config { mesh_name, ..Config::default() });
+    for host in company.storage_hosts() {
+        let target = Target::new(&format!("10.200.0.{}", host + 1), 8081);
+        world.move_to(HostId(host), target.expect("the address is valid"));
+    }
+    let hosts = company.storage_hosts().map(HostId).collect();
+    FurtherNetwork { name: STORAGE.to_owned(), world, hosts }
+}
+
+/// The effect of a broken part on one network. `path` makes a path of that network from two hosts.
+fn impairment(company: &Company, broken: Broken, path: fn(usize, usize) -> Path) -> Impairment {
+    let devices = company.hosts().end;
+    let mut packets = vec![vec![false; devices + 1]; devices + 1];
+    for host in company.hosts() {
+        for other in company.hosts() {
+            packets[host][other] = broken.carries(path(host, other), company);
+        }
+        // A dead device fails by itself, because the world has one way to all of them.
+        let is_on_the_way = !matches!(broken.part, Part::Device(_))
+            && broken.carries(Path::Check(host, Service::Printer), company);
+        packets[host][devices] = is_on_the_way;
+        packets[devices][host] = is_on_the_way;
+    }
+    Impairment { packets: packets.into(), effect: Effect::Drop(broken.damage.loss()), share: 1.0 }
+}
+
+impl<'a> Player<'a> {
+    fn new(company: &'a Company, seed: u64) -> Self {
+        let pagers =
+            (0..company.receivers.len() as u64).map(|number| Pager::new(seed << 8 | number));
+        let mut bots = Bots::new(pagers.collect());
+        bots.further = company.has_storage.then(|| storage_network(company, seed));
+        let mut player = Self {
+            company,
+            world: main_world(company, seed),
+            bots,
+            broken: Vec::new(),
+            silences: Vec::new(),
+            moment: None,
+            record: Record::default(),
+        };
+        for host in company.hosts() {
+            if company.has_data_directories {
+                player.bots.give_directory(HostId(host));
+            }
+            player.start(host);
+        }
+        player
+    }
+
+    fn now(&self) -> usize {
+        self.record.moments.len()
+    }
+
+    fn wiring(&self) -> Wiring<'_> {
+        Wiring { company: self.company, broken: &self.broken }
+    }
+
+    fn running(&self) -> Vec<usize> {
+        self.world.running().map(|host| host.0).collect()
+    }
+
+    fn take(&mut self, step: Step) {
+        if let Some(text) = step.describe(self.company) {
+            self.record.steps.push((self.now(), text));
+        }
+        match step {
+            Step::Break(part, damage) => self.damage(part, damage),
+            Step::Repair(part) => self.repair(part),
+            Step::Wait(seconds) => self.pass(seconds),
+            Step::Settle(calm) => self.settle(calm),
+            Step::RollingRestart => {
+                for host in self.running() {
+                    self.restart(&[host]);
+                    self.pass(ROLLING_PAUSE);
+                }
+            }
+            Step::RestartTogether => self.restart(&self.running()),
+            Step::Silence(part, seconds) => self.silence(part, seconds),
+            Step::Receiver(number, condition) => {
+                self.bots.pagers[number].condition = condition;
+                self.moment = None;
+            }
+        }
+    }
+
+    fn pass(&mut self, seconds: usize) {
+        for _ in 0..seconds {
+            let moment = self.moment.take().unwrap_or_else(|| Arc::new(self.truth()));
+            self.record.moments.push(Arc::clone(&moment));
+            self.moment = Some(moment);
+            self.world.run(Duration::from_secs(1));
+            self.bots.observe(&mut self.world);
+        }
+    }
+
+    fn settle(&mut self, calm: usize) {
+        let mut calm_for = 0;
+        let limit = self.now() + SETTLING_MAX;
+        while calm_for < calm && (calm_for > 0 || self.now() < limit) {
+            self.pass(1);
+            calm_for = if self.is_calm() { calm_for + 1 } else { 0 };
+        }
+    }
+
+    fn is_calm(&self) -> bool {
+        let mut assessments = self.world.running().filter_map(|host| self.bots.assessment(host));
+        assessments.all(|assessment| assessment.open.is_empty())
+            && !self.bots.pagers.iter().any(has_open_alert)
+    }
+
+    fn truth(&self) -> Moment {
+        let mut harms = Vec::new();
+        for broken in &self.broken {
+            let mut paths = Path::all(self.company);
+            paths.retain(|path| broken.carries(*path, self.company));
+            harms.push(Harm {
+                fault: broken.fault,
+                paths,
+                is_paused: broken.damage == Damage::Pause,
+            });
+        }
+        let mut senders = Vec::new();
+        for pager in &self.bots.pagers {
+            let mut hosts = self.running();
+            hosts.retain(|host| pager.accepts(HostId(*host)));
+            senders.push(hosts);
+        }
+        Moment { harms, sides: self.wiring().sides(), senders }
+    }
+
+    fn damage(&mut self, part: Part, damage: Damage) {
+        let now = self.now();
+        let before = self.take_broken(part);
+        let number = before.map_or(self.record.faults.len(), |before| before.fault);
+        if before.is_none() {
+            let silence = self.silences.iter().rfind(|(of, until)| *of == part && now < *until);
+            self.record.faults.push(Fault::new(part, now, silence.map_or(0, |(_, until)| *until)));
+        }
+        let broken = Broken { fault: number, part, damage };
+        let fault = &mut self.record.faults[number];
+        let paths = Path::all(self.company).into_iter();
+        fault.paths.extend(paths.filter(|path| broken.carries(*path, self.company)));
+        fault.was_lossy |= matches!(damage, Damage::Loss(_));
+        fault.has_flapped |= damage == Damage::Pause;
+        if before.is_some() && matches!(part, Part::Switch(_)) {
+            fault.resized = Some(now);
+        }
+        if let Part::Host(host) = part {
+            self.note_stop(&[host]);
+            self.bots.kill(&mut self.world, HostId(host));
+        }
+        self.broken.push(broken);
+        self.rewire();
+    }
+
+    fn repair(&mut self, part: Part) {
+        let broken = self.take_broken(part).expect("only a broken part is repaired");
+        self.record.faults[broken.fault].repaired = self.now();
+        self.rewire();
+        if let Part::Host(host) = part {
+            self.start(host);
+        }
+    }
+
+    fn take_broken(&mut self, part: Part) -> Option<Broken> {
+        let index = self.broken.iter().position(|broken| broken.part == part)?;
+        Some(self.broken.remove(index))
+    }
+
+    /// Lets the worlds and the pagers lose the packets that the broken parts lose.
+    fn rewire(&mut self) {
+        let company = self.company;
+        let wiring = Wiring { company, broken: &self.broken };
+        self.world.impair(self.impairments(Path::Main));
+        let of_storage = self.impairments(Path::Storage);
+        if let Some(further) = &mut self.bots.further {
+            further.world.impair(of_storage);
+        }
+        for host in company.hosts() {
+            for service in company.services_of(host) {
+                let is_lost = wiring.loss(Path::Check(host, service)) == 1.0;
+                let failure = is_lost.then_some(Failure::Timeout);
+                self.world.fail_service(HostId(host), &service.check(), failure);
+            }
+            for (pager, attachment) in self.bots.pagers.iter_mut().zip(&company.receivers) {
+                pager.set_loss(HostId(host), wiring.loss_to(*attachment, host));
+            }
+        }
+        self.moment = None;
+    }
+
+    fn impairments(&self, path: fn(usize, usize) -> Path) -> Vec<Impairment> {
+        self.broken.iter().map(|broken| impairment(self.company, *broken, path)).collect()
+    }
+
+    fn start(&mut self, host: usize) {
+        let seeds: Vec<_> = self.company.join_targets(host).into_iter().map(HostId).collect();
+        self.bots.start(&mut self.world, HostId(host), &seeds);
+        self.moment = None;
+    }
+
+    fn restart(&mut self, hosts: &[usize]) {
+        self.note_stop(hosts);
+        for host in hosts {
+            self.bots.stop(&mut self.world, HostId(*host));
+        }
+        while self.running().iter().any(|host| hosts.contains(host)) {
+            self.pass(1);
+        }
+        for host in hosts {
+            self.bots.kill(&mut self.world, HostId(*host));
+            self.start(*host);
+        }
+    }
+
+    /// Without files, only the other bots keep what a bot knows. In a cut it may reach none of them,
+    /// or none of its join targets.
+    fn note_stop(&mut self, hosts: &[usize]) {
+        let running = self.running();
+        let sides = self.wiring().sides();
+        let is_cut = running.iter().any(|host| sides[*host] != sides[running[0]]);
+        if !self.company.has_data_directories && (is_cut || hosts.len() == running.len()) {
+            self.record.memory_losses.push(self.now());
+        }
+    }
+
+    fn silence(&mut self, part: Part, seconds: usize) {
+        let company = self.company;
+        let mut covers: Vec<_> = part.hosts(company).map(|host| company.name(host)).collect();
+        for device in Service::DEVICES {
+            let is_behind = company.devices.is_some_and(|site| part == Part::Uplink(site));
+            if is_behind || part == Part::Device(device) {
+                covers.push(device.check().to_string());
+            }
+        }
+        let host = HostId(self.running()[0]);
+        let from = self.world.snapshot(host).expect("the bot runs").now.time;
+        let silence = Silence {
+            id: self.now() as u32,
+            covers,
+            reason: "planned work".to_owned(),
+            by: "an operator".to_owned(),
+            from,
+            until: from + Duration::from_secs(seconds as u64),
+            ended: None,
+        };
+        self.bots.monitor(host).expect("the bot runs").add_silence(silence);
+        self.silences.push((part, self.now() + seconds));
+    }
+}
+
+fn has_open_alert(pager: &Pager) -> bool {
+    let alerts = pager.messages.iter().map(|message| &message.alert);
+    let latest: BTreeMap<_, _> = alerts.map(|alert| (alert.incident.id, alert.kind)).collect();
+    latest.values().any(|kind| *kind != MessageKind::Ended)
+}

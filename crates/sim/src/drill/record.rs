@@ -1,0 +1,127 @@
+//! The record of a played drill: the truth in each second, and the messages that each receiver got.
+
+use std::sync::Arc;
+
+use super::step::Part;
+use super::wiring::{Path, Paths};
+use crate::bots::Message;
+
+/// Times are seconds since the bots started.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Record {
+    pub(super) faults: Vec<Fault>,
+    /// One for each second.
+    pub(super) moments: Vec<Arc<Moment>>,
+    /// The seconds in which bots stopped, and neither a bot nor a file kept all that they knew.
+    pub(super) memory_losses: Vec<usize>,
+    /// For each receiver, in the order of their arrival.
+    pub(super) messages: Vec<Vec<Message>>,
+    /// Each step in words, with its second.
+    pub(super) steps: Vec<(usize, String)>,
+}
+
+/// One broken part, from its first damage to its repair.
+#[derive(Clone, Debug)]
+pub(super) struct Fault {
+    pub(super) part: Part,
+    pub(super) began: usize,
+    pub(super) repaired: usize,
+    /// All paths that it has harmed at any time.
+    pub(super) paths: Paths,
+    /// Whether it has lost only some packets at any time.
+    pub(super) was_lossy: bool,
+    pub(super) has_flapped: bool,
+    /// When it grew or shrank.
+    pub(super) resized: Option<usize>,
+    /// The end of the silence in which it began. Zero without one.
+    pub(super) silenced_until: usize,
+}
+
+/// The truth in one second.
+#[derive(Clone, Debug)]
+pub(super) struct Moment {
+    /// One for each fault that is not repaired.
+    pub(super) harms: Vec<Harm>,
+    /// For each host, a number that all hosts of its side of a cut share.
+    pub(super) sides: Vec<usize>,
+    /// For each receiver, the running bots whose messages it would accept.
+    pub(super) senders: Vec<Vec<usize>>,
+}
+
+/// The paths that one fault harms.
+#[derive(Clone, Debug)]
+pub(super) struct Harm {
+    pub(super) fault: usize,
+    pub(super) paths: Paths,
+    /// Whether they work for the moment.
+    pub(super) is_paused: bool,
+}
+
+impl Moment {
+    pub(super) fn harm_of(&self, fault: usize) -> Option<&Harm> {
+        self.harms.iter().find(|harm| harm.fault == fault)
+    }
+
+    pub(super) fn is_harmed_by_other(&self, path: Path, fault: usize) -> bool {
+        self.harms.iter().any(|harm| harm.fault != fault && harm.paths.contains(&path))
+    }
+
+    pub(super) fn are_together(&self, one: usize, other: usize) -> bool {
+        self.sides[one] == self.sides[other]
+    }
+
+    pub(super) fn side_size(&self, host: usize) -> usize {
+        self.sides.iter().filter(|side| **side == self.sides[host]).count()
+    }
+
+    /// A bot of the largest side that reaches a receiver.
+    pub(super) fn best_sender(&self, receiver: usize) -> Option<usize> {
+        self.senders[receiver].iter().copied().max_by_key(|host| self.side_size(*host))
+    }
+
+    /// Whether the side of a host can find a fault of a path. A storage port cannot be told from its
+    /// host while that is cut off.
+    pub(super) fn shows(&self, path: Path, host: usize) -> bool {
+        match path {
+            Path::Main(one, other) => {
+                self.are_together(host, one) || self.are_together(host, other)
+            }
+            Path::Storage(one, other) => {
+                self.are_together(host, one) && self.are_together(host, other)
+            }
+            Path::Check(source, _) => self.are_together(host, source),
+        }
+    }
+}
+
+impl Fault {
+    pub(super) fn new(part: Part, began: usize, silenced_until: usize) -> Self {
+        Self {
+            part,
+            began,
+            repaired: usize::MAX,
+            paths: Paths::new(),
+            was_lossy: false,
+            has_flapped: false,
+            resized: None,
+            silenced_until,
+        }
+    }
+
+    /// Whether a path can show this fault. A fault of the network counts by its pairs, although
+    /// checks fail with them.
+    pub(super) fn counts(&self, path: Path) -> bool {
+        path.is_check() == matches!(self.part, Part::Device(_))
+    }
+}
+
+impl Record {
+    pub(super) fn moment(&self, second: usize) -> &Moment {
+        &self.moments[second.min(self.moments.len() - 1)]
+    }
+
+    /// Whether bots have lost their memory between two seconds.
+    pub(super) fn has_memory_loss(&self, from: usize, until: usize) -> bool {
+        self.memory_losses.iter().any(|second| (from..=until).contains(second))
+    }
+}

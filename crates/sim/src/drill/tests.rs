@@ -1,0 +1,149 @@
+//! Shows that the judge accepts right messages, and finds each kind of planted mistake.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_insight::{Culprit, Id, IncidentState, Severity};
+
+use super::company::Company;
+use super::record::Record;
+use super::step::{Damage, Part, Step};
+use super::{Drill, Kind, Origin, play};
+use crate::bots::Message;
+use crate::world::HostId;
+
+/// The fault lasts from the second 60 to the second 200.
+const REPAIRED: u64 = 200;
+const OPENING: usize = 0;
+const END: usize = 1;
+
+/// The last of five hosts loses its power.
+fn dead_host() -> Drill {
+    let host = Part::Host(4);
+    Drill {
+        origin: Origin::Drawn,
+        seed: 1,
+        company: Company::new(&[5]),
+        steps: vec![Step::Break(host, Damage::Total), Step::Wait(140), Step::Repair(host)],
+    }
+}
+
+fn kinds(drill: &Drill, record: &Record) -> BTreeSet<Kind> {
+    drill.judge(record).violations.iter().map(|violation| violation.kind).collect()
+}
+
+fn send_at(message: &mut Message, second: u64) {
+    message.sent = Duration::from_secs(second);
+    message.arrived = message.sent;
+}
+
+fn incident(message: &mut Message) -> &mut IncidentState {
+    message.alert.members.clear();
+    Arc::make_mut(&mut message.alert.incident)
+}
+
+fn blame(message: &mut Message, name: &str) {
+    incident(message).culprit = Culprit::Node(name.parse().unwrap());
+}
+
+/// Adds a warning under another id, with its end.
+fn add_alert(messages: &mut Vec<Message>, id: u64, sender: usize, seconds: [u64; 2]) {
+    for (index, second) in [OPENING, END].into_iter().zip(seconds) {
+        let mut copy = Message { sender: HostId(sender), ..messages[index].clone() };
+        incident(&mut copy).id = Id(id);
+        copy.alert.severity = Severity::Warning;
+        send_at(&mut copy, second);
+        messages.push(copy);
+    }
+}
+
+/// Changes the messages of the only receiver.
+type Mistake = fn(&mut Vec<Message>);
+
+const MISTAKES: [(&[Kind], Mistake); 18] = [
+    (&[], |_| {}),
+    (&[Kind::NoEnd], |messages| messages.truncate(1)),
+    (&[Kind::NoEnd, Kind::ExtraEnd], |messages| incident(&mut messages[END]).id = Id(1)),
+    (&[Kind::ExtraEnd], |messages| messages.push(messages[END].clone())),
+    (&[Kind::OtherLabels], |messages| messages[END].alert.labels.zone.clear()),
+    (&[Kind::OtherLabels], |messages| messages[END].alert.severity = Severity::Warning),
+    (&[Kind::Duplicate], |messages| add_alert(messages, 1, 0, [150, 220])),
+    (&[Kind::Untold], Vec::clear),
+    (&[Kind::Untold], |messages| send_at(&mut messages[OPENING], 170)),
+    (&[Kind::EarlyEnd], |messages| send_at(&mut messages[END], 150)),
+    (&[Kind::Stuck], |messages| send_at(&mut messages[END], REPAIRED + 130)),
+    (&[Kind::WrongHosts], |messages| blame(&mut messages[OPENING], "a2")),
+    (&[Kind::PageWithoutFault, Kind::Untold], |messages| blame(&mut messages[OPENING], "z9")),
+    (&[Kind::EndWithoutSubject], |messages| blame(&mut messages[END], "unknown")),
+    (&[Kind::PageAfterRepair], |messages| add_alert(messages, 1, 0, [250, 260])),
+    (&[Kind::Repeated], |messages| messages.push(messages[OPENING].clone())),
+    (&[Kind::PagedAgain], |messages| {
+        add_alert(messages, 1, 0, [151, 220]);
+        send_at(&mut messages[END], 150);
+    }),
+    (&[Kind::Untold, Kind::CriticalWhenOver], |messages| {
+        send_at(&mut messages[OPENING], REPAIRED + 40);
+        send_at(&mut messages[END], REPAIRED + 50);
+    }),
+];
+
+fn planted(honest: &Record, mistake: Mistake) -> Record {
+    let mut record = honest.clone();
+    mistake(&mut record.messages[0]);
+    record.messages[0].sort_by_key(|message| message.arrived);
+    record
+}
+
+#[test]
+fn each_planted_mistake_is_found_and_nothing_else() {
+    let drill = dead_host();
+    let honest = play::play(&drill.company, &drill.steps, drill.seed);
+    for (number, (expected, mistake)) in MISTAKES.into_iter().enumerate() {
+        let found = kinds(&drill, &planted(&honest, mistake));
+        assert_eq!(found, expected.iter().copied().collect(), "mistake {number}");
+    }
+
+    let mut silenced = honest.clone();
+    silenced.faults[0].silenced_until = 300;
+    assert_eq!(kinds(&drill, &silenced), [Kind::PageInSilence].into());
+    assert_eq!(kinds(&drill, &planted(&silenced, Vec::clear)), [].into());
+
+    let mut forgotten = planted(&honest, |messages| messages.truncate(1));
+    forgotten.memory_losses.push(150);
+    assert_eq!(kinds(&drill, &forgotten), [].into());
+}
+
+#[test]
+fn the_far_side_of_a_cut_may_open_one_further_id() {
+    let switch = Part::Switch(0);
+    let steps = vec![Step::Break(switch, Damage::Total), Step::Wait(140), Step::Repair(switch)];
+    let drill = Drill { steps, ..dead_host() };
+    let mut honest = play::play(&drill.company, &drill.steps, drill.seed);
+    let id = honest.messages[0][OPENING].alert.incident.id;
+    honest.messages[0].retain(|message| message.alert.incident.id == id);
+
+    let one_further = planted(&honest, |messages| add_alert(messages, 1, 1, [150, 230]));
+    assert_eq!(kinds(&drill, &one_further), [].into());
+    let two_further = planted(&honest, |messages| {
+        add_alert(messages, 1, 1, [150, 230]);
+        add_alert(messages, 2, 2, [150, 230]);
+    });
+    assert_eq!(kinds(&drill, &two_further), [Kind::FurtherId].into());
+}
+
+#[test]
+fn a_drawn_drill_repairs_all_that_it_breaks() {
+    for seed in 0..2000 {
+        let drill = Drill::draw(seed);
+        let mut broken = Vec::new();
+        for step in &drill.steps {
+            match step {
+                Step::Break(part, _) => broken.push(*part),
+                Step::Repair(part) => broken.retain(|other| other != part),
+                _ => {}
+            }
+        }
+        assert!(broken.is_empty() && (5..=12).contains(&drill.company.hosts().len()), "{drill:?}");
+    }
+}
