@@ -1,8 +1,8 @@
 //! Scores what people get: the messages that the bots would send about generated faults.
 //!
 //! People act on the first message about a fault. It is right if it names the culprit, no wrong
-//! direction and the right severity, and if no other incident replaces its own later. Each side of a
-//! cut sends its own messages, so each side is scored.
+//! direction and the right severity, and if its alert is not taken back for another one. Each side of
+//! a cut sends its own messages, so each side is scored.
 
 mod play;
 
@@ -34,7 +34,7 @@ pub enum Miss {
     Direction,
     /// It is critical for a mild fault, or a warning for a severe one.
     Severity,
-    /// Another incident replaced its own.
+    /// Another incident replaced its own, and its alert ended before the fault.
     Replaced,
     /// Its fault does no harm.
     Harmless,
@@ -49,6 +49,8 @@ pub struct MessageScores {
     pub faint: Share,
     /// Of the other faults that do harm, those whose first message is right.
     pub first_right: Share,
+    /// The same if a message is wrong whenever its incident is replaced, even if its alert goes on.
+    pub first_right_strictly: Share,
     /// Why the others are missed.
     pub first_misses: Vec<Miss>,
     /// How late each right first message was.
@@ -57,6 +59,10 @@ pub struct MessageScores {
     pub messages: usize,
     /// Of all critical messages, those that are wrong.
     pub critical_wrong: Share,
+    /// The same if a message is wrong whenever its incident is replaced.
+    pub critical_wrong_strictly: Share,
+    /// Why these messages are wrong.
+    pub critical_misses: Vec<Miss>,
     /// Of the faults that do no harm, those with a message.
     pub harmless_told: Share,
     /// Messages that belong to no fault, in cases with faults.
@@ -68,11 +74,18 @@ pub struct MessageScores {
 }
 
 /// A message, and what is wrong with it.
+#[derive(Clone, Copy)]
 struct ScoredMessage<'a> {
     message: &'a SentMessage,
     /// The number of the fault that it is about.
     fault: Option<usize>,
     miss: Option<Miss>,
+}
+
+impl ScoredMessage<'_> {
+    fn is_strictly_right(&self) -> bool {
+        self.miss.is_none() && !self.message.was_replaced
+    }
 }
 
 impl MessageScores {
@@ -86,12 +99,17 @@ impl MessageScores {
 
     fn add_side(&mut self, case: &Case, side: &SideMessages) -> Vec<String> {
         let truth = Truth::seen_by(case, side.hosts.clone());
-        let scored: Vec<_> = side.sent.iter().map(|sent| score(sent, case, &truth)).collect();
+        let mut scored = Vec::new();
         let mut lines = Vec::new();
-        for ScoredMessage { message, miss, .. } in &scored {
+        for message in &side.sent {
+            let (whole, for_faults) = score_with_members(message, case, &truth);
+            scored.extend(for_faults);
             let incident = &message.incident;
+            let miss = whole.miss;
             if incident.severity == Severity::Critical {
                 self.critical_wrong.add(miss.is_some());
+                self.critical_wrong_strictly.add(!whole.is_strictly_right());
+                self.critical_misses.extend(miss);
             }
             match miss {
                 Some(Miss::NoFault) if case.faults.is_empty() => self.in_health += 1,
@@ -129,6 +147,7 @@ impl MessageScores {
         self.messages += messages.len();
         let miss = messages.first().map_or(Some(Miss::NoMessage), |first| first.miss);
         self.first_right.add(miss.is_none());
+        self.first_right_strictly.add(messages.first().is_some_and(|one| one.is_strictly_right()));
         match miss {
             Some(miss) => self.first_misses.push(miss),
             None => self.delays.push(messages[0].message.at.saturating_sub(fault.begins)),
@@ -149,8 +168,37 @@ impl MessageScores {
     }
 }
 
-fn score<'a>(message: &'a SentMessage, case: &Case, truth: &Truth<'_>) -> ScoredMessage<'a> {
-    let incident = &*message.incident;
+/// Scores a message as a whole, and once for each fault that it counts for. It is right if its own
+/// culprit is, or if those of all its members are.
+fn score_with_members<'a>(
+    message: &'a SentMessage,
+    case: &Case,
+    truth: &Truth<'_>,
+) -> (ScoredMessage<'a>, Vec<ScoredMessage<'a>>) {
+    let own = score(message, &message.incident, case, truth);
+    if message.members.len() < 2 {
+        return (own, vec![own]);
+    }
+    let members: Vec<_> =
+        message.members.iter().map(|member| score(message, member, case, truth)).collect();
+    let whole = if members.iter().all(|member| member.miss.is_none()) { members[0] } else { own };
+    let mut for_faults = vec![whole];
+    for member in members {
+        let names_fault = !matches!(member.miss, Some(Miss::NoFault | Miss::Culprit));
+        if names_fault && for_faults.iter().all(|counted| counted.fault != member.fault) {
+            for_faults.push(member);
+        }
+    }
+    (whole, for_faults)
+}
+
+/// Scores one incident of a message.
+fn score<'a>(
+    message: &'a SentMessage,
+    incident: &IncidentState,
+    case: &Case,
+    truth: &Truth<'_>,
+) -> ScoredMessage<'a> {
     let blame = Blame::from(incident);
     let fault = truth.subject_of(blame).filter(|number| {
         let Planted { begins, ends, .. } = case.faults[*number];
@@ -168,7 +216,8 @@ fn score<'a>(message: &'a SentMessage, case: &Case, truth: &Truth<'_>) -> Scored
         Some(Miss::Direction)
     } else if harm.severity.is_some_and(|severity| severity != incident.severity) {
         Some(Miss::Severity)
-    } else if message.was_replaced {
+    } else if message.was_replaced && message.ended.is_some_and(|at| at < case.faults[number].ends)
+    {
         Some(Miss::Replaced)
     } else {
         None
@@ -213,15 +262,22 @@ fn is_first(incident: &IncidentState, wanted: usize) -> bool {
     first.iter().any(|name| host(name) == Some(wanted))
 }
 
+/// One line for each kind, with its count.
+fn write_misses(f: &mut fmt::Formatter<'_>, misses: &[Miss]) -> fmt::Result {
+    let mut misses = misses.to_vec();
+    misses.sort_unstable();
+    for same in misses.chunk_by(PartialEq::eq) {
+        writeln!(f, "  missed: {:<34} {}", format!("{:?}", same[0]), same.len())?;
+    }
+    Ok(())
+}
+
 impl fmt::Display for MessageScores {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "harmful faults that are too faint            {}", self.faint)?;
         writeln!(f, "first message right (90 %)                   {}", self.first_right)?;
-        let mut misses = self.first_misses.clone();
-        misses.sort_unstable();
-        for same in misses.chunk_by(PartialEq::eq) {
-            writeln!(f, "  missed: {:<34} {}", format!("{:?}", same[0]), same.len())?;
-        }
+        write_misses(f, &self.first_misses)?;
+        writeln!(f, "  if each replaced incident is wrong         {}", self.first_right_strictly)?;
         let mut delays = self.delays.clone();
         delays.sort_unstable();
         let [half, most] = [5, 9]
@@ -236,6 +292,12 @@ impl fmt::Display for MessageScores {
             self.messages_per_fault()
         )?;
         writeln!(f, "critical messages that are wrong (2 %)       {}", self.critical_wrong)?;
+        write_misses(f, &self.critical_misses)?;
+        writeln!(
+            f,
+            "  if each replaced incident is wrong         {}",
+            self.critical_wrong_strictly
+        )?;
         writeln!(f, "harmless faults with a message               {}", self.harmless_told)?;
         writeln!(f, "other messages beside faults                 {}", self.without_fault)?;
         let hours = self.healthy_for.as_secs_f64() / 3600.0;
@@ -324,13 +386,42 @@ mod tests {
             (Miss::Culprit, |message| blame(message, 2)),
             (Miss::Direction, |one| Arc::make_mut(&mut one.incident).kind = Kind::OutboundBroken),
             (Miss::Severity, |one| Arc::make_mut(&mut one.incident).severity = Severity::Warning),
-            (Miss::Replaced, |message| message.was_replaced = true),
+            (Miss::Replaced, |message| {
+                message.was_replaced = true;
+                message.ended = Some(message.at);
+            }),
             (Miss::NoMessage, |message| message.at = Duration::ZERO),
         ];
         for (miss, change) in changes {
             let mut changed = played.clone();
             change(&mut changed.sides[0].sent[0]);
             assert_eq!(scores(&case, &changed).first_misses, [miss]);
+        }
+    }
+
+    #[test]
+    fn a_replaced_incident_whose_alert_goes_on_is_wrong_only_in_the_strict_score() {
+        let case = blocked_host();
+        let mut played = play::play(&case);
+        played.sides[0].sent[0].was_replaced = true;
+        let scores = scores(&case, &played);
+        assert_eq!(scores.critical_wrong, Share { part: 0, of: 1 });
+        assert_eq!(scores.critical_wrong_strictly, Share { part: 1, of: 1 });
+    }
+
+    #[test]
+    fn a_message_counts_for_each_fault_that_a_member_names_and_is_wrong_with_a_wrong_member() {
+        let mut case = blocked_host();
+        let mut played = play::play(&case);
+        case.faults.push(Planted { location: Location::ToHost(2), ..case.faults[0] });
+        for (second_member, wrong) in [(2, 0), (3, 1)] {
+            let message = &mut played.sides[0].sent[0];
+            blame(message, second_member);
+            message.members.truncate(1);
+            message.members.push(Arc::clone(&message.incident));
+            let scores = scores(&case, &played);
+            assert_eq!(scores.critical_wrong, Share { part: wrong, of: 1 });
+            assert_eq!(scores.first_right.part == 2, wrong == 0, "{scores}");
         }
     }
 

@@ -26,8 +26,12 @@ pub(super) struct SentMessage {
     pub(super) at: Duration,
     /// With the severity of the message.
     pub(super) incident: Arc<IncidentState>,
-    /// Whether another incident took the place of this one later.
+    /// The incidents that it is about. None is more severe than the message.
+    pub(super) members: Vec<Arc<IncidentState>>,
+    /// Whether another incident took the place of the first of them later.
     pub(super) was_replaced: bool,
+    /// When its alert ended.
+    pub(super) ended: Option<Duration>,
 }
 
 /// The messages from one side of a cut. Without a cut, there is one side.
@@ -143,7 +147,18 @@ impl Played {
         let leader = alert.members.first().unwrap_or(&alert.incident);
         let mut incident = Arc::clone(&alert.incident);
         Arc::make_mut(&mut incident).severity = alert.severity;
+        let mut members = alert.members.clone();
+        for member in &mut members {
+            Arc::make_mut(member).severity = member.severity.min(alert.severity);
+        }
+        let end = self.messages.iter().find(|other| {
+            other.alert.kind == MessageKind::Ended
+                && other.alert.incident.id == alert.incident.id
+                && other.arrived >= message.arrived
+        });
         SentMessage {
+            members,
+            ended: end.map(|end| end.arrived.saturating_sub(self.warm_up)),
             at: message.arrived.saturating_sub(self.warm_up),
             incident,
             was_replaced: self.replaced.contains(&IncidentKey::new(message.sender, leader)),
