@@ -7,6 +7,7 @@ mod further;
 mod pager;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use canary_core::{Core, MemberList, RowEntry, Topic};
 use canary_insight::{Assessment, Monitor, NetworkSetting, Observation};
@@ -16,6 +17,10 @@ use self::directory::DataDirectory;
 pub use self::further::FurtherNetwork;
 pub use self::pager::{Condition, Message, Pager};
 use crate::world::{HostId, World};
+
+/// The timers of real bots are not in step. A bot learns of a message that another one has sent a
+/// quarter of a second before, because it gets a snapshot four times a second.
+const PHASES: usize = 4;
 
 /// The parts of all bots beside their cores.
 #[derive(Debug, Default)]
@@ -90,13 +95,25 @@ impl Bots {
         }
     }
 
-    /// Lets each bot read its snapshots, and send its messages. Call it once a second.
+    /// Lets one second pass, in which each bot reads its snapshots and sends its messages.
+    pub fn run_second(&mut self, world: &mut World) {
+        for phase in 0..PHASES {
+            world.run(Duration::from_secs(1) / PHASES as u32);
+            self.work(world, |host| host.0 % PHASES == phase);
+        }
+    }
+
+    /// Lets all bots do that work at once, in a world whose time passes in longer steps.
     pub fn observe(&mut self, world: &mut World) {
+        self.work(world, |_| true);
+    }
+
+    fn work(&mut self, world: &mut World, is_due: impl Fn(HostId) -> bool) {
         if let Some(further) = &mut self.further {
             further.world.run(world.elapsed().saturating_sub(further.world.elapsed()));
         }
         self.running.retain(|host, bot| bot.run == world.run_of(*host));
-        for (host, bot) in &mut self.running {
+        for (host, bot) in self.running.iter_mut().filter(|(host, _)| is_due(**host)) {
             let directory = self.directories.get_mut(host);
             bot.work(world, self.further.as_mut(), &mut self.pagers, directory);
         }

@@ -1,6 +1,6 @@
 //! Plays faults on the line between two zones, and checks the messages that people get.
 //!
-//! All bots have the real core, diagnosis and scheduler, and a receiver with the default options.
+//! All bots have the real core and monitor, and a receiver with the default options.
 
 #![allow(clippy::unwrap_used)]
 
@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use canary_core::{Config, Labels};
 use canary_insight::pulse::FactKind;
-use canary_insight::{AlertFilter, AlertScheduler, Insight, MessageKind, Severity, assess};
+use canary_insight::{MessageKind, Severity};
+use canary_sim::bots::{Bots, Message, Pager};
 use canary_sim::{Effect, HostId, Impairment, Line, Link, World};
 
 use Told::{Critical, Resolved, Warning};
@@ -27,15 +28,9 @@ enum Told {
     Resolved,
 }
 
-struct Bot {
-    insight: Insight,
-    scheduler: AlertScheduler,
-    is_green: bool,
-}
-
 struct Mesh {
     world: World,
-    bots: Vec<Bot>,
+    bots: Bots,
     /// The hosts that reach the receiver while the line works.
     senders: Range<usize>,
     /// Each message with its second after the warm-up, and its summary.
@@ -72,15 +67,14 @@ impl Mesh {
         world.start_pulses(7);
         world.add_uplink(Line::LOCAL, 1);
         world.add_uplink(line, 2);
-        let mut bots = Vec::new();
+        let mut bots = Bots::new(vec![Pager::new(1)]);
         for host in 0..HOSTS {
             let zone = ["a", "b"][host / 3];
             let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();
             let seeds = world.seeds_of(HostId(host));
             let id = world.add_labelled(&format!("{zone}{host}"), labels, &seeds);
             world.set_uplink(id, host / 3);
-            let scheduler = AlertScheduler::new(1, false).with_filter(AlertFilter::default());
-            bots.push(Bot { insight: Insight::new(), scheduler, is_green: false });
+            bots.attach(&world, id);
         }
         let notices = BTreeSet::new();
         Self {
@@ -110,12 +104,21 @@ impl Mesh {
         let impairment =
             |effect| Impairment { packets: (0..=HOSTS).map(row).collect(), effect, share: 1.0 };
         self.world.impair(effect.map(impairment).into_iter().collect());
+        let unrouted =
+            (0..HOSTS).filter(|host| !self.senders.contains(host) || *host >= 3 && effect == CUT);
+        self.bots.pagers[0].unrouted = unrouted.map(HostId).collect();
         for _ in 0..seconds {
-            self.world.run(Duration::from_secs(1));
-            for id in self.world.running().collect::<Vec<_>>() {
-                self.observe(id, self.senders.contains(&id.0) && (id.0 < 3 || effect != CUT));
+            self.bots.run_second(&mut self.world);
+            for message in std::mem::take(&mut self.bots.pagers[0].messages) {
+                self.receive(&message);
             }
-            let green = self.bots.iter().filter(|bot| bot.is_green).count();
+            let mut green = 0;
+            for host in self.world.ids() {
+                let view = &self.bots.observation(host).unwrap().main;
+                green += usize::from(view.assessment.is_green);
+                let notices = view.pulse.facts.iter().filter(|fact| fact.kind == FactKind::Latency);
+                self.notices.extend(notices.map(|fact| fact.text.clone()));
+            }
             self.not_green += u64::from(green < HOSTS);
             self.disagreed += u64::from(green > 0 && green < HOSTS);
         }
@@ -129,33 +132,18 @@ impl Mesh {
         self
     }
 
-    fn observe(&mut self, id: HostId, reaches_receiver: bool) {
-        let snapshot = self.world.snapshot(id).unwrap();
-        let bot = &mut self.bots[id.0];
-        let assessment = assess(&mut bot.insight, &snapshot);
-        bot.is_green = assessment.is_green;
-        for fact in bot.insight.pulse().facts.iter().filter(|fact| fact.kind == FactKind::Latency) {
-            self.notices.insert(fact.text.clone());
-        }
-        for message in bot.scheduler.due(&snapshot, &assessment) {
-            if !reaches_receiver {
-                bot.scheduler.failed(&message, snapshot.now.time + Duration::from_secs(30));
-                continue;
-            }
-            bot.scheduler.sent(&message, snapshot.now.time);
-            let told = match (message.kind, message.severity) {
-                (MessageKind::Ended, _) => Resolved,
-                (_, Severity::Warning) => Warning,
-                (_, Severity::Critical) => Critical,
-            };
-            // Alertmanager ends only the alert that has the same severity.
-            let before = self.severity.replace(message.severity);
-            assert!(told != Resolved || before == self.severity, "{:?}", self.messages);
-            let second = self.world.elapsed().as_secs().saturating_sub(WARM_UP);
-            self.messages.push((second, told, message.incident.text.summary.clone()));
-        }
-        let sent = bot.scheduler.published(&snapshot);
-        self.world.tell(id, |core, now| core.handle_sent_alerts(sent, now));
+    fn receive(&mut self, message: &Message) {
+        let alert = &message.alert;
+        let told = match (alert.kind, alert.severity) {
+            (MessageKind::Ended, _) => Resolved,
+            (_, Severity::Warning) => Warning,
+            (_, Severity::Critical) => Critical,
+        };
+        // Alertmanager ends only the alert that has the same severity.
+        let before = self.severity.replace(alert.severity);
+        assert!(told != Resolved || before == self.severity, "{:?}", self.messages);
+        let second = message.arrived.as_secs().saturating_sub(WARM_UP);
+        self.messages.push((second, told, alert.incident.text.summary.clone()));
     }
 
     /// Asserts which messages were sent, each within a range of seconds.

@@ -1,6 +1,6 @@
 //! A receiver of alerts, and the requests that are on their way to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::Wall;
@@ -49,6 +49,8 @@ pub struct Pager {
     pub condition: Condition,
     /// In the order of their arrival.
     pub messages: Vec<Message>,
+    /// The hosts whose connections to it fail at once, because they have no route.
+    pub unrouted: BTreeSet<HostId>,
     id: u64,
     losses: BTreeMap<HostId, f64>,
     rng: Rng,
@@ -77,6 +79,7 @@ impl Pager {
         Self {
             condition: Condition::Working,
             messages: Vec::new(),
+            unrouted: BTreeSet::new(),
             id,
             losses: BTreeMap::new(),
             rng: Rng::with_seed(id),
@@ -90,7 +93,9 @@ impl Pager {
 
     /// Whether it would accept a message from a host.
     pub fn accepts(&self, host: HostId) -> bool {
-        matches!(self.condition, Condition::Working | Condition::Slow(_)) && self.loss(host) < 1.0
+        matches!(self.condition, Condition::Working | Condition::Slow(_))
+            && self.loss(host) < 1.0
+            && !self.unrouted.contains(&host)
     }
 
     fn loss(&self, host: HostId) -> f64 {
@@ -110,6 +115,9 @@ impl Pager {
             return Some(Ok(()));
         }
         let no_connection = Err(Undelivered::temporary(DeliveryFailure::NoConnection));
+        if self.unrouted.contains(&call.sender) {
+            return Some(no_connection);
+        }
         let has_handshake = self.rng.f64() < (1.0 - self.loss(call.sender)).powi(2);
         if !has_handshake {
             return (now >= call.began + CONNECT_TIMEOUT).then_some(no_connection);

@@ -63,9 +63,8 @@ impl Alert<'_> {
 pub(super) fn describe(message: &Message, company: &Company) -> String {
     let alert = &message.alert;
     let word = if alert.kind == MessageKind::Ended { "resolved" } else { alert.severity.as_str() };
-    let id = alert.incident.id.to_string();
     let sender = company.name(message.sender.0);
-    format!("{word} {id:.4} from {sender}: {}", alert.headline)
+    format!("{word} {} from {sender}: {}", alert.incident.id, alert.headline)
 }
 
 /// The alerts of a receiver, in the order of their openings.

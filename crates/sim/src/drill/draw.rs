@@ -246,7 +246,9 @@ impl Author<'_> {
         let slow = Condition::Slow(self.rng.u64(2..=12));
         let condition = pick(&mut self.rng, &[Condition::Down, Condition::Failing, slow]);
         let begin = self.rng.usize(..steps.len());
-        let end = self.rng.usize(begin + 1..=steps.len());
+        let waits = (begin..steps.len()).filter(|index| matches!(steps[*index], Wait(_)));
+        let ends: Vec<_> = waits.map(|index| index + 1).chain([steps.len()]).collect();
+        let end = pick(&mut self.rng, &ends);
         if end == steps.len() {
             steps.push(Wait(self.rng.usize(20..=80)));
             steps.push(Step::Receiver(number, Condition::Working));

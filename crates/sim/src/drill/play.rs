@@ -171,8 +171,7 @@ impl<'a> Player<'a> {
             let moment = self.moment.take().unwrap_or_else(|| Arc::new(self.truth()));
             self.record.moments.push(Arc::clone(&moment));
             self.moment = Some(moment);
-            self.world.run(Duration::from_secs(1));
-            self.bots.observe(&mut self.world);
+            self.bots.run_second(&mut self.world);
         }
     }
 

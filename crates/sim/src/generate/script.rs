@@ -58,6 +58,12 @@ impl<'a> Script<'a> {
 
     /// Lets one second pass. The bots of the `observers` keep running.
     pub(super) fn advance(&mut self, observers: &[usize], rng: &mut Rng) {
+        self.change(observers, rng);
+        self.world.run(Duration::from_secs(1));
+    }
+
+    /// Makes the changes with which the next second begins.
+    pub(super) fn change(&mut self, observers: &[usize], rng: &mut Rng) {
         let at = self.at();
         if self.world.elapsed() >= self.warm_up {
             apply(self.case, &self.impairments, at, &mut self.world);
@@ -67,7 +73,6 @@ impl<'a> Script<'a> {
                 change_members(self.case, observers, &mut self.world, rng);
             }
         }
-        self.world.run(Duration::from_secs(1));
     }
 
     fn restart(&mut self, observers: &[usize], rng: &mut Rng) {

@@ -100,7 +100,7 @@ impl Played {
             for host in script.world.running().filter(|host| !bystanders.contains(host)) {
                 bots.attach(&script.world, host);
             }
-            bots.observe(&mut script.world);
+            bots.run_second(&mut script.world);
             let mut has_open_incident = false;
             for host in script.world.running() {
                 let Some(assessment) = bots.assessment(host) else { continue };
@@ -113,7 +113,7 @@ impl Played {
                 let messages = bots.pagers.swap_remove(0).messages;
                 return Self { messages, replaced, warm_up: watched - script.at(), watched };
             }
-            script.advance(&[], &mut rng);
+            script.change(&[], &mut rng);
         }
     }
 
