@@ -129,7 +129,7 @@ impl Scores {
         self.pages += outcome.pages;
     }
 
-    /// Whether no invariant is violated, and nearly all faults are told exactly right.
+    /// Whether no invariant is violated, and nearly all faults get exactly the right messages.
     pub fn are_good(&self) -> bool {
         self.violations.keys().all(|kind| kind.invariant().is_none())
             && (self.faults_right.of == 0 || self.faults_right.percent() >= 95.0)

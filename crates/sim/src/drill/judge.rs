@@ -287,10 +287,10 @@ impl Judge<'_> {
                 continue;
             }
             self.judgement.pages.entry(number).or_default();
-            let is_told = self
+            let is_covered = self
                 .covering(&paths)
                 .any(|alert| at < alert.closed() && (alert.opened() <= at || lasted < TOLD_WITHIN));
-            if !is_told {
+            if !is_covered {
                 return self.report_untold(number, at);
             }
         }
