@@ -78,7 +78,7 @@ const BANS: &[(&str, &str, &str, &str)] = &[
     (
         "crates/insight/src",
         ".text.",
-        "/wording,/released,insight/src/alerts/scheduler.rs,insight/src/alerts/stored.rs,insight/src/alerts/message.rs",
+        "/wording,/released",
         "decisions read the fields of an incident, and not its sentences",
     ),
     ("crates/api/src", "canary_node::", "", "node and api meet in bot"),

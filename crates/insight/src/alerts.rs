@@ -1,28 +1,53 @@
 //! Step 6: decides which messages this bot sends to each receiver, and when.
+//!
+//! An *alert* is about harm: pairs or checks that suffer. It keeps its id while its incidents come
+//! and go. The *ledger* records which alerts a receiver has got, and all bots share it. A bot sends
+//! the difference between the alerts that should be open and the ledger, when it is its *turn*.
+//!
+//! | file | has |
+//! |---|---|
+//! | `scheduler` | the steps of one round. Read it first |
+//! | `scope`, `matching` | the harm of an alert, and the incidents that belong to it |
+//! | `alert`, `ledger`, `peers`, `share` | the record, and its way through the rows |
+//! | `drafts`, `watch` | when an alert opens, and when it is raised and ended |
+//! | `turn`, `sender`, `deliveries` | which bot sends, and its attempts |
+//! | `outbox` | all of this for one receiver, with its file |
 
 mod alert;
 pub(crate) mod deliveries;
+mod drafts;
 mod filter;
+mod ledger;
+mod matching;
 mod message;
 mod outbox;
+mod peers;
+mod round;
 mod scheduler;
+mod scope;
 mod sender;
-mod senders;
 mod share;
-mod stored;
 #[cfg(test)]
 mod tests;
+mod turn;
+mod watch;
 
-use std::sync::Arc;
+use std::cmp::Reverse;
 
-use canary_core::{Now, SentAlerts, Snapshot, Time};
+use canary_core::limits::{ENTRY_BYTES_MAX, SENT_ALERTS_MAX};
+use canary_core::{InnerTopic, Now, SentAlert, SentAlerts, Snapshot, Time};
 
+use self::alert::Alert;
 use self::deliveries::DeliveryEntry;
 pub use self::filter::AlertFilter;
+use self::ledger::revision;
 pub use self::message::{AlertLabels, DueAlert, MessageKind};
 use self::outbox::Outbox;
 pub use self::outbox::Receiver;
-pub use self::scheduler::{AlertScheduler, OpenAlerts};
+use self::peers::{Sign, put_alert};
+use self::round::advanced;
+pub use self::scheduler::AlertScheduler;
+pub(crate) use self::sender::Outcome;
 pub use self::sender::{Answer, Request, Undelivered};
 pub use self::share::RECEIVERS_MAX;
 use self::share::Share;
@@ -57,6 +82,7 @@ pub struct ReleasedAlerts {
 #[derive(Debug)]
 pub(crate) struct Alerts {
     outboxes: Vec<Outbox>,
+    published: Latest<Option<Vec<(Sign, Alert)>>>,
     sent_alerts: Option<SentAlerts>,
     deliveries: Latest<DeliveryEntry>,
 }
@@ -68,7 +94,12 @@ impl Alerts {
         for (position, receiver) in receivers.iter().take(RECEIVERS_MAX).enumerate() {
             outboxes.push(Outbox::new(*receiver, Share::new(position, &ids)));
         }
-        Self { outboxes, sent_alerts: None, deliveries: Latest::default() }
+        Self {
+            outboxes,
+            published: Latest::default(),
+            sent_alerts: None,
+            deliveries: Latest::default(),
+        }
     }
 
     pub(crate) fn files(&self) -> impl Iterator<Item = String> {
@@ -92,7 +123,7 @@ impl Alerts {
         &mut self,
         receiver: usize,
         snapshot: &Snapshot,
-        assessment: &Arc<Assessment>,
+        assessment: &Assessment,
     ) -> Option<Request> {
         self.outboxes.get_mut(receiver)?.next_request(snapshot, assessment)
     }
@@ -121,29 +152,65 @@ impl Alerts {
     }
 
     /// Adds the entries and the files that have changed.
-    pub(crate) fn write(&mut self, now: Now, outputs: &mut Vec<Output>) {
-        if self.outboxes.is_empty() {
-            return;
-        }
-        let mut list = SentAlerts::default();
-        let mut deliveries = DeliveryEntry::default();
-        for outbox in &mut self.outboxes {
-            outputs.extend(outbox.file(now));
-            outbox.share.update(&mut list, outbox.published.clone());
-            let open = outbox.published.alerts.iter().filter(|_| self.sent_alerts.is_some());
-            deliveries
-                .incidents
-                .extend(open.filter_map(|one| outbox.stored.whole_id(one.incident)));
-            deliveries.failure = deliveries.failure.or(outbox.sender.failure);
-            deliveries.waiting |=
-                u16::from(outbox.sender.is_waiting(now.time)) << outbox.share.number();
-        }
+    pub(crate) fn write(&mut self, now: Time, outputs: &mut Vec<Output>) {
+        let Some(first) = self.outboxes.first() else { return };
+        let group = first.scheduler.share.group;
+        outputs.extend(self.outboxes.iter_mut().filter_map(Outbox::file));
+        // The ledger comes first: a row that has only the list looks like that of a released bot.
+        outputs.extend(self.ledger_entry(now));
+        let list = sent_alerts(group, self.outboxes.iter().flat_map(|of| of.scheduler.lines()));
         if !self.sent_alerts.as_ref().is_some_and(|before| before.says_the_same(&list)) {
             self.sent_alerts = Some(list.clone());
             outputs.push(Output::SentAlerts(list));
         }
-        if self.deliveries.replace(deliveries) {
+        if self.deliveries.replace(self.delivery_entry(now)) {
             outputs.extend(Output::entry(self.deliveries.value().pack(), true));
         }
     }
+
+    /// The alerts that this bot publishes, if they have changed. Open ones get the room first.
+    fn ledger_entry(&mut self, now: Time) -> Option<Output> {
+        let mut all = Vec::new();
+        for Outbox { scheduler, .. } in &self.outboxes {
+            all.extend(scheduler.ledger.published().into_iter().map(|entry| (scheduler, entry)));
+        }
+        all.sort_by_key(|(_, entry)| !entry.alert.is_open);
+        all.truncate(SENT_ALERTS_MAX);
+        let revisions = all.iter().map(|(_, entry)| (entry.sign, revision(&entry.alert)));
+        if !self.published.replace(Some(revisions.collect())) {
+            return None;
+        }
+        // An empty alert, so that the entry is never empty.
+        let mut packed = vec![0];
+        for (scheduler, entry) in all {
+            let length = packed.len();
+            let now = advanced(scheduler.now, now);
+            put_alert(&mut packed, scheduler.share.position, entry.sign, &entry.alert, now);
+            if packed.len() > ENTRY_BYTES_MAX {
+                packed.truncate(length);
+            }
+        }
+        Output::entry(InnerTopic::Alerts.entry(packed), true)
+    }
+
+    fn delivery_entry(&self, now: Time) -> DeliveryEntry {
+        let mut entry = DeliveryEntry::default();
+        for Outbox { sender, scheduler, .. } in &self.outboxes {
+            entry.failure = entry.failure.or(sender.failure);
+            entry.waiting |= u16::from(sender.is_waiting(now)) << scheduler.share.position;
+            let alerts = scheduler.ledger.published().into_iter().map(|one| &one.alert);
+            let open = alerts.filter(|alert| alert.is_open && self.outboxes.len() > 1);
+            entry.incidents.extend(open.map(|alert| alert.id));
+        }
+        entry
+    }
+}
+
+/// The list that released bots read. If it has no room for all, open alerts and the latest count.
+pub(crate) fn sent_alerts(receiver: u64, lines: impl Iterator<Item = SentAlert>) -> SentAlerts {
+    let mut alerts: Vec<_> = lines.collect();
+    alerts.sort_by_key(|alert| Reverse((alert.is_open, alert.at)));
+    alerts.truncate(SENT_ALERTS_MAX);
+    alerts.sort_unstable_by_key(|alert| alert.incident);
+    SentAlerts { receiver, alerts }
 }

@@ -62,7 +62,7 @@ mod wording;
 
 pub use alerts::{
     AlertCounts, AlertFilter, AlertLabels, AlertScheduler, Answer, DueAlert, MessageKind,
-    OpenAlerts, RECEIVERS_MAX, Receiver, ReleasedAlerts, Request, Undelivered,
+    RECEIVERS_MAX, Receiver, ReleasedAlerts, Request, Undelivered,
 };
 pub use conclude::{setup, silences};
 pub use find::{cluster, pulse, reach, restarts, roll};

@@ -157,7 +157,7 @@ impl Monitor {
     pub fn take_outputs(&mut self, now: Now) -> Vec<Output> {
         // A row that lists sent alerts and has no entry of silences looks like an older release.
         if self.latest.is_some() {
-            self.alerts.write(now, &mut self.outputs);
+            self.alerts.write(now.time, &mut self.outputs);
         }
         std::mem::take(&mut self.outputs)
     }

@@ -3,6 +3,7 @@
 //! No decision depends on this folder, so any sentence can be reworded. [`describe`] is the start:
 //! the statement of a finding gives its sentence, and each remark adds to it.
 
+pub(crate) mod alerts;
 mod cluster;
 mod doubt;
 mod headline;
@@ -31,7 +32,6 @@ pub(crate) use self::pairs::latency_notice;
 use self::phrase::count;
 use self::sentence::Draft;
 pub use self::trace::route_text;
-use crate::model::harm::Activity;
 use crate::types::facts::{Remark, Statement};
 use crate::types::finding::Finding;
 use crate::types::incident::IncidentText;
@@ -88,28 +88,6 @@ fn add_remark(remark: &Remark, draft: &mut Draft) {
 pub(crate) fn add_seems_over(text: &mut IncidentText) {
     text.summary.push_str(" It seems to be over.");
     text.advice.insert_str(0, ADVICE_SEEMS_OVER);
-}
-
-/// Says that an incident is one of several short outages.
-pub(crate) fn add_series(text: &mut IncidentText, series: Activity) {
-    text.summary += &format!(
-        " It flaps: {} outages in {} took {} s in total.",
-        series.episodes,
-        count(series.span.as_secs().div_ceil(60) as usize, "minute"),
-        series.active.as_secs()
-    );
-}
-
-/// Says why people learn of an incident that is over.
-pub(crate) fn add_late(text: &mut IncidentText) {
-    text.summary.push_str(" It is over; the receiver was not reachable while it lasted.");
-}
-
-/// Says why an alert ends without a repair.
-pub(crate) fn orphan() -> IncidentText {
-    let summary =
-        "No bot reports it since the restart: it is over, or its check or rule was removed.";
-    IncidentText { summary: summary.to_owned(), ..IncidentText::default() }
 }
 
 /// Says that an incident is closed although its pairs still fail.

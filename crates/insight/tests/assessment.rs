@@ -61,7 +61,7 @@ fn messages_without_sentences(receiver_from: u64) -> Vec<MessageKind> {
     const REPAIRED: u64 = 40;
     let mut lab = Lab::new(12, 3);
     let mut insight = Insight::new();
-    let mut scheduler = AlertScheduler::new(1, false);
+    let mut scheduler = AlertScheduler::new(1, AlertFilter::AT_ONCE, false);
     watch(&mut lab, &mut insight, 20);
     cut_zones(&mut lab);
     let mut sent = Vec::new();
@@ -100,7 +100,7 @@ type Sent = (u64, MessageKind);
 fn filtered(filter: AlertFilter, is_cut: impl Fn(u64) -> bool) -> Vec<Sent> {
     let mut lab = Lab::new(12, 3);
     let mut insight = Insight::new();
-    let mut scheduler = AlertScheduler::new(1, false).with_filter(filter);
+    let mut scheduler = AlertScheduler::new(1, filter, false);
     watch(&mut lab, &mut insight, 20);
     let mut sent = Vec::new();
     for second in 0..700 {
@@ -146,7 +146,7 @@ fn a_receiver_of_critical_incidents_gets_a_warning_that_becomes_critical_and_its
     let filter = AlertFilter { severity_min: Severity::Critical, ..AlertFilter::AT_ONCE };
     let mut lab = Lab::new(12, 3);
     let mut insight = Insight::new();
-    let mut scheduler = AlertScheduler::new(1, false).with_filter(filter);
+    let mut scheduler = AlertScheduler::new(1, filter, false);
     watch(&mut lab, &mut insight, 20);
     cut_zones(&mut lab);
     let mut sent = Vec::new();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::limits::SENT_ALERTS_MAX;
-use canary_core::{Reader, Row, RowEntry, Snapshot, Time, Topic, put_varint};
+use canary_core::{Reader, Row, RowEntry, Time, Topic, put_varint};
 
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::incident::Id;
@@ -17,7 +17,7 @@ const WAITING_MAX: Duration = Duration::from_secs(150);
 pub(crate) struct DeliveryEntry {
     /// Why the latest delivery to a receiver failed.
     pub(crate) failure: Option<DeliveryFailure>,
-    /// One bit for each receiver that has a message of this bot, and is slow to answer.
+    /// One bit for each receiver to which this bot is about to send, or that is slow to answer.
     pub(crate) waiting: u16,
     /// The incidents of its open alerts. With several receivers, the list of sent alerts lacks the
     /// last bits of their ids.
@@ -46,25 +46,4 @@ impl DeliveryEntry {
         let incidents = (0..count).map_while(|_| reader.varint().ok()).map(Id).collect();
         Some(Self { failure, waiting: if age < WAITING_MAX { waiting } else { 0 }, incidents })
     }
-}
-
-/// The incidents of the open alerts of other bots, see [`DeliveryEntry::incidents`].
-pub(super) fn alerted_by_others(snapshot: &Snapshot) -> impl Iterator<Item = Id> {
-    let rows = snapshot.present().filter_map(|member| member.row.as_ref());
-    let entries = rows.filter_map(|row| DeliveryEntry::of(row, snapshot.now.time));
-    entries.flat_map(|entry| entry.incidents)
-}
-
-/// The bits of the receivers for whose answer another bot waits. `receivers` identifies all
-/// receivers of this bot together.
-pub(super) fn awaited_by_others(snapshot: &Snapshot, receivers: u64) -> u16 {
-    let mut awaited = 0;
-    for row in snapshot.present().filter_map(|member| member.row.as_ref()) {
-        if let Some(entry) = DeliveryEntry::of(row, snapshot.now.time)
-            && row.sent_alerts().is_some_and(|sent| sent.receiver == receivers)
-        {
-            awaited |= entry.waiting;
-        }
-    }
-    awaited
 }

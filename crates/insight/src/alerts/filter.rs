@@ -9,7 +9,7 @@ use std::time::Duration;
 use canary_core::Wall;
 
 use crate::model::harm::{Activity, Harm, REPEATS_MIN};
-use crate::model::limits::{ALERT_QUIET_MAX, REPAIR_KNOWN_WITHIN};
+use crate::model::limits::{ALERT_QUIET_MAX, ALERT_QUIET_MIN, REPAIR_KNOWN_WITHIN};
 use crate::types::incident::{Course, IncidentState, Severity};
 
 /// The incidents that one receiver wants.
@@ -43,7 +43,7 @@ impl AlertFilter {
     /// Whether it gets an incident that could not be sent while it lasted. That is only a warning,
     /// unless the receiver wants all at once.
     pub(super) fn wants_late_reports(&self) -> bool {
-        self.severity_min == Severity::Warning || self.wait.is_zero()
+        self.severity_min == Severity::Warning || self.is_at_once()
     }
 
     /// Whether the fault, or its latest outage, has lasted for the wait.
@@ -69,22 +69,31 @@ impl AlertFilter {
         let span = short.last()?.end.since(short.first()?.start);
         // Older outages are forgotten, so a long wait would never be over.
         let has_lasted = span >= self.wait.min(ALERT_QUIET_MAX);
-        let is_series = !self.wait.is_zero() && short.len() >= REPEATS_MIN && has_lasted;
+        let is_series = !self.is_at_once() && short.len() >= REPEATS_MIN && has_lasted;
         let active = short.iter().copied().map(length).sum();
         is_series.then_some(Activity { active, span, episodes: short.len() as u32 })
     }
 
-    /// Whether the alert of a closed incident stays open, because its fault may come back. It waits
-    /// for as long as the fault has lasted. The end of one critical fault is news at once.
-    pub(super) fn awaits_return(&self, incident: &IncidentState, now: Wall) -> bool {
-        let Some(closed) = incident.closed.filter(|closed| *closed <= now) else { return false };
-        let lasted = match self.series(incident) {
-            Some(series) => series.span,
-            None if self.wait.is_zero() || incident.course != Course::Impairment => return false,
-            None if incident.severity == Severity::Critical => return false,
-            None => closed.since(incident.since),
+    /// Whether each incident has an alert of its own, which ends with it.
+    pub(super) fn is_at_once(&self) -> bool {
+        self.wait.is_zero()
+    }
+
+    /// How long the pairs of an incident must be healthy before its alert ends. A fault that comes
+    /// in waves may return, so its alert waits for as long as it has lasted.
+    pub(super) fn quiet_time(&self, incident: &IncidentState) -> Duration {
+        let IncidentState { course, outages, last_sign, .. } = incident;
+        if self.is_at_once() || *course == Course::Setup {
+            return Duration::ZERO;
+        }
+        let lasted = if outages.len() >= REPEATS_MIN {
+            last_sign.since(outages[0].start)
+        } else if *course == Course::Impairment && incident.severity == Severity::Warning {
+            last_sign.since(incident.since)
+        } else {
+            Duration::ZERO
         };
-        now.since(closed) < lasted.min(ALERT_QUIET_MAX)
+        lasted.clamp(ALERT_QUIET_MIN, ALERT_QUIET_MAX)
     }
 }
 

@@ -3,9 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use canary_core::{NodeName, Snapshot};
+use canary_core::{NodeName, Snapshot, Wall};
 
+use super::alert::Alert;
+use super::filter::AlertFilter;
+use super::scope::Scope;
 use crate::types::incident::{Culprit, Group, IncidentState, Severity};
+use crate::wording::Tense;
+use crate::wording::alerts::{self as wording, Fault};
 
 /// The kind of a message about an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,21 +41,135 @@ pub struct DueAlert {
     pub severity: Severity,
     /// The severity that the alert has at the receiver, if it was lower.
     pub severity_before: Option<Severity>,
+    /// Whether other bots should have sent it before this one.
+    pub is_takeover: bool,
 }
 
 impl DueAlert {
     /// A message about one incident, without labels.
     pub fn new(incident: Arc<IncidentState>, kind: MessageKind) -> Self {
+        Self::of_members(vec![incident], kind)
+    }
+
+    /// The first message about some incidents. It has the id and the labels of the first.
+    pub(super) fn about(
+        members: Vec<Arc<IncidentState>>,
+        kind: MessageKind,
+        snapshot: &Snapshot,
+    ) -> Self {
         Self {
-            members: vec![Arc::clone(&incident)],
-            headline: incident.headline(),
+            labels: AlertLabels::of(&members[0].culprit, snapshot),
+            ..Self::of_members(members, kind)
+        }
+    }
+
+    /// A further message of an alert. Without `members`, the record of the alert describes it.
+    pub(super) fn of_alert(
+        alert: &Alert,
+        members: Vec<Arc<IncidentState>>,
+        kind: MessageKind,
+    ) -> Self {
+        let mut message = if members.is_empty() {
+            let mut incident = alert.incident();
+            let headline = alert.subject.as_ref().map(|subject| subject.headline.as_str());
+            let headline = wording::describe_unseen(headline, &mut incident);
+            Self { members, headline, ..Self::new(Arc::new(incident), kind) }
+        } else {
+            Self::of_members(members, kind)
+        };
+        let incident = Arc::make_mut(&mut message.incident);
+        incident.id = alert.id;
+        incident.since = alert.since;
+        message.severity = alert.severity.unwrap_or(message.severity);
+        message.labels = alert.subject.as_ref().map(|of| of.labels.clone()).unwrap_or_default();
+        message
+    }
+
+    /// There must be a member.
+    fn of_members(members: Vec<Arc<IncidentState>>, kind: MessageKind) -> Self {
+        let mut incident = IncidentState::clone(&members[0]);
+        if let Some(culprit) = common_culprit(&members) {
+            incident.culprit = culprit;
+        }
+        let fault = Fault { members: &members, culprit: &incident.culprit };
+        let headline =
+            fault.headline(if incident.is_open() { Tense::Present } else { Tense::Past });
+        incident.text = fault.text();
+        Self {
+            headline,
+            members,
             labels: AlertLabels::default(),
             kind,
             severity: incident.severity,
             severity_before: None,
-            incident,
+            is_takeover: false,
+            incident: Arc::new(incident),
         }
     }
+
+    /// The fault of a message that has members.
+    pub(super) fn fault(&self) -> Fault<'_> {
+        Fault { members: &self.members, culprit: &self.incident.culprit }
+    }
+
+    /// Says that the fault was over at this time, apart from a small `rest`.
+    pub(super) fn close(&mut self, at: Wall, rest: &[Arc<IncidentState>]) {
+        if !self.members.is_empty() {
+            self.headline = self.fault().headline(Tense::Past);
+        }
+        let incident = Arc::make_mut(&mut self.incident);
+        incident.closed = Some(at.max(incident.since));
+        if self.kind == MessageKind::Opened {
+            wording::add_late(incident);
+        }
+        wording::add_rest(incident, rest);
+    }
+
+    /// So many bots come before this one.
+    pub(super) fn with_rank(self, rank: usize) -> Self {
+        Self { is_takeover: rank > 0, ..self }
+    }
+
+    /// Says whether the fault flaps, and gives it the severity of the message.
+    pub(super) fn with_series(mut self, filter: AlertFilter) -> Self {
+        let incident = Arc::make_mut(&mut self.incident);
+        incident.severity = self.severity;
+        if let Some(series) = filter.series(incident).filter(|_| !filter.has_lasted(incident)) {
+            wording::add_series(incident, series);
+        }
+        self
+    }
+}
+
+/// The culprit of several incidents. `None` if that of the first one stands for all.
+fn common_culprit(members: &[Arc<IncidentState>]) -> Option<Culprit> {
+    let first = &members[0];
+    let mut nodes = BTreeSet::new();
+    let mut targets = BTreeSet::new();
+    let mut has_more_pairs = false;
+    for member in members {
+        match &member.culprit {
+            Culprit::Target(target) => targets.extend([target.as_str()]),
+            Culprit::Path { source, target, .. } => nodes.extend([source, target]),
+            Culprit::Groups { from, to, .. } => {
+                nodes.extend(if from.nodes.len() <= to.nodes.len() {
+                    &from.nodes
+                } else {
+                    &to.nodes
+                });
+            }
+            culprit => nodes.extend(culprit.nodes()),
+        }
+        has_more_pairs |= !Arc::ptr_eq(member, first)
+            && !member.pairs.sources.is_empty()
+            && !Scope::of(member).is_mostly_within(&Scope::of(first));
+    }
+    if has_more_pairs && !nodes.is_empty() {
+        return Some(Culprit::from_nodes(nodes.into_iter().cloned().collect()));
+    }
+    let are_all_targets = members.iter().all(|member| matches!(member.culprit, Culprit::Target(_)));
+    (are_all_targets && targets.len() > 1)
+        .then(|| Culprit::Target(Vec::from_iter(targets).join(", ")))
 }
 
 /// The place of a fault, by which Alertmanager routes its alert. With other labels, it would be

@@ -1,26 +1,27 @@
 //! The alerts of one receiver: which messages it lacks, their delivery, and their file.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use canary_core::{Now, Reader, SentAlerts, Snapshot, Time, put_varint};
+use canary_core::{Now, Reader, Snapshot, Time, Wall, put_varint};
 
-use super::deliveries::{alerted_by_others, awaited_by_others};
+use super::alert::Alert;
 use super::filter::AlertFilter;
-use super::message::{AlertLabels, DueAlert, MessageKind};
+use super::ledger::revision;
+use super::message::{DueAlert, MessageKind};
+use super::peers::{Sign, put_alert, read_alerts};
 use super::scheduler::AlertScheduler;
 use super::sender::{Answer, Outcome, Request, Sender};
 use super::share::Share;
-use super::stored::Stored;
-use crate::find::cluster::pod_network_id;
 use crate::types::assessment::Assessment;
 use crate::types::facts::setup::DeliveryFailure;
-use crate::types::incident::{Id, IncidentState};
+use crate::types::incident::{Culprit, IncidentState};
 use crate::types::output::{Latest, Output};
 
+/// The first byte of the file.
+const FORMAT: u8 = 1;
 /// The shortest time between two rounds. A driver may ask more often.
 const ROUND_MIN: Duration = Duration::from_millis(500);
 /// How often, and after which pause, an end is sent to an Alertmanager again. A replica that missed
@@ -44,39 +45,23 @@ pub struct Receiver {
 #[derive(Debug)]
 pub(super) struct Outbox {
     receiver: Receiver,
-    pub(super) share: Share,
     pub(super) scheduler: AlertScheduler,
     pub(super) sender: Sender,
-    pub(super) stored: Stored,
-    /// The alerts that this bot publishes.
-    pub(super) published: SentAlerts,
-    /// The labels of each alert when it opened.
-    labels: BTreeMap<Id, AlertLabels>,
     /// Ends to repeat, and when.
     ends: Vec<(Time, DueAlert)>,
     round_at: Option<Time>,
-    has_waiting: bool,
-    dropped: u64,
-    file: Latest<Vec<u8>>,
+    stored: Latest<(Option<DeliveryFailure>, Vec<Alert>)>,
 }
 
 impl Outbox {
     pub(super) fn new(receiver: Receiver, share: Share) -> Self {
-        let mut file = Latest::default();
-        file.replace(vec![0, 0]);
         Self {
             receiver,
-            share,
-            scheduler: share.planner(receiver.forgets).with_filter(receiver.filter),
+            scheduler: AlertScheduler::with_share(share, receiver.filter, receiver.forgets),
             sender: Sender::default(),
-            stored: Stored::default(),
-            published: SentAlerts::default(),
-            labels: BTreeMap::new(),
             ends: Vec::new(),
             round_at: None,
-            has_waiting: false,
-            dropped: 0,
-            file,
+            stored: Latest::default(),
         }
     }
 
@@ -85,29 +70,37 @@ impl Outbox {
         format!("ledger-{:016x}", self.receiver.file_id)
     }
 
-    /// A damaged file has no alerts.
-    pub(super) fn restore(&mut self, text: &str, _: Now) {
-        let bytes = STANDARD.decode(text.trim()).unwrap_or_default();
-        let mut reader = Reader(&bytes);
-        let code = reader.varint().unwrap_or(0).try_into().unwrap_or(0);
-        self.sender.failure = DeliveryFailure::of_code(code);
-        self.resume(Stored::read(&mut reader, self.share).unwrap_or_default());
+    /// A damaged file is ignored.
+    pub(super) fn restore(&mut self, text: &str, now: Now) -> Option<()> {
+        let bytes = STANDARD.decode(text.trim()).ok()?;
+        let mut reader = Reader(bytes.strip_prefix(&[FORMAT])?);
+        let stored_at = Wall::from_unix_millis(reader.varint().ok()?);
+        self.sender.failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);
+        let alerts = read_alerts(reader.0, 0, stored_at).into_iter().map(|(_, alert)| alert);
+        self.scheduler.restore(alerts.collect(), now);
+        self.stored.replace(self.contents());
+        Some(())
     }
 
-    pub(super) fn restore_released(&mut self, incidents: Vec<IncidentState>, _: Now) {
-        self.resume(Stored::new(incidents, self.share));
-    }
-
-    fn resume(&mut self, stored: Stored) {
-        let scheduler = self.share.planner(self.receiver.forgets).with_filter(self.receiver.filter);
-        self.scheduler = scheduler.with_stored(stored.alerts());
-        self.stored = stored;
+    /// These have the lowest version, so each message that another bot knows is newer.
+    pub(super) fn restore_released(&mut self, incidents: Vec<IncidentState>, now: Now) {
+        let mut alerts = Vec::new();
+        for incident in incidents {
+            let mut alert =
+                Alert { version: 0, sent_at: Wall::default(), ..Alert::new(incident.id, now.wall) };
+            if incident.culprit != Culprit::unknown() {
+                alert.describe(&DueAlert::new(Arc::new(incident), MessageKind::Opened));
+                alert.sent_at = alert.since;
+            }
+            alerts.push(alert);
+        }
+        self.scheduler.restore(alerts, now);
     }
 
     pub(super) fn next_request(
         &mut self,
         snapshot: &Snapshot,
-        assessment: &Arc<Assessment>,
+        assessment: &Assessment,
     ) -> Option<Request> {
         let now = snapshot.now.time;
         if self.sender.is_idle() && self.round_at.is_none_or(|at| now.since(at) >= ROUND_MIN) {
@@ -116,61 +109,31 @@ impl Outbox {
         }
         let request = self.sender.next_request(now);
         self.record_outcomes(now);
-        if let Some(alerts) = self.scheduler.open_alerts(snapshot) {
-            self.stored.update(alerts, &assessment.open, self.share);
-        }
-        self.published = self.scheduler.published(snapshot);
         request
     }
 
-    fn begin_round(&mut self, snapshot: &Snapshot, assessment: &Arc<Assessment>) {
+    fn begin_round(&mut self, snapshot: &Snapshot, assessment: &Assessment) {
         let now = snapshot.now.time;
-        let mut before = std::mem::take(&mut self.labels);
-        for incident in assessment.incidents().filter(|one| one.id != pod_network_id()) {
-            let known = before.remove(&incident.id);
-            let labels = known.unwrap_or_else(|| AlertLabels::of(&incident.culprit, snapshot));
-            self.labels.entry(incident.id).or_insert(labels);
+        let Self { scheduler, sender, ends, .. } = self;
+        let had_waiting = scheduler.waiting() > 0;
+        let dropped = scheduler.dropped();
+        let mut messages = scheduler.due(snapshot, assessment);
+        // If the receiver itself was down, another bot has shown that it is back.
+        if had_waiting && scheduler.waiting() == 0 && dropped == scheduler.dropped() {
+            sender.failure.take_if(|failure| failure.is_outage());
         }
-        self.stored.learn_ids(alerted_by_others(snapshot));
-        let planned = self.scheduler.due(snapshot, &self.share.report(assessment));
-        let mut messages: Vec<_> =
-            planned.into_iter().filter_map(|one| self.complete(one, assessment)).collect();
-        self.ends.retain(|(_, end)| assessment.open.iter().all(|open| open.id != end.incident.id));
-        messages.extend(self.ends.extract_if(.., |(at, _)| *at <= now).map(|(_, end)| end));
-        self.sender.begin(messages, snapshot);
-        let is_awaited =
-            awaited_by_others(snapshot, self.share.group) >> self.share.number() & 1 == 1;
-        if is_awaited && !self.receiver.forgets {
-            self.sender.postpone(now + ROUND_MIN);
-        }
-        self.forget_outage();
-    }
-
-    /// Gives a message its whole id and its labels. `None` if it is for another receiver.
-    fn complete(&self, planned: DueAlert, assessment: &Assessment) -> Option<DueAlert> {
-        let mut incident = IncidentState::clone(&planned.incident);
-        match assessment.incidents().find(|known| self.share.id(known.id) == incident.id) {
-            Some(found) => incident.id = found.id,
-            None if self.share.id(incident.id) == incident.id => {
-                self.stored.describe(&mut incident);
-            }
-            None => return None,
-        }
-        Some(DueAlert {
-            labels: self.labels.get(&incident.id).cloned().unwrap_or_default(),
-            severity: planned.severity,
-            severity_before: planned.severity_before,
-            ..DueAlert::new(Arc::new(incident), planned.kind)
-        })
-    }
-
-    /// If the receiver itself was down and no message waits any more, another bot has shown that it
-    /// is back.
-    fn forget_outage(&mut self) {
-        let had_waiting = std::mem::replace(&mut self.has_waiting, self.scheduler.waiting() > 0);
-        let dropped_before = std::mem::replace(&mut self.dropped, self.scheduler.dropped());
-        if had_waiting && !self.has_waiting && dropped_before == self.dropped {
-            self.sender.failure.take_if(|failure| failure.is_outage());
+        ends.retain(|(_, end)| {
+            let id = end.incident.id;
+            scheduler.ledger.alert(id).is_some_and(|alert| !alert.is_open)
+                && messages.iter().all(|message| message.incident.id != id)
+        });
+        messages.extend(ends.extract_if(.., |(at, _)| *at <= now).map(|(_, end)| end));
+        sender.seed = snapshot.me.instance.0;
+        sender.follow_cut(assessment.sight, scheduler.attempts, now);
+        if self.receiver.forgets {
+            sender.begin(messages);
+        } else {
+            sender.begin_alone(messages, scheduler.attempts, now);
         }
     }
 
@@ -181,34 +144,35 @@ impl Outbox {
 
     fn record_outcomes(&mut self, now: Time) {
         for (message, outcome) in self.sender.take_outcomes() {
-            let mut planned = message.clone();
-            Arc::make_mut(&mut planned.incident).id = self.share.id(message.incident.id);
-            match outcome {
-                Outcome::Accepted => self.scheduler.sent(&planned, now),
-                Outcome::Refused => self.scheduler.refused(&planned, now),
-                // The turns of the bots begin after the pause, which may end for all at once.
-                Outcome::PausedUntil(at) => self.scheduler.failed(&planned, at),
-            }
-            let is_end = outcome == Outcome::Accepted && message.kind == MessageKind::Ended;
-            if is_end && self.receiver.forgets && !message.members.is_empty() {
-                // A repetition has no members, so it is not repeated itself.
-                let end = DueAlert { members: Vec::new(), ..message };
+            let was_open =
+                self.scheduler.ledger.alert(message.incident.id).is_some_and(|of| of.is_open);
+            self.scheduler.record(&message, outcome, now);
+            let has_ended =
+                was_open && outcome == Outcome::Accepted && message.kind == MessageKind::Ended;
+            if has_ended && self.receiver.forgets {
                 let times = (1..=END_REPEATS).map(|times| now + END_REPEATED_AFTER * times);
-                self.ends.extend(times.map(|at| (at, end.clone())));
+                self.ends.extend(times.map(|at| (at, message.clone())));
             }
         }
     }
 
-    /// The file, if its contents have changed.
-    pub(super) fn file(&mut self, _: Now) -> Option<Output> {
+    fn contents(&self) -> (Option<DeliveryFailure>, Vec<Alert>) {
         let lasting = self.sender.failure.filter(|failure| !failure.is_outage());
-        let mut bytes = Vec::new();
-        put_varint(&mut bytes, lasting.map_or(0, DeliveryFailure::code).into());
-        self.stored.pack(&mut bytes);
-        let has_changed = self.file.replace(bytes);
-        has_changed.then(|| Output::File {
-            name: self.file_name(),
-            text: STANDARD.encode(self.file.value()),
-        })
+        (lasting, self.scheduler.ledger.alerts().map(revision).collect())
+    }
+
+    /// The file, if its contents have changed.
+    pub(super) fn file(&mut self) -> Option<Output> {
+        if self.round_at.is_none() || !self.stored.replace(self.contents()) {
+            return None;
+        }
+        let now = self.scheduler.now;
+        let mut bytes = vec![FORMAT];
+        put_varint(&mut bytes, now.wall.unix_millis());
+        put_varint(&mut bytes, self.stored.value().0.map_or(0, DeliveryFailure::code).into());
+        for alert in self.scheduler.ledger.alerts() {
+            put_alert(&mut bytes, 0, Sign::Unknown, alert, now);
+        }
+        Some(Output::File { name: self.file_name(), text: STANDARD.encode(bytes) })
     }
 }

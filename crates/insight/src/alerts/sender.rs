@@ -6,13 +6,17 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use canary_core::{Snapshot, Status, Time, stable_hash};
+use canary_core::{Time, stable_hash};
 
 use super::message::DueAlert;
+use super::peers::PeerAttempts;
+use crate::types::facts::coverage::Sight;
 use crate::types::facts::setup::DeliveryFailure;
 
 /// If an answer takes longer, the other bots learn that this one waits for it.
 const ANSWER_LATE: Duration = Duration::from_secs(4);
+/// An announcement has reached the other bots within this time, and their messages this one.
+const ANNOUNCED_FOR: Duration = Duration::from_secs(3);
 /// The first pause after a failure. It doubles up to the longest one.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
@@ -58,7 +62,7 @@ impl Undelivered {
 
 /// What became of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     Accepted,
     /// The receiver works, and does not accept this message.
     Refused,
@@ -66,15 +70,17 @@ pub(super) enum Outcome {
     PausedUntil(Time),
 }
 
-/// Whether this bot is on the smaller side of a cut.
+/// Where this bot and the receiver are in a cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Side {
+    /// This bot hears all nodes.
     #[default]
-    Majority,
-    /// It is not known yet whether the receiver is on this side.
-    Minority,
-    MinorityWithReceiver,
-    /// This bot reaches neither the receiver nor most nodes.
+    Whole,
+    /// It hears most, and has no reason to doubt that it reaches the receiver.
+    Larger,
+    Untested,
+    WithReceiver,
+    /// It reaches neither the receiver nor all nodes.
     CutOff,
 }
 
@@ -103,8 +109,10 @@ pub(super) struct Sender {
     failures: u32,
     paused_until: Time,
     prepare_at: Time,
+    /// Since when the other bots are told that this one is about to send.
+    announced_at: Option<Time>,
     /// Makes the pauses of the bots differ.
-    seed: u64,
+    pub(super) seed: u64,
 }
 
 impl Sender {
@@ -114,20 +122,45 @@ impl Sender {
     }
 
     /// Begins a round with the messages that are due.
-    pub(super) fn begin(&mut self, messages: Vec<DueAlert>, snapshot: &Snapshot) {
+    pub(super) fn begin(&mut self, messages: Vec<DueAlert>) {
         self.queue = messages.into();
-        self.seed = snapshot.me.instance.0;
-        let dead = snapshot.nodes().filter(|node| node.status == Status::Dead).count();
-        if dead <= snapshot.present().count() {
-            self.rejoin(Side::Majority, snapshot.now.time);
-        } else if self.side == Side::Majority {
-            // An attempt to send would not show a cut that ends while the bot connects.
-            self.side = Side::Minority;
+    }
+
+    /// The same for a receiver that would show each copy of a message. Messages become due at
+    /// different times for the bots, so two turns may begin at once. A bot that is not the first
+    /// therefore announces its message, and the others wait.
+    pub(super) fn begin_alone(&mut self, messages: Vec<DueAlert>, others: PeerAttempts, now: Time) {
+        self.begin(messages);
+        let announced_at = self.announced_at.take();
+        if others.is_sending_before_me || others.is_sending && announced_at.is_none() {
+            return self.queue.clear();
+        }
+        let may_send = self.side != Side::CutOff && now >= self.paused_until;
+        if may_send && self.queue.iter().any(|message| message.is_takeover) {
+            let at = announced_at.unwrap_or(now);
+            self.announced_at = Some(at);
+            if now.since(at) < ANNOUNCED_FOR {
+                self.queue.clear();
+            }
+        }
+    }
+
+    /// Tests the connection if a cut may lie between this bot and the receiver. An attempt to send
+    /// would not show one that ends while the bot connects.
+    pub(super) fn follow_cut(&mut self, sight: Sight, others: PeerAttempts, now: Time) {
+        let cannot_connect =
+            others.cannot_connect || self.failure == Some(DeliveryFailure::NoConnection);
+        if sight.visible == sight.nodes {
+            self.rejoin(Side::Whole, now);
+        } else if sight.visible * 2 > sight.nodes && !cannot_connect {
+            self.rejoin(Side::Larger, now);
+        } else if matches!(self.side, Side::Whole | Side::Larger) {
+            self.side = Side::Untested;
         }
     }
 
     /// Puts off the messages of this round.
-    pub(super) fn postpone(&mut self, until: Time) {
+    fn postpone(&mut self, until: Time) {
         let outcome = Outcome::PausedUntil(until);
         self.outcomes.extend(self.queue.drain(..).map(|message| (message, outcome)));
     }
@@ -162,7 +195,7 @@ impl Sender {
     fn needs_connection_test(&self) -> bool {
         let had_no_connection = self.failure == Some(DeliveryFailure::NoConnection);
         let may_fail = self.side == Side::CutOff || had_no_connection && !self.has_connected;
-        self.side == Side::Minority || self.is_test_due || may_fail && !self.queue.is_empty()
+        self.side == Side::Untested || self.is_test_due || may_fail && !self.queue.is_empty()
     }
 
     /// Takes the result of the request that runs.
@@ -199,8 +232,8 @@ impl Sender {
                 self.has_connected = true;
                 self.failure
                     .take_if(|failure| was_test && *failure == DeliveryFailure::NoConnection);
-                if self.side != Side::Majority {
-                    self.rejoin(Side::MinorityWithReceiver, now);
+                if self.side != Side::Whole {
+                    self.rejoin(Side::WithReceiver, now);
                 }
             }
             Err(problem) if !self.queue.is_empty() => {
@@ -240,7 +273,7 @@ impl Sender {
 
     fn lose_connection(&mut self) {
         self.has_connected = false;
-        if self.side != Side::Majority {
+        if self.side != Side::Whole {
             self.side = Side::CutOff;
         }
     }
@@ -254,11 +287,13 @@ impl Sender {
     /// Whether the other bots should wait for the answer to a message, and not send it, too. A bot
     /// that never gets an answer must not hold them up.
     pub(super) fn is_waiting(&self, now: Time) -> bool {
-        let Some(Running { request: Request::Send(_), since }) = &self.running else {
-            return false;
+        let since = match &self.running {
+            Some(Running { request: Request::Send(_), since }) => since,
+            Some(Running { request: Request::Connect, .. }) => return false,
+            _ => return self.announced_at.is_some() && now >= self.paused_until,
         };
         match self.failure {
-            None => now.since(*since) >= ANSWER_LATE,
+            None => self.announced_at.is_some() || now.since(*since) >= ANSWER_LATE,
             Some(DeliveryFailure::NoAnswer) => false,
             // The other bots are about to try again, too.
             Some(_) => now > *since,

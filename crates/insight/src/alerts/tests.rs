@@ -11,11 +11,12 @@ use canary_core::{
 use canary_core::{Failure, SentAlerts, Snapshot, Time};
 use std::sync::Arc;
 
-use super::senders::Senders;
-use super::{AlertScheduler, MessageKind, OpenAlerts};
+use super::alert::Alert;
+use super::peers::Peers;
+use super::{MessageKind, Share};
 use crate::conclude::silences::Silences;
 use crate::find::cluster::pod_network_id;
-use crate::model::limits::{ALERT_REMEMBERED, ALERT_TURN};
+use crate::model::limits::ALERT_TURN;
 use crate::released::{AlertMessage, AlertPlanner, Incident, Planned, Report};
 use crate::types::incident::Id;
 use crate::types::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
@@ -239,15 +240,17 @@ impl Play {
     }
 
     /// Restarts a bot with the alerts of its file. It knows no incident and no silence.
-    fn restart(&mut self, bot: usize, stored: OpenAlerts) {
+    fn restart(&mut self, bot: usize, stored: Vec<Alert>) {
+        let now = self.now_of(bot);
         let bot = &mut self.bots[bot];
-        bot.sender.0 = AlertScheduler::new(1, false).with_stored(stored);
+        bot.sender = AlertPlanner::new(1, false);
+        bot.sender.scheduler.restore(stored, now);
         (bot.row, bot.sees, bot.has_seen, bot.silences) = Default::default();
         bot.restarted_at = self.seconds;
     }
 
-    fn open_alerts(&self, bot: usize) -> OpenAlerts {
-        self.bots[bot].sender.0.open_alerts(&self.snapshot(bot)).unwrap()
+    fn file(&self, bot: usize) -> Vec<Alert> {
+        self.bots[bot].sender.scheduler.ledger.alerts().cloned().collect()
     }
 
     /// Lets all living bots see the incident, or see that it is over.
@@ -258,7 +261,10 @@ impl Play {
     /// The bots in the order in which they send the alert.
     fn order(&self) -> Vec<usize> {
         let mut order: Vec<_> = (0..self.bots.len()).collect();
-        order.sort_by_key(|bot| Senders::read(&self.snapshot(*bot), 1).rank(FAULT));
+        let share = Share::new(0, &[1]);
+        order.sort_by_key(|bot| {
+            Peers::read(&self.snapshot(*bot), &[], share, self.now()).rank(FAULT, &[])
+        });
         order
     }
 
@@ -642,9 +648,9 @@ fn an_alert_is_sent_once_and_gets_its_end_whichever_bots_restart() {
         let mut play = Play::new(5, false);
         play.show(true);
         play.pass(400);
-        let files: Vec<_> = (0..5).map(|bot| play.open_alerts(bot)).collect();
+        let files: Vec<_> = (0..5).map(|bot| play.file(bot)).collect();
         for (bot, file) in files.into_iter().enumerate() {
-            play.restart(bot, if has_files { file } else { OpenAlerts::default() });
+            play.restart(bot, if has_files { file } else { Vec::new() });
             play.pass(pause);
         }
         play.pass(40);
@@ -665,7 +671,7 @@ fn an_alert_of_bots_that_were_cut_off_gets_its_end_after_their_restart() {
         // No row leaves them, so the others know nothing of the alert.
         play.bots[cut_off..].iter_mut().for_each(|bot| bot.side = None);
         play.pass(60);
-        let files: Vec<_> = (0..cut_off).map(|bot| play.open_alerts(bot)).collect();
+        let files: Vec<_> = (0..cut_off).map(|bot| play.file(bot)).collect();
         files.into_iter().enumerate().for_each(|(bot, file)| play.restart(bot, file));
         play.bots.iter_mut().for_each(|bot| bot.side = Some(0));
         play.pass(600);
@@ -678,13 +684,13 @@ fn an_outdated_file_does_not_hide_a_fault_that_begins_after_the_restart() {
     let mut play = Play::new(1, false);
     play.show(true);
     play.pass(60);
-    play.restart(0, play.open_alerts(0));
+    play.restart(0, play.file(0));
     play.pass(30);
     let since = play.now().wall;
     let new =
         [Arc::new(Incident { since, ..Incident::clone(&incident(true, Severity::Critical)) })];
-    let messages = play.next(&new, &[]);
-    assert_eq!(Vec::from_iter(messages.iter().map(|message| message.kind)), [Opened]);
+    let messages = [play.next(&new, &[]), play.next(&new, &[])].concat();
+    assert_eq!(Vec::from_iter(messages.iter().map(|message| message.kind)), [Ended, Opened]);
 }
 
 #[test]
@@ -692,11 +698,11 @@ fn a_bot_that_was_off_while_an_alert_ended_does_not_end_it_again() {
     let mut play = Play::new(3, false);
     play.show(true);
     play.pass(60);
-    let file = play.open_alerts(0);
+    let file = play.file(0);
     play.bots[0].side = None;
     play.show(false);
     play.pass(60);
-    play.seconds += 2 * ALERT_REMEMBERED.as_secs();
+    play.seconds += 24 * 3600;
     play.pass(2);
     play.restart(0, file);
     play.bots[0].side = Some(0);

@@ -64,6 +64,9 @@ impl Reach {
         }
         let problems = problems::find(&state.rules, matrix, snapshot);
         state.problems = problems.iter().map(wording::reach::problem).collect();
+        let hidden = matrix.nodes().filter(|(_, node)| node.is_hidden);
+        state.hidden.extend(hidden.map(|(_, node)| node.name().clone()));
+        state.hidden.sort_unstable();
         Arc::new(state)
     }
 

@@ -89,35 +89,14 @@ pub(crate) const CLOSE_AFTER_MAX: Duration = Duration::from_secs(120);
 pub(crate) const ALERT_TURN: Duration = Duration::from_secs(15);
 /// No bot waits for more than this many others. Only some bots see the incident, perhaps one alone.
 pub(crate) const ALERT_TURNS_MAX: usize = 8;
-/// How long a bot waits before it repeats a message that the receiver did not get.
-pub(crate) const ALERT_RETRIED: Duration = Duration::from_secs(5);
-/// The same for a message that the receiver refused. The pause doubles each time, because the
-/// settings are probably wrong.
-pub(crate) const ALERT_REFUSED_MIN: Duration = Duration::from_secs(10);
-pub(crate) const ALERT_REFUSED_MAX: Duration = Duration::from_secs(600);
+/// An alert ends once its pairs have been healthy for this long. An outage that turns into a loss
+/// shows as one by then.
+pub(crate) const ALERT_QUIET_MIN: Duration = Duration::from_secs(30);
 /// The end of an alert about a fault that may come back waits for at most this time.
 pub(crate) const ALERT_QUIET_MAX: Duration = Duration::from_secs(300);
-/// A bot that has just started first learns which alerts were sent.
-pub(crate) const ALERT_START: Duration = Duration::from_secs(10);
-/// How often an open alert is repeated at a receiver that forgets alerts.
-pub(crate) const ALERT_REPEATED: Duration = Duration::from_secs(60);
-/// How often other bots repeat it, in case the ones before them do not reach the receiver. It is
-/// shorter than the time after which the receiver ends the alert.
-pub(crate) const ALERT_REPEATED_BY_OTHERS: Duration = Duration::from_secs(180);
-/// How long an alert stays open at such a receiver at least. It usually collects alerts for 30 s
-/// before it reports them, and never reports one that has ended by then.
-pub(crate) const ALERT_OPEN_MIN: Duration = Duration::from_secs(60);
-/// Bots do not close an incident at the same moment. An alert that another bot has ended is sent
-/// again if this bot still sees the incident after this time.
-pub(crate) const ALERT_DISAGREED: Duration = Duration::from_secs(300);
-/// How long an incident and its alert wait for the incident that replaces them. The times of the two
-/// may differ by as much.
+/// How long an incident waits for the one that replaces it. The times of the two may differ by as
+/// much.
 pub(crate) const ALERT_REPLACED: Duration = Duration::from_secs(30);
-/// An open alert gets its end if no bot has known its incident for this time. By then a restarted bot
-/// has found it again.
-pub(crate) const ALERT_ORPHANED: Duration = RESUMED_WITHIN.saturating_add(CLOSE_AFTER);
-/// How long bots remember that an alert has ended.
-pub(crate) const ALERT_REMEMBERED: Duration = Duration::from_secs(3600);
 /// How many bots publish what was sent about an incident, so that a restart does not lose it.
 pub(crate) const ALERT_KEEPERS: usize = 3;
 /// The most alerts that a bot remembers.

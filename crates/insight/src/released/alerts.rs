@@ -1,11 +1,11 @@
-//! The released form of [`AlertScheduler`].
+//! The released form of the scheduler of alerts. It opens one alert for each incident, at once.
 
 use std::sync::Arc;
 
 use canary_core::{SentAlerts, Snapshot, Time};
 
 use super::{Incident, Report};
-use crate::alerts::{AlertScheduler, DueAlert, MessageKind};
+use crate::alerts::{AlertFilter, AlertScheduler, DueAlert, MessageKind, Outcome, sent_alerts};
 use crate::types::incident::Severity;
 
 /// A message that a receiver needs.
@@ -35,56 +35,60 @@ impl AlertMessage {
 
 /// Decides which messages this bot sends to one receiver.
 #[derive(Debug)]
-pub struct AlertPlanner(pub(crate) AlertScheduler);
+pub struct AlertPlanner {
+    receiver: u64,
+    pub(crate) scheduler: AlertScheduler,
+}
 
 impl AlertPlanner {
     /// Creates a sender that knows of no alert. `receiver` identifies the receiver. If it `forgets`
     /// alerts, open ones are repeated.
     pub fn new(receiver: u64, forgets: bool) -> Self {
-        Self(AlertScheduler::new(receiver, forgets))
+        Self { receiver, scheduler: AlertScheduler::new(receiver, AlertFilter::AT_ONCE, forgets) }
     }
 
     /// Declares that these bits of each id name one of several receivers.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_receiver_bits(self, receiver_bits: u64) -> Self {
-        Self(self.0.with_receiver_bits(receiver_bits))
+    pub fn with_receiver_bits(mut self, receiver_bits: u64) -> Self {
+        self.scheduler.share.ignored_bits = receiver_bits;
+        self
     }
 
     /// The messages that this bot has to send now, the most severe incidents first.
     pub fn due(&mut self, snapshot: &Snapshot, report: &Report) -> Vec<AlertMessage> {
-        let due = self.0.due(snapshot, &report.to_assessment());
+        let due = self.scheduler.due(snapshot, &report.to_assessment());
         due.iter().map(AlertMessage::from_inner).collect()
     }
 
     /// Notes that the receiver accepted a message of [`Self::due`].
     pub fn sent(&mut self, message: &AlertMessage, now: Time) {
-        self.0.sent(&message.to_inner(), now);
+        self.scheduler.sent(&message.to_inner(), now);
     }
 
     /// Notes that the receiver did not get a message of [`Self::due`].
     pub fn failed(&mut self, message: &AlertMessage, now: Time) {
-        self.0.failed(&message.to_inner(), now);
+        self.scheduler.record(&message.to_inner(), Outcome::PausedUntil(now), now);
     }
 
     /// Notes that the receiver works, and refused a message of [`Self::due`].
     pub fn refused(&mut self, message: &AlertMessage, now: Time) {
-        self.0.refused(&message.to_inner(), now);
+        self.scheduler.record(&message.to_inner(), Outcome::Refused, now);
     }
 
     /// The alerts that the receiver has, as this bot publishes them in its row.
-    pub fn published(&self, snapshot: &Snapshot) -> SentAlerts {
-        self.0.published(snapshot)
+    pub fn published(&self, _snapshot: &Snapshot) -> SentAlerts {
+        sent_alerts(self.receiver, self.scheduler.lines())
     }
 
     /// How many messages the receiver has not accepted yet, although this bot sent them.
     pub fn waiting(&self) -> usize {
-        self.0.waiting()
+        self.scheduler.waiting()
     }
 
     /// How many incidents were never reported, because the receiver did not accept a message for as
     /// long as they were known.
     pub fn dropped(&self) -> u64 {
-        self.0.dropped()
+        self.scheduler.dropped()
     }
 }

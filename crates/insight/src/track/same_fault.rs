@@ -8,7 +8,7 @@ use canary_core::{ServiceCheck, Wall};
 use crate::model::Layer;
 use crate::model::limits::ALERT_REPLACED;
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Id, IncidentState, Pairs, Severity, Subkind};
+use crate::types::incident::{Culprit, Id, IncidentState, Pairs, Severity};
 
 /// The opening of a finding that is no incident yet: later than all others.
 const NOT_OPENED: Wall = Wall::from_unix_millis(u64::MAX);
@@ -27,10 +27,6 @@ pub(crate) enum Link {
     Flapping,
     /// The probes have found the fault that the pulse found earlier.
     SeenByProbes,
-    /// The pairs of a replaced incident still fail in the later one. Its alert does not end.
-    StillFailing,
-    /// The later one is no news to people who got the alert of the earlier one. It continues it.
-    SameAlert,
 }
 
 /// The facts of an incident or a finding that the decision needs.
@@ -39,7 +35,6 @@ pub(crate) struct FaultFacts<'a> {
     pub(crate) id: Id,
     /// The layer of the matrix that shows it now. Only findings have one.
     pub(crate) layer: Option<Layer>,
-    pub(crate) subkind: Option<Subkind>,
     pub(crate) severity: Severity,
     pub(crate) culprit: &'a Culprit,
     pub(crate) pairs: &'a Pairs,
@@ -48,7 +43,6 @@ pub(crate) struct FaultFacts<'a> {
     pub(crate) checks: &'a [ServiceCheck],
     pub(crate) since: Wall,
     pub(crate) opened: Wall,
-    pub(crate) closed: Option<Wall>,
 }
 
 impl<'a> From<&'a IncidentState> for FaultFacts<'a> {
@@ -56,7 +50,6 @@ impl<'a> From<&'a IncidentState> for FaultFacts<'a> {
         Self {
             id: incident.id,
             layer: None,
-            subkind: incident.subkind,
             severity: incident.severity,
             culprit: &incident.culprit,
             pairs: &incident.pairs,
@@ -64,7 +57,6 @@ impl<'a> From<&'a IncidentState> for FaultFacts<'a> {
             checks: &incident.checks,
             since: incident.since,
             opened: incident.opened,
-            closed: incident.closed,
         }
     }
 }
@@ -74,7 +66,6 @@ impl<'a> From<&'a Finding> for FaultFacts<'a> {
         Self {
             id: finding.key.id(),
             layer: finding.layer(),
-            subkind: finding.subkind,
             severity: finding.severity,
             culprit: &finding.culprit,
             pairs: &finding.pairs,
@@ -82,7 +73,6 @@ impl<'a> From<&'a Finding> for FaultFacts<'a> {
             checks: &[],
             since: finding.since.unwrap_or(NOT_OPENED),
             opened: NOT_OPENED,
-            closed: None,
         }
     }
 }
@@ -96,8 +86,6 @@ pub(crate) fn is_same_fault(link: Link, earlier: FaultFacts<'_>, later: FaultFac
         Link::Flapping => earlier.id == Key::pairs(Layer::Failing, later.culprit).id(),
         // A held connection has no direction.
         Link::SeenByProbes => Pairs { both_ways: true, ..later.pairs.clone() }.cover(earlier.pairs),
-        Link::StillFailing => is_still_failing(earlier, later),
-        Link::SameAlert => is_same_alert(earlier, later),
     }
 }
 
@@ -125,23 +113,6 @@ fn is_fading(whole: FaultFacts<'_>, part: FaultFacts<'_>) -> bool {
         && part.layer == Some(Layer::Large)
         && whole.explained_max > part.pairs.explained
         && whole.pairs.cover(part.pairs)
-}
-
-/// A fault that began after the end of the earlier one must explain all of its pairs.
-fn is_still_failing(earlier: FaultFacts<'_>, later: FaultFacts<'_>) -> bool {
-    let began_after_end = earlier.closed.is_some_and(|at| later.since.back(ALERT_REPLACED) > at);
-    overlap(later, earlier) && (!began_after_end || later.pairs.cover(earlier.pairs))
-}
-
-/// A fault that began after the alert is news, even if it hides the old one. A reason that is found
-/// later for the refusal of the same node is not.
-fn is_same_alert(earlier: FaultFacts<'_>, later: FaultFacts<'_>) -> bool {
-    let is_reason = later.subkind == Some(Subkind::NodeRefused) && later.culprit == earlier.culprit;
-    let was_there = later.since <= earlier.opened && overlap(later, earlier);
-    (is_reason || was_there)
-        && earlier.opened <= later.opened
-        && later.severity <= earlier.severity
-        && (later.pairs.cover(earlier.pairs) || earlier.pairs.cover(later.pairs))
 }
 
 /// Whether both have a pair or a check in common.

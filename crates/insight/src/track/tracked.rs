@@ -228,6 +228,7 @@ impl TrackedFinding {
             kind: *kind,
             subkind: *subkind,
             culprit: culprit.clone(),
+            pairs: self.finding.pairs.clone(),
             found_at: wall(self.found_at, now),
             holds,
         })

@@ -8,7 +8,7 @@ use crate::types::facts::Hold;
 use crate::types::facts::coverage::{Coverage, Sight};
 use crate::types::facts::pulse::View;
 use crate::types::facts::reach::ReachState;
-use crate::types::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Subkind};
+use crate::types::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Pairs, Subkind};
 
 /// The problems that one observation found.
 ///
@@ -88,6 +88,8 @@ pub struct WaitingFinding {
     pub subkind: Option<Subkind>,
     /// The node, path or address that it would blame.
     pub culprit: Culprit,
+    /// The pairs that it would explain.
+    pub pairs: Pairs,
     /// When this bot found it.
     pub found_at: Wall,
     /// Why it waits. There is at least one reason.

@@ -13,7 +13,7 @@ pub enum Tense {
 }
 
 impl Tense {
-    fn verb(self, present: &'static str, past: &'static str) -> &'static str {
+    pub(super) fn verb(self, present: &'static str, past: &'static str) -> &'static str {
         if self == Self::Present { present } else { past }
     }
 }
@@ -32,12 +32,10 @@ pub struct Headline<'a> {
 }
 
 impl IncidentState {
-    /// Its headline: in the past tense if it is over.
-    pub(crate) fn headline(&self) -> String {
+    pub(crate) fn headline(&self, tense: Tense) -> String {
         let Self { kind, subkind, culprit, text, .. } = self;
         let headline =
             Headline { kind: Some(*kind), subkind: *subkind, culprit, parts: &text.parts };
-        let tense = if self.is_open() { Tense::Present } else { Tense::Past };
         headline.text(tense).unwrap_or_default()
     }
 }
@@ -45,9 +43,6 @@ impl IncidentState {
 impl Headline<'_> {
     /// The headline. `None` if neither the kind nor the subkind is known.
     pub fn text(&self, tense: Tense) -> Option<String> {
-        if *self.culprit == Culprit::unknown() {
-            return Some("An incident from before the restart".to_owned());
-        }
         let names = Names::new(self.culprit);
         let mut text = match self.subkind {
             Some(subkind) => self.describe_subkind(subkind, &names, tense),

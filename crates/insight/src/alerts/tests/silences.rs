@@ -154,7 +154,7 @@ fn an_expired_silence_does_not_return_with_a_bot_whose_clock_is_late() {
         for bot in 0..bots {
             let own_file = play.bots[bot].silences.stored(play.now());
             let file = if bot == 0 || all_are_off { &early_file } else { &own_file };
-            play.restart(bot, OpenAlerts::default());
+            play.restart(bot, Vec::new());
             let now = play.now_of(bot);
             play.bots[bot].silences.restore(file, now);
         }
@@ -173,7 +173,7 @@ fn a_bot_whose_clock_is_ahead_ends_no_silence() {
         play.bots[0].silences.add(silence);
         play.pass(5);
         let file = play.bots[0].silences.stored(play.now());
-        play.restart(0, OpenAlerts::default());
+        play.restart(0, Vec::new());
         play.bots[0].ahead_seconds = ahead_seconds;
         let now = play.now_of(0);
         play.bots[0].silences.restore(&file, now);

@@ -15,6 +15,8 @@ pub struct ReachState {
     pub rules: Vec<RuleState>,
     /// Mistakes in the rules, and bots that do not apply the same ones. One sentence each.
     pub problems: Vec<String>,
+    /// The nodes that only dead ones connect with this bot, sorted. They may be alive or dead.
+    pub hidden: Vec<NodeName>,
 }
 
 /// The pairs of one rule, by their state.

@@ -1,0 +1,222 @@
+//! The record of what one receiver was told. Every bot has a copy, which it merges with its file and
+//! with the rows of the others. For each alert, the latest message wins.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use canary_core::{Now, SentAlert, Time, Wall};
+
+use super::alert::Alert;
+use super::peers::{Peers, Sign};
+use super::share::Share;
+use crate::model::limits::{ALERT_KEEPERS, ALERT_TURN, ALERT_TURNS_MAX, ALERTS_MAX};
+use crate::types::finding::wall;
+use crate::types::incident::{Id, Severity};
+
+/// How long an end stays in the rows. Later, it is published only for a bot that has missed it.
+const END_PUBLISHED: Duration = Duration::from_secs(3600);
+/// How long an end is remembered for such a bot. A node that is off for longer is forgotten by default.
+const END_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
+/// How long a bot waits for each one before it to publish an alert that no row has.
+const PUBLISH_TURN: Duration = Duration::from_secs(2);
+
+/// An alert, and who publishes it.
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) alert: Alert,
+    /// That of this bot.
+    pub(super) sign: Sign,
+    /// The strongest one in the rows of the others.
+    pub(super) sign_of_others: Sign,
+    /// Whether this bot has sent the latest message.
+    pub(super) is_mine: bool,
+    is_published: bool,
+    /// Since when no row has said all that this bot knows.
+    lacking_since: Option<Time>,
+    copies: Copies,
+}
+
+/// The copies of one alert in the rows of the other bots.
+#[derive(Clone, Copy, Debug, Default)]
+struct Copies {
+    has_older: bool,
+    /// Whether any says all that this bot would, and whether that of a bot before this one does.
+    has_equal: bool,
+    has_equal_before: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Ledger {
+    share: Share,
+    /// By [`Share::key`].
+    pub(super) entries: BTreeMap<Id, Entry>,
+}
+
+impl Ledger {
+    pub(super) fn new(share: Share) -> Self {
+        Self { share, entries: BTreeMap::new() }
+    }
+
+    pub(super) fn alert(&self, id: Id) -> Option<&Alert> {
+        Some(&self.entries.get(&self.share.key(id))?.alert)
+    }
+
+    pub(super) fn alerts(&self) -> impl Iterator<Item = &Alert> {
+        self.entries.values().map(|entry| &entry.alert)
+    }
+
+    /// Notes a message of this bot.
+    pub(super) fn record(&mut self, alert: Alert) {
+        let key = self.share.key(alert.id);
+        self.merge(alert);
+        if let Some(entry) = self.entries.get_mut(&key) {
+            entry.is_mine = true;
+            entry.is_published = true;
+            entry.sign = if entry.alert.is_open { Sign::Lasts } else { Sign::Unknown };
+        }
+    }
+
+    /// Takes over a copy of an alert, unless it is older.
+    pub(super) fn merge(&mut self, copy: Alert) {
+        let key = self.share.key(copy.id);
+        let Some(Entry { alert, is_mine, .. }) = self.entries.get_mut(&key) else {
+            return self.insert(key, copy);
+        };
+        let is_same_state = copy.is_open == alert.is_open;
+        if copy.version == alert.version && is_same_state && alert.subject.is_some() {
+            alert.scope.add(&copy.scope);
+            alert.until = alert.until.max(copy.until);
+        } else if (copy.version, !copy.is_open) >= (alert.version, !alert.is_open) {
+            *is_mine &= copy.version == alert.version;
+            if copy.subject.is_none() && alert.subject.is_some() && alert.is_open {
+                alert.version = copy.version;
+                alert.sent_at = copy.sent_at;
+                alert.is_open = copy.is_open;
+                alert.severity = alert.severity.max(copy.severity);
+            } else {
+                *alert = copy;
+            }
+        }
+    }
+
+    /// If there is no room, the oldest end is forgotten.
+    fn insert(&mut self, key: Id, alert: Alert) {
+        let entry = Entry {
+            alert,
+            sign: Sign::Unknown,
+            sign_of_others: Sign::Unknown,
+            is_mine: false,
+            is_published: false,
+            lacking_since: None,
+            copies: Copies::default(),
+        };
+        self.entries.insert(key, entry);
+        if self.entries.len() > ALERTS_MAX {
+            let oldest = self.alerts().min_by_key(|alert| (alert.is_open, alert.sent_at));
+            self.entries.remove(&oldest.map_or(key, |alert| self.share.key(alert.id)));
+        }
+    }
+
+    /// Merges the rows of the other bots.
+    pub(super) fn read(&mut self, peers: &Peers<'_>, now: Now) {
+        self.entries
+            .retain(|_, of| of.alert.is_open || now.wall.since(of.alert.sent_at) < END_KEPT);
+        for entry in self.entries.values_mut() {
+            entry.copies = Copies::default();
+            entry.sign_of_others = Sign::Unknown;
+            // The clock may have been set back.
+            entry.alert.until = entry.alert.until.min(now.wall);
+            entry.alert.sent_at = entry.alert.sent_at.min(now.wall);
+        }
+        for peer in &peers.others {
+            let lines = Vec::from_iter(peer.lines.iter().map(|line| self.read_line(line, now)));
+            for (sign, copy) in peer.alerts.iter().chain(&lines) {
+                self.merge(copy.clone());
+                if let Some(entry) = self.entries.get_mut(&self.share.key(copy.id)) {
+                    entry.count(copy, *sign, peers.is_before_me(peer.name, copy.id));
+                }
+            }
+            // With several receivers, a line lacks the last bits of its id.
+            for id in peer.delivery.incidents.iter().filter(|id| self.share.key(**id) != **id) {
+                self.entries.entry(self.share.key(*id)).and_modify(|entry| entry.alert.id = *id);
+            }
+        }
+    }
+
+    /// Makes a copy of an alert from a line that has no version. Its time decides instead.
+    fn read_line(&self, line: &SentAlert, now: Now) -> (Sign, Alert) {
+        let sign = if line.is_seen { Sign::Lasts } else { Sign::Unknown };
+        let sent_at = wall(line.at, now);
+        let mut copy = Alert { is_open: line.is_open, ..Alert::new(Id(line.incident), sent_at) };
+        let Some(known) = self.alert(copy.id) else { return (sign, copy) };
+        copy.id = known.id;
+        let is_same_state = known.is_open == copy.is_open;
+        // The times of one message differ a little, because each bot estimates them.
+        let error = if is_same_state { ALERT_TURN } else { Duration::ZERO };
+        if sent_at.since(known.sent_at) > error {
+            copy.version = copy.version.max(known.version.saturating_add(1));
+            // A second opening has made the alert more severe. A file has no time of a message.
+            let is_raised = is_same_state && known.is_open && known.version > 0;
+            copy.severity = is_raised.then_some(Severity::Critical);
+        } else if is_same_state && known.sent_at.since(sent_at) <= error {
+            copy = known.clone();
+        } else {
+            copy.version = 0;
+        }
+        (sign, copy)
+    }
+
+    /// Decides which alerts this bot publishes. A few keepers publish all, so that a restart loses
+    /// none. Any other bot publishes only what no row before its own has.
+    pub(super) fn choose_published(&mut self, peers: &Peers<'_>, now: Now) {
+        for entry in self.entries.values_mut() {
+            let Entry { alert, copies, .. } = entry;
+            let is_needed =
+                alert.is_open || now.wall.since(alert.sent_at) < END_PUBLISHED || copies.has_older;
+            let rank = if is_needed { peers.rank(alert.id, &[]) } else { 0 };
+            let since = entry.lacking_since.unwrap_or(now.time);
+            entry.lacking_since = (is_needed && !copies.has_equal).then_some(since);
+            let turn = PUBLISH_TURN * rank.min(ALERT_TURNS_MAX) as u32;
+            let is_due = entry.lacking_since.is_some_and(|since| now.time.since(since) >= turn);
+            let goes_on = entry.is_published && !copies.has_equal_before;
+            entry.is_published = is_needed && (rank < ALERT_KEEPERS || is_due || goes_on);
+        }
+    }
+
+    /// The alerts for the row of this bot, the most important first.
+    pub(super) fn published(&self) -> Vec<&Entry> {
+        let mut published: Vec<_> = self.entries.values().filter(|one| one.is_published).collect();
+        published.sort_by_key(|entry| Reverse((entry.alert.is_open, entry.alert.sent_at)));
+        published
+    }
+}
+
+impl Entry {
+    fn count(&mut self, copy: &Alert, sign: Sign, is_before_me: bool) {
+        let is_current = copy.version == self.alert.version && copy.is_open == self.alert.is_open;
+        let is_equal = is_current && (sign >= self.sign || !copy.is_open);
+        self.copies.has_older |= !is_current;
+        self.copies.has_equal |= is_equal;
+        self.copies.has_equal_before |= is_equal && is_before_me;
+        if copy.is_open && (is_current || sign == Sign::Lasts) {
+            self.sign_of_others = self.sign_of_others.max(sign);
+        }
+    }
+
+    /// The alert in the list that released bots read.
+    pub(super) fn line(&self, share: Share, now: Now) -> SentAlert {
+        SentAlert {
+            incident: share.key(self.alert.id).0,
+            at: now.time.back(now.wall.since(self.alert.sent_at)),
+            is_open: self.alert.is_open,
+            is_seen: self.sign == Sign::Lasts,
+        }
+    }
+}
+
+/// The parts of an alert whose change must reach the rows and the file.
+pub(super) fn revision(alert: &Alert) -> Alert {
+    let time = Wall::default();
+    Alert { sent_at: time, since: time, until: time, ..alert.clone() }
+}

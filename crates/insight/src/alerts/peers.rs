@@ -1,0 +1,146 @@
+//! The bots that send alerts to the same receiver: the alerts in their rows, and their order.
+
+use canary_core::{InnerTopic, NodeName, Now, Reader, Row, SentAlert, Snapshot, stable_hash};
+
+use super::alert::Alert;
+use super::deliveries::DeliveryEntry;
+use super::share::Share;
+use crate::types::facts::setup::DeliveryFailure;
+use crate::types::incident::{Id, packed};
+
+/// What a bot knows about the fault of an open alert.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Sign {
+    /// It has not seen the fault, perhaps because it has just started.
+    #[default]
+    Unknown,
+    /// It has seen the fault end.
+    Over,
+    /// It sees the fault, or waits for its return.
+    Lasts,
+}
+
+/// Adds one alert of a receiver to the entry of a row, or to a file.
+pub(super) fn put_alert(out: &mut Vec<u8>, position: u8, sign: Sign, alert: &Alert, now: Now) {
+    let mut bytes = vec![position, sign as u8];
+    alert.pack(&mut bytes, now.wall);
+    packed::put_bytes(out, &bytes);
+}
+
+/// The valid alerts of one receiver in these bytes.
+pub(super) fn read_alerts(
+    bytes: &[u8],
+    position: u8,
+    packed_at: canary_core::Wall,
+) -> Vec<(Sign, Alert)> {
+    let mut reader = Reader(bytes);
+    let mut alerts = Vec::new();
+    while let Some(bytes) = packed::read_bytes(&mut reader) {
+        if let [receiver, sign, alert @ ..] = bytes
+            && *receiver == position
+        {
+            let sign = [Sign::Over, Sign::Lasts].into_iter().find(|known| *known as u8 == *sign);
+            let alert = Alert::read(&mut Reader(alert), packed_at);
+            alerts.extend(alert.map(|alert| (sign.unwrap_or_default(), alert)));
+        }
+    }
+    alerts
+}
+
+/// Another bot that has the same receiver.
+pub(super) struct Peer<'a> {
+    pub(super) name: &'a NodeName,
+    pub(super) alerts: Vec<(Sign, Alert)>,
+    /// The further alerts in the list that all releases publish. It has only ids and times.
+    pub(super) lines: Vec<SentAlert>,
+    pub(super) delivery: DeliveryEntry,
+    is_released: bool,
+}
+
+impl<'a> Peer<'a> {
+    fn read(name: &'a NodeName, row: &Row, share: Share, now: Now) -> Option<Self> {
+        let mut lines = row.sent_alerts().filter(|list| list.receiver == share.group)?.alerts;
+        let entry = InnerTopic::Alerts.read(row, now.time);
+        let (bytes, age) = entry.unwrap_or_default();
+        let alerts = read_alerts(bytes, share.position, now.wall.back(age));
+        lines.retain(|line| {
+            let key = Id(line.incident);
+            share.key(key) == key && alerts.iter().all(|(_, alert)| share.key(alert.id) != key)
+        });
+        let delivery = DeliveryEntry::of(row, now.time).unwrap_or_default();
+        Some(Self { name, alerts, lines, delivery, is_released: entry.is_none() })
+    }
+}
+
+/// What the other bots say about their attempts to reach the receiver.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct PeerAttempts {
+    /// Whether one is about to send, or waits for an answer.
+    pub(super) is_sending: bool,
+    pub(super) is_sending_before_me: bool,
+    pub(super) cannot_connect: bool,
+}
+
+/// This bot, and the others that have the same receiver.
+pub(super) struct Peers<'a> {
+    me: &'a NodeName,
+    share: Share,
+    pub(super) others: Vec<Peer<'a>>,
+    /// Whether one of them is of a release that sends one alert for each incident.
+    pub(super) has_released: bool,
+}
+
+impl<'a> Peers<'a> {
+    /// The `hidden` nodes, which are sorted, are left out. Their rows do not arrive.
+    pub(super) fn read(
+        snapshot: &'a Snapshot,
+        hidden: &[NodeName],
+        share: Share,
+        now: Now,
+    ) -> Self {
+        let mut others = Vec::new();
+        for member in snapshot.present().filter(|of| hidden.binary_search(&of.record.name).is_err())
+        {
+            let row = member.row.as_deref();
+            others.extend(row.and_then(|row| Peer::read(&member.record.name, row, share, now)));
+        }
+        let has_released = others.iter().any(|peer| peer.is_released);
+        Self { me: &snapshot.me.name, share, others, has_released }
+    }
+
+    pub(super) fn attempts(&self) -> PeerAttempts {
+        let mut attempts = PeerAttempts::default();
+        for Peer { name, delivery, .. } in &self.others {
+            let is_sending = delivery.waiting >> self.share.position & 1 == 1;
+            attempts.is_sending |= is_sending;
+            attempts.is_sending_before_me |= is_sending && self.is_before_me(name, Id(0));
+            attempts.cannot_connect |= delivery.failure == Some(DeliveryFailure::NoConnection);
+        }
+        attempts
+    }
+
+    /// How many of the others come before this bot for one alert. The `victims` of its fault, which
+    /// are sorted, come last: they may not be able to publish what they have sent.
+    pub(super) fn rank(&self, alert: Id, victims: &[NodeName]) -> usize {
+        let own = self.priority(self.me, alert, victims);
+        self.others.iter().filter(|peer| self.priority(peer.name, alert, victims) > own).count()
+    }
+
+    pub(super) fn is_before_me(&self, peer: &NodeName, alert: Id) -> bool {
+        self.priority(peer, alert, &[]) > self.priority(self.me, alert, &[])
+    }
+
+    /// All alerts have the same order, so two bots that give one fault different ids do not both
+    /// send. Released bots order by the id.
+    fn priority<'n>(
+        &self,
+        name: &'n NodeName,
+        alert: Id,
+        victims: &[NodeName],
+    ) -> (bool, u64, &'n NodeName) {
+        let id =
+            if self.has_released { alert.0 & !self.share.ignored_bits } else { self.share.group };
+        let hash = stable_hash(name.as_str().bytes().chain([0xff]).chain(id.to_le_bytes()));
+        (self.has_released || victims.binary_search(name).is_err(), hash, name)
+    }
+}

@@ -1,0 +1,143 @@
+//! The words of a message about one or several incidents.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::headline::{Tense, on_network};
+use super::phrase::{count, list};
+use crate::model::harm::Activity;
+use crate::model::limits::{CHECKS_LISTED, NAMES_LISTED};
+use crate::types::incident::{Confidence, Course, Culprit, IncidentState, IncidentText, Kind};
+
+/// The incidents of one alert.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Fault<'a> {
+    /// The most important first. There is at least one.
+    pub(crate) members: &'a [Arc<IncidentState>],
+    /// That of all together.
+    pub(crate) culprit: &'a Culprit,
+}
+
+impl Fault<'_> {
+    /// The fault in about ten words. They are true even if the diagnosis is not.
+    pub(crate) fn headline(self, tense: Tense) -> String {
+        let first = &self.members[0];
+        let others = self.members[1..].iter().filter(|other| other.culprit != first.culprit);
+        let checks = others.clone().filter(|other| !other.checks.is_empty()).count();
+        let (mut headline, more) = match self.lost_hosts(tense) {
+            Some(headline) => (headline, checks),
+            None if is_in_doubt(first) => (harm_and_guess(first, tense), others.count()),
+            None => (first.headline(tense), others.count()),
+        };
+        if more > 0 {
+            headline += &format!(", and {}", count(more, "related problem"));
+        }
+        headline
+    }
+
+    /// The headline about several hosts that were lost together.
+    fn lost_hosts(self, tense: Tense) -> Option<String> {
+        let first = &self.members[0];
+        let Culprit::Nodes(group) = self.culprit else { return None };
+        let of_pairs = self.members.iter().filter(|member| member.checks.is_empty());
+        let mut kinds = of_pairs.map(|member| member.subkind.is_none().then_some(member.kind));
+        let names = match &group.nodes[..] {
+            [one, other] => format!("{one} and {other}"),
+            nodes => list(nodes),
+        };
+        let on = first.network.as_deref().map(on_network).unwrap_or_default();
+        let are = tense.verb("are", "were");
+        if *self.culprit == first.culprit {
+            None
+        } else if kinds.clone().all(|kind| kind == Some(Kind::BotDown)) {
+            Some(format!("{names}: the bots {are} down"))
+        } else {
+            let is_lost =
+                kinds.all(|kind| kind.is_some_and(|of| of.is_down() || of == Kind::Partition));
+            is_lost.then(|| format!("{names} {are} unreachable{on}"))
+        }
+    }
+
+    /// The text of the first incident, with the others that belong to it.
+    pub(crate) fn text(self) -> IncidentText {
+        let first = &self.members[0];
+        let others = &self.members[1..];
+        let mut text = first.text.clone();
+        if is_in_doubt(first) {
+            text.summary =
+                format!("{}. The best guess: {}", harm(first, Tense::Present), text.summary);
+        }
+        if others.is_empty() {
+            return text;
+        }
+        let named = others.iter().take(NAMES_LISTED).map(|other| other.headline(Tense::Present));
+        text.summary += &format!(" At the same time: {}", Vec::from_iter(named).join("; "));
+        match others.len().saturating_sub(NAMES_LISTED) {
+            0 => text.summary.push('.'),
+            more => text.summary += &format!("; and {more} more."),
+        }
+        for other in others.iter().take(CHECKS_LISTED) {
+            text.evidence.push(format!("also incident {}: {}", other.id, other.text.summary));
+        }
+        text
+    }
+}
+
+/// Whether another culprit may explain the pairs of an incident. That of an outage is also its harm.
+fn is_in_doubt(incident: &IncidentState) -> bool {
+    let confidence_min = match incident.course {
+        Course::Setup => Confidence::Low,
+        Course::Outage => Confidence::Medium,
+        Course::Impairment => Confidence::High,
+    };
+    incident.confidence < confidence_min && incident.pairs.explained > 0
+}
+
+fn harm_and_guess(incident: &IncidentState, tense: Tense) -> String {
+    format!("{} (best guess: {})", harm(incident, tense), incident.headline(tense))
+}
+
+/// The measured effect of an incident, without its culprit.
+fn harm(incident: &IncidentState, tense: Tense) -> String {
+    let pairs = &incident.pairs;
+    let nodes: BTreeSet<_> = pairs.sources.iter().chain(&pairs.targets).collect();
+    let effect = match incident.kind {
+        Kind::NodeSlow | Kind::GroupSlow | Kind::PathSlow => tense.verb("are slow", "were slow"),
+        _ if incident.course == Course::Outage => tense.verb("fail", "failed"),
+        _ => tense.verb("stall or fail", "stalled or failed"),
+    };
+    let on = incident.network.as_deref().map(on_network).unwrap_or_default();
+    format!("Some connections among {} {effect}{on}", count(nodes.len(), "node"))
+}
+
+/// Describes a fault that this bot has not seen, and returns its headline.
+pub(crate) fn describe_unseen(recorded: Option<&str>, incident: &mut IncidentState) -> String {
+    let headline = recorded.map_or_else(|| format!("Incident {}", incident.id), str::to_owned);
+    incident.text.summary =
+        format!("{headline}. No bot reports it now: it is over, or its check or rule was removed.");
+    headline
+}
+
+/// Says that an incident is one of several short outages.
+pub(crate) fn add_series(incident: &mut IncidentState, series: Activity) {
+    incident.text.summary += &format!(
+        " It flaps: {} outages in {} took {} s in total.",
+        series.episodes,
+        count(series.span.as_secs().div_ceil(60) as usize, "minute"),
+        series.active.as_secs()
+    );
+}
+
+/// Says why people learn of an incident that is over.
+pub(crate) fn add_late(incident: &mut IncidentState) {
+    incident.text.summary.push_str(" It is over; no bot could report it while it lasted.");
+}
+
+/// Names the small part of a fault that outlasts its alert.
+pub(crate) fn add_rest(incident: &mut IncidentState, rest: &[Arc<IncidentState>]) {
+    let rest: Vec<_> = rest.iter().filter(|part| !part.seems_over).collect();
+    if !rest.is_empty() {
+        let headlines = list(rest.iter().map(|part| part.headline(Tense::Present)));
+        incident.text.summary += &format!(" A part remains, and gets its own alert: {headlines}.");
+    }
+}
