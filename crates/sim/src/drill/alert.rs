@@ -148,7 +148,10 @@ fn blames(incident: &IncidentState, path: Path, company: &Company) -> bool {
                 _ => true,
             };
             let address = service.address();
-            is_source && incident.checks.iter().any(|check| check.host() == address)
+            // A receiver does not get the list of checks, so the culprit alone names one, too.
+            let is_named =
+                incident.checks.is_empty() && incident.culprit.to_string().contains(&*address);
+            is_source && (is_named || incident.checks.iter().any(|check| check.host() == address))
         }
     }
 }
