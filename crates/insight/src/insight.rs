@@ -12,14 +12,12 @@ use crate::find::diagnosis::Diagnosis;
 use crate::find::pulse::Pulses;
 use crate::find::reach::Reach;
 use crate::find::reported::clocks::Clocks;
-use crate::find::reported::silent_joiners::SilentJoiners;
-use crate::find::reported::unheard::Unheard;
+use crate::find::reported::{silent_joiners, unheard};
 use crate::find::service_check::ServiceFaults;
-use crate::find::{reported, restarts};
+use crate::find::{reported, restarts, service_check};
 use crate::model::limits::ATTEMPT;
 use crate::read::matrix::Matrix;
-use crate::refine::agreement;
-use crate::refine::departures::Departures;
+use crate::refine::{agreement, departures};
 use crate::released::Report;
 use crate::track::{Fate, Tracker};
 use crate::types::assessment::Assessment;
@@ -36,13 +34,10 @@ pub struct Insight {
     matrix: Matrix,
     clocks: Clocks,
     diagnosis: Diagnosis,
-    unheard: Unheard,
-    silent_joiners: SilentJoiners,
     reach: Reach,
     services: ServiceFaults,
     clusters: Clusters,
     pulses: Pulses,
-    departures: Departures,
     tracker: Tracker,
 }
 
@@ -112,8 +107,8 @@ impl Insight {
         let mut of_pairs = self.diagnosis.findings(&self.matrix, &self.tracker, snapshot);
         of_pairs.extend(reported::known_reasons(&self.matrix, snapshot));
         findings.add(of_pairs);
-        findings.add(self.unheard.findings(findings.all(), &self.tracker, &self.clocks, snapshot));
-        findings.add(self.silent_joiners.findings(findings.all(), &self.tracker, snapshot));
+        findings.add(unheard::findings(findings.all(), &self.tracker, &self.clocks, snapshot));
+        findings.add(silent_joiners::findings(findings.all(), &self.tracker, snapshot));
         findings.add(restarts::findings(findings.all(), snapshot));
         findings.add(self.reach.findings(findings.all(), &self.matrix, &self.tracker, snapshot));
         findings.add(self.services.findings(findings.all(), &self.tracker, snapshot));
@@ -127,16 +122,18 @@ impl Insight {
         agreement::follow_others(findings.all_mut(), snapshot);
         self.clusters.refine(findings.all_mut(), snapshot);
         self.pulses.refine(findings.all_mut(), snapshot.now);
-        // Last, because it remembers the findings as they are in the end.
-        let Self { departures, matrix, tracker, .. } = self;
-        findings.carry_over(departures.findings(findings.all(), matrix, tracker, snapshot));
+        // Last, because these findings have their remarks already.
+        let departed = departures::findings(findings.all(), &self.matrix, &self.tracker, snapshot);
+        findings.carry_over(departed);
     }
 
     /// Step 4: opens, changes and closes incidents. Their sentences are made now.
     fn track(&mut self, snapshot: &Snapshot, findings: Findings) {
         let turn = snapshot.pair_interval + ATTEMPT;
+        let failing = service_check::due_checks(findings.all());
         self.tracker.update(findings.into_vec(), snapshot.now, turn, |gone, incident| {
-            if self.pulses.is_replaced(gone) || self.services.is_replaced(incident) {
+            let has_other_culprit = incident.checks.iter().any(|check| failing.contains(check));
+            if has_other_culprit || self.pulses.is_replaced(gone) {
                 return Fate::Replaced;
             }
             self.diagnosis.fate(gone, &self.matrix)

@@ -17,6 +17,7 @@ pub(crate) mod groups;
 pub(crate) mod lost;
 pub(crate) mod matrix;
 pub(crate) mod outages;
+pub(crate) mod removals;
 mod required_part;
 
 use std::time::Duration;

@@ -1,6 +1,9 @@
 //! Step 4: turns findings into incidents. An incident is opened once its finding has lasted and
 //! nothing holds it. It is closed once there is no evidence for it. If it comes back, it is the same
 //! one.
+//!
+//! Only the tracker remembers findings. A source that cannot see the subject of an incident gets its
+//! latest finding from [`Tracker::missing`], and repeats it.
 
 pub(crate) mod same_fault;
 mod tracked;
@@ -62,6 +65,30 @@ pub(crate) struct Tracker {
     /// When the incidents began that were open when this bot stopped.
     before_restart: BTreeMap<Id, Wall>,
     restarted_at: Time,
+    /// The time of the latest observation.
+    updated_at: Time,
+}
+
+/// The latest finding of an open incident that no source has returned in this observation.
+#[derive(Debug)]
+pub(crate) struct MissingFinding<'a> {
+    pub(crate) finding: &'a Finding,
+    /// When it was found for the first time.
+    pub(crate) found_at: Time,
+    /// When a source returned it last.
+    pub(crate) seen_at: Time,
+}
+
+impl MissingFinding<'_> {
+    /// Whether it has only just disappeared. Otherwise its source could see that it was over.
+    pub(crate) fn is_recent(&self, now: Time) -> bool {
+        now.since(self.seen_at) <= GAP
+    }
+
+    /// The finding without its remarks, which the later steps add again.
+    pub(crate) fn repeat(&self) -> Finding {
+        Finding { remarks: Vec::new(), ..self.finding.clone() }
+    }
 }
 
 #[derive(Debug)]
@@ -99,6 +126,25 @@ impl Tracker {
     /// Whether the finding with this key has an open incident.
     pub(crate) fn is_open(&self, key: &Key) -> bool {
         self.tracked.get(key).is_some_and(|tracked| tracked.incident.is_some())
+    }
+
+    /// The findings of the previous observation.
+    pub(crate) fn previous(&self) -> impl Iterator<Item = &Finding> {
+        let seen = self.tracked.values().filter(|tracked| tracked.seen_at == self.updated_at);
+        seen.map(|tracked| &tracked.finding)
+    }
+
+    /// The findings of open incidents that are not `present`.
+    pub(crate) fn missing<'a>(
+        &'a self,
+        present: &'a [Finding],
+    ) -> impl Iterator<Item = MissingFinding<'a>> {
+        let all = self.with_incident().map(|tracked| MissingFinding {
+            finding: &tracked.finding,
+            found_at: tracked.found_at,
+            seen_at: tracked.seen_at,
+        });
+        all.filter(|old| present.iter().all(|new| new.key != old.finding.key))
     }
 
     /// Open incidents: the most severe first, then the largest.
@@ -156,6 +202,7 @@ impl Tracker {
         turn: Duration,
         ask_source: impl Fn(&Finding, &IncidentState) -> Fate,
     ) {
+        self.updated_at = now.time;
         for finding in &mut findings {
             if self.continues_outage(finding, now.time) {
                 finding.key = Key::pairs(Layer::Failing, &finding.culprit);

@@ -69,12 +69,6 @@ fn add_remark(remark: &Remark, draft: &mut Draft) {
         Remark::Cluster(remark) => cluster::add_remark(remark, draft),
         Remark::Pulse(remark) => pulse::add_remark(remark, draft),
         Remark::NeverWorked { has_rules } => reach::add_never_worked(*has_rules, draft),
-        Remark::StoppedAsking => {
-            draft.append("it has stopped asking, and was never admitted");
-            draft
-                .evidence
-                .push("this incident ends when it is admitted, or after a day".to_owned());
-        }
         Remark::NodeLeft(node) => {
             draft.prepend(format!("{node} left the mesh before a repair was measured"));
             draft.evidence.push(format!(

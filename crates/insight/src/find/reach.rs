@@ -14,7 +14,6 @@ use fixedbitset::FixedBitSet;
 
 pub use self::cover::{Cover, LabelledNode, suggest};
 use self::limits::Excesses;
-use self::never::OpenBreaches;
 use crate::read::empty;
 use crate::read::matrix::{Index, Matrix, NodeState};
 use crate::track::Tracker;
@@ -26,7 +25,6 @@ use crate::wording;
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
     excesses: Excesses,
-    breaches: OpenBreaches,
 }
 
 /// The pairs of one rule from one expected node.
@@ -46,11 +44,11 @@ impl Reach {
         snapshot: &Snapshot,
     ) -> Vec<Finding> {
         self.excesses.read(matrix, snapshot);
-        let mut findings = self.breaches.findings(matrix, tracker, snapshot);
+        let mut findings = never::findings(matrix, tracker, snapshot);
         for finding in self.excesses.findings(matrix, tracker, snapshot) {
-            let is_explained =
-                |other: &Finding| other.has_no_hold() && other.pairs.cover(&finding.pairs);
-            if tracker.is_open(&finding.key) || !others.iter().any(is_explained) {
+            let mut due = others.iter().filter(|other| other.has_no_hold());
+            if tracker.is_open(&finding.key) || !due.any(|other| other.pairs.cover(&finding.pairs))
+            {
                 findings.push(finding);
             }
         }

@@ -13,7 +13,7 @@ use canary_core::{
 };
 
 use self::contact::Contact;
-use crate::find::reported::silent_joiners::is_removed;
+use crate::read::removals::is_removed;
 use crate::types::assessment::Assessment;
 use crate::wording::networks::{self as wording, Sight};
 

@@ -29,10 +29,9 @@ use self::needs::LackingHosts;
 use self::repairs::Repairs;
 use crate::model::limits::CHECKS_READ;
 use crate::track::Tracker;
-use crate::types::facts::service_check::CheckRemark;
-use crate::types::facts::{Doubt, Hold, Remark};
+use crate::types::facts::service_check::{CheckProblem, CheckRemark, FailingChecks};
+use crate::types::facts::{Doubt, Hold, Remark, Statement};
 use crate::types::finding::{Finding, Key, Knowledge, SourceOutput};
-use crate::types::incident::IncidentState;
 
 /// All checks, with their results.
 type CheckResults = BTreeMap<ServiceCheck, CheckedBy>;
@@ -48,29 +47,6 @@ pub(crate) struct ServiceFaults {
     groups: together::Groups,
     /// When all results were read last.
     read_at: Option<Time>,
-    due: Vec<DueFinding>,
-    /// The checks of the due findings of the previous observation.
-    were_due: BTreeSet<ServiceCheck>,
-}
-
-/// The latest finding about failing checks that nothing holds.
-#[derive(Debug)]
-struct DueFinding {
-    finding: Finding,
-    checks: Vec<ServiceCheck>,
-    /// How many results these checks had.
-    results: usize,
-}
-
-impl DueFinding {
-    /// Whether results of its checks are gone, and none works. That is no repair, and says nothing
-    /// new about the cause. So the finding stays as it is.
-    fn lost_results(&self, checks: &CheckResults) -> bool {
-        let own: Vec<_> = self.checks.iter().filter_map(|check| checks.get(check)).collect();
-        own.iter().map(|by| by.results.len()).sum::<usize>() < self.results
-            && own.iter().any(|by| !by.others.is_empty())
-            && !own.iter().any(|by| works(by))
-    }
 }
 
 /// The inputs of one observation.
@@ -97,12 +73,14 @@ impl ServiceFaults {
         let cut_off: Vec<_> = faults.iter().filter_map(crossing::cut_off_hosts).collect();
         self.repairs.read(faults, &cut_off, now);
         self.repairs.explain_look_ups(faults, now, &mut output);
-        if self.needs_reading(snapshot) {
+        if self.needs_reading(tracker, snapshot) {
             let mut checks = snapshot.checks();
             self.cluster.prepare(&mut checks, faults, snapshot, &mut output);
             gateways::discard_remembered(&mut checks);
             self.read(&checks, snapshot);
-            output.findings.extend(self.due.iter().map(|due| due.finding.clone()));
+            self.lasting.read(&checks, tracker, snapshot);
+            let unseen = tracker.previous().filter(|finding| has_lost_results(finding, &checks));
+            output.findings.extend(unseen.cloned());
             let inputs = CheckInputs { checks: &checks, faults, cut_off: &cut_off, snapshot };
             self.add_failing(inputs, tracker, &mut output);
         }
@@ -110,21 +88,17 @@ impl ServiceFaults {
         output.findings.extend(self.lasting.expiring().cloned());
         // A bot whose own network was broken lately gets no results.
         if !self.repairs.was_cut_off(&snapshot.me.name) {
-            output
-                .findings
-                .extend(self.lasting.unmeasured(|check| !is_due(&self.due, check), snapshot));
+            let failing = due_checks(&output.findings);
+            output.findings.extend(self.lasting.unmeasured(&failing, snapshot));
         }
         output
     }
 
-    /// Whether a check of an incident without a finding still fails, with another culprit.
-    pub(crate) fn is_replaced(&self, incident: &IncidentState) -> bool {
-        incident.checks.iter().any(|check| is_due(&self.due, check))
-    }
-
-    fn needs_reading(&self, snapshot: &Snapshot) -> bool {
-        let is_old = self.read_at.is_none_or(|at| snapshot.now.time.since(at) >= CHECKS_READ);
-        is_old || !self.columns.is_empty() || !self.due.is_empty() || snapshot.has_failed_check()
+    fn needs_reading(&self, tracker: &Tracker, snapshot: &Snapshot) -> bool {
+        self.read_at.is_none_or(|at| snapshot.now.time.since(at) >= CHECKS_READ)
+            || !self.columns.is_empty()
+            || tracker.previous().any(|finding| due(finding).is_some())
+            || snapshot.has_failed_check()
     }
 
     fn read(&mut self, checks: &CheckResults, snapshot: &Snapshot) {
@@ -138,9 +112,6 @@ impl ServiceFaults {
                 self.columns.insert(check.clone(), column);
             }
         }
-        self.lasting.read(checks, snapshot);
-        self.were_due = self.due.iter().flat_map(|due| &due.checks).cloned().collect();
-        self.due.retain(|due| due.lost_results(checks));
     }
 
     /// Adds a finding for each cause of failing checks that no other fault explains.
@@ -162,29 +133,28 @@ impl ServiceFaults {
         let lacking = LackingHosts::new(&failing, checks);
         output.knowledge.extend(knowledge_of_names(&lacking.names, snapshot));
         let mut causes: BTreeMap<Key, Vec<&FailingCheck<'_>>> = BTreeMap::new();
-        let is_resumed = |key: &Key| tracker.is_resumed(key);
-        self.groups.update(&failing, |check| self.were_due.contains(check), is_resumed);
+        let were_due = due_checks(tracker.previous());
+        let without_results = due_checks(&output.findings);
+        self.groups.update(
+            &failing,
+            |check| were_due.contains(check),
+            |key| tracker.is_resumed(key),
+        );
         let servers = finding::Servers::new(&failing, checks, snapshot);
         for one in &failing {
             // A check that was known to fail while its gateway worked keeps its incident.
-            let follows_gateway = !self.were_due.contains(one.check) && one.lacks_gateway(&lacking);
+            let follows_gateway = !were_due.contains(one.check) && one.lacks_gateway(&lacking);
             if follows_gateway || one.follows_from_other(&lacking, &failing) {
                 explained.push(one.check.clone());
-            } else if !is_due(&self.due, one.check) {
+            } else if !without_results.contains(one.check) {
                 let leader = self.groups.leader(one.check);
                 causes.entry(finding::key(one, leader, &servers)).or_default().push(one);
             }
         }
-        causes.retain(|key, _| self.due.iter().all(|due| due.finding.key != *key));
+        causes.retain(|key, _| output.findings.iter().all(|repeated| repeated.key != *key));
 
         for (key, together) in causes {
-            let finding = self.finding(key, &together, inputs);
-            if finding.has_no_hold() {
-                let own = finding.checks();
-                let results = own.iter().map(|check| checks[check].results.len()).sum();
-                self.due.push(DueFinding { finding: finding.clone(), checks: own, results });
-            }
-            output.findings.push(finding);
+            output.findings.push(self.finding(key, &together, inputs));
         }
         for check in explained {
             self.columns.entry(check).and_modify(CheckColumn::clear);
@@ -211,8 +181,30 @@ impl ServiceFaults {
     }
 }
 
-fn is_due(due: &[DueFinding], check: &ServiceCheck) -> bool {
-    due.iter().any(|due| due.checks.contains(check))
+/// The facts of a finding about failing checks that nothing holds.
+fn due(finding: &Finding) -> Option<&FailingChecks> {
+    match &finding.statement {
+        Statement::Check(CheckProblem::Failing(failing)) if finding.has_no_hold() => Some(failing),
+        _ => None,
+    }
+}
+
+/// The failing checks of all findings that nothing holds.
+pub(crate) fn due_checks<'a>(
+    findings: impl IntoIterator<Item = &'a Finding>,
+) -> BTreeSet<ServiceCheck> {
+    let failures = findings.into_iter().filter_map(due).flat_map(|failing| &failing.all);
+    failures.map(|failure| failure.check.clone()).collect()
+}
+
+/// Whether results of the checks of a finding are gone, and none works. That is no repair, and says
+/// nothing new about the cause. So the finding stays as it is.
+fn has_lost_results(finding: &Finding, checks: &CheckResults) -> bool {
+    let Some(failing) = due(finding) else { return false };
+    let own: Vec<_> = failing.all.iter().filter_map(|one| checks.get(&one.check)).collect();
+    own.iter().map(|by| by.results.len()).sum::<usize>() < failing.results
+        && own.iter().any(|by| !by.others.is_empty())
+        && !own.iter().any(|by| works(by))
 }
 
 /// The knowledge that these hosts cannot resolve names, as their checks show.

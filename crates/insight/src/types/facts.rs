@@ -64,6 +64,4 @@ pub(crate) enum Remark {
     NeverWorked {
         has_rules: bool,
     },
-    /// The refused host no longer asks to join.
-    StoppedAsking,
 }

@@ -178,7 +178,12 @@ fn refused_host(joiner: &RefusedJoiner, now: Wall) -> Draft {
     };
     let mut draft = Draft::new(format!("{host} has been refused"), refusal_remedy(joiner.why));
     draft.prepend(Clause::Found(refusal_reason(joiner.why, now)));
-    draft.with_evidence(format!("it asks to be admitted, and is refused by {}", list(&joiner.by)))
+    draft.evidence.push(format!("it asks to be admitted, and is refused by {}", list(&joiner.by)));
+    if joiner.last_request.is_some() {
+        draft.append("it has stopped asking, and was never admitted");
+        draft.evidence.push("this incident ends when it is admitted, or after a day".to_owned());
+    }
+    draft
 }
 
 fn refusal_reason(why: RefusedFor, now: Wall) -> String {

@@ -8,10 +8,10 @@ use canary_core::reach::RuleId;
 use canary_core::{NeverOutcome, Snapshot, Status};
 
 use super::RuleState;
-use crate::find::reported::silent_joiners::is_removed;
 use crate::model::limits::PROPAGATION;
 use crate::read::NamedPair;
 use crate::read::matrix::{Matrix, NodeState};
+use crate::read::removals::is_removed;
 use crate::track::Tracker;
 use crate::types::facts::Statement;
 use crate::types::facts::reach::{Breaches, ReachProblem};
@@ -21,30 +21,18 @@ use crate::types::incident::{Culprit, Kind, Severity, Subkind};
 /// A breach stays open for this long after one of its nodes has left. That covers a reboot.
 const LEFT_KEPT: Duration = Duration::from_secs(3600);
 
-/// The latest finding about each rule. A source loses its tests when it restarts, or when the target
-/// leaves. That is no repair.
-#[derive(Debug, Default)]
-pub(super) struct OpenBreaches {
-    latest: Vec<Finding>,
-}
-
-impl OpenBreaches {
-    /// One finding for each rule that is broken, or that was and could not be tested since.
-    pub(super) fn findings(
-        &mut self,
-        matrix: &Matrix,
-        tracker: &Tracker,
-        snapshot: &Snapshot,
-    ) -> Vec<Finding> {
-        let present = published(matrix, snapshot);
-        self.latest.retain(|old| {
-            tracker.is_open(&old.key)
-                && !present.iter().any(|new| new.key == old.key)
-                && awaits_test(old, matrix, snapshot)
-        });
-        self.latest.extend(present);
-        self.latest.clone()
+/// One finding for each rule that is broken, or that was and could not be tested since. A source
+/// loses its tests when it restarts, or when the target leaves. That is no repair.
+pub(super) fn findings(matrix: &Matrix, tracker: &Tracker, snapshot: &Snapshot) -> Vec<Finding> {
+    let present = published(matrix, snapshot);
+    let mut findings = Vec::new();
+    for missing in tracker.missing(&present) {
+        if missing.is_recent(snapshot.now.time) && awaits_test(missing.finding, matrix, snapshot) {
+            findings.push(missing.repeat());
+        }
     }
+    findings.extend(present);
+    findings
 }
 
 /// Whether a node of a breach is away, or has not been back for a whole round of tests.

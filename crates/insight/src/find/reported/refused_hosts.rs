@@ -57,6 +57,7 @@ fn finding(
         identity: identity(host, name, snapshot)?,
         why: host.why,
         by: by.into_iter().collect(),
+        last_request: None,
     };
     let culprit = match name {
         Some(name) => Culprit::Node(name.clone()),

@@ -11,8 +11,8 @@ use canary_core::{
     Instance, MemberView, NodeName, Reader, Row, Snapshot, Status, Time, Topic, put_varint,
 };
 
-use crate::find::reported::silent_joiners::is_removed;
 use crate::model::limits::{RESTART_WAIT, SETUP_LASTS_MIN};
+use crate::read::removals::is_removed;
 
 /// A node is missed for as long as a dead one is by default.
 const MISSED_MAX: Duration = Duration::from_secs(7 * 24 * 3600);

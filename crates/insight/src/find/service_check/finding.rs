@@ -88,7 +88,7 @@ pub(super) fn from_checks(
     snapshot: &Snapshot,
 ) -> Finding {
     let now = snapshot.now;
-    let facts = facts(together);
+    let facts = facts(together, checks);
     let since = together.iter().map(|one| one.since).min().unwrap_or(now.time);
     let culprit = culprit(together, &facts.hosts);
     let is_critical = facts.hosts.len() > 1 && together.iter().any(|one| one.fails_often);
@@ -154,7 +154,7 @@ fn culprit(together: &[&FailingCheck<'_>], hosts: &[NodeName]) -> Culprit {
     }
 }
 
-fn facts(together: &[&FailingCheck<'_>]) -> FailingChecks {
+fn facts(together: &[&FailingCheck<'_>], checks: &CheckResults) -> FailingChecks {
     let first = together[0];
     let hosts: BTreeSet<_> = together.iter().flat_map(|one| one.names()).cloned().collect();
     let all = together.iter().map(|one| CheckFailure {
@@ -171,5 +171,6 @@ fn facts(together: &[&FailingCheck<'_>]) -> FailingChecks {
         hosts: hosts.into_iter().collect(),
         scope: first.scope.clone(),
         at_times: first.column.comes_and_goes.then_some(recent),
+        results: together.iter().map(|one| checks[one.check].results.len()).sum(),
     }
 }

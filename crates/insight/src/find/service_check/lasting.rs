@@ -1,7 +1,7 @@
 //! Findings that need no failing result: certificates that expire soon, and checks without any
 //! result. Only a good measurement ends them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::{CheckKind, CheckNote, CheckedBy, Record, Row, ServiceCheck, Snapshot, Time};
@@ -9,6 +9,7 @@ use canary_core::{CheckKind, CheckNote, CheckedBy, Record, Row, ServiceCheck, Sn
 use super::CheckResults;
 use crate::model::expiry;
 use crate::model::limits::{CHECKS_LISTED, LASTS_MIN, NAMES_LISTED, SETUP_LASTS_MIN};
+use crate::track::Tracker;
 use crate::types::facts::Statement;
 use crate::types::facts::service_check::CheckProblem;
 use crate::types::finding::{Finding, Key, wall};
@@ -36,9 +37,10 @@ pub(super) fn works(by: &CheckedBy) -> bool {
     by.results.iter().any(|(_, result)| !result.state.is_failed())
 }
 
+/// What the latest reading of all results has shown.
 #[derive(Debug, Default)]
 pub(super) struct LastingProblems {
-    expiring: BTreeMap<ServiceCheck, Finding>,
+    expiring: Vec<Finding>,
     /// Since when each check has had no result.
     unmeasured_since: BTreeMap<ServiceCheck, Time>,
     /// Those that have had none for too long, by the reason that a host gives.
@@ -46,19 +48,17 @@ pub(super) struct LastingProblems {
 }
 
 impl LastingProblems {
-    pub(super) fn read(&mut self, checks: &CheckResults, snapshot: &Snapshot) {
+    pub(super) fn read(&mut self, checks: &CheckResults, tracker: &Tracker, snapshot: &Snapshot) {
         let now = snapshot.now.time;
         let mut before = std::mem::take(self);
         for (check, by) in checks {
             let shows_certificate =
                 works(by) || by.results.iter().any(|(_, one)| one.expires.is_some());
-            let expiring = if shows_certificate {
-                expiring(check, by, snapshot)
+            if shows_certificate {
+                self.expiring.extend(expiring(check, by, snapshot));
             } else {
-                before.expiring.remove(check)
-            };
-            if let Some(finding) = expiring {
-                self.expiring.insert(check.clone(), finding);
+                let key = Key::kind(Kind::CertificateExpiring, &culprit_of([check]));
+                self.expiring.extend(tracker.previous().find(|old| old.key == key).cloned());
             }
             if by.results.is_empty() {
                 let since = before.unmeasured_since.remove(check).unwrap_or(now);
@@ -73,19 +73,20 @@ impl LastingProblems {
     }
 
     pub(super) fn expiring(&self) -> impl Iterator<Item = &Finding> {
-        self.expiring.values()
+        self.expiring.iter()
     }
 
-    /// The findings about the `wanted` checks that have no result. Many with one reason are one, and
-    /// so are all pings that the kernel forbids.
+    /// The findings about the checks that have no result, and are not known to be `failing`. Many with
+    /// one reason are one, and so are all pings that the kernel forbids.
     pub(super) fn unmeasured(
         &self,
-        wanted: impl Fn(&ServiceCheck) -> bool,
+        failing: &BTreeSet<ServiceCheck>,
         snapshot: &Snapshot,
     ) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (reason, checks) in &self.unmeasured {
-            let checks: Vec<_> = checks.iter().filter(|check| wanted(check)).cloned().collect();
+            let checks: Vec<_> =
+                checks.iter().filter(|check| !failing.contains(check)).cloned().collect();
             let is_one_fault = checks.len() > NAMES_LISTED
                 || checks.len() > 1 && checks.iter().all(|check| check.kind() == CheckKind::Ping);
             let together = if is_one_fault { checks.len() } else { 1 };

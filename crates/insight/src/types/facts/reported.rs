@@ -1,8 +1,9 @@
 //! Facts about the problems that nodes report, and that no pair shows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use canary_core::{Client, NodeName, RefusedFor, Release, Snapshot, Target, Wall};
+use canary_core::{Client, NodeName, RefusedFor, Release, Snapshot, Target, Time, Wall};
 
 /// A problem that a node reports. The culprit of the finding says which node or address has it.
 #[derive(Clone, Debug)]
@@ -77,6 +78,17 @@ pub(crate) struct RefusedJoiner {
     pub(crate) why: RefusedFor,
     /// The nodes that refuse it, sorted by name.
     pub(crate) by: Vec<NodeName>,
+    /// Set once it has stopped asking.
+    pub(crate) last_request: Option<LastRequest>,
+}
+
+/// The last time that a refused host asked to join.
+#[derive(Clone, Debug)]
+pub(crate) struct LastRequest {
+    /// When a node reported it last.
+    pub(crate) reported_at: Time,
+    /// The nodes that were known then.
+    pub(crate) known: Arc<BTreeSet<NodeName>>,
 }
 
 /// Who a refused host is, as far as that is known.

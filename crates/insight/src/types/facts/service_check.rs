@@ -34,6 +34,8 @@ pub(crate) struct FailingChecks {
     pub(crate) scope: Scope,
     /// The recent results of the first one, if it fails only at times.
     pub(crate) at_times: Option<RecentResults>,
+    /// How many results they have, good or bad.
+    pub(crate) results: usize,
 }
 
 /// How one check fails.
