@@ -36,8 +36,22 @@ fn summaries(bot: &Bot) -> Vec<String> {
 
 /// Waits until all these bots have one open incident, with this summary.
 fn wait_for_incident(bots: &[Bot], summary: &str) {
-    let has_it = |bot: &Bot| matches!(&summaries(bot)[..], [only] if only.starts_with(summary));
-    eventually!(patience(LIMIT), || bots.iter().all(has_it), "{}", bots[0].verdict());
+    wait_for_incidents(bots, &[summary]);
+}
+
+/// Waits until the open incidents of all these bots have these summaries.
+fn wait_for_incidents(bots: &[Bot], wanted: &[&str]) {
+    let has_all = |bot: &Bot| {
+        let open = summaries(bot);
+        open.len() == wanted.len()
+            && wanted.iter().all(|summary| open.iter().any(|one| one.starts_with(summary)))
+    };
+    eventually!(
+        patience(LIMIT),
+        || bots.iter().all(has_all),
+        "{:?}",
+        Vec::from_iter(bots.iter().map(summaries))
+    );
 }
 
 /// Waits until all these bots are green, and measure so many nodes on a network.
@@ -86,7 +100,12 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     let infos = bots[0].series("canary_incident_info");
     assert!(infos.iter().any(|(labels, _)| labels.contains("host-3 on the network storage")));
     assert!(bots[0].ask(&["pairs", "--network", "storage"]).1.contains("failed"));
-    eventually!(patience(LIMIT), || bots[3].verdict()["green"] == false, "{}", bots[3].verdict());
+    wait_for_incident(&bots, summary);
+    for field in ["id", "severity", "culprit", "network"] {
+        assert_eq!(bots[3].incidents()[0][field], bots[0].incidents()[0][field]);
+    }
+    let (is_healthy, text) = bots[3].ask(&["status"]);
+    assert!(!is_healthy && text.contains(summary), "{text}");
 
     bots[2].signal("TERM");
     assert!(bots[2].ended(LIMIT).is_some());
@@ -105,6 +124,7 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     wait_for_incident(&bots[..3], summary);
     set_address(&lab, 3, "add", "198.19.5.");
     wait_for_green(&bots[..3], "storage", 3);
+    eventually!(patience(LIMIT), || bots[3].verdict()["green"] == true, "{}", bots[3].verdict());
 }
 
 #[test]
@@ -139,17 +159,15 @@ fn with_rules_each_part_of_a_network_that_dies_is_one_incident_that_outlasts_a_r
 
     set_address(&lab, 2, "del", "198.19.5.");
     let of_hub = "host-2 is unreachable on the network storage; its main network works";
-    wait_for_incident(&bots[1..4], of_hub);
-    let knows = || bots[4].verdict().to_string().contains("This host measures other pairs there");
-    eventually!(patience(LIMIT), knows, "{}", bots[4].verdict());
+    wait_for_incident(&bots, of_hub);
 
     set_address(&lab, 5, "del", "198.19.5.");
     bots[2].signal("TERM");
     assert!(bots[2].ended(LIMIT).is_some());
     bots[2] = start(3);
-    wait_for_incident(&bots[4..], "None of 2 hosts reaches another on the network storage");
-    wait_for_incident(&bots[1..4], of_hub);
-    let ids: Vec<_> = bots[1..].iter().map(|bot| bot.incidents()[0]["id"].to_string()).collect();
+    wait_for_incidents(&bots, &[of_hub, "None of 2 hosts reaches another on the network storage"]);
+    let ids: Vec<_> =
+        bots.iter().flat_map(Bot::incidents).map(|one| one["id"].to_string()).collect();
     assert_eq!(BTreeSet::from_iter(&ids).len(), 2, "{ids:?}");
     let events = get_json(bots[1].api(), "/api/v2/events").unwrap().to_string();
     assert!(!events.contains("incident_closed"), "{events}");
@@ -165,9 +183,8 @@ fn callers_that_have_never_reached_their_hub_on_a_network_report_that_themselves
     }
     let flags = ["--network", STORAGE, "--reach", "*->host-1"];
     let bots: Vec<_> = (1..=4).map(|number| start(&lab, number, &flags)).collect();
-    let knows = || bots[0].verdict().to_string().contains("reports an incident on the network");
-    eventually!(patience(LIMIT * 2), knows, "{}", bots[0].verdict());
-    wait_for_incident(&bots[2..], "host-3, host-4 reach no other node on the network storage");
+    eventually!(patience(LIMIT * 2), || !bots[0].incidents().is_empty(), "{}", bots[0].verdict());
+    wait_for_incident(&bots, "host-3, host-4 reach no other node on the network storage");
     assert_eq!(bots[2].incidents()[0]["id"], bots[3].incidents()[0]["id"]);
 }
 

@@ -1,31 +1,34 @@
 //! The steps of one observation.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use canary_core::{Now, Snapshot, Wall};
 
+use crate::conclude::networks::name_incidents;
+use crate::conclude::silences::{Silence, SilenceMarker};
 use crate::conclude::verdict;
 use crate::conclude::verdict::PairTally;
 use crate::find::cluster::Clusters;
 use crate::find::diagnosis::Diagnosis;
+use crate::find::networks::{MainNetwork, MeasuredNetwork};
+use crate::find::published::PublishedIncident;
 use crate::find::pulse::Pulses;
 use crate::find::reach::Reach;
 use crate::find::reported::clocks::Clocks;
 use crate::find::reported::{silent_joiners, unheard};
 use crate::find::service_check::ServiceFaults;
-use crate::find::{reported, restarts, service_check};
+use crate::find::{networks, reported, restarts, service_check};
 use crate::model::limits::ATTEMPT;
 use crate::read::matrix::Matrix;
-use crate::refine::{agreement, departures};
+use crate::refine::{agreement, departures, living_hosts};
 use crate::released::Report;
 use crate::track::{Fate, Tracker};
 use crate::types::assessment::Assessment;
 use crate::types::facts::pulse::View;
-use crate::types::facts::verdict::{OpenIncidents, Verdict, Worst};
 use crate::types::finding::Findings;
 use crate::types::incident::Id;
-use crate::wording;
 
 /// Explains the snapshots of one bot. It stores which pairs lost packets, and which incidents are
 /// open.
@@ -39,18 +42,25 @@ pub struct Insight {
     clusters: Clusters,
     pulses: Pulses,
     tracker: Tracker,
+    marker: SilenceMarker,
+}
+
+/// All that an observation needs beside the snapshot of its network.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Surroundings<'a> {
+    pub(crate) silences: &'a [Silence],
+    /// The open incidents that other bots list.
+    pub(crate) published: &'a [PublishedIncident<'a>],
+    /// The names of the further networks of this bot.
+    pub(crate) names: &'a [&'a str],
+    /// Those in which this host takes part. They are assessed before the main network.
+    pub(crate) further: &'a [MeasuredNetwork<'a>],
 }
 
 /// Reads the new data of a snapshot, and finds the problems. It is no method, because the library
 /// exports all methods of [`Insight`].
 pub fn assess(insight: &mut Insight, snapshot: &Snapshot) -> Assessment {
-    insight.clocks.read(snapshot);
-    let now = insight.clocks.corrected(snapshot.now);
-    if now.wall == snapshot.now.wall {
-        insight.explain(snapshot)
-    } else {
-        insight.explain(&Snapshot { now, ..snapshot.clone() })
-    }
+    insight.assess_main(snapshot, Surroundings::default())
 }
 
 impl Insight {
@@ -81,19 +91,58 @@ impl Insight {
         view
     }
 
-    fn explain(&mut self, snapshot: &Snapshot) -> Assessment {
-        self.read(snapshot);
-        let mut findings = self.find(snapshot);
-        self.refine(snapshot, &mut findings);
-        self.track(snapshot, findings);
-        self.conclude(snapshot)
+    /// The time by the clock that most nodes agreed on in the latest observation.
+    pub(crate) fn corrected(&self, now: Now) -> Now {
+        self.clocks.corrected(now)
     }
 
-    /// Step 1: brings the evidence up to date.
-    fn read(&mut self, snapshot: &Snapshot) {
-        self.matrix.read(snapshot);
-        self.diagnosis.forget_explained(&mut self.matrix, snapshot);
-        self.clusters.read(snapshot);
+    /// The findings and incidents up to the latest observation.
+    pub(crate) fn tracker(&self) -> &Tracker {
+        &self.tracker
+    }
+
+    /// Finds the problems of the main network, and adds those of all others.
+    pub(crate) fn assess_main(
+        &mut self,
+        snapshot: &Snapshot,
+        around: Surroundings<'_>,
+    ) -> Assessment {
+        let snapshot = &*self.read(snapshot);
+        let mut findings = self.find(snapshot);
+        self.refine(snapshot, &mut findings, None, around);
+        let main = MainNetwork { snapshot, tracker: &self.tracker, present: findings.all() };
+        findings.carry_over(networks::findings(around.further, around.published, main));
+        self.track(snapshot, findings);
+        self.conclude_main(snapshot, around)
+    }
+
+    /// Finds the problems of the further network with this name.
+    pub(crate) fn assess_further(
+        &mut self,
+        network: &str,
+        snapshot: &Snapshot,
+        main: MainNetwork<'_>,
+        around: Surroundings<'_>,
+    ) -> Assessment {
+        let snapshot = &*self.read(snapshot);
+        let mut findings = self.find(snapshot);
+        self.refine(snapshot, &mut findings, Some(network), around);
+        self.track(snapshot, findings);
+        self.conclude_further(network, snapshot, main, around)
+    }
+
+    /// Step 1: brings the evidence up to date. Returns the snapshot with the clock of most nodes.
+    fn read<'a>(&mut self, snapshot: &'a Snapshot) -> Cow<'a, Snapshot> {
+        self.clocks.read(snapshot);
+        let now = self.clocks.corrected(snapshot.now);
+        let mut snapshot = Cow::Borrowed(snapshot);
+        if now.wall != snapshot.now.wall {
+            snapshot.to_mut().now = now;
+        }
+        self.matrix.read(&snapshot);
+        self.diagnosis.forget_explained(&mut self.matrix, &snapshot);
+        self.clusters.read(&snapshot);
+        snapshot
     }
 
     /// Step 2: each source returns its findings, and `add` removes those that others absorb.
@@ -118,10 +167,19 @@ impl Insight {
     }
 
     /// Step 3: adds holds and remarks that concern the findings of all sources.
-    fn refine(&mut self, snapshot: &Snapshot, findings: &mut Findings) {
-        agreement::follow_others(findings.all_mut(), snapshot);
+    fn refine(
+        &mut self,
+        snapshot: &Snapshot,
+        findings: &mut Findings,
+        network: Option<&str>,
+        around: Surroundings<'_>,
+    ) {
+        let published = around.published.iter().filter(|one| one.network == network);
+        let ids = published.map(|one| network.map_or(one.id, |name| one.id.translate(name)));
+        agreement::follow_others(findings.all_mut(), ids, snapshot);
         self.clusters.refine(findings.all_mut(), snapshot);
         self.pulses.refine(findings.all_mut(), snapshot.now);
+        living_hosts::add_remarks(findings.all_mut(), around.further, snapshot.now);
         // Last, because these findings have their remarks already.
         let departed = departures::findings(findings.all(), &self.matrix, &self.tracker, snapshot);
         findings.carry_over(departed);
@@ -141,34 +199,57 @@ impl Insight {
         self.diagnosis.record_opened(&self.matrix, &self.tracker);
     }
 
-    /// Step 5: gives the verdict.
-    fn conclude(&self, snapshot: &Snapshot) -> Assessment {
-        let open = self.tracker.open();
-        let tally = PairTally::count(&self.matrix, self.diagnosis.ended(), &open);
-        let reach = self.reach.state(&self.matrix, snapshot);
-        let verdict = verdict::decide(&open, &tally, &reach, &self.clusters, snapshot);
-        let quoted = match &verdict {
-            Verdict::Incidents(OpenIncidents { worst: Worst::One(first), .. }) => Some(first.id),
-            _ => None,
-        };
+    /// Step 5: applies the silences, and then gives the verdict about all networks.
+    fn conclude_main(&mut self, snapshot: &Snapshot, around: Surroundings<'_>) -> Assessment {
+        let tally = self.tally();
+        let mut assessment = self.without_verdict(&tally, snapshot);
+        self.marker.mark(&mut assessment, around.silences, snapshot);
+        let Assessment { open, reach, .. } = &assessment;
+        let mut verdict = verdict::decide(open, &tally, reach, &self.clusters, snapshot);
+        if verdict.is_green() {
+            verdict = verdict::networks::problem(around.names, around.further, snapshot)
+                .unwrap_or(verdict);
+        }
+        assessment.write_verdict(&verdict, &self.clusters.blind_spots(snapshot));
+        assessment
+    }
+
+    /// The same for the verdict about only one further network.
+    fn conclude_further(
+        &mut self,
+        network: &str,
+        snapshot: &Snapshot,
+        main: MainNetwork<'_>,
+        around: Surroundings<'_>,
+    ) -> Assessment {
+        let mut assessment = self.without_verdict(&self.tally(), snapshot);
+        name_incidents(&mut assessment, network, main);
+        // A rule may match no node of this network, and this bot may be the only one in it.
+        Arc::make_mut(&mut assessment.reach).problems.clear();
+        self.marker.mark(&mut assessment, around.silences, snapshot);
+        let verdict = verdict::networks::decide(network, &assessment, snapshot, main);
+        assessment.write_verdict(&verdict, &[]);
+        assessment
+    }
+
+    fn tally(&self) -> PairTally {
+        PairTally::count(&self.matrix, self.diagnosis.ended(), &self.tracker.open())
+    }
+
+    fn without_verdict(&self, tally: &PairTally, snapshot: &Snapshot) -> Assessment {
         Assessment {
             now: snapshot.now,
-            verdict: wording::verdict::describe(
-                &verdict,
-                &self.clusters.blind_spots(snapshot),
-                reach.problems.first(),
-                snapshot.now.wall,
-            ),
-            quoted,
+            verdict: String::new(),
+            quoted: None,
             silence: None,
-            is_green: matches!(verdict, Verdict::Green { .. }),
-            open,
+            is_green: false,
+            open: self.tracker.open_in_all_networks(),
             closed: self.tracker.closed(),
             waiting: self.tracker.waiting(snapshot.now),
             events: self.tracker.events(),
             sight: tally.sight,
             coverage: tally.coverage,
-            reach,
+            reach: self.reach.state(&self.matrix, snapshot),
             network: None,
             networks: Vec::new(),
         }

@@ -8,21 +8,24 @@
 //!    receiver. It carries that out, and passes the result to [`Monitor::answer`].
 //! 4. After each of these calls, it carries out [`Monitor::take_outputs`].
 
-mod further;
 mod lists;
 pub mod networks;
+mod publisher;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use canary_core::{NodeName, Now, Snapshot, Time, Wall};
 
-pub use self::further::NetworkSetting;
-use self::further::Networks;
 use self::lists::{RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList};
+pub use self::networks::NetworkSetting;
+use self::networks::Networks;
+use self::publisher::{Listing, Publisher};
 use crate::alerts::{AlertCounts, Alerts, Answer, Receiver, ReleasedAlerts, Request};
-use crate::conclude::silences::{Silence, SilenceMarker};
-use crate::insight::{Insight, assess};
+use crate::conclude::silences::Silence;
+use crate::find::networks::MainNetwork;
+use crate::find::published;
+use crate::insight::{Insight, Surroundings};
 use crate::types::assessment::{Assessment, NetworkView};
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::incident::Id;
@@ -41,8 +44,8 @@ pub struct Observation {
 #[derive(Debug)]
 pub struct Monitor {
     insight: Insight,
-    marker: SilenceMarker,
     networks: Networks,
+    publisher: Publisher,
     silences: SilenceList,
     restarts: RestartList,
     alerts: Alerts,
@@ -57,8 +60,8 @@ impl Monitor {
     pub fn new(networks: Vec<NetworkSetting>, receivers: &[Receiver]) -> Self {
         Self {
             insight: Insight::new(),
-            marker: SilenceMarker::default(),
             networks: Networks::new(networks),
+            publisher: Publisher::default(),
             silences: SilenceList::default(),
             restarts: RestartList::default(),
             alerts: Alerts::new(receivers),
@@ -109,10 +112,26 @@ impl Monitor {
         self.restarts.exchange(main, &mut self.outputs);
         self.outputs.extend(self.silences.exchange(main));
         let silences = self.silences();
-        let mut assessment = assess(&mut self.insight, main);
-        self.marker.mark(&mut assessment, &silences, main);
-        let further =
-            self.networks.observe(main, further, &mut assessment, &silences, &mut self.outputs);
+        let published = published::read(main, self.insight.corrected(main.now));
+        let around =
+            Surroundings { silences: &silences, published: &published, ..Surroundings::default() };
+        let before = MainNetwork { snapshot: main, tracker: self.insight.tracker(), present: &[] };
+        let measured = self.networks.assess(further, before, around);
+        let around = Surroundings { names: &self.networks.names(), further: &measured, ..around };
+        let mut assessment = self.insight.assess_main(main, around);
+        assessment.networks = self.networks.states(&measured, main);
+
+        let mut own: Vec<_> = assessment.open.iter().map(|incident| &**incident).collect();
+        own.retain(|one| self.insight.tracker().taken_over().all(|taken| taken.id != one.id));
+        self.outputs.extend(self.networks.publish(&measured, &own));
+        self.outputs.extend(self.publisher.update(Listing {
+            own: &own,
+            others: &published,
+            further: &measured,
+            snapshot: main,
+            now: assessment.now,
+        }));
+        let further = self.networks.views(measured, &assessment.networks);
         self.outputs.extend(self.silences.store(assessment.now));
         let assessment = Arc::new(assessment);
         self.latest = Some(Arc::clone(&assessment));

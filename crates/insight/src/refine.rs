@@ -2,3 +2,4 @@
 
 pub(crate) mod agreement;
 pub(crate) mod departures;
+pub(crate) mod living_hosts;

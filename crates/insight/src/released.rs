@@ -19,6 +19,7 @@ use crate::types::incident::{
     Change, Confidence, Culprit, Id, IncidentEvent, IncidentState, IncidentText, Kind, Pairs,
     Severity, Subkind, SummaryParts,
 };
+use crate::wording;
 
 /// The problems that one observation found.
 #[derive(Clone, Debug)]
@@ -228,6 +229,15 @@ impl Planned {
     pub fn mark(&mut self, report: &mut Report, silences: &[Silence], snapshot: &Snapshot) {
         let mut assessment = report.to_assessment();
         self.0.mark(&mut assessment, silences, snapshot);
+        // A report has only the sentence of its verdict, and not the facts to decide it again.
+        if let Some(first) = assessment.open.first() {
+            if first.id != report.open[0].id {
+                assessment.verdict = wording::verdict::worst_of(first, assessment.open.len() - 1);
+            }
+            if let Some(silence) = &first.silence {
+                wording::silences::add_to_sentence(silence, &mut assessment.verdict);
+            }
+        }
         *report = Report::from_assessment(&assessment);
     }
 }

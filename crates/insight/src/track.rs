@@ -4,6 +4,9 @@
 //!
 //! Only the tracker remembers findings. A source that cannot see the subject of an incident gets its
 //! latest finding from [`Tracker::missing`], and repeats it.
+//!
+//! The tracker of the main network also lists the incidents of all further ones. They pass through it
+//! unchanged. The sources of the main network do not see them.
 
 pub(crate) mod same_fault;
 mod tracked;
@@ -25,10 +28,11 @@ use crate::model::{Layer, MODEL};
 use crate::track::same_fault::{FaultFacts, Link, is_same_fault};
 use crate::types::assessment::WaitingFinding;
 use crate::types::cause::Cause;
+use crate::types::facts::networks::{NetworkIncident, Origin};
 use crate::types::facts::{Doubt, Hold};
 use crate::types::finding::{Finding, Key};
 use crate::types::incident::{
-    Change, Confidence, Id, IncidentEvent, IncidentState, Pairs, Severity, Subkind,
+    Change, Confidence, Id, IncidentEvent, IncidentState, Pairs, Subkind,
 };
 use crate::wording;
 
@@ -134,6 +138,23 @@ impl Tracker {
         seen.map(|tracked| &tracked.finding)
     }
 
+    /// The incident of a further network that had this key in the previous observation.
+    pub(crate) fn previous_of_network(&self, key: &Key) -> Option<&NetworkIncident> {
+        let tracked = self.tracked.get(key).filter(|tracked| tracked.seen_at == self.updated_at)?;
+        tracked.finding.network_incident()
+    }
+
+    /// The latest state of each finding of this network, whether it waits or has an incident.
+    pub(crate) fn findings(&self) -> impl Iterator<Item = &Finding> {
+        self.of_this_network().map(|tracked| &tracked.finding)
+    }
+
+    /// The open incidents that other bots have found, and not this one.
+    pub(crate) fn taken_over(&self) -> impl Iterator<Item = &IncidentState> {
+        let all = self.tracked.values().filter_map(|tracked| tracked.finding.network_incident());
+        all.filter(|one| one.origin == Origin::OtherBot).map(|one| &one.state)
+    }
+
     /// The findings of open incidents that are not `present`.
     pub(crate) fn missing<'a>(
         &'a self,
@@ -147,11 +168,19 @@ impl Tracker {
         all.filter(|old| present.iter().all(|new| new.key != old.finding.key))
     }
 
-    /// Open incidents: the most severe first, then the largest.
+    /// The open incidents of this network: the most severe first, then the largest.
     pub(crate) fn open(&self) -> Vec<Arc<IncidentState>> {
+        let mut open = self.open_in_all_networks();
+        open.retain(|incident| incident.network.is_none());
+        open
+    }
+
+    /// The same with those of further networks, which come last among those of one severity.
+    pub(crate) fn open_in_all_networks(&self) -> Vec<Arc<IncidentState>> {
         let mut open: Vec<_> =
             self.tracked.values().filter_map(|tracked| tracked.incident.clone()).collect();
-        open.sort_by_key(|one| (Reverse((one.severity, one.pairs.explained)), one.since, one.id));
+        open.sort_by_key(|one| (Reverse(one.pairs.explained), one.since, one.id));
+        open.sort_by_key(|one| (Reverse(one.severity), one.network.is_some()));
         open
     }
 
@@ -167,7 +196,7 @@ impl Tracker {
 
     /// The findings of the observation at `now` that are no incidents yet, the oldest first.
     pub(crate) fn waiting(&self, now: Now) -> Vec<WaitingFinding> {
-        let own = self.tracked.values().filter(|tracked| !self.is_found_as_outage(tracked));
+        let own = self.of_this_network().filter(|tracked| !self.is_found_as_outage(tracked));
         let mut waiting: Vec<_> = own.filter_map(|tracked| tracked.waiting(now)).collect();
         waiting.sort_by_key(|finding| finding.found_at);
         waiting
@@ -227,8 +256,12 @@ impl Tracker {
         self.closed.retain(|closed| now.time.since(closed.at) < CLOSED_KEPT);
     }
 
+    fn of_this_network(&self) -> impl Iterator<Item = &TrackedFinding> {
+        self.tracked.values().filter(|tracked| tracked.finding.network().is_none())
+    }
+
     fn with_incident(&self) -> impl Iterator<Item = &TrackedFinding> {
-        self.tracked.values().filter(|tracked| tracked.incident.is_some())
+        self.of_this_network().filter(|tracked| tracked.incident.is_some())
     }
 
     /// Whether a new loss continues an incident in which its culprit has just failed completely.
@@ -269,6 +302,18 @@ impl Tracker {
     /// Takes one finding of the present observation.
     fn see(&mut self, mut finding: Finding, now: Now) {
         let key = finding.key.clone();
+        if let Some(NetworkIncident { state, .. }) = finding.network_incident()
+            && !state.is_open()
+        {
+            if let Some(open) = self.tracked.remove(&key).and_then(|tracked| tracked.incident) {
+                self.record_closed(
+                    key,
+                    IncidentState { opened: open.opened, ..state.clone() },
+                    now,
+                );
+            }
+            return;
+        }
         // Results from before the end of an earlier fault belong to that one.
         if let Some(since) = finding.since
             && self.tracked.get(&key).is_none_or(|tracked| since < tracked.since)
@@ -292,13 +337,14 @@ impl Tracker {
     /// When the latest earlier fault of these pairs ended.
     fn last_repair(&self, finding: &Finding) -> Option<Wall> {
         let earlier = self.closed.iter().map(|closed| &closed.incident);
+        let earlier = earlier.filter(|one| one.network.is_none());
         let repaired = earlier.filter(|one| !one.is_replaced && one.pairs.cover(&finding.pairs));
         repaired.filter_map(|incident| incident.closed).max()
     }
 
     /// Adds a new finding, if there is room for it.
     fn start_tracking(&mut self, finding: &Finding, now: Now) {
-        if self.tracked.len() >= OPEN_MAX && !self.make_room(finding.severity, now) {
+        if !self.make_room(finding, now) {
             return;
         }
         if now.time.since(self.restarted_at) >= RESUMED_WITHIN {
@@ -326,10 +372,16 @@ impl Tracker {
         }
     }
 
-    /// Drops a finding of lower severity, preferably one without an incident. Returns false if
-    /// there is none.
-    fn make_room(&mut self, severity: Severity, now: Now) -> bool {
-        let weaker = self.tracked.values().filter(|tracked| tracked.finding.severity < severity);
+    /// If the limit is reached, drops a finding of lower severity, preferably one without an incident.
+    /// Returns false if there is none. The further networks together have a limit of their own.
+    fn make_room(&mut self, new: &Finding, now: Now) -> bool {
+        let is_further = new.network().is_some();
+        let rivals =
+            self.tracked.values().filter(|one| one.finding.network().is_some() == is_further);
+        if rivals.clone().count() < OPEN_MAX {
+            return true;
+        }
+        let weaker = rivals.filter(|tracked| tracked.finding.severity < new.severity);
         let Some(weakest) = weaker.min_by_key(|tracked| tracked.incident.is_some()) else {
             return false;
         };
@@ -373,6 +425,11 @@ impl Tracker {
         ask_source: impl Fn(&Finding, &IncidentState) -> Fate,
     ) -> Fate {
         let Some(incident) = &gone.incident else { return Fate::Over };
+        if incident.network.is_some() {
+            let mut later = self.tracked.values().filter(|one| one.found_at + GAP >= gone.seen_at);
+            let is_replaced = later.any(|other| is_successor(other, gone, seen));
+            return if is_replaced { Fate::Replaced } else { Fate::Over };
+        }
         let is_loss = gone.finding.key == Key::pairs(Layer::Lossy, &gone.finding.culprit);
         if is_loss && self.has_open_outage(&gone.finding) {
             return Fate::Episode;
@@ -388,8 +445,7 @@ impl Tracker {
     }
 
     fn has_successor(&self, gone: &TrackedFinding, seen: &BTreeSet<Key>) -> bool {
-        let mut present = self.with_incident().filter(|other| seen.contains(&other.finding.key));
-        present.any(|other| is_same_fault(Link::BetterCulprit, gone.facts(), other.facts()))
+        self.tracked.values().any(|other| is_successor(other, gone, seen))
     }
 
     fn has_remainder(&self, gone: &TrackedFinding, seen: &BTreeSet<Key>) -> bool {
@@ -419,9 +475,13 @@ impl Tracker {
             incident.is_replaced = true;
             wording::add_replaced(&mut incident.text);
         }
+        self.record_closed(key.clone(), incident, now);
+    }
+
+    fn record_closed(&mut self, key: Key, incident: IncidentState, now: Now) {
         let incident = Arc::new(incident);
         self.add_event(Change::Closed, Arc::clone(&incident), now);
-        self.closed.push_front(ClosedIncident { at: now.time, key: key.clone(), incident });
+        self.closed.push_front(ClosedIncident { at: now.time, key, incident });
         self.closed.truncate(CLOSED_MAX);
     }
 
@@ -429,6 +489,13 @@ impl Tracker {
         let at = now.wall;
         self.events.push(|before| IncidentEvent { sequence: before + 1, at, change, incident });
     }
+}
+
+/// Whether an open incident that was `seen` now names a better culprit for one that is gone.
+fn is_successor(other: &TrackedFinding, gone: &TrackedFinding, seen: &BTreeSet<Key>) -> bool {
+    other.incident.is_some()
+        && seen.contains(&other.finding.key)
+        && is_same_fault(Link::BetterCulprit, gone.facts(), other.facts())
 }
 
 /// Of several findings with one key, keeps the first that is due, or else the first.

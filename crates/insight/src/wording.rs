@@ -50,6 +50,7 @@ pub(crate) fn describe(finding: &Finding, since: Wall, reopened: u32, now: Wall)
         Statement::MissingBots(missing) => cluster::describe(missing),
         Statement::RepeatedBreaks(latest) => pulse::describe_repeats(latest),
         Statement::LastingPulse(fault) => pulse::describe_lasting(fault),
+        Statement::Network(incident) => return incident.state.text.clone(),
     };
     for remark in &finding.remarks {
         add_remark(remark, &mut draft);
@@ -69,6 +70,7 @@ fn add_remark(remark: &Remark, draft: &mut Draft) {
         Remark::Cluster(remark) => cluster::add_remark(remark, draft),
         Remark::Pulse(remark) => pulse::add_remark(remark, draft),
         Remark::NeverWorked { has_rules } => reach::add_never_worked(*has_rules, draft),
+        Remark::HostIsUp { network } => networks::add_host_is_up(network, draft),
         Remark::NodeLeft(node) => {
             draft.prepend(format!("{node} left the mesh before a repair was measured"));
             draft.evidence.push(format!(

@@ -6,6 +6,7 @@ mod assessment;
 mod cluster;
 mod culprits;
 mod external;
+mod networks;
 mod notes;
 mod partial;
 mod quality;

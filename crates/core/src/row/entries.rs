@@ -49,6 +49,8 @@ pub enum Topic {
 pub enum InnerTopic {
     /// The record of the alerts that people were told.
     Alerts = Topic::Calm as u32 + 1,
+    /// The open incidents that the source has found.
+    Incidents,
 }
 
 impl InnerTopic {

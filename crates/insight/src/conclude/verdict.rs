@@ -1,6 +1,7 @@
 //! Chooses the most important fact about the mesh: an incident, pairs that fail or are not measured,
 //! or nodes that may be unknown. Only if there is none of these, the verdict is green.
 
+pub(crate) mod networks;
 mod tally;
 
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use crate::types::incident::{Culprit, IncidentState, Kind};
 /// For this long the green verdict names a node that left.
 const LEFT_NAMED_FOR: Duration = Duration::from_secs(3600);
 
-/// `open` is sorted, the most severe incident first.
+/// `open` has the incidents of all networks: the most severe first, and planned ones last.
 pub(crate) fn decide(
     open: &[Arc<IncidentState>],
     tally: &PairTally,
@@ -67,14 +68,20 @@ fn open_incidents(open: &[Arc<IncidentState>], tally: &PairTally) -> OpenInciden
 
 fn hides_node(incident: &IncidentState) -> bool {
     let is_node = matches!(incident.culprit, Culprit::Node(_));
-    incident.kind.is_down() || incident.kind == Kind::OriginalStuck && is_node
+    is_down(incident) || incident.kind == Kind::OriginalStuck && is_node
+}
+
+/// Only the main network shows that a node is down.
+fn is_down(incident: &IncidentState) -> bool {
+    incident.kind.is_down() && incident.network.is_none()
 }
 
 /// The first incident. If it is about one of several nodes that are down, all of those.
 fn worst(open: &[Arc<IncidentState>]) -> Worst {
     let first = &open[0];
-    let down: Vec<_> = open.iter().filter(|incident| incident.kind.is_down()).collect();
-    if down.len() < 2 || !first.kind.is_down() {
+    let alike = open.iter().filter(|other| other.silence.is_some() == first.silence.is_some());
+    let down: Vec<_> = alike.filter(|incident| is_down(incident)).collect();
+    if down.len() < 2 || !is_down(first) {
         return Worst::One(Arc::clone(first));
     }
     let mut nodes = Vec::new();
@@ -151,8 +158,10 @@ fn members_problem(tally: &PairTally, clusters: &Clusters, snapshot: &Snapshot) 
     }
     // After a minute an incident reports such a target.
     for (target, has_admitted) in &snapshot.targets {
-        let is_silent_pod = || clusters.silent_pods(snapshot).any(|pod| pod == target);
-        if !has_admitted && !is_member(target, snapshot) && !is_silent_pod() {
+        if !has_admitted
+            && !is_member(target, snapshot)
+            && !clusters.silent_pods(snapshot).any(|pod| pod == target)
+        {
             return Some(Verdict::NotAdmitted { nodes, target: target.clone() });
         }
     }

@@ -14,8 +14,6 @@ use canary_core::{
 
 use self::contact::Contact;
 use crate::read::removals::is_removed;
-use crate::types::assessment::Assessment;
-use crate::wording::networks::{self as wording, Sight};
 
 /// The most further networks of a bot.
 pub const NETWORKS_MAX: usize = 4;
@@ -24,37 +22,39 @@ const PUBLISHED_AFTER: Duration = Duration::from_secs(6);
 
 /// The bot of one node in one network.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub(crate) struct Part {
     network: String,
     target: Target,
     incarnation: Incarnation,
     instance: Instance,
-    has_incident: bool,
+    /// Whether it lists an incident of that network that it has found itself.
+    pub(crate) has_incident: bool,
     pub(crate) contact: Contact,
 }
 
 impl Part {
-    /// The part of this bot. `merged` is its report about all networks.
-    pub fn new(network: &str, own: &Snapshot, merged: &Assessment) -> Self {
-        let (me, mut open) = (&own.me, merged.open.iter());
+    /// The part of this bot. `me` is its record in that network.
+    pub(crate) fn new(network: &str, me: &Record, contact: Contact, has_incident: bool) -> Self {
         Self {
             network: network.to_owned(),
             target: me.target.clone(),
             incarnation: me.incarnation,
             instance: me.instance,
-            has_incident: open.any(|of| of.network.as_deref() == Some(network)),
-            contact: Contact::of(own),
+            has_incident,
+            contact,
         }
     }
 
     /// The entry of a row: one line for each network. Later releases may add words.
-    pub fn pack(parts: &[Self]) -> Option<RowEntry> {
-        let line =
-            |Self { network, target, incarnation, instance, has_incident, contact }: &Self| {
-                let (incarnation, instance, contact) = (incarnation.0, instance.0, contact.word());
-                format!("{network} {target} {incarnation} {instance} {has_incident} {contact}\n")
-            };
-        RowEntry::new(Topic::Networks, parts.iter().map(line).collect::<String>().into_bytes())
+    pub(crate) fn pack(parts: &[Self]) -> Option<RowEntry> {
+        let lines: String = parts.iter().map(Self::line).collect();
+        RowEntry::new(Topic::Networks, lines.into_bytes())
+    }
+
+    fn line(&self) -> String {
+        let Self { network, target, incarnation, instance, has_incident, .. } = self;
+        let contact = self.contact.word();
+        format!("{network} {target} {} {} {has_incident} {contact}\n", incarnation.0, instance.0)
     }
 
     fn parse(line: &str) -> Option<Self> {
@@ -88,42 +88,47 @@ impl Part {
 
 /// The nodes that run now and take part in a network. `own` is the snapshot of that network.
 pub fn present(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<Arc<Record>> {
-    let record = |member: &MemberView| {
-        let Part { target, incarnation, instance, .. } = Part::of(member, network)?;
-        // Its bot could otherwise direct all others to any name or to their own hosts.
-        let address: std::net::IpAddr = target.host().parse().ok()?;
-        let (mesh, Record { name, labels, .. }) = (own.me.mesh.clone(), (*member.record).clone());
-        let record = Record { mesh, name, target, labels, incarnation, instance };
-        (!address.is_loopback()).then(|| Arc::new(record))
-    };
-    main.present().filter(|member| !member.row_is_of_before).filter_map(record).collect()
+    let current = main.present().filter(|member| !member.row_is_of_before);
+    current.filter_map(|member| record_in(network, member, own)).collect()
+}
+
+/// The record that a member of the main mesh has in a network.
+fn record_in(network: &str, member: &MemberView, own: &Snapshot) -> Option<Arc<Record>> {
+    let Part { target, incarnation, instance, .. } = Part::of(member, network)?;
+    // Its bot could otherwise direct all others to any name or to their own hosts.
+    let address: std::net::IpAddr = target.host().parse().ok()?;
+    let Record { name, labels, .. } = Record::clone(&member.record);
+    let record = Record { mesh: own.me.mesh.clone(), name, target, labels, incarnation, instance };
+    (!address.is_loopback()).then(|| Arc::new(record))
 }
 
 /// Whether the bot of a network has found all nodes that it must reach.
 pub(crate) fn is_complete(network: &str, main: &Snapshot, own: &Snapshot) -> bool {
-    let is_found = |member: &MemberView| match Part::of(member, network) {
+    main.present().all(|member| match Part::of(member, network) {
         Some(part) => {
             let held = own.member(&member.record.name).filter(|held| held.is_listed());
             held.is_some_and(|held| held.record.target == part.target)
                 || !main.dials(&member.record)
         }
         None => main.now.time.since(member.since) >= PUBLISHED_AFTER,
-    };
-    main.present().all(is_found)
+    })
 }
 
 /// The dead nodes of a network that have left the main mesh, or run without that network now. A
 /// goodbye is no repair, so a node that has failed before it stays while its incident is open.
 pub fn gone(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<NodeName> {
-    let has_incident = || {
-        let parts = main.present().filter_map(|member| Part::of(member, network));
-        parts.chain(Part::own(main, network)).any(|part| part.has_incident)
-    };
-    let is_gone = |dead: &&MemberView| match main.member(&dead.record.name) {
+    // A bot that has not joined the main mesh knows nothing about it.
+    let knows_the_mesh = main.settled && main.present().next().is_some();
+    let dead = own.nodes().filter(|node| knows_the_mesh && node.status == Status::Dead);
+    dead.filter(|node| is_gone(node, network, main)).map(|node| node.record.name.clone()).collect()
+}
+
+fn is_gone(dead: &MemberView, network: &str, main: &Snapshot) -> bool {
+    match main.member(&dead.record.name) {
         // It may have left before this bot started.
-        None => !has_incident(),
+        None => !has_incident(network, main),
         Some(member) if member.status == Status::Left => {
-            member.since < dead.since || is_removed(member, main) || !has_incident()
+            member.since < dead.since || is_removed(member, main) || !has_incident(network, main)
         }
         Some(member) => {
             member.status == Status::Alive
@@ -132,35 +137,11 @@ pub fn gone(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<NodeName> {
                 && !member.row_is_of_before
                 && Part::of(member, network).is_none()
         }
-    };
-    // A bot that has not joined the main mesh knows nothing about it.
-    let knows_the_mesh = main.settled && main.present().next().is_some();
-    let dead = own.nodes().filter(|node| knows_the_mesh && node.status == Status::Dead);
-    dead.filter(is_gone).map(|node| node.record.name.clone()).collect()
+    }
 }
 
-/// Lets the verdict name a bot that has an incident in a network, if this one cannot list it. `own`
-/// is the snapshot of that network, if this host has an address there.
-pub fn follow_others(
-    network: &str,
-    main: &Snapshot,
-    own: Option<&Snapshot>,
-    report: &mut Assessment,
-) {
-    let sight = match own {
-        None if report.is_green => Sight::NoAddress,
-        Some(_) if report.is_green => Sight::OtherPairs,
-        Some(own) if report.open.is_empty() && Contact::of(own).is_alone() => Sight::Alone,
-        _ => return,
-    };
-    let is_unseen = |member: &&MemberView| {
-        let seen = own.and_then(|own| own.member(&member.record.name));
-        seen.is_none_or(|seen| !seen.status.is_present())
-    };
-    let reports =
-        |member: &&MemberView| Part::of(member, network).is_some_and(|of| of.has_incident);
-    if let Some(member) = main.present().filter(is_unseen).find(reports) {
-        report.is_green = false;
-        report.verdict = wording::reported_by(&member.record.name, network, sight);
-    }
+/// Whether any bot has an incident in a network.
+fn has_incident(network: &str, main: &Snapshot) -> bool {
+    let parts = main.present().filter_map(|member| Part::of(member, network));
+    parts.chain(Part::own(main, network)).any(|part| part.has_incident)
 }

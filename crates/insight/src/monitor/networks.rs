@@ -1,152 +1,131 @@
-//! The further networks of a host, such as one for storage.
-//!
-//! Each is a mesh of its own, with the same diagnosis as the main network. [`roll`] says which nodes
-//! belong to it, and [`Merger`] adds its incidents to those of the main network.
-
-mod merger;
-mod shared;
+//! The further networks of a bot. Each has a diagnosis of its own, whose incidents are findings of
+//! the main one (`find/networks.rs`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use canary_core::{NodeName, Now, Snapshot, Status, Wall, stable_hash};
+use canary_core::{Now, Snapshot, Wall};
 
-pub use self::merger::{Assessed, Merger};
-use crate::conclude::silences::{Silence, SilenceMarker};
-use crate::find::roll;
-use crate::insight::{Insight, assess};
-use crate::types::assessment::Assessment;
-use crate::types::facts::pulse::View;
-use crate::types::facts::reach::RuleState;
-use crate::types::incident::{Course, Id, IncidentState, Kind};
-use crate::wording::networks as wording;
+use crate::conclude::silences::Silence;
+use crate::find::networks::{MainNetwork, MeasuredNetwork};
+use crate::find::roll::Part;
+use crate::find::roll::contact::Contact;
+use crate::insight::{Insight, Surroundings};
+use crate::types::assessment::{NetworkState, NetworkView};
+use crate::types::incident::{Id, IncidentState};
+use crate::types::output::{Latest, Output};
 
-/// Explains the snapshots of one further network.
+/// One further network, as the settings of a bot have it.
+#[derive(Clone, Debug)]
+pub struct NetworkSetting {
+    /// Its name.
+    pub name: String,
+    /// Its prefix, as people write it.
+    pub prefix: String,
+    /// Whether the main network stands for it.
+    pub is_main: bool,
+}
+
+/// The further networks of one bot.
 #[derive(Debug)]
-pub struct Network {
-    name: String,
-    insight: Insight,
-    marker: SilenceMarker,
+pub(super) struct Networks {
+    settings: Vec<NetworkSetting>,
+    insights: BTreeMap<String, Insight>,
+    published: Latest<Vec<Part>>,
 }
 
-impl Network {
-    /// Creates an instance that has seen no snapshot.
-    pub fn new(name: &str) -> Self {
-        Self { name: name.to_owned(), insight: Insight::new(), marker: SilenceMarker::default() }
+impl Networks {
+    pub(super) fn new(settings: Vec<NetworkSetting>) -> Self {
+        let insights = settings.iter().map(|one| (one.name.clone(), Insight::new())).collect();
+        Self { settings, insights, published: Latest::default() }
     }
 
-    /// See [`Insight::resume`].
-    pub fn resume(&mut self, open: BTreeMap<Id, Wall>, now: Now) {
-        let open = open.into_iter().map(|(id, since)| (translate(id, &self.name), since));
-        self.insight.resume(open.collect(), now);
+    pub(super) fn resume(&mut self, name: &str, open: BTreeMap<Id, Wall>, now: Now) {
+        if let Some(insight) = self.insights.get_mut(name) {
+            let open = open.into_iter().map(|(id, since)| (id.translate(name), since));
+            insight.resume(open.collect(), now);
+        }
     }
 
-    /// See [`Insight::pulse`].
-    pub fn pulse(&self) -> Arc<View> {
-        self.insight.pulse()
+    /// The names of those for which the main network does not stand.
+    pub(super) fn names(&self) -> Vec<&str> {
+        self.settings.iter().filter(|one| !one.is_main).map(|one| one.name.as_str()).collect()
     }
 
-    /// Finds the problems of this network. `silences` are those of the main mesh.
-    pub fn assess(
+    /// Finds the problems of each network that has a snapshot.
+    pub(super) fn assess<'a>(
         &mut self,
-        snapshot: &Snapshot,
-        main: Main<'_>,
-        silences: &[Silence],
-    ) -> Assessment {
-        let mut report = assess(&mut self.insight, snapshot);
-        let Assessment { open, closed, events, waiting, .. } = &mut report;
-        let of_events = events.iter_mut().map(|event| &mut event.incident);
-        for incident in open.iter_mut().chain(closed).chain(of_events) {
-            let main_works = incident.is_open() && main.works_for(incident);
-            let incident = Arc::make_mut(incident);
-            incident.id = translate(incident.id, &self.name);
-            // Only the main network shows the state of a host and of its bot.
-            if matches!(incident.kind, Kind::BotDown | Kind::HostCutOff)
-                && incident.subkind.is_none()
-            {
-                incident.kind = Kind::NodeUnreachable;
-            }
-            wording::add_to_incident(&self.name, main_works, incident);
+        snapshots: &'a BTreeMap<String, Arc<Snapshot>>,
+        main: MainNetwork<'_>,
+        around: Surroundings<'_>,
+    ) -> Vec<MeasuredNetwork<'a>> {
+        let mut measured = Vec::new();
+        for (name, snapshot) in snapshots {
+            let Some(insight) = self.insights.get_mut(name) else { continue };
+            let silences = &silences_in(name, around.silences);
+            let assessment =
+                insight.assess_further(name, snapshot, main, Surroundings { silences, ..around });
+            let contact = Contact::of(snapshot);
+            measured.push(MeasuredNetwork { name, snapshot, assessment, contact });
         }
-        for finding in waiting {
-            finding.id = translate(finding.id, &self.name);
-        }
-        // A rule may match no node of this network, and this bot may be the only one in it.
-        Arc::make_mut(&mut report.reach).problems.clear();
-        let holds = |rule: &RuleState| rule.broken + rule.not_measured() == 0;
-        report.is_green = report.open.is_empty()
-            && report.coverage.ok == report.coverage.pairs()
-            && report.reach.rules.iter().all(holds)
-            && roll::is_complete(&self.name, main.snapshot, snapshot);
-        report.quoted = report.open.first().map(|first| first.id);
-        report.verdict =
-            wording::verdict(&self.name, &report.open, report.is_green, &report.coverage);
-        report.network = Some(self.name.clone());
-        self.marker.mark(&mut report, &silences_in(&self.name, silences), snapshot);
-        report
-    }
-}
-
-/// The main network, without the incidents of the others.
-#[derive(Clone, Copy, Debug)]
-pub struct Main<'a> {
-    /// Its state.
-    pub snapshot: &'a Snapshot,
-    /// Its problems.
-    pub report: &'a Assessment,
-}
-
-impl Main<'_> {
-    /// Whether the bot of a node runs and can be reached.
-    fn is_up(self, node: &NodeName) -> bool {
-        let is_alive = self.snapshot.member(node).is_some_and(|of| of.status == Status::Alive);
-        is_alive || *node == self.snapshot.me.name
+        measured
     }
 
-    /// Whether the pairs of an incident have no known problem on the main network.
-    fn works_for(self, incident: &IncidentState) -> bool {
-        let is_blamed = self.report.open.iter().any(|other| other.culprit == incident.culprit);
-        !is_blamed && !self.explains(incident, incident.id)
+    /// The entry with the parts of this bot, if it has changed. It has found the `own` incidents itself.
+    pub(super) fn publish(
+        &mut self,
+        measured: &[MeasuredNetwork<'_>],
+        own: &[&IncidentState],
+    ) -> Option<Output> {
+        let mut parts = Vec::new();
+        for MeasuredNetwork { name, snapshot, contact, .. } in measured {
+            let has_incident = own.iter().any(|one| one.network.as_deref() == Some(name));
+            parts.push(Part::new(name, &snapshot.me, *contact, has_incident));
+        }
+        if !self.published.replace(parts) {
+            return None;
+        }
+        Output::entry(Part::pack(self.published.value()), true)
     }
 
-    /// Whether a problem of a host or of the main network is the cause of an incident, too. `id` is
-    /// the one that it would have on the main network.
-    fn explains(self, incident: &IncidentState, id: Id) -> bool {
-        let Assessment { open, waiting, .. } = self.report;
-        if matches!(incident.kind, Kind::ObserverUnreliable | Kind::VersionSkew)
-            || open.iter().any(|other| other.id == id && other.severity >= incident.severity)
-            || waiting.iter().any(|other| other.id == id)
-        {
-            return true;
+    /// Each network in brief.
+    pub(super) fn states(
+        &self,
+        measured: &[MeasuredNetwork<'_>],
+        main: &Snapshot,
+    ) -> Vec<NetworkState> {
+        let mut states = Vec::new();
+        for NetworkSetting { name, prefix, is_main } in self.settings.iter().cloned() {
+            let own = measured.iter().find(|own| own.name == name);
+            let summary = match own {
+                Some(own) => own.assessment.verdict.clone(),
+                None if is_main => format!("The network {name} is the main one."),
+                None => {
+                    format!("This host has no address in {prefix}, and takes no part in {name}.")
+                }
+            };
+            let snapshot = own.map(|own| own.snapshot).or(is_main.then_some(main));
+            let address = snapshot.map(|snapshot| snapshot.me.target.host().to_owned());
+            let is_green = own.is_none_or(|own| own.assessment.is_green);
+            states.push(NetworkState { name, prefix, address, is_green, summary });
         }
-        let blamed = incident.culprit.nodes();
-        if !blamed.is_empty() && !blamed.iter().any(|node| self.is_up(node)) {
-            return true;
-        }
-        if incident.pairs.sources.is_empty() {
-            return false;
-        }
-        let mut pairs = incident.pairs.clone();
-        pairs.sources.retain(|node| self.is_up(node));
-        pairs.targets.retain(|node| self.is_up(node));
-        let covers = |other: &Arc<IncidentState>| {
-            let is_same_harm = (other.course, other.subkind) == (incident.course, incident.subkind);
-            (is_same_harm || is_outage(other))
-                && other.severity >= incident.severity
-                && other.pairs.cover(&pairs)
-        };
-        !pairs.overlap(&pairs) || open.iter().any(covers)
+        states
     }
-}
 
-/// Whether no packet passes between the pairs of an incident.
-fn is_outage(incident: &IncidentState) -> bool {
-    incident.course == Course::Outage && incident.subkind.is_none()
-}
-
-/// Converts the id of an incident on the main network to that on a further one, and back.
-fn translate(id: Id, network: &str) -> Id {
-    Id(id.0 ^ stable_hash(network.bytes()))
+    /// The view of each network, by its name.
+    pub(super) fn views(
+        &self,
+        measured: Vec<MeasuredNetwork<'_>>,
+        states: &[NetworkState],
+    ) -> BTreeMap<String, NetworkView> {
+        let mut views = BTreeMap::new();
+        for MeasuredNetwork { name, mut assessment, .. } in measured {
+            assessment.networks = states.to_vec();
+            let pulse = self.insights[name].pulse();
+            views.insert(name.to_owned(), NetworkView { assessment: Arc::new(assessment), pulse });
+        }
+        views
+    }
 }
 
 /// The entry of a silence that holds only for one network. The main mesh has all silences.
@@ -156,7 +135,8 @@ pub fn only_in(network: &str, entry: &str) -> String {
 
 /// The silences of the main mesh as they hold for a further network.
 pub fn silences_in(network: &str, silences: &[Silence]) -> Vec<Silence> {
-    let (mut silences, suffix) = (silences.to_vec(), only_in(network, ""));
+    let mut silences = silences.to_vec();
+    let suffix = only_in(network, "");
     for entry in silences.iter_mut().flat_map(|silence| &mut silence.covers) {
         entry.truncate(entry.strip_suffix(&suffix).unwrap_or(entry).len());
     }

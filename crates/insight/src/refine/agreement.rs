@@ -2,7 +2,7 @@
 //!
 //! All bots read the same rows, but at different moments, and a restarted bot has fewer of them. So
 //! one bot may find that a fault has passed a limit, while another one just does not. That one
-//! follows if it has the same finding, so that its verdict is not green beside an alert.
+//! follows if it has the same finding, so that its verdict is not green beside an incident.
 
 use std::collections::BTreeSet;
 
@@ -10,23 +10,29 @@ use canary_core::Snapshot;
 
 use crate::types::facts::Hold;
 use crate::types::finding::Finding;
+use crate::types::incident::Id;
 
 /// Bots with several receivers publish the number of the receiver in these bits of an id.
 const RECEIVER_BITS: u64 = 0xff;
 
-/// Removes the holds of findings about which another bot has an open alert.
-pub(crate) fn follow_others(findings: &mut [Finding], snapshot: &Snapshot) {
+/// Removes the holds of findings for which another bot has an open incident. `published` has the ids
+/// that the bots list. Those of release 0.2 list only the incidents with an alert.
+pub(crate) fn follow_others(
+    findings: &mut [Finding],
+    published: impl Iterator<Item = Id>,
+    snapshot: &Snapshot,
+) {
     let mut near: Vec<_> = findings.iter_mut().filter(|one| is_near_limit(one)).collect();
     if near.is_empty() {
         return;
     }
-    let mut alerted = BTreeSet::new();
-    for published in snapshot.present().filter_map(|member| member.row.as_ref()?.sent_alerts()) {
-        let open = published.alerts.iter().filter(|alert| alert.is_open && alert.is_seen);
-        alerted.extend(open.map(|alert| alert.incident & !RECEIVER_BITS));
+    let mut open: BTreeSet<_> = published.map(|id| id.0 & !RECEIVER_BITS).collect();
+    for sent in snapshot.present().filter_map(|member| member.row.as_ref()?.sent_alerts()) {
+        let alerts = sent.alerts.iter().filter(|alert| alert.is_open && alert.is_seen);
+        open.extend(alerts.map(|alert| alert.incident & !RECEIVER_BITS));
     }
     for finding in &mut near {
-        if alerted.contains(&(finding.key.id().0 & !RECEIVER_BITS)) {
+        if open.contains(&(finding.key.id().0 & !RECEIVER_BITS)) {
             finding.holds.clear();
         }
     }

@@ -25,7 +25,9 @@ pub(crate) fn findings(
             continue;
         }
         let mut finding = Finding { cause: None, ..missing.finding.clone() };
-        finding.remarks.retain(|remark| !matches!(remark, Remark::NodeLeft(_)));
+        finding
+            .remarks
+            .retain(|remark| !matches!(remark, Remark::NodeLeft(_) | Remark::HostIsUp { .. }));
         finding.remarks.extend(departed.map(|node| Remark::NodeLeft(NodeName::clone(node))));
         findings.push(finding);
     }

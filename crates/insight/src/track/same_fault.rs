@@ -33,6 +33,8 @@ pub(crate) enum Link {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FaultFacts<'a> {
     pub(crate) id: Id,
+    /// `None` for the main network.
+    pub(crate) network: Option<&'a str>,
     /// The layer of the matrix that shows it now. Only findings have one.
     pub(crate) layer: Option<Layer>,
     pub(crate) severity: Severity,
@@ -49,6 +51,7 @@ impl<'a> From<&'a IncidentState> for FaultFacts<'a> {
     fn from(incident: &'a IncidentState) -> Self {
         Self {
             id: incident.id,
+            network: incident.network.as_deref(),
             layer: None,
             severity: incident.severity,
             culprit: &incident.culprit,
@@ -65,6 +68,7 @@ impl<'a> From<&'a Finding> for FaultFacts<'a> {
     fn from(finding: &'a Finding) -> Self {
         Self {
             id: finding.key.id(),
+            network: finding.network(),
             layer: finding.layer(),
             severity: finding.severity,
             culprit: &finding.culprit,
@@ -79,6 +83,9 @@ impl<'a> From<&'a Finding> for FaultFacts<'a> {
 
 /// Whether `later` is the same fault as `earlier`, in this way.
 pub(crate) fn is_same_fault(link: Link, earlier: FaultFacts<'_>, later: FaultFacts<'_>) -> bool {
+    if earlier.network != later.network {
+        return false;
+    }
     match link {
         Link::BetterCulprit => is_better_culprit(earlier, later),
         Link::Remainder => is_remainder(earlier, later),

@@ -14,6 +14,7 @@ use crate::model::limits::{
 use crate::track::same_fault::FaultFacts;
 use crate::types::assessment::WaitingFinding;
 use crate::types::facts::Hold;
+use crate::types::facts::networks::NetworkIncident;
 use crate::types::finding::{Finding, wall};
 use crate::types::incident::{Change, Course, IncidentState, Kind, Severity, Subkind};
 use crate::wording;
@@ -73,6 +74,11 @@ impl Extent {
     }
 }
 
+/// Whether a new state is remembered instead of the `worst` one so far.
+fn is_worst(new: &IncidentState, worst: &IncidentState) -> bool {
+    !new.seems_over && Extent::new(worst) <= Extent::new(new)
+}
+
 impl TrackedFinding {
     pub(super) fn new(finding: Finding, since: Wall, returns: Returns, now: Time) -> Self {
         Self {
@@ -112,7 +118,7 @@ impl TrackedFinding {
             return None;
         }
         let incident = Arc::new(self.state(now.wall));
-        if self.worst.as_ref().is_none_or(|worst| Extent::new(worst) <= Extent::new(&incident)) {
+        if self.worst.as_ref().is_none_or(|worst| is_worst(&incident, worst)) {
             self.worst = Some(Arc::clone(&incident));
         }
         match self.incident.replace(incident) {
@@ -129,6 +135,10 @@ impl TrackedFinding {
         let now = now.wall;
         self.last_sign = finding.last_sign.unwrap_or(now.back(REPAIR_KNOWN_WITHIN));
         let outages = &mut self.returns.outages;
+        if let Some(incident) = finding.network_incident() {
+            outages.clone_from(&incident.state.outages);
+            return;
+        }
         // The clock may have been set back.
         outages.retain(|outage| outage.start <= now && now.since(outage.end) < REOPENED_WITHIN);
         if finding.course() != Course::Outage {
@@ -162,7 +172,10 @@ impl TrackedFinding {
     fn delays_change(&mut self, finding: &Finding, now: Time) -> bool {
         let Finding { kind, subkind, .. } = *finding;
         let pending = self.change.take();
-        let Some(incident) = &self.incident else { return false };
+        // The tracker of a further network has waited already.
+        let Some(incident) = self.incident.as_ref().filter(|one| one.network.is_none()) else {
+            return false;
+        };
         let has_other_culprit = finding.cause.is_some() && incident.culprit != finding.culprit;
         if incident.kind == kind && incident.subkind == subkind && !has_other_culprit {
             return false;
@@ -186,6 +199,10 @@ impl TrackedFinding {
 
     fn state(&self, now: Wall) -> IncidentState {
         let finding = &self.finding;
+        if let Some(NetworkIncident { state, .. }) = finding.network_incident() {
+            let opened = self.incident.as_ref().map_or(state.opened, |incident| incident.opened);
+            return IncidentState { opened, ..state.clone() };
+        }
         IncidentState {
             id: finding.key.id(),
             kind: finding.kind,

@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod coverage;
 mod doubt;
 mod hold;
+pub(crate) mod networks;
 pub(crate) mod pairs;
 pub(crate) mod pulse;
 pub(crate) mod quorum;
@@ -24,6 +25,7 @@ use canary_core::NodeName;
 use self::cluster::{ClusterRemark, MissingBots};
 pub(crate) use self::doubt::Doubt;
 pub use self::hold::Hold;
+use self::networks::NetworkIncident;
 use self::pairs::{BadPairs, PairsRemark};
 use self::pulse::{Break, LastingFault, PulseRemark};
 use self::reach::{Pattern, ReachProblem};
@@ -49,6 +51,8 @@ pub(crate) enum Statement {
     RepeatedBreaks(Arc<Break>),
     /// The pulse finds a fault that lasts.
     LastingPulse(LastingFault),
+    /// A further network has an incident.
+    Network(Box<NetworkIncident>),
 }
 
 /// A fact that was added to a finding. A remark never changes a decision, only the text.
@@ -60,6 +64,10 @@ pub(crate) enum Remark {
     Pulse(PulseRemark),
     /// The blamed node left the mesh before a repair was measured.
     NodeLeft(NodeName),
+    /// The blamed host answers on a further network.
+    HostIsUp {
+        network: String,
+    },
     /// The pairs have never worked.
     NeverWorked {
         has_rules: bool,

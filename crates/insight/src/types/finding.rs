@@ -11,12 +11,15 @@ pub(crate) use self::absorb::{Findings, Knowledge, SourceOutput};
 pub(crate) use self::key::Key;
 use crate::model::Layer;
 use crate::types::cause::Cause;
+use crate::types::facts::networks::{NetworkIncident, Origin};
 use crate::types::facts::pulse::Direction;
 use crate::types::facts::reach::ReachProblem;
 use crate::types::facts::reported::Reported;
 use crate::types::facts::service_check::CheckProblem;
 use crate::types::facts::{Doubt, Hold, Remark, Statement};
-use crate::types::incident::{Confidence, Course, Culprit, Kind, Pairs, Severity, Subkind, Way};
+use crate::types::incident::{
+    Confidence, Course, Culprit, IncidentState, Kind, Pairs, Severity, Subkind, Way,
+};
 
 /// A problem that one observation found.
 #[derive(Clone, Debug)]
@@ -80,6 +83,39 @@ impl Finding {
         Self::new(kind, culprit, Statement::Reported(problem))
     }
 
+    /// The finding that lists an incident of a further network.
+    pub(crate) fn of_network(state: IncidentState, origin: Origin) -> Self {
+        let IncidentState { id, kind, subkind, severity, confidence, since, last_sign, .. } = state;
+        let culprit = state.culprit.clone();
+        Self {
+            key: Key::of_network(id),
+            subkind,
+            severity,
+            confidence,
+            since: Some(since),
+            last_sign: Some(last_sign),
+            pairs: state.pairs.clone(),
+            ..Self::new(
+                kind,
+                culprit,
+                Statement::Network(Box::new(NetworkIncident { state, origin })),
+            )
+        }
+    }
+
+    /// The incident of a further network that it lists.
+    pub(crate) fn network_incident(&self) -> Option<&NetworkIncident> {
+        match &self.statement {
+            Statement::Network(incident) => Some(incident),
+            _ => None,
+        }
+    }
+
+    /// The further network that it is about.
+    pub(crate) fn network(&self) -> Option<&str> {
+        self.network_incident()?.state.network.as_deref()
+    }
+
     /// Keeps the finding from becoming an incident in this observation.
     pub(crate) fn hold(&mut self, reason: Hold) {
         if !self.holds.contains(&reason) {
@@ -119,6 +155,7 @@ impl Finding {
         match &self.statement {
             Statement::Pairs(pairs) if pairs.layer == Layer::Failing => Course::Outage,
             Statement::Pattern(_) => Course::Outage,
+            Statement::Network(incident) => incident.state.course,
             Statement::Check(CheckProblem::Failing(checks)) if checks.at_times.is_none() => {
                 Course::Outage
             }

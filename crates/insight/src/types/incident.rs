@@ -8,7 +8,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
-use canary_core::{ServiceCheck, Wall};
+use canary_core::{ServiceCheck, Wall, stable_hash};
 
 pub use self::culprit::{Culprit, Group, Pairs, Way};
 pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
@@ -149,6 +149,13 @@ pub struct SummaryParts {
 /// A hash of the culprit and its problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Id(pub u64);
+
+impl Id {
+    /// Converts the id of an incident on the main network to that on a further one, and back.
+    pub(crate) fn translate(self, network: &str) -> Self {
+        Self(self.0 ^ stable_hash(network.bytes()))
+    }
+}
 
 impl fmt::Display for Id {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,13 +1,12 @@
 //! The words for further networks.
 
-use std::sync::Arc;
-
 use canary_core::NodeName;
 
 use super::headline::{Headline, Tense, on_network as on};
 use super::phrase::{count, inflect, list};
-use super::verdict::worst_of;
-use crate::types::facts::coverage::Coverage;
+use super::sentence::Draft;
+use crate::types::facts::networks::Extent;
+use crate::types::facts::verdict::NetworkPairs;
 use crate::types::incident::{Culprit, IncidentState, IncidentText, Kind};
 
 /// Names the network in an incident. The usual sentences about an outage say that a host may be
@@ -40,41 +39,29 @@ pub(crate) fn add_to_incident(network: &str, main_works: bool, incident: &mut In
     text.summary.push('.');
 }
 
-/// Lets the headline of an incident name its network.
-pub(crate) fn add_to_headline(network: &str, incident: &mut IncidentState) {
-    incident.text.parts.network = Some(network.to_owned());
-}
-
-/// The state of one further network.
-pub(crate) fn verdict(
-    network: &str,
-    open: &[Arc<IncidentState>],
-    is_green: bool,
-    coverage: &Coverage,
-) -> String {
-    let (nodes, on) = (coverage.nodes, on(network));
-    match open {
-        [first, more @ ..] => worst_of(first, more.len()),
-        [] if !is_green => unexplained(network, coverage),
-        [] if coverage.pairs() == 0 => format!("This host has no peer{on}."),
-        [] if coverage.not_required > 0 => format!("All required pairs of {nodes} nodes work{on}."),
-        [] => format!("All {nodes} nodes reach each other{on}."),
+impl IncidentState {
+    /// Prepares an incident of a further network for the list of the main one. Its headline then names
+    /// that network.
+    pub(crate) fn set_network(&mut self, network: &str) {
+        self.network = Some(network.to_owned());
+        self.text.parts.network = Some(network.to_owned());
     }
 }
 
-/// The verdict if only a further network has a problem, and none of its `open` incidents is shown.
-pub(crate) fn without_incident(
-    network: &str,
-    open: &[Arc<IncidentState>],
-    coverage: &Coverage,
-) -> String {
-    match open.first() {
-        Some(first) if coverage.failed == 0 => first.text.summary.clone(),
-        _ => format!("The main network works. {}", unexplained(network, coverage)),
+/// The verdict of a further network in which all pairs work.
+pub(super) fn green(NetworkPairs { network, coverage }: &NetworkPairs) -> String {
+    let on = on(network);
+    if coverage.pairs() == 0 {
+        format!("This host has no peer{on}.")
+    } else if coverage.not_required > 0 {
+        format!("All required pairs of {} nodes work{on}.", coverage.nodes)
+    } else {
+        format!("All {} nodes reach each other{on}.", coverage.nodes)
     }
 }
 
-fn unexplained(network: &str, coverage: &Coverage) -> String {
+/// The same if some pairs fail without an incident, or are not measured.
+pub(super) fn unexplained(NetworkPairs { network, coverage }: &NetworkPairs) -> String {
     let on = on(network);
     let pairs = count(coverage.pairs(), "pair");
     match (coverage.failed, coverage.not_measured()) {
@@ -89,58 +76,39 @@ fn unexplained(network: &str, coverage: &Coverage) -> String {
     }
 }
 
-/// Why this bot does not list an incident of a network.
-#[derive(Clone, Copy)]
-pub(crate) enum Sight {
-    NoAddress,
-    OtherPairs,
-    Alone,
+pub(super) fn reported_by(node: &NodeName, network: &str) -> String {
+    format!("{node} reports an incident{}. This host does not see it; ask that bot.", on(network))
 }
 
-pub(crate) fn reported_by(node: &NodeName, network: &str, sight: Sight) -> String {
-    let why = match sight {
-        Sight::NoAddress => "has no address",
-        Sight::OtherPairs => "measures other pairs",
-        Sight::Alone => "reaches no node",
+/// The text of the outage of these hosts, which are alone.
+pub(crate) fn shared_outage(network: &str, extent: &Extent, hosts: &[NodeName]) -> IncidentText {
+    let problem = match extent {
+        Extent::All => format!("None of {} hosts reaches another", hosts.len()),
+        Extent::Hub(hub) => format!("{hub} is unreachable"),
+        Extent::Unheard => {
+            format!("{} {} no other node", list(hosts), inflect(hosts.len(), "reaches", "reach"))
+        }
     };
-    format!("{node} reports an incident{}. This host {why} there; ask that bot.", on(network))
-}
-
-/// The text of an outage in which each host is alone.
-pub(crate) fn all_alone(network: &str, hosts: usize) -> IncidentText {
-    let advice = "the main network works; look at the links, the switch and the VLAN between them";
-    alone(&format!("None of {hosts} hosts reaches another{}", on(network)), advice, hosts)
-}
-
-/// The same if all pairs include one host.
-pub(crate) fn hub_alone(network: &str, hub: &NodeName, hosts: usize) -> IncidentText {
-    let advice = "its main network works; look at its link, and at the switch and the VLAN";
-    alone(&format!("{hub} is unreachable{}", on(network)), advice, hosts)
-}
-
-/// The text about hosts that are alone while the others miss none.
-pub(crate) fn unheard(network: &str, hosts: &[NodeName]) -> IncidentText {
-    let (names, reach) = (list(hosts), inflect(hosts.len(), "reaches", "reach"));
-    let advice = "the main network works; look at the links and routes from there";
-    alone(&format!("{names} {reach} no other node{}", on(network)), advice, hosts.len())
-}
-
-fn alone(problem: &str, advice: &str, hosts: usize) -> IncidentText {
-    let (bots, report) = (count(hosts, "bot"), inflect(hosts, "reports", "report"));
+    let advice = match extent {
+        Extent::All => {
+            "the main network works; look at the links, the switch and the VLAN between them"
+        }
+        Extent::Hub(_) => {
+            "its main network works; look at its link, and at the switch and the VLAN"
+        }
+        Extent::Unheard => "the main network works; look at the links and routes from there",
+    };
+    let bots = count(hosts.len(), "bot");
+    let report = inflect(hosts.len(), "reports", "report");
     IncidentText {
-        summary: format!("{problem}; {advice}."),
+        summary: format!("{problem}{}; {advice}.", on(network)),
         advice: advice.to_owned(),
         evidence: vec![format!("{bots} {report} that no other node answers there")],
         ..IncidentText::default()
     }
 }
 
-/// Corrects the text about a host that seems to be down, and the verdict that quotes it.
-pub(crate) fn add_host_is_up(network: &str, text: &mut IncidentText, verdict: &mut String) {
-    let advice = format!("the host is up, and answers{}", on(network));
-    if !text.advice.is_empty() {
-        let summary = text.summary.replace(&text.advice, &advice);
-        *verdict = verdict.replace(&text.summary, &summary);
-        (text.summary, text.advice) = (summary, advice);
-    }
+/// Says that a host which seems to be down is not.
+pub(super) fn add_host_is_up(network: &str, draft: &mut Draft) {
+    draft.correct(format!("the host is up, and answers{}", on(network)));
 }

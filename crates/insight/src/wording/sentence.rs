@@ -92,6 +92,13 @@ impl Draft {
         self.insert_at = 1;
     }
 
+    /// Replaces all advice but for what was found.
+    pub(super) fn correct(&mut self, clause: impl Into<Clause>) {
+        self.advice.retain(|clause| matches!(clause, Clause::Found(_)));
+        self.advice.insert(0, clause.into());
+        self.insert_at = 1;
+    }
+
     pub(super) fn finish(self, since: Wall, now: Wall) -> IncidentText {
         let advice = self.advice.iter().map(Clause::text).collect::<Vec<_>>().join("; ");
         let mut summary = self.head;

@@ -7,26 +7,29 @@ use canary_core::{NodeName, Unmeasured, Wall, rounded_time};
 use super::cluster::{blind_spot, nodes_without_bot};
 use super::phrase::{clock, count, inflect, list};
 use super::reported::join_problem;
+use super::{networks, silences};
 use crate::types::assessment::Assessment;
 use crate::types::facts::cluster::BlindSpot;
 use crate::types::facts::coverage::{Coverage, Sight};
 use crate::types::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
 use crate::types::incident::IncidentState;
 
-/// The verdict, the blind spots in a cluster, and the first problem of the rules.
-pub(crate) fn describe(
-    verdict: &Verdict,
-    blind_spots: &[BlindSpot],
-    of_rules: Option<&String>,
-    now: Wall,
-) -> String {
-    let mut sentences = vec![sentence(verdict, now)];
-    sentences.extend(blind_spots.iter().map(|spot| blind_spot(*spot).to_owned()));
-    sentences.extend(of_rules.cloned());
-    sentences.join(" ")
-}
-
 impl Assessment {
+    /// Writes the verdict, the blind spots in a cluster, and the first problem of the rules. If all
+    /// open incidents are planned, the silence of the first one follows.
+    pub(crate) fn write_verdict(&mut self, verdict: &Verdict, blind_spots: &[BlindSpot]) {
+        self.is_green = verdict.is_green();
+        self.quoted = verdict.quoted().map(|incident| incident.id);
+        self.silence = self.open.first().and_then(|first| first.silence.clone());
+        let mut sentences = vec![sentence(verdict, self.now.wall)];
+        sentences.extend(blind_spots.iter().map(|spot| blind_spot(*spot).to_owned()));
+        sentences.extend(self.reach.problems.first().cloned());
+        self.verdict = sentences.join(" ");
+        if let Some(silence) = &self.silence {
+            silences::add_to_sentence(silence, &mut self.verdict);
+        }
+    }
+
     /// A green assessment that should have been replaced long ago. Its pairs count as not measured.
     #[must_use]
     pub fn outdated(&self, age: Duration) -> Self {
@@ -115,6 +118,13 @@ fn sentence(verdict: &Verdict, now: Wall) -> String {
         Verdict::NoCensus => "No fault is known, but the bots have not compared themselves with \
                               the nodes of the cluster yet."
             .to_owned(),
+        Verdict::NetworkGreen(pairs) => networks::green(pairs),
+        Verdict::NetworkUnexplained(pairs) => networks::unexplained(pairs),
+        Verdict::OnlyMainWorks(pairs) => {
+            format!("The main network works. {}", networks::unexplained(pairs))
+        }
+        Verdict::NetworkIncident(incident) => incident.text.summary.clone(),
+        Verdict::ReportedBy { node, network } => networks::reported_by(node, network),
     }
 }
 
@@ -139,7 +149,10 @@ fn green(nodes: usize, rules: Option<RulesHold>) -> String {
 
 fn incidents(open: &OpenIncidents, now: Wall) -> String {
     let mut text = match &open.worst {
-        Worst::One(incident) => incident.text.summary.clone(),
+        Worst::One(incident) => {
+            let text = &incident.text;
+            text.parts.summary_without_silence.as_ref().unwrap_or(&text.summary).clone()
+        }
         Worst::NodesDown { incidents, nodes, since, may_be_cut_off } => {
             let state = if *may_be_cut_off { "down or cut off" } else { "down" };
             let since = clock(*since, now);

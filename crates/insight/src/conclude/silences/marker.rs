@@ -56,7 +56,7 @@ impl SilenceMarker {
     /// incident stays planned after its silence, until there is a new sign of its fault.
     pub fn mark(&mut self, assessment: &mut Assessment, silences: &[Silence], snapshot: &Snapshot) {
         self.update(assessment, silences, snapshot);
-        let Assessment { open, closed, events, verdict, .. } = assessment;
+        let Assessment { open, closed, events, .. } = assessment;
         let of_events = events.iter_mut().map(|event| &mut event.incident);
         for incident in open.iter_mut().chain(closed).chain(of_events) {
             if let Some(silence) = self.marks.get(&Opening::new(incident)) {
@@ -66,24 +66,15 @@ impl SilenceMarker {
             }
         }
         // A planned incident must not hide another one.
-        if open.iter().position(|incident| incident.silence.is_none()) > Some(0) {
-            open.sort_by_key(|incident| incident.silence.is_some());
-            *verdict = crate::wording::verdict::worst_of(&open[0], open.len() - 1);
-            assessment.quoted = Some(open[0].id);
-        }
-        if let Some(silence) = open.first().and_then(|first| first.silence.as_ref())
-            && open.iter().all(|incident| incident.silence.is_some())
-        {
-            wording::add_to_sentence(silence, verdict);
-            assessment.silence = Some(silence.clone());
-        }
+        open.sort_by_key(|incident| incident.silence.is_some());
     }
 
     fn update(&mut self, assessment: &Assessment, silences: &[Silence], snapshot: &Snapshot) {
         let now = assessment.now;
         self.remember(silences, now);
         let mut before = std::mem::take(&mut self.marks);
-        for incident in &assessment.open {
+        // An incident of a further network has its mark from there.
+        for incident in assessment.open.iter().filter(|incident| incident.network.is_none()) {
             let opening = Opening::new(incident);
             let was_planned = before.contains_key(&opening);
             let silences: Vec<_> =
@@ -115,6 +106,13 @@ impl SilenceMarker {
 /// the end may fail after it.
 fn has_no_later_sign(incident: &IncidentState, silence: &Silence, now: Now) -> bool {
     now.time < silence.until || incident.last_sign.since(wall(silence.until, now)) <= CHECK_ATTEMPT
+}
+
+/// Whether this is the name of a node, or the host of its target.
+fn is_called(node: &Record, host: &str) -> bool {
+    let host = host.trim_end_matches('.');
+    let names = [node.target.host(), node.name.as_str()];
+    names.iter().any(|name| name.trim_end_matches('.').eq_ignore_ascii_case(host))
 }
 
 fn describe(silence: &Silence, now: Now) -> String {
@@ -227,19 +225,18 @@ impl<'a> SilencedPart<'a> {
 
     /// Whether this name or address is that of a covered node.
     fn has_host(&self, host: &str) -> bool {
-        let is_host = |name: &str| {
-            name.trim_end_matches('.').eq_ignore_ascii_case(host.trim_end_matches('.'))
-        };
-        let is_named = |node: &&Record| is_host(node.target.host()) || is_host(node.name.as_str());
-        let mut owners: Vec<_> = self.nodes().filter(is_named).collect();
+        let mut owners: Vec<_> = self.nodes().filter(|node| is_called(node, host)).collect();
         if !owners.is_empty() {
             return owners.iter().any(|node| self.has_node(node));
         }
         let Ok(address) = host.parse::<IpAddr>() else { return false };
-        let has_address = |row: &Row| addresses::of_host(row).contains(&address);
-        owners.extend(self.nodes().filter(|node| self.row(node).is_some_and(has_address)));
+        owners.extend(self.nodes().filter(|node| self.has_address(node, address)));
         // Many hosts may have the same address, such as that of a bridge for containers.
         !owners.is_empty() && owners.iter().all(|node| self.has_node(node))
+    }
+
+    fn has_address(&self, node: &Record, address: IpAddr) -> bool {
+        self.row(node).is_some_and(|row| addresses::of_host(row).contains(&address))
     }
 
     fn nodes(&self) -> impl Iterator<Item = &Record> {

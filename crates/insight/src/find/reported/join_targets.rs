@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::limits::JOIN_PAUSE_PER_NODE;
-use canary_core::{Failure, MemberView, Snapshot, Status, Target};
+use canary_core::{Failure, Snapshot, Status, Target};
 
 use crate::model::limits::SETUP_LASTS_MIN;
 use crate::types::facts::reported::{JoinProblem, Reported};
@@ -46,10 +46,10 @@ fn is_of_lost_node(target: &Target, snapshot: &Snapshot) -> bool {
     };
     // A bot of a large mesh calls its targets less often.
     let called_within = LOST_WITHIN + 2 * JOIN_PAUSE_PER_NODE * snapshot.members.len() as u32;
-    let lost_at = |member: &MemberView| match member.status {
+    let mut lost_at = snapshot.nodes().filter_map(|member| match member.status {
         Status::Left => Some(member.since).filter(|at| join.since.since(*at) <= called_within),
         Status::Dead => Some(member.since),
         Status::Alive | Status::Suspect => member.pair.failing_since(),
-    };
-    snapshot.nodes().filter_map(lost_at).any(|at| at.since(join.since) <= LOST_WITHIN)
+    });
+    lost_at.any(|at| at.since(join.since) <= LOST_WITHIN)
 }

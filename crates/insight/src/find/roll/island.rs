@@ -1,7 +1,7 @@
 //! The part of a further network to which this bot belongs. Rules may split a network into several.
 
 use canary_core::reach::Role;
-use canary_core::{MemberView, NodeName, Snapshot};
+use canary_core::{NodeName, Snapshot};
 
 use super::Part;
 use super::contact::{Contact, is_pair};
@@ -21,15 +21,18 @@ impl<'a> Island<'a> {
     /// `contact` is that of this bot.
     pub(crate) fn find(network: &str, main: &'a Snapshot, contact: Contact) -> Self {
         let rules = main.rules();
-        let host = |member: &'a MemberView| {
-            let Part { contact, has_incident, .. } = Part::of(member, network)?;
+        let mut outside = Vec::new();
+        for member in main.present() {
+            let Some(Part { contact, has_incident, .. }) = Part::of(member, network) else {
+                continue;
+            };
             let role = rules.role(&member.record);
-            Some(Host { name: &member.record.name, contact, has_incident, role })
-        };
-        let mut outside: Vec<_> = main.present().filter_map(host).collect();
+            outside.push(Host { name: &member.record.name, contact, has_incident, role });
+        }
         let role = rules.role(&main.me);
         let mut pending = vec![Host { name: &main.me.name, contact, has_incident: false, role }];
-        let (mut hosts, mut is_reported) = (Vec::new(), false);
+        let mut hosts = Vec::new();
+        let mut is_reported = false;
         while let Some(host) = pending.pop() {
             pending.extend(outside.extract_if(.., |other| is_pair(rules, &host.role, &other.role)));
             hosts.push((host.name, host.contact));

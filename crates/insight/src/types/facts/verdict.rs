@@ -9,7 +9,7 @@ use canary_core::reach::Rule;
 use canary_core::{NodeName, Target, Unmeasured, Wall};
 
 use super::cluster::Census;
-use super::coverage::Sight;
+use super::coverage::{Coverage, Sight};
 use super::reported::JoinProblem;
 use crate::types::incident::IncidentState;
 
@@ -46,6 +46,37 @@ pub(crate) enum Verdict {
     NodesWithoutBot(Census),
     /// The bots of a Kubernetes cluster do not know yet which nodes it has.
     NoCensus,
+    /// The verdict of a further network in which all pairs work.
+    NetworkGreen(NetworkPairs),
+    /// The verdict of a further network in which some do not, or are not measured.
+    NetworkUnexplained(NetworkPairs),
+    /// The main network works, and a further one is in that state.
+    OnlyMainWorks(NetworkPairs),
+    /// A further network has this incident, which the main one does not list.
+    NetworkIncident(Arc<IncidentState>),
+    /// This node has an incident in a further network, and this bot knows no more about it.
+    ReportedBy { node: NodeName, network: String },
+}
+
+impl Verdict {
+    pub(crate) fn is_green(&self) -> bool {
+        matches!(self, Self::Green { .. } | Self::NetworkGreen(_))
+    }
+
+    /// The incident with whose summary it begins.
+    pub(crate) fn quoted(&self) -> Option<&IncidentState> {
+        match self {
+            Self::Incidents(OpenIncidents { worst: Worst::One(first), .. }) => Some(first),
+            _ => None,
+        }
+    }
+}
+
+/// The pairs of one further network.
+#[derive(Clone, Debug)]
+pub(crate) struct NetworkPairs {
+    pub(crate) network: String,
+    pub(crate) coverage: Coverage,
 }
 
 /// The pairs of a mesh with rules in which all is well.

@@ -6,7 +6,8 @@
 //!
 //! Two sources leave out a symptom before it becomes a finding, because they join several symptoms
 //! to one finding: a check that crosses a fault of the network (`service_check/crossing.rs`), and a
-//! node without a bot that is part of an outage (`cluster/missing_bots.rs`).
+//! node without a bot that is part of an outage (`cluster/missing_bots.rs`). The source of
+//! further networks leaves out the incidents that the main one explains (`networks/main_network.rs`).
 
 use std::collections::BTreeSet;
 
@@ -197,7 +198,7 @@ impl Findings {
         }
     }
 
-    /// Adds findings of earlier observations that still count. They absorb nothing.
+    /// Adds findings of earlier observations or of other networks. They absorb nothing.
     pub(crate) fn carry_over(&mut self, findings: Vec<Finding>) {
         self.0.extend(findings);
     }

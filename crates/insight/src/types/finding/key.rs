@@ -13,11 +13,23 @@ use crate::types::incident::{Culprit, Id, Kind, Subkind};
 
 /// Names a culprit and its problem. It stays the same when the kind of the incident changes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Key(String);
+pub(crate) struct Key {
+    text: String,
+    id: Id,
+}
 
 impl Key {
+    fn new(text: String) -> Self {
+        Self { id: Id(stable_hash(text.bytes())), text }
+    }
+
     pub(crate) fn id(&self) -> Id {
-        Id(stable_hash(self.0.bytes()))
+        self.id
+    }
+
+    /// An incident of a further network, which has its id already.
+    pub(crate) fn of_network(id: Id) -> Self {
+        Self { text: String::new(), id }
     }
 
     /// A fault of the pairs of a culprit. All sources use it, so that they continue each other's
@@ -29,48 +41,48 @@ impl Key {
             Layer::Lossy => "lossy",
             Layer::Slow => "slow",
         };
-        Self(format!("{layer} {culprit}"))
+        Self::new(format!("{layer} {culprit}"))
     }
 
     /// A problem whose kind never changes.
     pub(crate) fn kind(kind: Kind, culprit: &Culprit) -> Self {
-        Self(format!("{} {culprit}", kind.as_str()))
+        Self::new(format!("{} {culprit}", kind.as_str()))
     }
 
     /// A mesh has one pattern of each kind, whichever pairs it has.
     pub(crate) fn pattern(subkind: Subkind) -> Self {
-        Self(subkind.as_str().to_owned())
+        Self::new(subkind.as_str().to_owned())
     }
 
     /// One way in which a rule is broken, whichever pairs do that.
     pub(crate) fn rule(broken: &str, rule: RuleId) -> Self {
-        Self(format!("rule {broken} {}", rule.0))
+        Self::new(format!("rule {broken} {}", rule.0))
     }
 
     pub(crate) fn busy_host(node: &NodeName) -> Self {
-        Self(format!("observer {node}"))
+        Self::new(format!("observer {node}"))
     }
 
     pub(crate) fn wrong_clock(node: &NodeName) -> Self {
-        Self(format!("clock {node}"))
+        Self::new(format!("clock {node}"))
     }
 
     /// An expired certificate is another incident than the warning before: it began later.
     pub(crate) fn expired_certificate(node: &NodeName) -> Self {
-        Self(format!("certificate_expired {node}"))
+        Self::new(format!("certificate_expired {node}"))
     }
 
     pub(crate) fn not_back(node: &NodeName) -> Self {
-        Self(format!("node_not_back {node}"))
+        Self::new(format!("node_not_back {node}"))
     }
 
     pub(crate) fn refused_host(culprit: &Culprit) -> Self {
-        Self(format!("node_refused {culprit}"))
+        Self::new(format!("node_refused {culprit}"))
     }
 
     /// The affected nodes become known one after the other, so the key does not contain them.
     pub(crate) fn unresolved_names() -> Self {
-        Self("names".to_owned())
+        Self::new("names".to_owned())
     }
 
     /// When any node changes its release, this is another key, and the wait begins again.
@@ -79,12 +91,12 @@ impl Key {
         releases: impl Iterator<Item = &'a Release>,
     ) -> Self {
         let releases: Vec<_> = releases.map(Release::as_str).collect();
-        Self(format!("version_skew {culprit} {}", releases.join(" ")))
+        Self::new(format!("version_skew {culprit} {}", releases.join(" ")))
     }
 
     /// Failing checks, by the check, the host or the label that they have in common.
     pub(crate) fn checks(common: impl Display) -> Self {
-        Self(format!("checks {common}"))
+        Self::new(format!("checks {common}"))
     }
 
     /// If one name server fails after the other, it is one incident.
@@ -97,12 +109,12 @@ impl Key {
     }
 
     pub(crate) fn nodes_without_bot() -> Self {
-        Self("nodes without a bot".to_owned())
+        Self::new("nodes without a bot".to_owned())
     }
 
     /// This bot reaches no pod, although the network of the nodes works. A bot cannot tell whether
     /// all bots have that fault, so they all use one key.
     pub(crate) fn pod_network() -> Self {
-        Self("failing network of the pods".to_owned())
+        Self::new("failing network of the pods".to_owned())
     }
 }

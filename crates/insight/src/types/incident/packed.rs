@@ -2,8 +2,11 @@
 //!
 //! A reader returns `None` if the bytes are malformed.
 
+mod state;
+
 use canary_core::{NodeName, Reader, put_varint};
 
+pub(crate) use self::state::{put_state, read_state};
 use super::{Culprit, Group, Kind, SUBKINDS, Severity, Subkind};
 
 pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
