@@ -318,7 +318,7 @@ fn each_replica_and_each_receiver_gets_the_alert_while_dns_and_another_receiver_
 }
 
 /// Starts the bots of a lab. The first `zone_a` hosts are in zone a, the others in zone b.
-fn in_zones(lab: &Lab, zone_a: u8, more: impl Fn(u8) -> Vec<String>) -> Vec<Bot> {
+pub(crate) fn in_zones(lab: &Lab, zone_a: u8, more: impl Fn(u8) -> Vec<String>) -> Vec<Bot> {
     let start = |number: u8| {
         let zone = if number <= zone_a { "--label=zone=a" } else { "--label=zone=b" };
         lab.start_with(number, &[more(number), vec![zone.to_owned()]].concat())
@@ -333,7 +333,7 @@ fn in_zones(lab: &Lab, zone_a: u8, more: impl Fn(u8) -> Vec<String>) -> Vec<Bot>
 }
 
 /// Drops all packets between these hosts and those. Returns false if that is not possible.
-fn cut(lab: &Lab, these: &[u8], those: &[u8]) -> bool {
+pub(crate) fn cut(lab: &Lab, these: &[u8], those: &[u8]) -> bool {
     let drop_from = |hosts: &[u8], sources: &[u8]| {
         let sources: Vec<_> = sources.iter().map(|host| lab.address(*host).to_string()).collect();
         let rule = format!("iptables -w -A INPUT -s {} -j DROP", sources.join(","));

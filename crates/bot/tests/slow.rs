@@ -9,6 +9,7 @@ mod checks;
 mod clients;
 mod expected;
 mod flood;
+mod game_day;
 mod guide;
 mod local_bot;
 mod logs;

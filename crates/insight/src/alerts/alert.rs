@@ -122,7 +122,8 @@ impl Alert {
     pub(super) fn read(reader: &mut Reader<'_>, packed_at: Wall) -> Option<Self> {
         Some(Self {
             id: Id(reader.varint().ok()?),
-            version: reader.varint().ok()?,
+            // A higher one would leave no room for the next message.
+            version: reader.varint().ok().filter(|version| *version < u64::MAX / 2)?,
             sent_at: read_time(reader, packed_at)?,
             since: read_time(reader, packed_at)?,
             until: read_time(reader, packed_at)?,

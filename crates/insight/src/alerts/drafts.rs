@@ -203,8 +203,11 @@ fn opening(draft: &Draft, ledger: &Ledger, round: &Round<'_>) -> Option<DueAlert
     let id = if is_shared { cut_off_id() } else { first.id };
     let rank = round.peers.rank(id, near_side(&first.culprit, &first.pairs));
     let deferred = deferral(first, round.snapshot, *due_since, round.forgets);
-    let delay =
-        if turn.has_failed() && first.is_open() { Duration::ZERO } else { isolation.delay() };
+    let filter = round.matcher.filter;
+    let mut delay = isolation.delay(!filter.has_lasted(first));
+    if turn.has_failed() && first.is_open() {
+        delay = Duration::ZERO;
+    }
     if !turn.has_come(rank, delay, round.now.time) || round.now.time < *due_since + deferred {
         return None;
     }
@@ -214,7 +217,6 @@ fn opening(draft: &Draft, ledger: &Ledger, round: &Round<'_>) -> Option<DueAlert
     if is_shared || id == pod_network_id() {
         message.labels = AlertLabels::default();
     }
-    let filter = round.matcher.filter;
     message.severity = match severity(first, round) {
         Some(severity) => severity,
         // It began with a member that is due, or it is over.

@@ -89,10 +89,12 @@ impl Isolation {
         }
     }
 
-    pub(super) fn delay(self) -> Duration {
+    /// If a fault `has_pauses`, the others can tell it in those, and this bot learns of that.
+    pub(super) fn delay(self, has_pauses: bool) -> Duration {
         match self {
             Self::None => Duration::ZERO,
             Self::Half | Self::Minority => ALERT_TURN,
+            Self::Alone if has_pauses => ALERT_TURN * ALERT_TURNS_MAX as u32,
             Self::Alone => ALERT_TURN * 2,
         }
     }

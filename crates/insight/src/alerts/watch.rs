@@ -259,8 +259,10 @@ impl Watch {
     }
 }
 
-fn began_after_start(member: &Harm, round: &Round<'_>) -> bool {
-    member.incident.since.since(wall(round.started, round.now)) > FOUND_AGAIN_WITHIN
+/// The first signs of a loss may come much later.
+fn began_after_start(Harm { incident, .. }: &Harm, round: &Round<'_>) -> bool {
+    incident.course != Course::Impairment
+        && incident.since.since(wall(round.started, round.now)) > FOUND_AGAIN_WITHIN
 }
 
 fn is_outage(member: &Harm) -> bool {
