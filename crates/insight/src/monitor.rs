@@ -85,8 +85,8 @@ impl Monitor {
         }
     }
 
-    /// Continues with the alerts that release 0.2 has stored. Call it before [`Self::restore`], which
-    /// replaces them if this release has stored any since.
+    /// Continues with the alerts that release 0.2 has stored. They replace those of
+    /// [`Self::restore`].
     pub fn restore_released(&mut self, receiver: usize, stored: ReleasedAlerts, now: Now) {
         self.alerts.restore_released(receiver, stored, now);
     }

@@ -33,7 +33,7 @@ pub(super) struct Alert {
     /// Whether all connections failed at first.
     pub(super) is_outage: bool,
     pub(super) scope: Scope,
-    /// `None` while the severity is.
+    /// `None` in the same case.
     pub(super) subject: Option<Subject>,
 }
 

@@ -1,9 +1,10 @@
 //! Groups the incidents that no alert covers, and decides when this bot opens an alert about them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Time, stable_hash};
+use canary_core::Time;
 
 use super::alert::Alert;
 use super::ledger::Ledger;
@@ -12,16 +13,11 @@ use super::message::{AlertLabels, DueAlert, MessageKind};
 use super::round::{Round, is_current};
 use super::scope::near_side;
 use super::sender::Outcome;
-use super::turn::{Isolation, Turn, deferral};
+use super::turn::{Isolation, Turn, cut_off_id, deferral};
 use crate::find::cluster::pod_network_id;
 use crate::model::limits::ALERT_QUIET_MIN;
 use crate::types::finding::wall;
 use crate::types::incident::{Id, IncidentState, Severity};
-
-/// The id of the alerts of all bots that are cut off from most others. They cannot agree on another.
-fn cut_off_id() -> Id {
-    Id(stable_hash("cut off from most nodes".bytes()))
-}
 
 /// An alert that the receiver should have.
 #[derive(Debug)]
@@ -39,12 +35,11 @@ impl Draft {
         self.members.iter().any(|member| member.id == incident)
     }
 
-    /// A bot that was cut off has seen the fault differently from all others. If they have sent
-    /// anything since it began, they have also told this.
+    /// A bot that was cut off has seen the fault differently from all others. Any message about pairs
+    /// since it began has also told this.
     fn is_told_by_others(&self, ledger: &Ledger) -> bool {
-        let first = &self.members[0];
-        self.isolation > Isolation::Half
-            && ledger.alerts().any(|alert| alert.sent_at >= first.since)
+        let mut later = ledger.alerts().filter(|alert| alert.sent_at >= self.members[0].since);
+        self.isolation > Isolation::Half && later.any(|alert| alert.scope.has_pairs())
     }
 
     /// Whether this bot would have sent it if it could. People may otherwise never learn of a fault
@@ -93,6 +88,9 @@ impl Drafts {
                 messages.extend(self.report_late(draft, ledger, round));
             }
         }
+        // Several drafts may have the shared id.
+        let mut ids = BTreeSet::new();
+        messages.retain(|message| ids.insert(message.incident.id));
         messages
     }
 
@@ -197,10 +195,14 @@ fn take_group(free: &mut Vec<Harm>, round: &Round<'_>) -> Option<Vec<Arc<Inciden
 fn opening(draft: &Draft, ledger: &Ledger, round: &Round<'_>) -> Option<DueAlert> {
     let Draft { members, due_since, turn, isolation } = draft;
     let first = &members[0];
-    let is_cut_off_id_free = ledger.alert(cut_off_id()).is_none_or(|alert| !alert.is_open);
-    let is_shared =
-        *isolation > Isolation::Half && first.id != pod_network_id() && is_cut_off_id_free;
-    let id = if is_shared { cut_off_id() } else { first.id };
+    let mut id = first.id;
+    if *isolation > Isolation::Half && id != pod_network_id() {
+        match ledger.alert(cut_off_id()).filter(|alert| alert.is_open) {
+            None => id = cut_off_id(),
+            Some(shared) if shared.sent_at >= first.since => return None,
+            Some(_) => {}
+        }
+    }
     let rank = round.peers.rank(id, near_side(&first.culprit, &first.pairs));
     let deferred = deferral(first, round.snapshot, *due_since, round.forgets);
     let filter = round.matcher.filter;
@@ -213,8 +215,7 @@ fn opening(draft: &Draft, ledger: &Ledger, round: &Round<'_>) -> Option<DueAlert
     }
     let mut message = DueAlert::about(members.clone(), MessageKind::Opened, round.snapshot);
     Arc::make_mut(&mut message.incident).id = id;
-    // Each bot names another culprit in these, and all must give them the same labels.
-    if is_shared || id == pod_network_id() {
+    if id == cut_off_id() {
         message.labels = AlertLabels::default();
     }
     message.severity = match severity(first, round) {

@@ -179,7 +179,8 @@ impl Ledger {
             entry.lacking_since = (is_needed && !copies.has_equal).then_some(since);
             let turn = PUBLISH_TURN * rank.min(ALERT_TURNS_MAX) as u32;
             let is_due = entry.lacking_since.is_some_and(|since| now.time.since(since) >= turn);
-            let goes_on = entry.is_published && !copies.has_equal_before;
+            let goes_on =
+                entry.is_published && !copies.has_equal_before || entry.is_mine && alert.is_open;
             entry.is_published = is_needed && (rank < ALERT_KEEPERS || is_due || goes_on);
         }
     }

@@ -12,7 +12,7 @@ use super::filter::AlertFilter;
 use super::scope::Scope;
 use super::share::Share;
 use crate::model::MODEL;
-use crate::model::limits::ALERT_REPLACED;
+use crate::model::limits::{ALERT_REPLACED, REOPENED_WITHIN};
 use crate::types::finding::apart;
 use crate::types::incident::{Course, IncidentState, Subkind};
 
@@ -104,7 +104,12 @@ impl Matcher {
         if scope.is_same(&alert.scope) {
             return Some(Match::Same);
         }
-        let is_inside = !is_older && alert.scope.has_sides() && scope.is_within(&alert.scope);
+        // A part that was repaired long ago, and fails again, is news.
+        let is_new = incident.course == Course::Outage
+            && incident.since.since(alert.sent_at) > REOPENED_WITHIN
+            && self.filter.has_lasted(incident);
+        let is_inside =
+            !is_older && !is_new && alert.scope.has_sides() && scope.is_within(&alert.scope);
         (is_inside || is_together && may_share_cause(harm, alert)).then_some(Match::Part)
     }
 

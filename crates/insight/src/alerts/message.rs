@@ -8,6 +8,7 @@ use canary_core::{NodeName, Snapshot, Wall};
 use super::alert::Alert;
 use super::filter::AlertFilter;
 use super::scope::Scope;
+use crate::find::cluster::pod_network_id;
 use crate::types::incident::{Culprit, Group, IncidentState, Severity};
 use crate::wording::Tense;
 use crate::wording::alerts::{self as wording, Fault};
@@ -57,10 +58,12 @@ impl DueAlert {
         kind: MessageKind,
         snapshot: &Snapshot,
     ) -> Self {
-        Self {
-            labels: AlertLabels::of(&members[0].culprit, snapshot),
-            ..Self::of_members(members, kind)
+        let mut message = Self::of_members(members, kind);
+        // Each bot blames its own node in this incident, and all must give it the same labels.
+        if message.incident.id != pod_network_id() {
+            message.labels = AlertLabels::of(&message.members[0].culprit, snapshot);
         }
+        message
     }
 
     /// A further message of an alert. Without `members`, the record of the alert describes it.

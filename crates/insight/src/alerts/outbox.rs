@@ -17,7 +17,7 @@ use super::sender::{Answer, Outcome, Request, Sender};
 use super::share::Share;
 use crate::types::assessment::Assessment;
 use crate::types::facts::setup::DeliveryFailure;
-use crate::types::incident::{Culprit, IncidentState};
+use crate::types::incident::{Culprit, IncidentState, Severity};
 use crate::types::output::{Latest, Output};
 
 /// The first byte of the file.
@@ -91,6 +91,8 @@ impl Outbox {
             if incident.culprit != Culprit::unknown() {
                 alert.describe(&DueAlert::new(Arc::new(incident), MessageKind::Opened));
                 alert.sent_at = alert.since;
+                // The file has the first severity, which may have been raised since.
+                alert.severity.take_if(|severity| *severity == Severity::Warning);
             }
             alerts.push(alert);
         }

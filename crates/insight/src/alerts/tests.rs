@@ -22,6 +22,7 @@ use crate::types::incident::Id;
 use crate::types::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
 use crate::{Coverage, Sight};
 
+mod groups;
 mod silences;
 
 const FAULT: Id = Id(7);

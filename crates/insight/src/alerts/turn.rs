@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
-use canary_core::{Attempt, Failure, MemberView, Snapshot, Status, Time, Wall};
+use canary_core::{Attempt, Failure, MemberView, Snapshot, Status, Time, Wall, stable_hash};
 
 use super::round::Round;
 use super::sender::Outcome;
@@ -11,7 +11,7 @@ use crate::find::cluster::{pod_network_id, rank_among_lost};
 use crate::model::MODEL;
 use crate::model::limits::{ALERT_TURN, ALERT_TURNS_MAX};
 use crate::types::finding::wall;
-use crate::types::incident::{Culprit, IncidentState};
+use crate::types::incident::{Culprit, Id, IncidentState};
 
 /// The pause after a message that the receiver did not get.
 const RETRIED_AFTER: Duration = Duration::from_secs(5);
@@ -98,6 +98,11 @@ impl Isolation {
             Self::Alone => ALERT_TURN * 2,
         }
     }
+}
+
+/// The id of the alerts of all bots that are cut off from most others. They cannot agree on another.
+pub(super) fn cut_off_id() -> Id {
+    Id(stable_hash("cut off from most nodes".bytes()))
 }
 
 /// The nodes that should be there, and that this bot does not hear.

@@ -12,14 +12,15 @@ use super::message::{DueAlert, MessageKind};
 use super::peers::Sign;
 use super::round::{Round, is_current, later};
 use super::scope::{Scope, near_side};
-use super::turn::{Isolation, Turn, dead};
+use super::turn::{Isolation, Turn, cut_off_id, dead};
 use crate::model::limits::{
-    ALERT_QUIET_MIN, ALERT_TURN, ALERT_TURNS_MAX, CLOSE_AFTER, REOPENED_WITHIN, RESUMED_WITHIN,
+    ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_REPLACED, ALERT_TURN, ALERT_TURNS_MAX, CLOSE_AFTER,
+    REOPENED_WITHIN, RESUMED_WITHIN,
 };
 use crate::types::assessment::WaitingFinding;
 use crate::types::facts::Hold;
 use crate::types::finding::wall;
-use crate::types::incident::{Confidence, Course, IncidentState, Severity};
+use crate::types::incident::{Confidence, Course, Id, IncidentState, Severity};
 
 /// An alert ends if no bot has known its fault for this time. By then a restarted bot has found it.
 const UNKNOWN_MAX: Duration = RESUMED_WITHIN.saturating_add(CLOSE_AFTER);
@@ -39,7 +40,8 @@ pub(super) struct Watch {
     members: Vec<Arc<IncidentState>>,
     /// Its incidents at their worst. Empty if this bot has had no clear view of them.
     worst: Vec<Arc<IncidentState>>,
-    has_seen: bool,
+    /// The most important one that this bot has seen last.
+    latest: Option<Id>,
     /// Whether this bot has lost all other nodes.
     is_alone: bool,
     /// The alert stays open until then, even without a sign of its fault.
@@ -64,7 +66,7 @@ impl Watch {
         Self {
             members: Vec::new(),
             worst: Vec::new(),
-            has_seen: false,
+            latest: None,
             is_alone: false,
             quiet_until: Wall::default(),
             quiet_time: Duration::ZERO,
@@ -79,7 +81,11 @@ impl Watch {
 
     /// For an alert that this bot has just opened.
     pub(super) fn opened(alert: &Alert, opening: &DueAlert, now: Time) -> Self {
-        Self { worst: opening.members.clone(), has_seen: true, ..Self::new(alert, now) }
+        Self {
+            worst: opening.members.clone(),
+            latest: opening.members.first().map(|first| first.id),
+            ..Self::new(alert, now)
+        }
     }
 
     /// Takes the incidents that belong to the alert. Returns those that need an alert of their own.
@@ -109,17 +115,20 @@ impl Watch {
         if is_whole {
             self.take_signs(alert, &members, round);
         }
-        let is_hidden = !is_whole && is_hidden(alert, all, round);
+        // Without groups, an alert ends with its incident, unless another one has replaced that.
+        let replaced_at = if is_grouping { None } else { self.replaced_at(round) };
+        let is_hidden =
+            !is_whole && (is_grouping || replaced_at.is_some()) && is_hidden(alert, all, round);
+        let awaits_successor = replaced_at > Some(round.now.wall.back(ALERT_REPLACED));
+        // The clock may have been set back.
+        self.quiet_until = self.quiet_until.min(later(round.now.wall, ALERT_QUIET_MAX));
         if round.assessment.waiting.iter().any(|finding| is_sign(finding, alert, round.now)) {
             self.quiet_until = self.quiet_until.max(later(round.now.wall, self.quiet_time));
         }
-        let lasts = is_whole
-            || is_hidden
-            || round.now.wall < self.quiet_until
-            || self.is_being_replaced(round);
+        let lasts = is_whole || is_hidden || round.now.wall < self.quiet_until || awaits_successor;
         entry.sign = match lasts {
             true => Sign::Lasts,
-            false if !self.has_seen || self.is_blind => Sign::Unknown,
+            false if self.latest.is_none() || self.is_blind => Sign::Unknown,
             false => Sign::Over,
         };
         if lasts || self.is_blind || entry.sign_of_others == Sign::Lasts {
@@ -131,7 +140,7 @@ impl Watch {
     /// Removes a small outage that has outlasted the rest, or has begun within a milder fault.
     fn separate(&mut self, alert: &Alert, members: &mut Vec<Harm>, round: &Round<'_>) -> Vec<Harm> {
         let outages: Vec<_> = members.iter().filter(|member| is_outage(member)).cloned().collect();
-        if self.is_blind || is_whole(&outages, alert, round) {
+        if self.is_blind || is_whole(&outages, alert, round) || self.outage_until > round.now.wall {
             self.outage_until = round.now.wall;
         }
         let Round { matcher, .. } = round;
@@ -146,18 +155,23 @@ impl Watch {
     }
 
     fn take_signs(&mut self, alert: &mut Alert, members: &[Harm], round: &Round<'_>) {
-        self.has_seen = true;
+        self.latest = Some(self.members[0].id);
         // A bot that is cut off sees only its own part of the fault.
         let is_clear = self.members.iter().all(|member| is_current(member)) && !self.is_alone;
         if is_clear && Extent::of(&self.members) >= Extent::of(&self.worst) {
             self.worst.clone_from(&self.members);
         }
+        // The list of released bots does not say how severe an alert is, or what it is about.
+        let first = &self.members[0];
+        alert
+            .severity
+            .get_or_insert(round.matcher.filter.severity(first).unwrap_or(first.severity));
         if alert.subject.is_none() {
-            let mut opening =
-                DueAlert::about(self.members.clone(), MessageKind::Opened, round.snapshot);
-            opening.severity =
-                round.matcher.filter.severity(&self.members[0]).unwrap_or(opening.severity);
-            alert.describe(&opening);
+            alert.describe(&DueAlert::about(
+                self.members.clone(),
+                MessageKind::Opened,
+                round.snapshot,
+            ));
         }
         for Harm { incident, scope } in members {
             if round.matcher.has_id(incident, alert) {
@@ -180,12 +194,10 @@ impl Watch {
         }
     }
 
-    fn is_being_replaced(&self, round: &Round<'_>) -> bool {
-        let recently = Some(round.now.wall.back(ALERT_QUIET_MIN));
-        let mut replaced = round.assessment.closed.iter().filter(|one| one.is_replaced);
-        !round.matcher.is_grouping
-            && replaced
-                .any(|one| one.closed > recently && self.worst.iter().any(|own| own.id == one.id))
+    /// When the latest incident of the alert was closed as replaced.
+    fn replaced_at(&self, round: &Round<'_>) -> Option<Wall> {
+        let own = round.assessment.closed.iter().filter(|one| self.latest == Some(one.id));
+        own.filter(|one| one.is_replaced).find_map(|one| one.closed)
     }
 
     /// The message that this bot has to send now.
@@ -269,10 +281,16 @@ fn is_outage(member: &Harm) -> bool {
     member.incident.course == Course::Outage && member.scope.has_pairs()
 }
 
-/// Whether another fault covers that of an alert, or only seems to explain its checks.
+/// Whether a later fault covers that of an alert, or only seems to explain its checks.
 fn is_hidden(alert: &Alert, all: &[Harm], round: &Round<'_>) -> bool {
-    all.iter().any(|other| alert.scope.is_mostly_within(&other.scope))
-        || round.matcher.is_grouping && alert.scope.has_failing_check(round.snapshot)
+    let is_covered = all.iter().any(|Harm { incident, scope }| {
+        // The alert of a bot that was cut off is about a part of the fault, and follows its course.
+        let is_as_bad = Some(incident.severity) >= alert.severity || alert.id == cut_off_id();
+        is_as_bad
+            && incident.since >= alert.since.back(ALERT_REPLACED)
+            && alert.scope.is_mostly_within(scope)
+    });
+    is_covered || round.matcher.is_grouping && alert.scope.has_failing_check(round.snapshot)
 }
 
 /// Whether these incidents together are more than a small part of the fault of an alert.

@@ -70,7 +70,7 @@ impl Fault<'_> {
         if others.is_empty() {
             return text;
         }
-        let named = others.iter().take(NAMES_LISTED).map(|other| other.headline(Tense::Present));
+        let named = others.iter().take(NAMES_LISTED).map(|other| other.headline(Tense::Past));
         text.summary += &format!(" At the same time: {}", Vec::from_iter(named).join("; "));
         match others.len().saturating_sub(NAMES_LISTED) {
             0 => text.summary.push('.'),
@@ -138,6 +138,6 @@ pub(crate) fn add_rest(incident: &mut IncidentState, rest: &[Arc<IncidentState>]
     let rest: Vec<_> = rest.iter().filter(|part| !part.seems_over).collect();
     if !rest.is_empty() {
         let headlines = list(rest.iter().map(|part| part.headline(Tense::Present)));
-        incident.text.summary += &format!(" A part remains, and gets its own alert: {headlines}.");
+        incident.text.summary += &format!(" A part of it remains: {headlines}.");
     }
 }

@@ -35,14 +35,19 @@ impl Driver {
         let receivers = receiver_settings(content.alerts.as_ref());
         let mut monitor = Monitor::new(further.iter().map(setting).collect(), &receivers);
         let now = clock::now();
-        for (position, receiver) in receivers.iter().enumerate() {
-            let text = files.read(&released_alerts_file(receiver));
-            monitor.restore_released(position, read_released_alerts(&text, now.wall), now);
-        }
         for name in monitor.files() {
             let text = files.read(&name);
             if !text.is_empty() {
                 monitor.restore(&name, &text, now);
+            }
+        }
+        for (position, receiver) in receivers.iter().enumerate() {
+            let name = released_alerts_file(receiver);
+            let text = files.read(&name);
+            // It is emptied, so it has contents only if that release has run last.
+            if !text.is_empty() {
+                monitor.restore_released(position, read_released_alerts(&text, now.wall), now);
+                files.write(&name, String::new());
             }
         }
         let state = Mutex::new(State { monitor, unpublished: Vec::new() });
