@@ -144,7 +144,8 @@ impl LabelGroups {
 
     /// Names each side of a block by itself.
     pub(crate) fn name_both(&self, block: &Block, node_price: f64) -> BlockNames {
-        let (from, to) = (self.name(&block.from), self.name(&block.to));
+        let from = self.name(&block.from);
+        let to = self.name(&block.to);
         let price =
             self.price(&from, &block.from, node_price) + self.price(&to, &block.to, node_price);
         BlockNames { from, to, price }

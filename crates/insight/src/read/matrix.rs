@@ -200,8 +200,11 @@ impl Matrix {
             node.is_apart = node.expected && !connected.contains(index);
             node.is_hidden = node.expected && !visible.contains(index);
             if node.is_hidden {
-                (node.status, node.row_state) = (Status::Dead, RowState::Dead);
-                (node.is_heard, node.is_witness, node.is_behind) = (false, false, false);
+                node.status = Status::Dead;
+                node.row_state = RowState::Dead;
+                node.is_heard = false;
+                node.is_witness = false;
+                node.is_behind = false;
                 node.expected = !node.is_apart;
             }
         }
@@ -383,8 +386,8 @@ impl Matrix {
 
     /// The names of a source and a target.
     pub(crate) fn named_pair(&self, [source, target]: [Index; 2]) -> Option<NamedPair> {
-        let (source, target) =
-            (self.node(source)?.name().clone(), self.node(target)?.name().clone());
+        let source = self.node(source)?.name().clone();
+        let target = self.node(target)?.name().clone();
         Some(NamedPair { source, target })
     }
 
@@ -401,8 +404,8 @@ impl Matrix {
     /// Whether a failing pair has never worked, as far as this bot and its source know. If the other
     /// direction has stopped working, the source has probably started during that fault.
     pub(crate) fn has_never_worked(&self, source: Index, target: Index) -> bool {
-        let (Some(from), Some(to)) = (self.node(source), self.node(target)) else { return false };
-        let (there, back) = (&from.row_data, &to.row_data);
+        let Some(NodeState { row_data: there, .. }) = self.node(source) else { return false };
+        let Some(NodeState { row_data: back, .. }) = self.node(target) else { return false };
         there.reach.is_some()
             && !there.has_worked.contains(target)
             && !(back.has_worked.contains(source) && back.fails(source))

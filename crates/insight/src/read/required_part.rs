@@ -5,7 +5,7 @@
 
 use fixedbitset::FixedBitSet;
 
-use crate::read::block::{Block, Direction};
+use crate::read::block::Block;
 use crate::read::{Evidence, empty};
 
 impl Evidence<'_> {
@@ -18,12 +18,13 @@ impl Evidence<'_> {
         let mut ends = empty(self.matrix);
         for direction in block.directions() {
             for source in direction.from.ones() {
-                let targets = self.required_targets(source, direction);
+                let targets = self.required_targets(source, block);
                 ends.union_with(&targets);
                 ends.extend((!targets.is_clear()).then_some(source));
             }
         }
-        let (from, to) = (&block.from & &ends, &block.to & &ends);
+        let from = &block.from & &ends;
+        let to = &block.to & &ends;
         if from.is_clear() || to.is_clear() || (from == block.from && to == block.to) {
             return None;
         }
@@ -32,15 +33,16 @@ impl Evidence<'_> {
 
     /// Whether the rules make two blocks equal.
     pub(crate) fn have_same_required_pairs(&self, one: &Block, other: &Block) -> bool {
-        let targets = |source: usize, block: &Block| {
-            let direction = block.directions().find(|way| way.from.contains(source));
-            direction.map_or_else(|| empty(self.matrix), |way| self.required_targets(source, way))
-        };
         !self.matrix.required().rules().is_empty()
-            && self.all.ones().all(|source| targets(source, one) == targets(source, other))
+            && self.all.ones().all(|source| {
+                self.required_targets(source, one) == self.required_targets(source, other)
+            })
     }
 
-    fn required_targets(&self, source: usize, direction: Direction<'_>) -> FixedBitSet {
+    fn required_targets(&self, source: usize, block: &Block) -> FixedBitSet {
+        let Some(direction) = block.directions().find(|way| way.from.contains(source)) else {
+            return empty(self.matrix);
+        };
         let mut targets = self.matrix.required().targets(source).unwrap_or(&self.all).clone();
         targets.intersect_with(direction.to);
         targets.remove(source);

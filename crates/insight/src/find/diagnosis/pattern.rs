@@ -88,15 +88,8 @@ impl PairSet {
     /// Whether nearly all pairs have failed several times in a row, and for so long that a cause
     /// which fits them would be an incident by now.
     fn is_steady(&self, matrix: &Matrix) -> bool {
-        let lasts_min = matrix.pair_interval() + ATTEMPT + 3 * PROPAGATION;
-        let is_young = |(source, pair): &&(Index, FailingPair)| {
-            let interval = matrix.interval_of(pair.target as usize);
-            let streak = matrix.node(*source).map(|node| pair.streak(node.holds_at, interval));
-            pair.is_intermittent()
-                || streak < Some(STREAK_MIN)
-                || matrix.now().since(pair.first) < lasts_min
-        };
-        self.pairs.iter().filter(is_young).count() * MODEL.nearly < self.len()
+        let young = self.pairs.iter().filter(|(source, pair)| is_young(*source, pair, matrix));
+        young.count() * MODEL.nearly < self.len()
     }
 
     /// Whether the pairs are many, and fail steadily. On a link that loses packets, about as many
@@ -139,9 +132,9 @@ impl PairSet {
             sides[1].insert(pair.target as usize);
         }
         let [sources, targets] = sides.map(|side| matrix.sorted_names(side.ones()));
-        let group = |nodes: &[_]| Group { label: None, is_rest: false, nodes: nodes.to_vec() };
-        let culprit =
-            Culprit::Groups { from: group(&sources), to: group(&targets), both_ways: false };
+        let from = Group { label: None, is_rest: false, nodes: sources.clone() };
+        let to = Group { label: None, is_rest: false, nodes: targets.clone() };
+        let culprit = Culprit::Groups { from, to, both_ways: false };
         let kind = if never_worked { Kind::PathFailing } else { Kind::Partition };
         let statement = Statement::Pattern(self.pattern(never_worked, matrix));
         Some(Finding {
@@ -156,7 +149,8 @@ impl PairSet {
     fn pattern(&self, never_worked: bool, matrix: &Matrix) -> Pattern {
         // The search for rules needs indexes without gaps.
         let nodes: Vec<_> = matrix.nodes().filter(|(_, node)| node.expected).collect();
-        let (mut wanted, mut allowed) = (Vec::new(), Vec::new());
+        let mut wanted = Vec::new();
+        let mut allowed = Vec::new();
         for (source, node) in &nodes {
             let mut failing = FixedBitSet::with_capacity(nodes.len());
             let mut not_working = failing.clone();
@@ -183,6 +177,15 @@ impl PairSet {
             left_out: found.left_out,
         }
     }
+}
+
+fn is_young(source: Index, pair: &FailingPair, matrix: &Matrix) -> bool {
+    let lasts_min = matrix.pair_interval() + ATTEMPT + 3 * PROPAGATION;
+    let interval = matrix.interval_of(pair.target as usize);
+    let streak = matrix.node(source).map(|node| pair.streak(node.holds_at, interval));
+    pair.is_intermittent()
+        || streak < Some(STREAK_MIN)
+        || matrix.now().since(pair.first) < lasts_min
 }
 
 fn measured_pairs(matrix: &Matrix) -> usize {
