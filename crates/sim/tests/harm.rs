@@ -215,6 +215,16 @@ fn a_loss_is_a_warning_by_its_size_even_from_the_first_minute() {
 }
 
 #[test]
+fn a_heavy_loss_is_a_warning_within_a_minute_unless_it_is_a_burst() {
+    for (loss, within) in [(0.08, 30..60), (0.2, 30..45)] {
+        let mut mesh = Mesh::settled(line(18));
+        mesh.pass(15, Some(Effect::Drop(loss))).pass(30, None).assert_told(&[]);
+        let mut mesh = Mesh::settled(line(18));
+        mesh.pass(60, Some(Effect::Drop(loss))).assert_told(&[(Warning, within)]);
+    }
+}
+
+#[test]
 fn an_outage_is_shown_at_once_and_sent_only_if_it_lasts() {
     let mut mesh = Mesh::settled(line(18));
     mesh.pass(27, CUT);

@@ -37,6 +37,8 @@ pub(crate) const SAMPLED_PATHS: usize = 24;
 const ONE_WAY_CHANCE: f64 = 2.0;
 /// From this length on, a break outlasts the first retransmission of a new connection.
 const BREAK_FAILS_FROM: Duration = Duration::from_secs(1);
+/// The size of the harm of an outage. No fault is a warning sooner than one of this size.
+const OUTAGE_SIZE: f64 = 1.0 / FAILING_MAX;
 /// An incident ends when its harm is below this size, so that one near the limit does not flap.
 const FADED: f64 = 0.9;
 
@@ -71,7 +73,7 @@ impl Tolerance {
 
     /// How long a harm of this size must last.
     pub(crate) fn lasting_for(self, size: f64) -> Duration {
-        self.lasting.div_f64(size.max(1.0).sqrt())
+        self.lasting.div_f64(size.clamp(1.0, OUTAGE_SIZE).sqrt())
     }
 }
 
@@ -207,8 +209,16 @@ impl Harm {
 
     fn size(&self, tolerance: Tolerance) -> f64 {
         self.share(self.failed) / FAILING_MAX
-            + self.share(self.stalled) / self.stalled_max(tolerance)
+            + self.size_of_loss(tolerance)
             + self.slowness / self.attempts.max(1.0)
+    }
+
+    /// Beyond the limit, twice the loss does 16 times the harm: retransmissions get lost as well, and
+    /// each wait is twice as long. Connections recover in a pause, so only the average counts for this.
+    fn size_of_loss(&self, tolerance: Tolerance) -> f64 {
+        let while_active = self.share(self.stalled) / self.stalled_max(tolerance);
+        let average = while_active * self.activity.share();
+        while_active * average.max(1.0).powi(3)
     }
 
     /// The share of the connections that stall on a working path at most.
