@@ -109,6 +109,9 @@ pub struct IncidentParts {
     /// The latency, such as `about 80 ms instead of 1.5 ms`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub latency: Option<String>,
+    /// The two sides of a fault in both directions, the lost one first, such as `zone b and zone a`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sides: Option<String>,
     /// Whether the nodes on one side of a cut may be down instead.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub side_may_be_down: bool,

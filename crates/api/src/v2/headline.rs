@@ -24,6 +24,7 @@ impl Incident {
         SummaryParts {
             loss: parts.loss,
             latency: parts.latency,
+            sides: parts.sides,
             side_may_be_down: parts.side_may_be_down,
             found: parts.found,
             summary_without_silence: parts.summary_without_silence,

@@ -316,6 +316,7 @@ impl IncidentParts {
         Self {
             loss: parts.loss.clone(),
             latency: parts.latency.clone(),
+            sides: parts.sides.clone(),
             side_may_be_down: parts.side_may_be_down,
             found: parts.found.clone(),
             summary_without_silence: parts.summary_without_silence.clone(),

@@ -133,6 +133,8 @@ pub struct SummaryParts {
     pub loss: Option<String>,
     /// The latency, such as `about 80 ms instead of 1.5 ms`.
     pub latency: Option<String>,
+    /// The two sides of a fault in both directions, the lost one first, such as `zone b and zone a`.
+    pub sides: Option<String>,
     /// Whether the nodes on one side of a cut may be down instead.
     pub side_may_be_down: bool,
     /// The part of the advice that stays true after the repair: the router or gateway at which

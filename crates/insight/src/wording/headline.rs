@@ -43,7 +43,7 @@ impl IncidentState {
 impl Headline<'_> {
     /// The headline. `None` if neither the kind nor the subkind is known.
     pub fn text(&self, tense: Tense) -> Option<String> {
-        let names = Names::new(self.culprit);
+        let names = Names::new(self.culprit, self.parts);
         let mut text = match self.subkind {
             Some(subkind) => self.describe_subkind(subkind, &names, tense),
             None => self.describe_kind(self.kind?, &names, tense),
@@ -54,7 +54,8 @@ impl Headline<'_> {
         }
         text += &network;
         // A sentence begins with a capital letter, unless it begins with a name.
-        if matches!(self.culprit, Culprit::Groups { from, .. } if from.label.is_some() || from.is_rest)
+        if let Culprit::Groups { from, to, .. } = self.culprit
+            && !from.nodes.iter().chain(&to.nodes).any(|name| text.starts_with(&format!("{name} ")))
         {
             text = capitalized(text);
         }
@@ -65,7 +66,7 @@ impl Headline<'_> {
     }
 
     fn describe_kind(&self, kind: Kind, names: &Names, tense: Tense) -> String {
-        let Names { who, way, pair, from, to } = names;
+        let Names { who, way, pair, both, from, to } = names;
         let is = tense.verb("is", "was");
         let are = tense.verb("are", "were");
         let does = tense.verb("does", "did");
@@ -81,11 +82,11 @@ impl Headline<'_> {
                 format!("Connections {way} {}", tense.verb("fail", "failed"))
             }
             Kind::Partition if self.parts.side_may_be_down => {
-                format!("{from} and {to} {are} cut off from each other, or one side {is} down")
+                format!("{both} {are} cut off from each other, or one side {is} down")
             }
-            Kind::Partition => format!("{from} and {to} {are} cut off from each other"),
+            Kind::Partition => format!("{both} {are} cut off from each other"),
             Kind::PathFailing if is_mutual(self.culprit) => {
-                format!("{from} and {to} {cannot} reach each other")
+                format!("{both} {cannot} reach each other")
             }
             Kind::OneWay | Kind::PathFailing => format!("{from} {cannot} connect to {to}"),
             Kind::NodeLossy => format!("{who} {} packets", tense.verb("loses", "lost")),
@@ -172,12 +173,14 @@ struct Names {
     way: String,
     /// Such as `duck → owl`.
     pair: String,
+    /// Such as `duck and owl`.
+    both: String,
     from: String,
     to: String,
 }
 
 impl Names {
-    fn new(culprit: &Culprit) -> Self {
+    fn new(culprit: &Culprit, parts: &SummaryParts) -> Self {
         match culprit {
             Culprit::Node(node) => Self::single(node.to_string(), format!("to or from {node}")),
             Culprit::Target(target) => Self::single(target.clone(), format!("to {target}")),
@@ -192,25 +195,25 @@ impl Names {
                 Self::single(format!("the network {way}"), way)
             }
             Culprit::Groups { from, to, .. } => {
-                Self::two_ends(group_name(from), group_name(to), culprit)
+                Self::two_ends(group_name(from), group_name(to), culprit, parts)
             }
             Culprit::Path { source, target, .. } => {
-                Self::two_ends(source.to_string(), target.to_string(), culprit)
+                Self::two_ends(source.to_string(), target.to_string(), culprit, parts)
             }
         }
     }
 
     fn single(who: String, way: String) -> Self {
-        Self { pair: who.clone(), from: who.clone(), to: who.clone(), who, way }
+        Self { pair: who.clone(), both: who.clone(), from: who.clone(), to: who.clone(), who, way }
     }
 
-    fn two_ends(from: String, to: String, culprit: &Culprit) -> Self {
-        let (way, pair) = if is_mutual(culprit) {
-            (format!("between {from} and {to}"), format!("{from} ↔ {to}"))
-        } else {
-            (format!("from {from} to {to}"), format!("{from} → {to}"))
-        };
-        Self { who: way.clone(), way, pair, from, to }
+    fn two_ends(from: String, to: String, culprit: &Culprit, parts: &SummaryParts) -> Self {
+        let both = parts.sides.clone().unwrap_or_else(|| format!("{from} and {to}"));
+        let is_mutual = is_mutual(culprit);
+        let way =
+            if is_mutual { format!("between {both}") } else { format!("from {from} to {to}") };
+        let arrow = if is_mutual { '↔' } else { '→' };
+        Self { who: way.clone(), way, pair: format!("{from} {arrow} {to}"), both, from, to }
     }
 }
 

@@ -33,6 +33,11 @@ pub(super) fn describe(facts: &BadPairs, finding: &Finding) -> Draft {
     };
     detail.clone_into(&mut draft.detail);
     draft.evidence = evidence(facts, finding);
+    if let CulpritFacts::Groups(groups) = &facts.culprit
+        && groups.both_ways
+    {
+        draft.sides = Some(Ends::of_groups(groups, short_side).both);
+    }
     draft
 }
 
@@ -165,7 +170,7 @@ fn describe_shared(facts: &BadPairs, shared: &SharedFacts, finding: &Finding) ->
 
 fn describe_path(facts: &BadPairs, path: &PathFacts, finding: &Finding) -> Draft {
     let PathFacts { source, target, both_ways, .. } = path;
-    let ends = Ends { from: source.to_string(), to: target.to_string(), both_ways: *both_ways };
+    let ends = Ends::of_path(path);
     let advice = if path.has_others { "their other paths work" } else { LOOK_AT_LINK };
     match finding.kind {
         Kind::PathFailing if *both_ways => {
@@ -227,7 +232,7 @@ fn describe_groups(facts: &BadPairs, groups: &GroupsFacts, finding: &Finding) ->
 }
 
 fn slow_between(facts: &BadPairs, subject: &str, ends: &Ends, advice: &str) -> Draft {
-    let between = format!("{subject} between {} and {} has been slow", ends.from, ends.to);
+    let between = format!("{subject} between {} has been slow", ends.both);
     match facts.delay {
         Some(delay) => {
             let way = ends.way(Some(delay.way));
@@ -245,10 +250,10 @@ fn slow_between(facts: &BadPairs, subject: &str, ends: &Ends, advice: &str) -> D
 }
 
 fn partition(facts: &BadPairs, groups: &GroupsFacts, pairs: &Pairs) -> Draft {
-    let Ends { from, to, .. } = Ends::of_groups(groups, side);
+    let both = Ends::of_groups(groups, side).both;
     let is_complete = groups.bridges.is_empty() && pairs.contradicting == 0;
     if is_complete && let Some(silent_nodes) = groups.silent_nodes {
-        let head = format!("{from} and {to} have not reached each other");
+        let head = format!("{both} have not reached each other");
         return Draft::new(head, silent_side(facts, silent_nodes));
     }
     let all = pairs.explained + pairs.contradicting;
@@ -268,7 +273,7 @@ fn partition(facts: &BadPairs, groups: &GroupsFacts, pairs: &Pairs) -> Draft {
     {
         advice += &format!("; look at the routes and the netmask of {alone}");
     }
-    Draft::new(format!("{from} and {to} have been cut off from each other"), advice)
+    Draft::new(format!("{both} have been cut off from each other"), advice)
 }
 
 /// The advice about a cut if no results arrive from the nodes of one side.
@@ -288,19 +293,30 @@ fn silent_side(facts: &BadPairs, silent_nodes: usize) -> Clause {
 struct Ends {
     from: String,
     to: String,
+    /// Such as `owl and duck`. The lost side comes first.
+    both: String,
     both_ways: bool,
 }
 
 impl Ends {
     fn of_groups(groups: &GroupsFacts, name: fn(&NamedSide) -> String) -> Self {
-        Self { from: name(&groups.from), to: name(&groups.to), both_ways: groups.both_ways }
+        let from = name(&groups.from);
+        let to = name(&groups.to);
+        let both =
+            if groups.is_to_lost { format!("{to} and {from}") } else { format!("{from} and {to}") };
+        Self { from, to, both, both_ways: groups.both_ways }
+    }
+
+    fn of_path(PathFacts { source, target, both_ways, .. }: &PathFacts) -> Self {
+        let both = format!("{source} and {target}");
+        Self { from: source.to_string(), to: target.to_string(), both, both_ways: *both_ways }
     }
 
     /// Such as `from duck to owl`. Without a direction, it is that of the bad pairs.
     fn way(&self, direction: Option<Way>) -> String {
-        let Self { from, to, .. } = self;
+        let Self { from, to, both, .. } = self;
         match direction {
-            None if self.both_ways => format!("between {from} and {to}"),
+            None if self.both_ways => format!("between {both}"),
             None | Some(Way::From) => format!("from {from} to {to}"),
             Some(Way::To) => format!("from {to} to {from}"),
         }
@@ -311,10 +327,7 @@ impl Ends {
 fn way(culprit: &CulpritFacts) -> String {
     match culprit {
         CulpritFacts::Node(node) => node::way(node, node.way),
-        CulpritFacts::Path(PathFacts { source, target, both_ways, .. }) => {
-            Ends { from: source.to_string(), to: target.to_string(), both_ways: *both_ways }
-                .way(None)
-        }
+        CulpritFacts::Path(path) => Ends::of_path(path).way(None),
         CulpritFacts::Groups(groups) => Ends::of_groups(groups, side).way(None),
         CulpritFacts::Shared(SharedFacts { label: None, .. }) => "on all paths".to_owned(),
         CulpritFacts::Shared(SharedFacts { label: Some(label), groups }) => {
@@ -342,14 +355,10 @@ fn side(side: &NamedSide) -> String {
 }
 
 /// The same for a headline, such as `zone a`.
-fn short_side(side: &NamedSide) -> String {
-    let nodes = count(side.nodes.len(), "node");
-    let labels: Vec<_> = side.labels.iter().map(|label| label.replace("zone=", "zone ")).collect();
+fn short_side(named: &NamedSide) -> String {
+    let labels: Vec<_> = named.labels.iter().map(|label| label.replacen('=', " ", 1)).collect();
     match &labels[..] {
         [label] => label.clone(),
-        [_, ..] => format!("the {nodes} of {}", labels.join(" and ")),
-        [] if side.is_rest => format!("the other {nodes}"),
-        [] if side.nodes.len() == 1 => list(&side.nodes),
-        [] => nodes,
+        _ => side(&NamedSide { labels, ..named.clone() }),
     }
 }

@@ -22,6 +22,7 @@ pub(super) struct Draft {
     /// See [`SummaryParts`].
     pub(super) loss: Option<String>,
     pub(super) latency: Option<String>,
+    pub(super) sides: Option<String>,
     pub(super) breaks: Vec<Wall>,
 }
 
@@ -60,6 +61,7 @@ impl Draft {
             evidence: Vec::new(),
             loss: None,
             latency: None,
+            sides: None,
             breaks: Vec::new(),
         }
     }
@@ -112,6 +114,7 @@ impl Draft {
         let mut parts = SummaryParts {
             loss: self.loss,
             latency: self.latency,
+            sides: self.sides,
             breaks: self.breaks,
             ..SummaryParts::default()
         };

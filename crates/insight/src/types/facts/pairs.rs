@@ -191,6 +191,8 @@ pub(crate) struct GroupsFacts {
     pub(crate) bridges: Vec<NodeName>,
     /// For a partition: the size of a side from which no results arrive.
     pub(crate) silent_nodes: Option<usize>,
+    /// Whether people miss the side `to` rather than `from`. Sentences name that side first.
+    pub(crate) is_to_lost: bool,
 }
 
 /// One side of a fault between groups.

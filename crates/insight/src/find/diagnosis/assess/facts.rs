@@ -80,7 +80,9 @@ impl Scene<'_> {
         let evidence = self.evidence;
         let index = evidence.matrix.index(name)?;
         let node = evidence.matrix.node(index)?;
-        let dials_it = |other| other != index && evidence.matrix.required().has(other, index);
+        let others = evidence.all.ones().filter(|other| *other != index);
+        let callers: FixedBitSet =
+            others.filter(|other| evidence.matrix.required().has(*other, index)).collect();
         let mut facts = NodeFacts {
             name: name.clone(),
             host: node.record.target.host().to_owned(),
@@ -96,9 +98,9 @@ impl Scene<'_> {
             refused_while_running: node.refused_while_running(since),
             is_rejected: evidence.rejected.contains(index),
             shortage: None,
-            others: evidence.all.ones().filter(|other| dials_it(*other)).count(),
+            others: callers.count_ones(..),
             peers: self.peers(index),
-            has_witness: evidence.witnesses.ones().any(dials_it),
+            has_witness: !evidence.witnesses.is_disjoint(&callers),
             inbound: Reach::default(),
             outbound_failing: 0,
             outbound_working: None,
@@ -167,12 +169,26 @@ impl Scene<'_> {
             has_way_back: self.evidence.matrix.requires_any(&block.to, &block.from),
             bridges: Vec::new(),
             silent_nodes: None,
+            is_to_lost: self.is_lost(to, from),
         };
         if classified.kind == Kind::Partition {
             facts.bridges = block.bridges(self.evidence);
             facts.silent_nodes = block.silent_side(self.evidence).map(|side| side.count_ones(..));
         }
+        // "The other nodes" would not say who is lost.
+        if facts.is_to_lost && block.both {
+            facts.from.is_rest |= facts.to.is_rest;
+            facts.to.is_rest = false;
+        }
         facts
+    }
+
+    /// Whether one side is smaller than the other one, or as large and silent.
+    fn is_lost(&self, side: &Group, other: &Group) -> bool {
+        let matrix = self.evidence.matrix;
+        let nodes = side.nodes.iter().filter_map(|name| matrix.index(name)).collect();
+        side.nodes.len() < other.nodes.len()
+            || side.nodes.len() == other.nodes.len() && !matrix.hears_any(&nodes)
     }
 
     fn side(&self, Group { label, is_rest, nodes }: &Group) -> NamedSide {

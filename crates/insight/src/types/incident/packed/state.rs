@@ -122,7 +122,8 @@ fn put_sentence(out: &mut Vec<u8>, sentence: &str) {
 fn put_words(out: &mut Vec<u8>, IncidentText { summary, advice, evidence, parts }: &IncidentText) {
     put_sentence(out, summary);
     put_sentence(out, advice);
-    for part in [&parts.loss, &parts.latency, &parts.found, &parts.summary_without_silence] {
+    let SummaryParts { loss, latency, sides, found, summary_without_silence, .. } = parts;
+    for part in [loss, latency, sides, found, summary_without_silence] {
         put_sentence(out, part.as_deref().unwrap_or_default());
     }
     out.push(parts.side_may_be_down.into());
@@ -139,6 +140,7 @@ fn read_words(reader: &mut Reader<'_>) -> Option<IncidentText> {
         parts: SummaryParts {
             loss: read_optional_text(reader)?,
             latency: read_optional_text(reader)?,
+            sides: read_optional_text(reader)?,
             found: read_optional_text(reader)?,
             summary_without_silence: read_optional_text(reader)?,
             side_may_be_down: read_flag(reader)?,
