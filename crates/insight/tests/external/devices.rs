@@ -93,6 +93,17 @@ fn devices_behind_one_lossy_link_are_one_incident_and_hide_no_other_fault() {
 }
 
 #[test]
+fn a_device_behind_a_lossy_link_is_not_blamed_even_before_the_loss_is_an_incident() {
+    let checks = ["ping:10.0.0.51"];
+    let mut outside = Outside::new(6, 2);
+    outside.watch(10, &checks, |_, _| WORKS);
+    outside.lab.lossy.extend((0..3).flat_map(|a| (3..6).flat_map(move |b| [(a, b), (b, a)])));
+    let report = outside.watch(120, &checks, |host, _| if host >= 3 { LOSSY } else { WORKS });
+    assert_eq!(only(&report).kind, Kind::GroupLossy);
+    assert!(report.closed.is_empty(), "{:?}", report.closed);
+}
+
+#[test]
 fn a_host_is_blamed_for_lost_pings_only_if_the_others_lose_far_fewer() {
     let checks = ["ping:10.0.0.51"];
     let check: ServiceCheck = checks[0].parse().unwrap();

@@ -10,6 +10,7 @@ use super::{CheckInputs, remark};
 use crate::model::limits::CHECKS_MISSING_MAX;
 use crate::model::{Layer, MODEL};
 use crate::types::facts::service_check::{CheckRemark, Scope};
+use crate::types::facts::{Hold, Statement};
 use crate::types::finding::{Finding, SourceOutput, apart, wall};
 use crate::types::incident::{Culprit, Kind, Subkind};
 
@@ -98,15 +99,13 @@ fn can_cause_failure(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> boo
     if fault.failure() == Some(Failure::Timeout) && check.failure == Failure::Refused {
         return false;
     }
-    if is_mild_loss(fault) && check.column.fit.exceeds(MODEL.fails_often) {
-        return false;
-    }
     match fault.layer() {
         Some(Layer::Failing) => true,
-        // A mild loss may never become an incident, so it must not hide one.
-        Some(Layer::Lossy) if fault.subkind.is_none() => check.is_silent() && fault.has_no_hold(),
+        Some(Layer::Lossy) if fault.subkind.is_none() => {
+            follows_from_loss(check, fault) && may_open(fault, now)
+        }
         Some(Layer::Lossy) => {
-            fault.has_no_hold() || now.time.since(check.since) < MODEL.undecided_max
+            may_open(fault, now) || now.time.since(check.since) < MODEL.undecided_max
         }
         Some(Layer::Large) => {
             check.failure == Failure::Timeout
@@ -114,6 +113,22 @@ fn can_cause_failure(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> boo
         }
         Some(Layer::Slow) | None => false,
     }
+}
+
+/// Whether a loss under which few connections fail is heavy enough for the failures of a check. Pings
+/// are not retransmitted, so their check fails every time.
+fn follows_from_loss(check: &FailingCheck<'_>, loss: &Finding) -> bool {
+    let Statement::Pairs(pairs) = &loss.statement else { return false };
+    if check.is_impaired() {
+        return pairs.summary.rates.bad_share >= MODEL.fails_often;
+    }
+    check.is_silent() && !(is_mild_loss(loss) && check.column.fit.exceeds(MODEL.fails_often))
+}
+
+/// Whether a loss is an incident, or about to become one. Any other must not hide a failing check.
+fn may_open(loss: &Finding, now: Now) -> bool {
+    let is_new = loss.since.is_some_and(|since| now.wall.since(since) < MODEL.undecided_max);
+    loss.has_no_hold() || is_new && !loss.holds.contains(&Hold::TooMild)
 }
 
 fn fits_hosts(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> bool {
@@ -130,7 +145,12 @@ fn fits_hosts(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> bool {
         Culprit::Path { .. } => check.measured + check.missing == 2 && check.hosts.len() == 1,
         // A fault that all paths share makes a check fail here and there.
         culprit if culprit.is_shared() => check.scope != Scope::Service,
-        Culprit::Groups { .. } => is_on_one_side(check, fault),
+        // With rules, hosts that have no pair across the fault are on neither side.
+        Culprit::Groups { .. } => {
+            is_on_one_side(check, fault)
+                || check.fails_for_any(&fault.pairs.sources)
+                    != check.fails_for_any(&fault.pairs.targets)
+        }
         Culprit::Nodes(_) | Culprit::Target(_) => false,
     }
 }

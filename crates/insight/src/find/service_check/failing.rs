@@ -115,6 +115,10 @@ impl<'a> FailingCheck<'a> {
         has_host(&self.hosts, name)
     }
 
+    pub(super) fn fails_for_any(&self, nodes: &[NodeName]) -> bool {
+        nodes.iter().any(|node| self.fails_for(node))
+    }
+
     /// Whether it fails only for hosts of a sorted list.
     pub(super) fn is_within(&self, nodes: &[NodeName]) -> bool {
         self.names().all(|host| nodes.binary_search(host).is_ok())

@@ -121,6 +121,14 @@ impl Repairs {
         checks: &CheckResults,
         snapshot: &Snapshot,
     ) -> bool {
+        // A link may come back with a loss. Pings show that sooner than the counts of the probes do.
+        let mut cuts =
+            failing.names().chain([&snapshot.me.name]).filter_map(|name| self.hosts.get(name));
+        if (failing.is_impaired() || failing.column.comes_and_goes)
+            && cuts.any(|at| snapshot.now.time.since(*at) < CHECKS_MISSING_MAX)
+        {
+            return false;
+        }
         let needed: Vec<_> = checks.iter().filter(|(check, _)| failing.needs(check)).collect();
         failing.hosts.iter().any(|host| {
             let name = &host.record.name;
