@@ -184,21 +184,21 @@ impl Diagnosis {
         snapshot: &Snapshot,
     ) -> Option<Finding> {
         if let Some(evidence) = evidence {
-            let fits = |finding: &Finding| {
-                let Pairs { explained, contradicting, .. } = finding.pairs;
-                let is_exact = explained >= contradicting * MODEL.nearly;
-                tracker.is_open(&finding.key) || finding.has_no_hold() || is_exact && explained > 2
-            };
-            let found = failing.findings.iter().zip(&failing.outages);
-            let fitting: Vec<_> =
-                found.filter(|(one, _)| fits(one)).map(|(_, of)| &of.block).collect();
+            let mut fitting = Vec::new();
+            let mut unclear = Vec::new();
+            for (finding, outage) in failing.findings.iter_mut().zip(&failing.outages) {
+                if tracker.is_open(&finding.key) || fits_its_pairs(finding) {
+                    fitting.push(&outage.block);
+                } else {
+                    unclear.push(finding);
+                }
+            }
             let unexplained = PairSet::outside(&fitting, evidence);
             if unexplained.is_pattern(matrix) {
-                let before = &self.without_cause;
-                let has =
-                    |source, pair: &_| before.has(source, pair) || unexplained.has(source, pair);
-                self.without_cause = PairSet::new(matrix, has);
-                for finding in failing.findings.iter_mut().filter(|finding| !fits(finding)) {
+                self.without_cause = PairSet::new(matrix, |source, pair| {
+                    self.without_cause.has(source, pair) || unexplained.has(source, pair)
+                });
+                for finding in unclear {
                     finding.hold(Hold::CulpritUnclear);
                 }
             }
@@ -226,10 +226,9 @@ impl Diagnosis {
         // An open pattern goes on while its pairs are repaired one after the other.
         let is_open = tracker.is_open(&Key::pattern(Subkind::NeverWorked));
         if (1..=COMPARED_PAIRS_MAX).contains(&pairs.len()) && !is_open {
-            let treat = |source, pair: &_| {
+            let evidence = Evidence::from_failures(matrix, Layer::Failing, |source, pair| {
                 if pairs.has(source, pair) { Treat::Count } else { Treat::Ignore }
-            };
-            let evidence = Evidence::from_failures(matrix, Layer::Failing, treat);
+            });
             let mut found = self.search(evidence.as_ref(), &[], tracker, snapshot);
             if let ([finding], [outage]) = (&mut found.findings[..], &found.outages[..])
                 && finding.pairs.explained >= pairs.len()
@@ -269,7 +268,9 @@ impl Diagnosis {
             let Some(MatrixCause { cause, .. }) = finding.cause.clone() else { continue };
             let lasting = finding.since.map(|since| snapshot.now.wall.since(since));
             let since = snapshot.now.time.back(lasting.unwrap_or_default());
-            let block = cause.block(evidence);
+            let mut block = cause.block(evidence);
+            // The failures of the others arrive only after the repair.
+            block.both |= finding.kind == Kind::HostCutOff;
             if is_behind_dead_nodes(&block, evidence) && !tracker.is_open(&finding.key) {
                 continue;
             }
@@ -407,8 +408,15 @@ impl Diagnosis {
                     && flawed.failure().is_some()
                     && self.latest_stall.contains(&at)
                 || cuts.hid(source, at) && cuts.hid(target, at)
+                || self.intermittent.is_of_earlier_fault(source, flawed)
         });
     }
+}
+
+/// Whether nothing holds a finding, or it has several pairs and nearly all of them fail.
+fn fits_its_pairs(finding: &Finding) -> bool {
+    let Pairs { explained, contradicting, .. } = finding.pairs;
+    finding.has_no_hold() || explained > 2 && explained >= contradicting * MODEL.nearly
 }
 
 /// Whether a cause explains only the silence of nodes whose news would pass dead nodes.
@@ -416,10 +424,10 @@ fn is_behind_dead_nodes(block: &Block, evidence: &Evidence<'_>) -> bool {
     if evidence.matrix.required().rules().is_empty() {
         return false;
     }
-    let is_hidden = |target| evidence.matrix.node(target).is_some_and(|node| node.is_hidden);
     let mut sources = evidence.bad.iter().enumerate();
     sources.all(|(source, pairs)| {
-        pairs.iter().all(|pair| is_hidden(pair.target) || !block.covers(source, pair.target))
+        let mut covered = pairs.iter().filter(|pair| block.covers(source, pair.target));
+        covered.all(|pair| evidence.matrix.node(pair.target).is_some_and(|node| node.is_hidden))
     })
 }
 

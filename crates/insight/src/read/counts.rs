@@ -69,7 +69,7 @@ impl SlowAttempts {
 
 /// The attempts of all pairs in one layer: those that lost packets or failed, those that lost
 /// large packets, or the slow ones.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct AttemptCounts<'a> {
     pub(crate) evidence: &'a Evidence<'a>,
     /// When the first step begins.
@@ -142,6 +142,16 @@ impl<'a> AttemptCounts<'a> {
             }
         }
         Some(counts)
+    }
+
+    /// The same counts, as if no attempt had gone wrong before a step.
+    pub(crate) fn without_flaws_before(&self, step: usize) -> Self {
+        let mut later = self.clone();
+        later.since = self.since.max(self.time(&(step..STEPS)).start);
+        for attempts in &mut later.bad {
+            attempts.retain(|attempt| usize::from(attempt.step) >= step);
+        }
+        later
     }
 
     /// Finds the pairs between witnesses that have a result and are not `broken`.

@@ -72,6 +72,11 @@ impl KnownOutages {
         })
     }
 
+    /// Whether an outage had mostly these pairs.
+    pub(crate) fn overlap(&self, block: &Block) -> bool {
+        self.0.iter().any(|known| known.block.mostly_overlaps(block))
+    }
+
     /// Whether an outage explains a failure of this pair, or of the opposite one, at this time.
     pub(crate) fn explain(&self, source: Index, target: Index, at: Time) -> bool {
         self.0.iter().any(|KnownOutage { block, time }| {

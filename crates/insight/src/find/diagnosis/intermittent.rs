@@ -13,10 +13,11 @@ use crate::find::search::fit::FittedBlock;
 use crate::find::search::rates::{FittedCause, RateSearch};
 use crate::model::{Layer, MODEL};
 use crate::read::Evidence;
+use crate::read::attempts::FlawedAttempt;
 use crate::read::block::Block;
 use crate::read::counts::{AttemptCounts, SlowAttempts};
 use crate::read::groups::LabelGroups;
-use crate::read::matrix::Matrix;
+use crate::read::matrix::{Index, Matrix};
 use crate::read::outages::KnownOutages;
 use crate::track::{Fate, Tracker};
 use crate::types::cause::Cause;
@@ -38,6 +39,15 @@ pub(super) struct IntermittentLayers {
     layers: BTreeMap<Layer, IntermittentLayer>,
     findings: Vec<Finding>,
     changes: LatencyChanges,
+    /// The earlier faults that the latest search has told apart from a new one.
+    earlier: Vec<EarlierLoss>,
+}
+
+/// Pairs that lost packets for another reason until some time.
+#[derive(Debug)]
+struct EarlierLoss {
+    block: Block,
+    until: Time,
 }
 
 /// The state of one layer.
@@ -76,6 +86,15 @@ impl IntermittentLayers {
         self.changes.notices()
     }
 
+    /// Whether an attempt belongs to an earlier fault, and must not choose the culprit of a new one.
+    pub(super) fn is_of_earlier_fault(&self, source: Index, flawed: &FlawedAttempt) -> bool {
+        self.earlier.iter().any(|EarlierLoss { block, until }| {
+            flawed.layer() == Layer::Lossy
+                && flawed.at <= *until
+                && block.covers(source, flawed.target as usize)
+        })
+    }
+
     /// Searches again if a step has passed, or the outages have changed. The pairs that are
     /// `broken` need no explanation.
     pub(super) fn update(
@@ -93,6 +112,7 @@ impl IntermittentLayers {
         }
         self.next_search = now + MODEL.step;
         self.outages = outages;
+        self.earlier.clear();
         let before = std::mem::take(&mut self.findings);
         let mut delays_by_loss = Vec::new();
         for layer in LAYERS {
@@ -111,12 +131,21 @@ impl IntermittentLayers {
             let groups = &LabelGroups::from_labels(evidence);
             let incumbents = &incumbents(layer, &before, matrix, tracker);
             let worse = if layer == Layer::Slow { &delays_by_loss[..] } else { &[] };
-            let causes =
-                RateSearch { counts, groups, incumbents, worse }.explain(&mut state.chance);
+            let search = RateSearch { counts, groups, incumbents, worse };
+            let causes = search.explain(&mut state.chance);
 
             let scene = Scene { evidence, groups, snapshot };
             for found in causes.iter().filter(|found| !found.fit.is_over()) {
                 let is_open = incumbents.contains(&found.cause);
+                if layer == Layer::Lossy
+                    && !is_open
+                    && search.hides_new_fault(found, &causes, state.chance)
+                {
+                    let until = counts.time(&found.fit.latest_episode()).start;
+                    self.earlier.push(EarlierLoss { block: found.block.clone(), until });
+                    self.next_search = now;
+                    continue;
+                }
                 let earlier = finding_of(&before, layer, &found.cause);
                 let open = is_open.then(|| earlier.map_or(Severity::Warning, |one| one.severity));
                 state.assess(found, open, scene, counts, &mut self.findings);
@@ -128,7 +157,7 @@ impl IntermittentLayers {
                 Layer::Large => state.add_remains(&causes, counts),
                 Layer::Failing | Layer::Slow => {}
             }
-            state.forget_closed(&causes, incumbents, counts);
+            state.forget_closed(&causes, incumbents, known, counts);
             state.causes = causes;
         }
         self.changes.update(broken, known, &delays_by_loss, matrix, tracker, snapshot);
@@ -236,6 +265,7 @@ impl IntermittentLayer {
         &mut self,
         causes: &[FittedCause],
         open: &BTreeSet<Cause>,
+        outages: &KnownOutages,
         counts: &AttemptCounts<'_>,
     ) {
         let now = counts.evidence.matrix.now();
@@ -247,13 +277,19 @@ impl IntermittentLayer {
             let time = counts.time(&found.fit.steps());
             if open.contains(&found.cause) || now.since(time.end) < MODEL.forgotten_after {
                 needed_starts.push(time.start);
-            } else if self.last_open.contains_key(&found.cause) {
+            } else if self.was_open(found, counts.evidence) || outages.overlap(&found.block) {
                 latest_end = latest_end.max(Some(time.end));
             }
         }
         if let Some(end) = latest_end {
             self.since = needed_starts.into_iter().fold(end, Time::min);
         }
+    }
+
+    /// Whether the pairs of a cause had an incident. With rules, that may have had another culprit.
+    fn was_open(&self, found: &FittedCause, evidence: &Evidence<'_>) -> bool {
+        let mut blocks = self.last_open.keys().map(|cause| cause.block(evidence));
+        blocks.any(|block| block.mostly_overlaps(&found.block))
     }
 }
 

@@ -164,6 +164,13 @@ impl Fit {
         end.min(self.active.trailing_zeros() as usize)..end
     }
 
+    /// The steps of its latest episode.
+    pub(crate) fn latest_episode(&self) -> Range<usize> {
+        let end = self.steps().end;
+        let pause = (0..end).rfind(|step| !self.has(*step));
+        pause.map_or(0, |step| step + 1)..end
+    }
+
     /// When it was active.
     pub(crate) fn activity(&self) -> Activity {
         Activity {

@@ -81,6 +81,24 @@ impl RateSearch<'_> {
         found
     }
 
+    /// Whether the latest episode of a cause is a new fault: a cause that is not `known` explains it
+    /// better. The earlier episodes have paid the price of the old cause, so only the new one has one.
+    pub(crate) fn hides_new_fault(
+        &self,
+        found: &FittedCause,
+        known: &[FittedCause],
+        chance: f64,
+    ) -> bool {
+        if !found.fit.has_returned() || found.value < MODEL.opens {
+            return false;
+        }
+        let counts = &self.counts.without_flaws_before(found.fit.latest_episode().start);
+        let latest = RateSearch { counts, ..*self };
+        let to_beat = latest.background(&[], chance).fit(counts, &found.block).nats;
+        let mut rivals = latest.search(chance, &[]).into_iter();
+        rivals.any(|new| new.value > to_beat && known.iter().all(|old| old.cause != new.cause))
+    }
+
     /// A cause between several groups without a label also fits the sum of a few causes, each of one
     /// group. Returns the better of the two explanations.
     fn split_shared(&self, found: Vec<FittedCause>, chance: f64) -> Vec<FittedCause> {
