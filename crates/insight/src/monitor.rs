@@ -26,7 +26,7 @@ use crate::conclude::silences::Silence;
 use crate::find::networks::MainNetwork;
 use crate::find::published;
 use crate::insight::{Insight, Surroundings};
-use crate::types::assessment::{Assessment, NetworkView};
+use crate::types::assessment::{Assessment, NetworkView, WaitingFinding};
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::incident::Id;
 use crate::types::output::Output;
@@ -49,6 +49,7 @@ pub struct Monitor {
     silences: SilenceList,
     restarts: RestartList,
     alerts: Alerts,
+    /// The input of the alerts.
     latest: Option<Arc<Assessment>>,
     outputs: Vec<Output>,
 }
@@ -134,7 +135,7 @@ impl Monitor {
         let further = self.networks.views(measured, &assessment.networks);
         self.outputs.extend(self.silences.store(assessment.now));
         let assessment = Arc::new(assessment);
-        self.latest = Some(Arc::clone(&assessment));
+        self.latest = Some(with_further_findings(&assessment, &further));
         Observation { main: NetworkView { assessment, pulse: self.insight.pulse() }, further }
     }
 
@@ -190,4 +191,23 @@ impl Monitor {
     pub fn alert_counts(&self) -> AlertCounts {
         self.alerts.counts()
     }
+}
+
+/// Adds the problems of further networks as waiting findings. The main network lists them only after
+/// a wait, in which the alert about an earlier form of their fault must stay open.
+fn with_further_findings(
+    main: &Arc<Assessment>,
+    further: &BTreeMap<String, NetworkView>,
+) -> Arc<Assessment> {
+    let mut all = Arc::clone(main);
+    for (name, NetworkView { assessment, .. }) in further {
+        let current = assessment.open.iter().filter(|incident| !incident.seems_over);
+        let listed = current.map(|incident| WaitingFinding::of(incident));
+        for finding in assessment.waiting.iter().cloned().chain(listed) {
+            Arc::make_mut(&mut all)
+                .waiting
+                .push(WaitingFinding { network: Some(name.clone()), ..finding });
+        }
+    }
+    all
 }

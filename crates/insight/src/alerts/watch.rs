@@ -52,6 +52,8 @@ pub(super) struct Watch {
     outage_until: Wall,
     /// Whether all its pairs lead to dead nodes, or this bot is cut off. It then sees no repair.
     is_blind: bool,
+    /// Whether this bot has a sign of the fault, or waits for its return.
+    lasts: bool,
     /// When any bot last published or saw that the fault lasts.
     known_at: Time,
     /// Whether the alert is from a file, and no bot has seen its fault since.
@@ -72,6 +74,7 @@ impl Watch {
             quiet_time: Duration::ZERO,
             outage_until: alert.until,
             is_blind: false,
+            lasts: false,
             known_at: now,
             is_restored: false,
             repeated_at: now,
@@ -102,6 +105,7 @@ impl Watch {
         if self.is_restored && members.iter().any(|member| began_after_start(member, round)) {
             // The file is outdated, and must not hide a new fault.
             entry.sign = Sign::Over;
+            self.lasts = false;
             return Vec::new();
         }
         self.is_restored &= members.is_empty();
@@ -126,7 +130,10 @@ impl Watch {
             self.quiet_until = self.quiet_until.max(later(round.now.wall, self.quiet_time));
         }
         let lasts = is_whole || is_hidden || round.now.wall < self.quiet_until || awaits_successor;
+        self.lasts = lasts;
         entry.sign = match lasts {
+            // Only the hosts of a further network see all signs of its faults.
+            _ if is_of_other_network(alert, round) => Sign::Unknown,
             true => Sign::Lasts,
             false if self.latest.is_none() || self.is_blind => Sign::Unknown,
             false => Sign::Over,
@@ -206,7 +213,7 @@ impl Watch {
         let now = round.now.time;
         let age = round.now.wall.since(alert.sent_at);
         let is_over = match sign.max(sign_of_others) {
-            _ if self.is_blind || round.forgets && age < REPEAT_INTERVAL => false,
+            _ if self.lasts || self.is_blind || round.forgets && age < REPEAT_INTERVAL => false,
             Sign::Lasts => false,
             Sign::Over => true,
             Sign::Unknown => now.since(self.known_at) >= UNKNOWN_MAX,
@@ -254,7 +261,7 @@ impl Watch {
     fn is_repeat_due(&self, entry: &Entry, rank: usize, now: Time) -> bool {
         let is_repeater = entry.is_mine || rank < REPEATERS;
         let interval = if is_repeater { REPEAT_INTERVAL } else { REPEAT_INTERVAL * 3 };
-        (entry.sign == Sign::Lasts || self.is_blind)
+        (self.lasts || self.is_blind)
             && !(self.members.is_empty() && self.worst.is_empty())
             && (is_repeater || rank < ALERT_TURNS_MAX)
             && now.since(self.repeated_at) >= interval
@@ -275,6 +282,12 @@ impl Watch {
 fn began_after_start(Harm { incident, .. }: &Harm, round: &Round<'_>) -> bool {
     incident.course != Course::Impairment
         && incident.since.since(wall(round.started, round.now)) > FOUND_AGAIN_WITHIN
+}
+
+/// Whether an alert is about a further network in which this host takes no part.
+fn is_of_other_network(alert: &Alert, round: &Round<'_>) -> bool {
+    let Some(name) = &alert.scope.network else { return false };
+    round.assessment.networks.iter().all(|own| own.name != *name || own.address.is_none())
 }
 
 fn is_outage(member: &Harm) -> bool {
@@ -317,7 +330,7 @@ fn is_sign(finding: &WaitingFinding, alert: &Alert, now: Now) -> bool {
     if is_harmless || now.wall.since(alert.until) > REOPENED_WITHIN {
         return false;
     }
-    let scope = Scope::of_pairs(&finding.culprit, &finding.pairs, alert.scope.network.clone());
+    let scope = Scope::of_pairs(&finding.culprit, &finding.pairs, finding.network.clone());
     alert.scope.is_mostly_within(&scope) || scope.is_mostly_within(&alert.scope)
 }
 

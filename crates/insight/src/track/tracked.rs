@@ -246,6 +246,7 @@ impl TrackedFinding {
             subkind: *subkind,
             culprit: culprit.clone(),
             pairs: self.finding.pairs.clone(),
+            network: None,
             found_at: wall(self.found_at, now),
             holds,
         })

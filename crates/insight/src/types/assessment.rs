@@ -90,6 +90,8 @@ pub struct WaitingFinding {
     pub culprit: Culprit,
     /// The pairs that it would explain.
     pub pairs: Pairs,
+    /// The further network of these pairs, if it is listed among the findings of the main one.
+    pub network: Option<String>,
     /// When this bot found it.
     pub found_at: Wall,
     /// Why it waits. There is at least one reason.
@@ -97,6 +99,20 @@ pub struct WaitingFinding {
 }
 
 impl WaitingFinding {
+    /// Stands for an incident of a further network.
+    pub(crate) fn of(incident: &IncidentState) -> Self {
+        Self {
+            id: incident.id,
+            kind: incident.kind,
+            subkind: incident.subkind,
+            culprit: incident.culprit.clone(),
+            pairs: incident.pairs.clone(),
+            network: None,
+            found_at: incident.opened,
+            holds: vec![Hold::TooNew],
+        }
+    }
+
     /// The name of its kind, as in metrics and APIs.
     pub fn kind_name(&self) -> &'static str {
         self.kind.name_with(self.subkind)
