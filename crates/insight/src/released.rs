@@ -64,18 +64,17 @@ impl Report {
     }
 
     pub(crate) fn to_assessment(&self) -> Assessment {
-        let lasting = |incident: &Arc<Incident>| {
-            let mut state = incident.to_state();
-            Arc::make_mut(&mut state).last_sign = self.now.wall;
-            state
-        };
+        let mut open: Vec<_> = self.open.iter().map(|incident| incident.to_state()).collect();
+        for state in &mut open {
+            Arc::make_mut(state).last_sign = self.now.wall;
+        }
         Assessment {
             now: self.now,
             verdict: self.verdict.clone(),
             quoted: None,
             silence: None,
             is_green: self.is_green,
-            open: self.open.iter().map(lasting).collect(),
+            open,
             closed: self.closed.iter().map(|incident| incident.to_state()).collect(),
             waiting: Vec::new(),
             reach: Arc::default(),

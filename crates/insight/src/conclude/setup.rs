@@ -30,6 +30,11 @@ pub struct SettingsEntry {
 }
 
 impl SettingsEntry {
+    /// Whether a restart would put other settings in force.
+    fn can_restart(self) -> bool {
+        self.needs_restart && !self.would_not_start
+    }
+
     /// The form for a row. Later releases may append to it.
     pub fn pack(self) -> Option<RowEntry> {
         let mut packed = Vec::new();
@@ -93,14 +98,15 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
     bots.extend(snapshot.own_row.as_ref().map(|row| BotSetup::of(&snapshot.me, row, now)));
     bots.sort_unstable_by_key(|bot| bot.name);
 
-    let would_not_start = |bot: &BotSetup<'_>| bot.settings.is_some_and(|of| of.would_not_start);
-    let needs_restart = |bot: &BotSetup<'_>| bot.settings.is_some_and(|of| of.needs_restart);
     let found = [
         (ProblemKind::DeliveryFails, names(&bots, |bot| bot.failure.is_some())),
-        (ProblemKind::WouldNotStart, names(&bots, would_not_start)),
+        (
+            ProblemKind::WouldNotStart,
+            names(&bots, |bot| bot.settings.is_some_and(|of| of.would_not_start)),
+        ),
         (
             ProblemKind::NeedsRestart,
-            names(&bots, |bot| needs_restart(bot) && !would_not_start(bot)),
+            names(&bots, |bot| bot.settings.is_some_and(SettingsEntry::can_restart)),
         ),
         of_receivers(&bots),
         (ProblemKind::OtherChecks, unusual(&bots, |bot| Some(bot.settings?.checks))),
@@ -117,14 +123,13 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
 
 fn of_receivers(bots: &[BotSetup<'_>]) -> (ProblemKind, Vec<NodeName>) {
     let senders = names(bots, |bot| bot.has_receiver);
-    let lacks_receiver = |bot: &BotSetup<'_>| !bot.has_receiver && bot.has_published;
     let is_known = bots.iter().all(|bot| bot.has_receiver || bot.has_published);
     match senders.len() {
         0 | 1 if !is_known => (ProblemKind::NoReceiver, Vec::new()),
         0 => (ProblemKind::NoReceiver, names(bots, |_| true)),
         1 if bots.len() > 1 => (ProblemKind::OneReceiver, senders),
         _ => {
-            let mut others = names(bots, lacks_receiver);
+            let mut others = names(bots, |bot| !bot.has_receiver && bot.has_published);
             others.extend(unusual(bots, |bot| bot.receivers));
             others.extend(unusual(bots, |bot| Some(bot.receivers.and(bot.settings)?.receivers)));
             others.sort_unstable();

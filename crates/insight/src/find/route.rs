@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use canary_core::reach::Need;
+use canary_core::reach::{Need, Role};
 use canary_core::{DatedTrace, Failure, NodeName, Snapshot, Trace, TraceEnd};
 
 use crate::types::facts::route::{Agreement, FaultyRoute, NextHop, Onward, RouteEnd};
@@ -65,14 +65,17 @@ pub(crate) fn locate(finding: &Finding, snapshot: &Snapshot) -> Vec<FaultyRoute>
 /// The sources that must reach any of the targets. No others trace them.
 fn dialling(sources: &[NodeName], targets: &[NodeName], snapshot: &Snapshot) -> Vec<NodeName> {
     let rules = snapshot.rules();
-    let role =
-        |name: &NodeName| rules.role(snapshot.member(name).map_or(&snapshot.me, |of| &of.record));
-    let targets: BTreeSet<_> = targets.iter().map(role).collect();
-    let dials = |source: &&NodeName| {
-        let source = role(source);
+    let targets: BTreeSet<_> = targets.iter().map(|name| role(name, snapshot)).collect();
+    let mut dialling = sources.to_vec();
+    dialling.retain(|source| {
+        let source = role(source, snapshot);
         targets.iter().any(|target| rules.need(&source, target) == Need::Required)
-    };
-    sources.iter().filter(dials).cloned().collect()
+    });
+    dialling
+}
+
+fn role(name: &NodeName, snapshot: &Snapshot) -> Role {
+    snapshot.rules().role(snapshot.member(name).map_or(&snapshot.me, |member| &member.record))
 }
 
 /// The label of the side of a culprit that has exactly these nodes.

@@ -95,16 +95,18 @@ fn never_worked_advice(has_rules: bool) -> &'static str {
 
 /// The pairs of a rule, such as `from tier=db to all nodes`.
 fn way(rule: &Rule) -> String {
-    let name =
-        |side: &Side| if *side == Side::All { "all nodes".to_owned() } else { side.to_string() };
     match rule.sides() {
         None => format!("within each {}", rule.same_key().unwrap_or_default()),
-        Some([one, other]) if one == other => format!("among {}", name(one)),
+        Some([one, other]) if one == other => format!("among {}", side_name(one)),
         Some([one, other]) if rule.is_both_ways() => {
-            format!("between {} and {}", name(one), name(other))
+            format!("between {} and {}", side_name(one), side_name(other))
         }
-        Some([from, to]) => format!("from {} to {}", name(from), name(to)),
+        Some([from, to]) => format!("from {} to {}", side_name(from), side_name(to)),
     }
+}
+
+fn side_name(side: &Side) -> String {
+    if *side == Side::All { "all nodes".to_owned() } else { side.to_string() }
 }
 
 /// A rule in the text of an incident. Chat services take `<` and `>` for markup, and rules may have

@@ -88,8 +88,9 @@ impl Clusters {
             finding.hold(Hold::NodeNotChecked);
         }
         let lost = lost_nodes(finding);
-        let is_expected = |node| self.is_expected(node, outage.found_for, snapshot);
-        if !lost.is_empty() && !lost.iter().any(is_expected) {
+        let is_expected =
+            lost.iter().any(|node| self.is_expected(node, outage.found_for, snapshot));
+        if !lost.is_empty() && !is_expected {
             if lost.iter().all(|node| self.phase(node, snapshot) == Some(Phase::Delayed)) {
                 finding.severity = Severity::Warning;
             } else {

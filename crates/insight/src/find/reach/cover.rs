@@ -99,6 +99,11 @@ impl NamedSet {
     }
 }
 
+/// How many of these pairs lead from one set of nodes to another.
+fn count(pairs: &[FixedBitSet], [from, to]: [&FixedBitSet; 2]) -> usize {
+    from.ones().map(|source| pairs[source].intersection_count(to)).sum()
+}
+
 /// All nodes, the groups of each label, and each node, in this order. Of equally good rules the
 /// earlier one wins, so rules name single nodes only where they must.
 fn sides(nodes: &[LabelledNode<'_>], allowed: &[FixedBitSet]) -> Vec<NamedSet> {
@@ -112,8 +117,9 @@ fn sides(nodes: &[LabelledNode<'_>], allowed: &[FixedBitSet]) -> Vec<NamedSet> {
     for (key, values) in by_key {
         let makes_groups = values.values().any(|group| group.len() > 1);
         if makes_groups && members.len() + values.len() <= ALL_GROUPS_MAX {
-            let label = |value: &str| Side::Label(key.to_owned(), value.to_owned());
-            members.extend(values.into_iter().map(|(value, group)| (label(value), group)));
+            for (value, group) in values {
+                members.push((Side::Label(key.to_owned(), value.to_owned()), group));
+            }
         }
     }
     let mut singles: Vec<_> =
@@ -189,12 +195,9 @@ impl Candidate<'_> {
 
     /// How many of these pairs it matches.
     fn gain(&self, pairs: &[FixedBitSet]) -> usize {
-        let count = |[from, to]: [&FixedBitSet; 2]| -> usize {
-            from.ones().map(|source| pairs[source].intersection_count(to)).sum()
-        };
-        let counted: usize = self.directions().into_iter().map(count).sum();
+        let counted: usize = self.directions().into_iter().map(|way| count(pairs, way)).sum();
         let Self::BothWays(one, other) = self else { return counted };
-        counted - count([&(&one.nodes & &other.nodes); 2])
+        counted - count(pairs, [&(&one.nodes & &other.nodes); 2])
     }
 
     fn remove_from(&self, pairs: &mut [FixedBitSet]) {

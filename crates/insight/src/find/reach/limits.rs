@@ -213,6 +213,10 @@ fn bad_attempts<'a>(pairs: &'a RulePairs<'_>) -> impl Iterator<Item = &'a Flawed
     })
 }
 
+fn periods_ago(at: Time, matrix: &Matrix) -> usize {
+    matrix.now().since(at).div_duration_f64(PERIOD) as usize
+}
+
 /// Tests whether some pairs lose more than a share of their packets.
 fn lasting_loss(
     sources: &[RulePairs<'_>],
@@ -220,16 +224,16 @@ fn lasting_loss(
     is_open: bool,
     matrix: &Matrix,
 ) -> Option<FoundExcess> {
-    let periods_ago = |at: Time| matrix.now().since(at).div_duration_f64(PERIOD) as usize;
     let mut periods: BTreeMap<usize, Probes> = BTreeMap::new();
     let (mut pairs, mut times) = (BTreeSet::new(), BTreeSet::new());
     for source in sources {
         let targets = source.targets.count_ones(..) as f64;
         for frame in &source.node.row_data.attempts.spans {
-            periods.entry(periods_ago(frame.to)).or_default().all += frame.per_pair * targets;
+            periods.entry(periods_ago(frame.to, matrix)).or_default().all +=
+                frame.per_pair * targets;
         }
         for attempt in bad_attempts(source) {
-            periods.entry(periods_ago(attempt.at)).or_default().bad += 1.0;
+            periods.entry(periods_ago(attempt.at, matrix)).or_default().bad += 1.0;
             pairs.insert([source.source, attempt.target as usize]);
             times.insert(attempt.at);
         }

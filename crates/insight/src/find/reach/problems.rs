@@ -1,6 +1,6 @@
 //! Mistakes in the rules, and bots that do not apply the same ones.
 
-use canary_core::{NodeName, Record, Snapshot, Status};
+use canary_core::{NodeName, Snapshot, Status};
 
 use super::RuleState;
 use crate::read::matrix::{Matrix, NodeState};
@@ -10,9 +10,7 @@ use crate::types::facts::reach::RuleProblem;
 pub(super) fn find(rules: &[RuleState], matrix: &Matrix, snapshot: &Snapshot) -> Vec<RuleProblem> {
     let mut problems = Vec::from_iter(split(matrix, snapshot));
     let digest = matrix.required().rules().digest();
-    let digest_of = |node: &NodeState| node.row_data.reach.as_ref().map(|reach| reach.digest);
     let me = &snapshot.me.name;
-    let is_read = |node: &NodeState| node.status.is_present() && node.row_data.has_frame();
     let differing = names(matrix, |node| {
         is_read(node) && node.name() != me && digest_of(node).is_some_and(|other| other != digest)
     });
@@ -34,6 +32,15 @@ pub(super) fn find(rules: &[RuleState], matrix: &Matrix, snapshot: &Snapshot) ->
     problems
 }
 
+/// The digest of the rules that a node has published.
+fn digest_of(node: &NodeState) -> Option<u32> {
+    node.row_data.reach.as_ref().map(|reach| reach.digest)
+}
+
+fn is_read(node: &NodeState) -> bool {
+    node.status.is_present() && node.row_data.has_frame()
+}
+
 fn split(matrix: &Matrix, snapshot: &Snapshot) -> Option<RuleProblem> {
     let apart = names(matrix, |node| node.is_apart);
     if apart.is_empty() {
@@ -43,8 +50,9 @@ fn split(matrix: &Matrix, snapshot: &Snapshot) -> Option<RuleProblem> {
     let mut left = Vec::new();
     for member in snapshot.nodes().filter(|member| member.status == Status::Left) {
         let record = &member.record;
-        let is_peer = |node: &Record| rules.requires(node, record) || rules.requires(record, node);
-        if matrix.nodes().any(|(_, node)| node.is_apart && is_peer(&node.record)) {
+        let mut others =
+            matrix.nodes().filter(|(_, node)| node.is_apart).map(|(_, node)| &node.record);
+        if others.any(|other| rules.requires(other, record) || rules.requires(record, other)) {
             left.push(record.name.clone());
         }
     }
@@ -54,18 +62,16 @@ fn split(matrix: &Matrix, snapshot: &Snapshot) -> Option<RuleProblem> {
 /// Why a rule applies to no pair, if that is a mistake. A rule such as `role=hub<->role=hub` is none
 /// in a mesh with one hub.
 fn unmatched(state: &RuleState, matrix: &Matrix) -> Option<RuleProblem> {
-    let records = || {
-        let nodes = matrix.nodes().filter(|(_, node)| node.expected || node.is_apart);
-        nodes.map(|(_, node)| &node.record)
-    };
+    let nodes = matrix.nodes().filter(|(_, node)| node.expected || node.is_apart);
+    let records: Vec<_> = nodes.map(|(_, node)| &node.record).collect();
     let rule = &state.rule;
     let side = match rule.same_key() {
         Some(key) => {
-            records().all(|node| node.labels.value(key).is_none()).then(|| format!("{key}=*"))
+            records.iter().all(|node| node.labels.value(key).is_none()).then(|| format!("{key}=*"))
         }
         None => {
             let mut sides = rule.sides()?.into_iter();
-            sides.find(|side| !records().any(|node| side.has(node))).map(ToString::to_string)
+            sides.find(|side| !records.iter().any(|node| side.has(node))).map(ToString::to_string)
         }
     };
     Some(RuleProblem::Unmatched { rule: rule.clone(), side: side? })

@@ -63,15 +63,16 @@ impl Restart {
     /// Reads the runs of a list that was packed `age` ago, up to the first malformed one.
     fn unpack(packed: &[u8], age: Duration, now: Time) -> Vec<Self> {
         let mut reader = Reader(packed);
-        let next = || {
-            let run = Instance(reader.varint().ok()?);
-            let away = Duration::from_secs(reader.varint().ok()?).saturating_add(age);
-            let is_settled = reader.byte().ok()? != 0;
-            let length = reader.varint().ok()?.try_into().ok()?;
-            let name = std::str::from_utf8(reader.take(length).ok()?).ok()?.parse().ok()?;
-            Some(Self { run, name, away, noted_at: now, is_settled, listed_at: None })
-        };
-        std::iter::from_fn(next).collect()
+        std::iter::from_fn(|| Self::read(&mut reader, age, now)).collect()
+    }
+
+    fn read(reader: &mut Reader<'_>, age: Duration, now: Time) -> Option<Self> {
+        let run = Instance(reader.varint().ok()?);
+        let away = Duration::from_secs(reader.varint().ok()?).saturating_add(age);
+        let is_settled = reader.byte().ok()? != 0;
+        let length = reader.varint().ok()?.try_into().ok()?;
+        let name = std::str::from_utf8(reader.take(length).ok()?).ok()?.parse().ok()?;
+        Some(Self { run, name, away, noted_at: now, is_settled, listed_at: None })
     }
 
     pub(super) fn of_row(row: &Row, now: Time) -> Vec<Self> {
@@ -93,12 +94,11 @@ impl Restart {
 /// Whether the host has come back under another name. A node that has `restarted` itself may only
 /// have got its address.
 fn is_replaced(gone: &MemberView, restarted: &BTreeSet<NodeName>, snapshot: &Snapshot) -> bool {
-    let is_heir = |other: &MemberView| {
-        other.since > gone.since
-            && other.record.target == gone.record.target
-            && !restarted.contains(&other.record.name)
-    };
-    snapshot.dials(&gone.record) && snapshot.present().any(is_heir)
+    let mut later = snapshot.present().filter(|other| other.since > gone.since);
+    snapshot.dials(&gone.record)
+        && later.any(|other| {
+            other.record.target == gone.record.target && !restarted.contains(&other.record.name)
+        })
 }
 
 impl Restarts {
@@ -169,10 +169,10 @@ impl Restarts {
 
     /// The runs that this bot publishes and stores.
     fn listed(&self, now: Time) -> Vec<&Restart> {
-        let is_disputed =
-            |run: &Restart| run.listed_at.is_some_and(|at| now.since(at) < DISPUTE_TIME);
-        let mut listed: Vec<_> =
-            self.runs.values().filter(|run| !run.is_settled || is_disputed(run)).collect();
+        let mut listed: Vec<_> = self.runs.values().collect();
+        listed.retain(|run| {
+            !run.is_settled || run.listed_at.is_some_and(|at| now.since(at) < DISPUTE_TIME)
+        });
         listed.sort_by_key(|restart| Reverse(restart.away(now)));
         listed
     }
@@ -180,9 +180,12 @@ impl Restarts {
     /// A value that changes when the list must be published and stored again: with its runs, and
     /// with each minute of the wait for one.
     pub fn version(&self, now: Time) -> Vec<(Instance, bool, u64)> {
-        let minutes = |restart: &Restart| restart.away(now).min(RESTART_WAIT).as_secs() / 60;
-        let listed = self.listed(now).into_iter();
-        Vec::from_iter(listed.map(|restart| (restart.run, restart.is_settled, minutes(restart))))
+        let mut version = Vec::new();
+        for restart in self.listed(now) {
+            let minutes = restart.away(now).min(RESTART_WAIT).as_secs() / 60;
+            version.push((restart.run, restart.is_settled, minutes));
+        }
+        version
     }
 
     /// The list for a row and for the disk.

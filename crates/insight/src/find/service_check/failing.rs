@@ -173,16 +173,22 @@ fn add_lossy<'a>(
     by: &'a CheckedBy,
     snapshot: &Snapshot,
 ) {
-    let loss = |host: &Record| ping_loss::ratio(row(host, snapshot)?, check);
-    let least = hosts.iter().filter_map(|host| loss(host.record)).fold(1.0, f64::min);
+    let losses = hosts.iter().filter_map(|host| loss(host.record, check, snapshot));
+    let least = losses.fold(1.0, f64::min);
     for (record, result) in &by.results {
-        let is_lossy = loss(record).is_some_and(|loss| loss > least / LOSS_DIFFERS_BY);
+        let is_lossy =
+            loss(record, check, snapshot).is_some_and(|loss| loss > least / LOSS_DIFFERS_BY);
         if let Err(place) = hosts.binary_search_by(|host| host.record.name.cmp(&record.name))
             && is_lossy
         {
             hosts.insert(place, FailingHost { record, result });
         }
     }
+}
+
+/// The share of its packets to a device that a host loses.
+fn loss(host: &Record, check: &ServiceCheck, snapshot: &Snapshot) -> Option<f64> {
+    ping_loss::ratio(row(host, snapshot)?, check)
 }
 
 /// Whether a device answers, but loses packets or large ones.

@@ -107,18 +107,12 @@ pub(super) fn from_checks(
             Statement::Check(CheckProblem::Failing(facts)),
         )
     };
-    // Without these results, a fault of the service looks like one of the first hosts that measured
-    // it, or the cause was not measured yet.
-    let lacks_results = |one: &FailingCheck<'_>| {
-        one.missing > 0
-            || one.may_follow_from_other(checks)
-            || one.has_silent_gateway(checks)
-            || one.awaits_devices(checks)
-    };
     let lasted = now.time.since(since);
     let awaits_loss = together.iter().all(|one| one.awaits_loss(checks, now.time));
     if awaits_loss
-        || together.iter().any(|one| lasted < one.wait_max(checks, snapshot) && lacks_results(one))
+        || together
+            .iter()
+            .any(|one| lasted < one.wait_max(checks, snapshot) && lacks_results(one, checks))
     {
         finding.hold(Hold::ResultsMissing);
     }
@@ -139,6 +133,15 @@ pub(super) fn from_checks(
         finding.doubt(Doubt::HostsUnclear);
     }
     finding
+}
+
+/// Without these results, a fault of the service looks like one of the first hosts that measured
+/// it, or the cause was not measured yet.
+fn lacks_results(one: &FailingCheck<'_>, checks: &CheckResults) -> bool {
+    one.missing > 0
+        || one.may_follow_from_other(checks)
+        || one.has_silent_gateway(checks)
+        || one.awaits_devices(checks)
 }
 
 fn culprit(together: &[&FailingCheck<'_>], hosts: &[NodeName]) -> Culprit {

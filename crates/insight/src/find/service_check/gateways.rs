@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use canary_core::limits::{CHECK_INTERVAL, NEIGHBOUR_KEPT_MAX};
-use canary_core::{CheckKind, CheckResult, CheckState, Snapshot};
+use canary_core::{CheckKind, CheckState, Snapshot};
 
 use super::CheckResults;
 use super::failing::FailingCheck;
@@ -15,10 +15,9 @@ pub(super) fn discard_remembered(checks: &mut CheckResults) {
     for (_, by) in checks.iter_mut().filter(|(check, _)| check.kind() == CheckKind::Gateway) {
         let failed = by.results.iter().filter(|(_, result)| result.state.is_failed());
         let Some(since) = failed.map(|(_, result)| result.since).min() else { continue };
-        let is_remembered = |result: &CheckResult| {
+        let remembered = by.results.extract_if(.., |(_, result)| {
             result.state == CheckState::Ok(None) && result.at < since + NEIGHBOUR_KEPT_MAX
-        };
-        let remembered = by.results.extract_if(.., |(_, result)| is_remembered(result));
+        });
         by.others.extend(remembered.map(|(host, _)| host));
     }
 }

@@ -35,6 +35,14 @@ pub(super) struct Leader {
     pub(super) outage: usize,
 }
 
+impl Leader {
+    /// This check as a leader, if it had an incident before a restart.
+    fn resumed(check: &ServiceCheck, is_resumed: impl Fn(&Key) -> bool) -> Option<Self> {
+        let outage = (0..=OUTAGE_RESUMED_MAX).rfind(|outage| is_resumed(&key(check, *outage)))?;
+        Some(Self { check: check.clone(), outage })
+    }
+}
+
 /// The key of the checks whose leader has this check and this [`Leader::outage`].
 pub(super) fn key(check: &ServiceCheck, outage: usize) -> Key {
     match outage {
@@ -56,11 +64,6 @@ impl Groups {
         was_due: impl Fn(&ServiceCheck) -> bool,
         is_resumed: impl Fn(&Key) -> bool,
     ) {
-        let resumed = |check: &ServiceCheck| {
-            let outage =
-                (0..=OUTAGE_RESUMED_MAX).rfind(|outage| is_resumed(&key(check, *outage)))?;
-            Some(Leader { check: check.clone(), outage })
-        };
         self.forget(failing, &was_due);
         let silent = failing.iter().filter(|one| {
             one.may_be_behind_switch() && matches!(one.scope, Scope::Service | Scope::Way)
@@ -71,21 +74,22 @@ impl Groups {
         let mut groups = near(silent, CHECK_INTERVAL + CHECK_ATTEMPT);
         groups.extend(near(impaired, LOSS_SHOWN_WITHIN));
         for group in groups {
-            let checks = || group.iter().copied();
-            if checks().all(|check| check.kind() != CheckKind::Ping) {
+            if group.iter().all(|check| check.kind() != CheckKind::Ping) {
                 continue;
             }
-            let known = checks().filter_map(|check| self.leader(check)).min().cloned();
-            let earlier = known.or_else(|| checks().filter_map(resumed).min());
-            let new = || checks().min().map(|check| self.new_leader(check));
-            let Some(first) = earlier.or_else(new) else { continue };
-            for check in checks() {
-                let leader = resumed(check).unwrap_or_else(|| first.clone());
+            let known = group.iter().filter_map(|check| self.leader(check)).min().cloned();
+            let resumed = group.iter().filter_map(|check| Leader::resumed(check, &is_resumed));
+            let earlier = known.or_else(|| resumed.min());
+            let first = earlier.or_else(|| group.iter().min().map(|check| self.new_leader(check)));
+            let Some(first) = first else { continue };
+            for check in group {
+                let leader = Leader::resumed(check, &is_resumed).unwrap_or_else(|| first.clone());
                 self.leaders.entry(check.clone()).or_insert(leader);
             }
         }
         for one in failing.iter().filter(|one| !was_due(one.check)) {
-            let leader = resumed(one.check).unwrap_or_else(|| self.new_leader(one.check));
+            let resumed = Leader::resumed(one.check, &is_resumed);
+            let leader = resumed.unwrap_or_else(|| self.new_leader(one.check));
             if leader.outage > 0 {
                 self.leaders.entry(one.check.clone()).or_insert(leader);
             }
@@ -108,13 +112,16 @@ impl Groups {
     /// Makes a leader of a check. All checks of a host have one key, so its key must not be one that
     /// only other hosts still have.
     fn new_leader(&self, check: &ServiceCheck) -> Leader {
-        let is_taken = |outage: usize| {
-            let has_it = |held: &Leader| held.outage == outage && held.check.host() == check.host();
-            let mut holders = self.leaders.iter().filter(|(_, held)| has_it(held)).peekable();
-            holders.peek().is_some() && holders.all(|(holder, _)| holder.host() != check.host())
-        };
-        let outage = (0..).take_while(|outage| is_taken(*outage)).count();
+        let outage = (0..).take_while(|outage| self.is_taken(check.host(), *outage)).count();
         Leader { check: check.clone(), outage }
+    }
+
+    fn is_taken(&self, host: &str, outage: usize) -> bool {
+        let leaders = self.leaders.iter();
+        let holders =
+            leaders.filter(|(_, held)| held.outage == outage && held.check.host() == host);
+        let mut holders = holders.peekable();
+        holders.peek().is_some() && holders.all(|(holder, _)| holder.host() != host)
     }
 }
 

@@ -46,7 +46,7 @@ impl Culprit {
     pub(crate) fn from_nodes(nodes: Vec<NodeName>) -> Self {
         match &nodes[..] {
             [name] => Self::Node(name.clone()),
-            _ => Self::Nodes(Group { label: None, is_rest: false, nodes }),
+            _ => Self::Nodes(Group::of(nodes)),
         }
     }
 
@@ -56,8 +56,7 @@ impl Culprit {
             return Self::Path { source: source.clone(), target: target.clone(), both_ways: false };
         }
         let Pairs { sources, targets, .. } = Pairs::around(pairs);
-        let group = |nodes| Group { label: None, is_rest: false, nodes };
-        Self::Groups { from: group(sources), to: group(targets), both_ways: false }
+        Self::Groups { from: Group::of(sources), to: Group::of(targets), both_ways: false }
     }
 
     /// Whether it is something that all paths share, or all paths between the groups of a label.
@@ -108,6 +107,13 @@ pub struct Group {
     pub is_rest: bool,
     /// The nodes, sorted by name.
     pub nodes: Vec<NodeName>,
+}
+
+impl Group {
+    /// Nodes that share no label.
+    pub(crate) fn of(nodes: Vec<NodeName>) -> Self {
+        Self { label: None, is_rest: false, nodes }
+    }
 }
 
 impl fmt::Display for Group {
