@@ -9,13 +9,15 @@
 //! * [`Store`] keeps the records in files of an hour, and removes the oldest ones.
 //! * [`read`] and [`Writer`] define the [format](segment) of such a file. A bot answers others in
 //!   the same format.
-//! * [`answer`] decides for one pair whether the network was the cause of a problem.
+//! * [`answer`] decides for one pair whether the network was the cause of a problem. An [`Inquiry`]
+//!   applies the rules and the recorded incidents to that question.
 //! * [`Quality`] sums up how good the network was, from a [`Summary`] of each source and day.
 //!
 //! A second without a record is unknown. Nothing in this crate fills such gaps.
 
 mod answer;
 mod gather;
+mod inquiry;
 mod keepers;
 mod members;
 mod minute;
@@ -36,6 +38,7 @@ pub use answer::{
     first_record, state_at,
 };
 pub use gather::{add, missing, moved, packed, packed_latest};
+pub use inquiry::{Concern, Inquiry, Party};
 pub use keepers::{Candidate, candidates, is_keeper, keepers, zone};
 pub use members::Members;
 pub use minute::Minute;

@@ -10,17 +10,17 @@ pub(crate) mod silences;
 pub(crate) mod stored_events;
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
-use canary_core::{CheckKind, LatencyCode, NodeName, ServiceCheck, Snapshot, Wall};
+use canary_core::{LatencyCode, NodeName, Snapshot, Wall};
 use canary_history::{
-    Answer, Finding, History, Incident as Known, IncidentKind, Minute, Question, Record, Sample,
-    USUAL_MINUTES, Wanted, first_record, when,
+    Answer, Concern, Finding, History, Incident as Known, IncidentKind, Inquiry, Minute, Party,
+    Record, Sample, USUAL_MINUTES, Wanted, when,
 };
 use canary_insight::Subkind;
 use http::HeaderMap;
@@ -33,8 +33,8 @@ use super::response::answer;
 use super::views::{time, word};
 use crate::Recalled;
 use crate::json::{
-    Culprit, Event, Gap, Incident, NoticeableFault, OrNewer, Others, PairChanged, PairHistory,
-    PastMeasured, Point, Unanswered,
+    Culprit, Event, Gap, NoticeableFault, OrNewer, Others, PairChanged, PairHistory, PastMeasured,
+    Point, Unanswered,
 };
 use crate::state::Api;
 use episodes::{Episode, View};
@@ -105,7 +105,7 @@ pub(super) async fn history(
     let Query(Filter { source, target, from, to, step }) = filter?;
     let now = api.source.snapshot().now.wall;
     let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
-    let count = count(period);
+    let count = count(&minutes(period));
     let step = step.map(|text| step_of(&text, count)).transpose()?;
     let name = |text: &str| text.parse::<NodeName>().map_err(|_| unknown(text));
     let (source, target) = (name(&source)?, name(&target)?);
@@ -122,8 +122,7 @@ pub(super) async fn history(
     questions.ask(days(period), work).await
 }
 
-fn count(period: (Wall, Wall)) -> u32 {
-    let span = minutes(period);
+fn count(span: &RangeInclusive<Minute>) -> u32 {
     span.end().0 - span.start().0 + 1
 }
 
@@ -144,145 +143,45 @@ impl Asked {
         self,
         reading: &Reading,
     ) -> Result<(PairHistory, Vec<Record>), Problem> {
-        let Self { mut source, mut target, period, step, is_whole } = self;
         let snapshot = reading.source.snapshot();
-        let last_part =
-            canary_history::period(period.0.max(period.1.back(LAYOUT_OF_LAST)), period.1);
+        let (from, to) = self.period;
+        let last_part = canary_history::period(from.max(to.back(LAYOUT_OF_LAST)), to);
         let layout = Layout::read(reading, last_part).await;
-        let needs = layout.needs();
-        if needs.excludes(&source, &target) && !needs.excludes(&target, &source) {
-            std::mem::swap(&mut source, &mut target);
-        }
-        let is_required = !needs.excludes(&source, &target);
-        let is_one_way = is_required && needs.excludes(&target, &source);
-        let (now, span) = (snapshot.now.wall, minutes(period));
-        let last = span.end().plus(FOLLOWED_FOR).min(Minute::of(now));
-        let wanted = |source: &NodeName, target: &NodeName, events| Wanted {
-            minutes: span.start().plus(-USUAL_MINUTES)..=last,
-            source: Some(source.clone()),
-            target: Some(target.clone()),
-            events,
-            nodes: false,
-        };
-        let (mut there, mut back) = tokio::join!(
-            reading.recall(wanted(&source, &target, true)),
-            reading.recall(wanted(&target, &source, count(period) <= BOTH_VIEWS_MAX)),
-        );
-        let mut records = std::mem::take(&mut there.records);
-        records.append(&mut back.records);
-        let history = |from, to| match needs.excludes(from, to) {
-            true => History::default(),
-            false => History::of(&records, from, to),
-        };
-        let mut histories = (history(&source, &target), history(&target, &source));
-        let has_record = |of: &History| of.samples.range(..=span.end()).next().is_some();
-        if let Some(name) =
-            [&source, &target].into_iter().find(|name| node(&snapshot, name).is_none())
-            && !has_record(&histories.0)
-            && !has_record(&histories.1)
-        {
+        let [source, target] = [self.source, self.target].map(|name| Party {
+            address: node(&snapshot, &name).map(|node| node.target.clone()),
+            name,
+        });
+        let mut inquiry = Inquiry::new(source, target, from..to, &layout.needs());
+        let Recalled { mut records, unanswered } = recall(reading, &inquiry, &snapshot).await;
+        inquiry.read(&records);
+        if let Some(name) = inquiry.unknown_node() {
             return Err(unknown(name.as_str()));
         }
-        // Before a new pair was measured, there was nothing to record. But a short record says too
-        // little about the period.
-        let middle = period.1.back(period.1.since(period.0) / 2);
-        let first = first_record(&histories.0, &histories.1);
-        let first = first.filter(|first| !is_whole && period.0 < *first && *first <= middle);
-        let period = (first.unwrap_or(period.0), period.1);
-        // Earlier releases record nothing while an incident stays as it is.
-        if last < Minute::of(now) {
-            let earlier = span.start().plus(-OPEN_BEFORE)..=span.start().plus(-USUAL_MINUTES - 1);
-            records.append(
-                &mut reading.recall(Wanted::events_of(&snapshot.me.name, earlier)).await.records,
-            );
+        if !self.is_whole {
+            inquiry.begin_with_record();
         }
-        let has_failed = [&histories.0, &histories.1].iter().any(|of| {
-            let mut samples = of.samples.range(minutes(period));
-            samples.any(|(_, sample)| sample.failures > 0 || sample.failure.is_some())
-        });
-        let kind = |episode: &Episode| {
-            let kind = kind_for(episode, [&source, &target], is_one_way, &snapshot, &layout);
-            match episode.scattered() {
-                _ if !is_required || episode.incident.network.is_some() => None,
-                // It may be about other pairs, so it neither blames nor acquits this one.
-                Some(Subkind::LimitExceeded) => kind.and(Some(IncidentKind::LowLoss)),
-                Some(_) => kind.filter(|_| has_failed),
-                None => kind,
-            }
-        };
-        let is_wanted = |episode: &Episode| episode.overlaps(period) && kind(episode).is_some();
-        let view = View::Of([source.as_str(), target.as_str()]);
-        let incidents = followed(reading, &mut records, period.1, view, is_wanted).await;
+        let episodes = read_incidents(reading, &mut records, &mut inquiry, &layout).await;
         records.retain(|record| matches!(record, Record::Event(_)));
         records.shrink_to_fit();
-        let marks = read_events(
-            &records,
-            period,
-            &snapshot.me.name,
-            [(&target, &mut histories.0), (&source, &mut histories.1)],
-        );
-        let known = |episode @ Episode { since, until, included, .. }: &Episode| {
-            let (since, until) = (included[0].unwrap_or(*since), included[1].or(*until));
-            Some(Known { kind: kind(episode)?, since, until, summary: episode.sentence() })
-        };
-        let mut known: Vec<_> = incidents.iter().filter_map(known).collect();
-        let (sides, asked) = (
-            [&source, &target].map(|name| [name.clone()].into()),
-            canary_history::period(period.0, period.1),
-        );
-        let pulse =
-            PastPulse::of((&records, &reading.source.pulse()), sides.each_ref(), &asked, &layout);
-        if known.is_empty() {
-            known.extend(pulse.latency_change());
-        }
-        known.extend(pulse.incidents());
-        let span = minutes(period);
-        let mut question = Question {
-            watched: [&source, &target].map(|name| pulse.watched(name)),
-            usual: histories.0.usual(&span),
-            port: node(&snapshot, &target).map(|node| node.target.port()),
-            is_one_way,
-            ..Question::new(&source, &target, asked)
-        };
-        let mut finding = canary_history::answer(&question, &histories.0, &histories.1, &known);
-        let (mut others, mut reverse_others) = (None, None);
-        if let Some(at) = finding.failed_at {
-            let past = Past::measured(reading, at).await;
-            let ways = [(&source, &target), (&target, &source)];
-            let [to_target, to_source] = ways.map(|(from, to)| Others::of(&past, from, to));
-            let reached = [(&target, &to_target), (&source, &to_source)].into_iter();
-            let reached = reached.filter(|(_, of)| of.reached_target > 0 && of.missed_target == 0);
-            question.reached = reached.map(|(name, _)| (name.clone(), at)).collect();
-            if finding.cause != Answer::Network {
-                finding = canary_history::answer(&question, &histories.0, &histories.1, &known);
-            }
-            (others, reverse_others) = (Some(to_target), Some(to_source));
-        }
+        let marks = read_events(&records, &mut inquiry, &snapshot.me.name);
+        let pulse = read_pulse(reading, &records, &mut inquiry, &layout);
+        let (mut finding, others) = judge(reading, &inquiry).await;
         pulse.remark(&mut finding.sentence);
-        if !is_required {
-            (finding.cause, finding.gaps) = (Answer::Unknown, Vec::new());
-            finding.sentence = format!(
-                "Unknown: the pair of {source} and {target} is not required in either direction, so it is not measured."
-            );
-        } else if is_one_way {
-            finding.sentence +=
-                &format!(" Only connections from {source} to {target} are required and measured.");
-        }
-        let step = step.unwrap_or_else(|| count(period).div_ceil(POINTS));
-        let begins = first.map(|first| when::clock(first, Minute::of(first).start() != first));
+        inquiry.state_limits(&mut finding, snapshot.now.wall);
+
+        let (others, reverse_others) = others.unzip();
+        let span = inquiry.minutes();
+        let step = self.step.unwrap_or_else(|| count(&span).div_ceil(POINTS));
+        // Earlier records are only needed for the usual latency.
+        let unanswered = unanswered.into_iter().filter(|_| !finding.gaps.is_empty());
+        let unanswered = unanswered.map(|(node, why)| Unanswered { node: node.to_string(), why });
         let view = PairHistory {
-            source: source.to_string(),
-            target: target.to_string(),
-            from: time(period.0),
-            to: time(period.1),
+            source: inquiry.source.name.to_string(),
+            target: inquiry.target.name.to_string(),
+            from: time(inquiry.period.start),
+            to: time(to),
             cause: finding.cause.as_str().to_owned(),
-            answer: match begins {
-                Some(begins) => format!("{} The record begins at {begins}.", finding.sentence),
-                None if !finding.gaps.is_empty() && when::date(period.1) != when::date(now) => {
-                    format!("{} The period begins on {}.", finding.sentence, when::date(period.0))
-                }
-                None => finding.sentence.clone(),
-            },
+            answer: finding.sentence.clone(),
             measured: PastMeasured::of(&finding),
             usual_seconds: seconds(finding.usual),
             noticeable: finding.noticeable.map(|noticeable| NoticeableFault {
@@ -292,68 +191,187 @@ impl Asked {
             gaps: finding.gaps.iter().map(Gap::of).collect(),
             others,
             reverse_others,
-            changes: changes(&histories, period),
-            incidents: incidents.into_iter().map(|episode| episode.incident).collect(),
+            changes: changes(&inquiry),
+            incidents: episodes.into_iter().map(|episode| episode.incident).collect(),
             pulse_facts: pulse.facts(),
             breaks: pulse.breaks.into_iter().map(|(_, found)| found).collect(),
             marks,
-            away: away(&snapshot, [&source, &target]),
+            away: away(&snapshot, inquiry.names()),
             step_seconds: u64::from(step) * 60,
-            points: points(&histories.0, &span, step),
-            reverse_points: points(&histories.1, &span, step),
-            // Earlier records are only needed for the usual latency.
-            unanswered: match finding.gaps.is_empty() {
-                true => Vec::new(),
-                false => unanswered(there),
-            },
+            points: points(&inquiry.there, &span, step),
+            reverse_points: points(&inquiry.back, &span, step),
+            unanswered: unanswered.collect(),
         };
         Ok((view, records))
     }
 }
 
+/// The records of both directions, and the bots that did not answer about the first one.
+async fn recall(reading: &Reading, inquiry: &Inquiry, snapshot: &Snapshot) -> Recalled {
+    let span = inquiry.minutes();
+    let now = Minute::of(snapshot.now.wall);
+    let last = span.end().plus(FOLLOWED_FOR).min(now);
+    let there = Wanted {
+        minutes: span.start().plus(-USUAL_MINUTES)..=last,
+        source: Some(inquiry.source.name.clone()),
+        target: Some(inquiry.target.name.clone()),
+        events: true,
+        nodes: false,
+    };
+    let back = Wanted {
+        source: there.target.clone(),
+        target: there.source.clone(),
+        events: count(&span) <= BOTH_VIEWS_MAX,
+        ..there.clone()
+    };
+    let (mut all, back) = tokio::join!(reading.recall(there), reading.recall(back));
+    all.records.extend(back.records);
+    // Earlier releases record nothing while an incident stays as it is.
+    if last < now {
+        let earlier = span.start().plus(-OPEN_BEFORE)..=span.start().plus(-USUAL_MINUTES - 1);
+        let wanted = Wanted::events_of(&snapshot.me.name, earlier);
+        all.records.extend(reading.recall(wanted).await.records);
+    }
+    all
+}
+
+/// Adds the incidents that concern the pair to an inquiry, and returns them.
+async fn read_incidents(
+    reading: &Reading,
+    records: &mut Vec<Record>,
+    inquiry: &mut Inquiry,
+    layout: &Layout,
+) -> Vec<Episode> {
+    let Range { start, end } = inquiry.period;
+    let view = View::Of(inquiry.names().map(NodeName::as_str));
+    let episodes = followed(reading, records, end, view, |episode| {
+        episode.overlaps((start, end)) && meaning(episode, inquiry, layout).is_some()
+    });
+    let episodes = episodes.await;
+    for episode in &episodes {
+        let Some(kind) = meaning(episode, inquiry, layout) else { continue };
+        let since = episode.included[0].unwrap_or(episode.since);
+        let until = episode.included[1].or(episode.until);
+        inquiry.incidents.push(Known { kind, since, until, summary: episode.sentence() });
+    }
+    episodes
+}
+
+/// Reads the facts of a recorded incident, from which the inquiry decides its meaning.
+fn meaning(episode: &Episode, inquiry: &Inquiry, layout: &Layout) -> Option<IncidentKind> {
+    let incident = &episode.incident;
+    if incident.network.is_some() {
+        return None;
+    }
+    let pair = inquiry.names().map(NodeName::as_str);
+    let mut concern = Concern {
+        kind: incident.known_kind(),
+        subkind: incident.known_subkind(),
+        blames_party: false,
+        blames_address: matches!(incident.culprit, OrNewer::Known(Culprit::Target { .. })),
+        encloses_pair: episode.concerns(pair[0], pair[1]),
+        is_scattered: episode.scattered().is_some(),
+        checks: Vec::new(),
+    };
+    match &incident.culprit {
+        OrNewer::Known(Culprit::Node { node }) => concern.blames_party = pair.contains(&&**node),
+        OrNewer::Known(Culprit::Nodes { group }) => {
+            concern.blames_party = group.nodes.iter().any(|node| pair.contains(&node.as_str()));
+        }
+        // A cause between all groups of a label lists all nodes, and spares the pairs within a group.
+        OrNewer::Known(Culprit::Groups { from, .. }) => {
+            if let Some(key) = from.label.as_deref().and_then(|label| label.strip_suffix("=*")) {
+                let names = inquiry.names();
+                let [one, other] =
+                    names.map(|name| layout.node(name, episode.since)?.labels.value(key));
+                concern.encloses_pair &= one.is_none() || one != other;
+            }
+        }
+        _ => {}
+    }
+    if concern.subkind == Some(Subkind::CheckFailed) {
+        // Each line of the evidence begins with a check.
+        let words = incident.evidence.iter().filter_map(|line| line.split(' ').next());
+        let checks = words.filter(|word| word.contains(':')).filter_map(|word| word.parse().ok());
+        concern.checks = checks.collect();
+    }
+    inquiry.meaning(&concern)
+}
+
+/// Adds the breaks and facts of the pulse to an inquiry, and returns them.
+fn read_pulse(
+    reading: &Reading,
+    records: &[Record],
+    inquiry: &mut Inquiry,
+    layout: &Layout,
+) -> PastPulse {
+    let sides = inquiry.names().map(|name| [name.clone()].into());
+    let period = canary_history::period(inquiry.period.start, inquiry.period.end);
+    let pulse =
+        PastPulse::of((records, &reading.source.pulse()), sides.each_ref(), &period, layout);
+    if inquiry.incidents.is_empty() {
+        inquiry.incidents.extend(pulse.latency_change());
+    }
+    inquiry.incidents.extend(pulse.incidents());
+    inquiry.watched = inquiry.names().map(|name| pulse.watched(name));
+    pulse
+}
+
+/// If the pair failed, this also reads the results of the other nodes at that time, in both
+/// directions.
+async fn judge(reading: &Reading, inquiry: &Inquiry) -> (Finding, Option<(Others, Others)>) {
+    let mut finding = inquiry.judge(Vec::new());
+    let Some(at) = finding.failed_at else { return (finding, None) };
+    let past = Past::measured(reading, at).await;
+    let [source, target] = inquiry.names();
+    let to_target = Others::of(&past, source, target);
+    let to_source = Others::of(&past, target, source);
+    if finding.cause != Answer::Network {
+        let reached = [(target, &to_target), (source, &to_source)].into_iter();
+        let reached = reached.filter(|(_, of)| of.reached_target > 0 && of.missed_target == 0);
+        finding = inquiry.judge(reached.map(|(name, _)| (name.clone(), at)).collect());
+    }
+    (finding, Some((to_target, to_source)))
+}
+
 /// Adds to each direction when the bot of its target stopped and started. Returns the marks of the
 /// period.
-fn read_events(
-    records: &[Record],
-    (from, to): (Wall, Wall),
-    me: &NodeName,
-    mut ways: [(&NodeName, &mut History); 2],
-) -> Vec<Event> {
+fn read_events(records: &[Record], inquiry: &mut Inquiry, me: &NodeName) -> Vec<Event> {
+    let Inquiry { source, target, period, there, back, .. } = inquiry;
+    let mut ways = [(target.name.as_str(), there), (source.name.as_str(), back)];
     let mut marks = Vec::new();
     for (at, event) in stored_events::events(records) {
-        let way = ways.iter_mut().find(|(name, _)| event.node.as_deref() == Some(name.as_str()));
+        let way = ways.iter_mut().find(|(name, _)| event.node.as_deref() == Some(name));
         match (event.kind.as_str(), way) {
-            ("mark", _) if (from..=to).contains(&at) => marks.push((at, event)),
+            ("mark", _) if (period.start..=period.end).contains(&at) => marks.push((at, event)),
             ("node_left", Some((_, history))) => history.stops.push(at),
             ("node_restarted", Some((_, history))) => history.starts.push(at),
             _ => {}
         }
     }
-    let readers = [me.as_str(), ways[0].0.as_str(), ways[1].0.as_str()];
     for (_, history) in ways {
         history.stops.sort_unstable();
         history.starts.sort_unstable();
     }
+    let readers = [me.as_str(), source.name.as_str(), target.name.as_str()];
     // Other bots have the same mark with a time by their own clocks.
     marks.sort_by(|(at, mark), (then, other)| (&mark.text, at).cmp(&(&other.text, then)));
     let same = marks
         .chunk_by(|(at, one), (next, other)| one.text == other.text && next.since(*at) < SAME_MARK);
-    let distinct = |same: &'_ [(Wall, Event)]| {
-        // A mark names the bot at which it was set, except in the record of that bot.
-        let copies: BTreeMap<_, _> =
-            same.iter().filter_map(|of| Some((of.1.node.as_deref()?, of))).collect();
-        let own = same.iter().filter(|(_, mark)| mark.node.is_none());
-        let own: BTreeMap<_, _> = own.map(|of| (of.1.sequence, of)).collect();
-        let copies_of_own = copies.keys().filter(|node| readers.contains(node)).count();
-        copies
-            .into_values()
-            .chain(own.into_values().skip(copies_of_own))
-            .cloned()
-            .collect::<Vec<_>>()
-    };
-    let mut marks: Vec<_> = same.flat_map(distinct).collect();
+    let mut marks: Vec<_> = same.flat_map(|same| distinct(same, &readers)).collect();
     marks.sort_by_key(|(at, _)| *at);
     marks.into_iter().map(|(_, mark)| mark).collect()
+}
+
+/// Each mark once, of records with the same text and time that come from these bots.
+fn distinct(same: &[(Wall, Event)], readers: &[&str]) -> Vec<(Wall, Event)> {
+    // A mark names the bot at which it was set, except in the record of that bot.
+    let copies: BTreeMap<_, _> =
+        same.iter().filter_map(|of| Some((of.1.node.as_deref()?, of))).collect();
+    let own = same.iter().filter(|(_, mark)| mark.node.is_none());
+    let own: BTreeMap<_, _> = own.map(|of| (of.1.sequence, of)).collect();
+    let copies_of_own = copies.keys().filter(|node| readers.contains(node)).count();
+    copies.into_values().chain(own.into_values().skip(copies_of_own)).cloned().collect()
 }
 
 fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
@@ -370,89 +388,24 @@ fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
     Ok(step)
 }
 
-/// The meaning of an incident for a pair. `None` if it does not concern the pair.
-fn kind_for(
-    episode: &Episode,
-    pair: [&NodeName; 2],
-    is_one_way: bool,
-    snapshot: &Snapshot,
-    layout: &Layout,
-) -> Option<IncidentKind> {
-    let incident = &episode.incident;
-    let subkind = incident.known_subkind();
-    let is_of_pair = |name: &String| pair.iter().any(|own| own.as_str() == name);
-    let is_blamed = match &incident.culprit {
-        OrNewer::Known(Culprit::Node { node }) => is_of_pair(node),
-        OrNewer::Known(Culprit::Nodes { group }) => group.nodes.iter().any(is_of_pair),
-        _ => false,
-    };
-    if subkind == Some(Subkind::CheckFailed) {
-        return check_for(incident, is_blamed, pair, snapshot);
-    }
-    let kind = IncidentKind::of(incident.known_kind(), subkind);
-    // A cause between all groups of a label lists all nodes, and spares the pairs within a group.
-    let is_spared = matches!(&incident.culprit, OrNewer::Known(Culprit::Groups { from, .. })
-    if from.label.as_deref().and_then(|label| label.strip_suffix("=*")).is_some_and(|key| {
-        let [one, other] = pair.map(|name| layout.node(name, episode.since)?.labels.value(key));
-        one.is_some() && one == other
-    }));
-    // The incident of a host that only dials out may list none of its pairs.
-    let is_silent = is_one_way && kind == IncidentKind::NodeUnreachable;
-    let is_of_host =
-        is_blamed && (is_silent || matches!(kind, IncidentKind::Host | IncidentKind::Busy));
-    (is_of_host || episode.concerns(pair[0].as_str(), pair[1].as_str()) && !is_spared)
-        .then_some(kind)
-}
-
-/// The same for a check that failed. `is_blamed` is true if it failed for a host of the pair, and
-/// worked for others.
-fn check_for(
-    incident: &Incident,
-    is_blamed: bool,
-    pair: [&NodeName; 2],
-    snapshot: &Snapshot,
-) -> Option<IncidentKind> {
-    // Each line of the evidence begins with a check.
-    let checks = incident.evidence.iter().filter_map(|line| line.split(' ').next());
-    let checks = checks.filter(|word| word.contains(':')).filter_map(|word| word.parse().ok());
-    let checks: Vec<ServiceCheck> = checks.collect();
-    let is_at_pair = |check: &ServiceCheck| {
-        pair.iter().any(|name| {
-            node(snapshot, name).is_some_and(|node| node.target.host() == check.host())
-                || check.host().split('.').next() == Some(name.as_str())
-        })
-    };
-    let is_for_all = matches!(incident.culprit, OrNewer::Known(Culprit::Target { .. }));
-    let may_be_at_pair = |check: &ServiceCheck| {
-        let is_service = matches!(check.kind(), CheckKind::Tcp | CheckKind::Http);
-        // Nothing here knows the address behind a name.
-        let is_named = check.host().parse::<IpAddr>().is_err();
-        is_service && ((is_blamed || is_for_all) && is_at_pair(check) || is_blamed && is_named)
-    };
-    match checks.iter().any(may_be_at_pair) {
-        true => Some(IncidentKind::Check),
-        false => is_blamed.then_some(IncidentKind::Other),
-    }
-}
-
 fn seconds(time: Option<Duration>) -> Option<f64> {
     time.map(|time| time.as_secs_f64())
 }
 
-fn changes((there, back): &(History, History), (from, to): (Wall, Wall)) -> Vec<PairChanged> {
+fn changes(Inquiry { there, back, period, .. }: &Inquiry) -> Vec<PairChanged> {
     let mut changes: Vec<_> = there.changes.iter().chain(&back.changes).collect();
-    changes.retain(|change| (from..=to).contains(&change.at));
+    changes.retain(|change| (period.start..=period.end).contains(&change.at));
     changes.sort_unstable();
-    let changed = |change: &canary_history::Change| PairChanged {
+    let changes = changes.into_iter().map(|change| PairChanged {
         at: time(change.at),
         source: change.source.to_string(),
         target: change.target.to_string(),
         failure: change.failure.map(word),
-    };
-    changes.into_iter().map(changed).collect()
+    });
+    changes.collect()
 }
 
-fn points(history: &History, span: &std::ops::RangeInclusive<Minute>, step: u32) -> Vec<Point> {
+fn points(history: &History, span: &RangeInclusive<Minute>, step: u32) -> Vec<Point> {
     let mut steps: BTreeMap<u32, Vec<Sample>> = BTreeMap::new();
     for (minute, sample) in history.samples.range(span.clone()) {
         steps.entry((minute.0 - span.start().0) / step).or_default().push(*sample);
@@ -485,11 +438,6 @@ fn points(history: &History, span: &std::ops::RangeInclusive<Minute>, step: u32)
         }
     };
     steps.into_iter().map(point).collect()
-}
-
-fn unanswered(there: Recalled) -> Vec<Unanswered> {
-    let each = |(node, why): (NodeName, String)| Unanswered { node: node.to_string(), why };
-    there.unanswered.into_iter().map(each).collect()
 }
 
 impl PastMeasured {

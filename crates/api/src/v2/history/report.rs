@@ -21,7 +21,7 @@ use utoipa::IntoParams;
 
 use super::episodes::Episode;
 use super::layout::Layout;
-use super::past::{OPEN_BEFORE, away, events_of, incidents_of, period_of, unknown};
+use super::past::{OPEN_BEFORE, away, events_of, incidents_of, minutes, period_of, unknown};
 use super::pulse::PastPulse;
 use super::questions::{Questions, REPORT_DAYS, Reading, apart};
 use super::silences::planned;
@@ -331,7 +331,7 @@ fn pair([one, other]: &[NodeName; 2], trouble: &Trouble) -> ReportPair {
 
 /// One node of each side. Their incidents count, too, as they do in an answer about their pair.
 fn witnesses(sides: &[Side; 2], period: (Wall, Wall)) -> Vec<&NodeName> {
-    let wanted = if count(period) <= BOTH_VIEWS_MAX { 2 } else { 1 };
+    let wanted = if count(&minutes(period)) <= BOTH_VIEWS_MAX { 2 } else { 1 };
     let named = sides.iter().filter(|side| side.name != ALL);
     named.filter_map(|side| side.nodes.first()).take(wanted).collect()
 }

@@ -1,0 +1,226 @@
+//! Judges the past of a pair: which directions count, what each incident means for it, and the
+//! complete answer.
+
+use std::net::IpAddr;
+use std::ops::{Range, RangeInclusive};
+
+use canary_core::{CheckKind, NodeName, ServiceCheck, Target, Wall};
+use canary_insight::{Kind, Subkind};
+
+use crate::answer::{Answer, Finding, History, Incident, IncidentKind, Question};
+use crate::answer::{answer, first_record};
+use crate::minute::Minute;
+use crate::needs::Needs;
+use crate::segment::Record;
+use crate::{seconds, when};
+
+/// One node of the pair.
+#[derive(Clone, Debug)]
+pub struct Party {
+    /// Its name.
+    pub name: NodeName,
+    /// Its address. `None` if the bot no longer knows it.
+    pub address: Option<Target>,
+}
+
+/// The facts of a recorded incident that decide its meaning for the pair.
+#[derive(Clone, Debug)]
+pub struct Concern {
+    /// `None` if a later release has recorded a kind that this one does not know.
+    pub kind: Option<Kind>,
+    /// Its subkind, if it has a known one.
+    pub subkind: Option<Subkind>,
+    /// Whether its culprit is a node of the pair, or a group with one.
+    pub blames_party: bool,
+    /// Whether its culprit is an address.
+    pub blames_address: bool,
+    /// Whether its sources and targets enclose the pair, in any direction.
+    pub encloses_pair: bool,
+    /// Whether they also enclose pairs that it is not about.
+    pub is_scattered: bool,
+    /// The checks that failed in it.
+    pub checks: Vec<ServiceCheck>,
+}
+
+/// The directions of a pair that the rules require.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Required {
+    Neither,
+    OneWay,
+    BothWays,
+}
+
+/// A question about a pair, with all that the caller has found out so far.
+#[derive(Debug)]
+pub struct Inquiry {
+    /// The node that measures.
+    pub source: Party,
+    /// The node that is measured.
+    pub target: Party,
+    /// The time that is judged.
+    pub period: Range<Wall>,
+    /// The record from the source to the target.
+    pub there: History,
+    /// The record of the opposite direction.
+    pub back: History,
+    /// The incidents and breaks that concern the pair.
+    pub incidents: Vec<Incident>,
+    /// For both nodes, the times in which the pulse would have found a short break.
+    pub watched: [Vec<Range<Wall>>; 2],
+    required: Required,
+    /// Whether the period was shortened to the begin of the record.
+    is_shortened: bool,
+}
+
+impl Inquiry {
+    /// If the rules require only the opposite direction, the inquiry is about that one.
+    pub fn new(mut source: Party, mut target: Party, period: Range<Wall>, needs: &Needs) -> Self {
+        let excludes_there = needs.excludes(&source.name, &target.name);
+        let excludes_back = needs.excludes(&target.name, &source.name);
+        if excludes_there && !excludes_back {
+            std::mem::swap(&mut source, &mut target);
+        }
+        let required = match (excludes_there, excludes_back) {
+            (true, true) => Required::Neither,
+            (false, false) => Required::BothWays,
+            _ => Required::OneWay,
+        };
+        Self {
+            source,
+            target,
+            period,
+            there: History::default(),
+            back: History::default(),
+            incidents: Vec::new(),
+            watched: Default::default(),
+            required,
+            is_shortened: false,
+        }
+    }
+
+    /// The source and the target.
+    pub fn names(&self) -> [&NodeName; 2] {
+        [&self.source.name, &self.target.name]
+    }
+
+    /// The minutes of the period.
+    pub fn minutes(&self) -> RangeInclusive<Minute> {
+        seconds::minutes(&self.period)
+    }
+
+    /// Takes the records of the required directions.
+    pub fn read(&mut self, records: &[Record]) {
+        if self.required != Required::Neither {
+            self.there = History::of(records, &self.source.name, &self.target.name);
+        }
+        if self.required == Required::BothWays {
+            self.back = History::of(records, &self.target.name, &self.source.name);
+        }
+    }
+
+    /// A node that the bot does not know, if the pair has no record either.
+    pub fn unknown_node(&self) -> Option<&NodeName> {
+        let last = *self.minutes().end();
+        let mut samples = self.there.samples.range(..=last).chain(self.back.samples.range(..=last));
+        let unknown = [&self.source, &self.target].into_iter().find(|of| of.address.is_none())?;
+        samples.next().is_none().then_some(&unknown.name)
+    }
+
+    /// Leaves out the time before a new pair was measured, in which there was nothing to record.
+    /// This is at most half of the period, because a short record says too little about it.
+    pub fn begin_with_record(&mut self) {
+        let Range { start, end } = self.period;
+        let middle = end.back(end.since(start) / 2);
+        let first = first_record(&self.there, &self.back);
+        if let Some(first) = first.filter(|first| start < *first && *first <= middle) {
+            self.period.start = first;
+            self.is_shortened = true;
+        }
+    }
+
+    /// The meaning of an incident for the pair. `None` if it does not concern the pair.
+    pub fn meaning(&self, concern: &Concern) -> Option<IncidentKind> {
+        if self.required == Required::Neither {
+            return None;
+        }
+        if concern.subkind == Some(Subkind::CheckFailed) {
+            return self.meaning_of_checks(concern);
+        }
+        let kind = IncidentKind::of(concern.kind, concern.subkind);
+        // The incident of a host that only dials out may list none of its pairs.
+        let is_silent = self.required == Required::OneWay && kind == IncidentKind::NodeUnreachable;
+        let is_of_host = is_silent || matches!(kind, IncidentKind::Host | IncidentKind::Busy);
+        match concern.encloses_pair || concern.blames_party && is_of_host {
+            false => None,
+            true if !concern.is_scattered => Some(kind),
+            // It may be about other pairs, so it neither blames nor acquits this one.
+            true if concern.subkind == Some(Subkind::LimitExceeded) => Some(IncidentKind::LowLoss),
+            true => self.has_failed().then_some(kind),
+        }
+    }
+
+    fn meaning_of_checks(&self, concern: &Concern) -> Option<IncidentKind> {
+        for check in &concern.checks {
+            let is_service = matches!(check.kind(), CheckKind::Tcp | CheckKind::Http);
+            let is_at_pair = self.source.serves(check) || self.target.serves(check);
+            // Nothing here knows the address behind a name.
+            let may_be_at_pair = is_at_pair || check.host().parse::<IpAddr>().is_err();
+            let failed_for_party = concern.blames_party && may_be_at_pair;
+            if is_service && (failed_for_party || concern.blames_address && is_at_pair) {
+                return Some(IncidentKind::Check);
+            }
+        }
+        concern.blames_party.then_some(IncidentKind::Other)
+    }
+
+    fn has_failed(&self) -> bool {
+        let there = self.there.samples.range(self.minutes());
+        let mut samples = there.chain(self.back.samples.range(self.minutes()));
+        samples.any(|(_, sample)| sample.failures > 0 || sample.failure.is_some())
+    }
+
+    /// Judges the period. `reached` has the nodes of the pair that all other nodes reached at a
+    /// time.
+    pub fn judge(&self, reached: Vec<(NodeName, Wall)>) -> Finding {
+        let period = seconds::period(self.period.start, self.period.end);
+        let question = Question {
+            watched: self.watched.clone(),
+            usual: self.there.usual(&self.minutes()),
+            port: self.target.address.as_ref().map(Target::port),
+            is_one_way: self.required == Required::OneWay,
+            reached,
+            ..Question::new(&self.source.name, &self.target.name, period)
+        };
+        answer(&question, &self.there, &self.back, &self.incidents)
+    }
+
+    /// Adds to a finding which directions and which time it is about.
+    pub fn state_limits(&self, finding: &mut Finding, now: Wall) {
+        let [source, target] = self.names();
+        if self.required == Required::Neither {
+            finding.cause = Answer::Unknown;
+            finding.gaps.clear();
+            finding.sentence = format!(
+                "Unknown: the pair of {source} and {target} is not required in either direction, so it is not measured."
+            );
+        } else if self.required == Required::OneWay {
+            finding.sentence +=
+                &format!(" Only connections from {source} to {target} are required and measured.");
+        }
+        let Range { start, end } = self.period;
+        if self.is_shortened {
+            let begin = when::clock(start, Minute::of(start).start() != start);
+            finding.sentence += &format!(" The record begins at {begin}.");
+        } else if !finding.gaps.is_empty() && when::date(end) != when::date(now) {
+            finding.sentence += &format!(" The period begins on {}.", when::date(start));
+        }
+    }
+}
+
+impl Party {
+    /// Whether a check has its address or its name.
+    fn serves(&self, check: &ServiceCheck) -> bool {
+        self.address.as_ref().is_some_and(|address| address.host() == check.host())
+            || check.host().split('.').next() == Some(self.name.as_str())
+    }
+}
