@@ -10,6 +10,7 @@ mod join_targets;
 pub(crate) mod kept;
 pub(crate) mod log;
 pub(crate) mod networks;
+pub(crate) mod published;
 pub(crate) mod setup;
 pub(crate) mod small_files;
 pub(crate) mod systemd;

@@ -9,6 +9,7 @@ use canary_net::tls::{Facts, Set};
 use canary_net::{Alarm, Live};
 use canary_node::Reader;
 
+use super::published::Published;
 use super::small_files::SmallFiles;
 
 const FILE: &str = "services";
@@ -29,17 +30,15 @@ fn stored_services(files: &SmallFiles) -> Vec<ServiceCheck> {
 /// Never returns.
 pub(crate) async fn follow(reader: Reader, tls: Live<Set>, files: SmallFiles) {
     let mut stored = stored_services(&files);
-    let mut published = None;
+    let mut addresses = Published::default();
+    let mut certificate = Published::default();
     let mut alarm = Alarm::default();
     for round in (0..ADDRESS_ROUNDS).cycle() {
         if round == 0 {
-            publish_addresses(&reader);
+            addresses.update(&reader, own_addresses(), false);
         }
         let lifetime = tls.get().own.as_ref().map(Facts::lifetime);
-        let entry = lifetime.filter(|_| lifetime != published).and_then(RowEntry::of_certificate);
-        if entry.is_some_and(|entry| reader.publish_entry(entry, false)) {
-            published = lifetime;
-        }
+        certificate.update(&reader, lifetime.and_then(RowEntry::of_certificate), false);
         // A row lists a service of its host only after that has worked.
         let checks = reader.snapshot().own_row.as_ref().and_then(|row| row.checks());
         let listed = checks.unwrap_or_default().results.into_iter().map(|result| result.check);
@@ -55,10 +54,8 @@ pub(crate) async fn follow(reader: Reader, tls: Live<Set>, files: SmallFiles) {
 }
 
 /// The kernel answers at once.
-fn publish_addresses(reader: &Reader) {
+fn own_addresses() -> Option<RowEntry> {
     let own = canary_node::own_addresses().unwrap_or_default();
     let addresses: Vec<_> = own.iter().map(|own| own.network.addr()).collect();
-    if let Some(entry) = canary_core::addresses::entry(&addresses) {
-        reader.publish_entry(entry, false);
-    }
+    canary_core::addresses::entry(&addresses)
 }

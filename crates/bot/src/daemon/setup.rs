@@ -10,6 +10,7 @@ use canary_node::Reader;
 use tokio::sync::{Notify, watch};
 use tracing::warn;
 
+use super::published::Published;
 use crate::settings::Settings;
 use crate::settings::changes::ConfigFiles;
 
@@ -47,17 +48,17 @@ pub(crate) fn follow(
     let checks = settings.checks_digest();
     let receivers = canary_api::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
     let task = async move {
-        let (mut published, mut alarm) = (None, Alarm::default());
+        let mut published = Published::default();
+        let mut is_urgent = false;
+        let mut alarm = Alarm::default();
         loop {
             let review = files.as_ref().map(|files| files.review()).unwrap_or_default();
-            let FileReview { needs_restart, errors, .. } = &review;
-            let (needs_restart, would_not_start) = (*needs_restart, !errors.is_empty());
+            let needs_restart = review.needs_restart;
+            let would_not_start = !review.errors.is_empty();
             let entry = SettingsEntry { checks, receivers, needs_restart, would_not_start };
-            let is_urgent = published.is_some();
-            if published != Some(entry)
-                && entry.pack().is_some_and(|packed| reader.publish_entry(packed, is_urgent))
-            {
-                published = Some(entry);
+            if published.update(&reader, entry.pack(), is_urgent) {
+                // Only the first entry can wait for the next frame.
+                is_urgent = true;
                 log(&review);
             }
             reviewed.send_replace(review);

@@ -21,6 +21,7 @@ use super::census::{self, Node, PAUSE_MIN, PULLING, Pod, Roll};
 use super::daemon_set::DaemonSet;
 use super::dns::{self, DnsPods};
 use super::objects::Object;
+use crate::daemon::published::Published;
 use crate::url::encoded;
 
 /// How often the mesh is looked at.
@@ -84,7 +85,8 @@ impl Watch {
 
     /// Never returns.
     pub(super) async fn run(mut self, dns: &DnsPods, platform: &watch::Sender<Platform>) {
-        let (mut published, mut port_asked_at) = (Entry::default(), None);
+        let mut published = Published::default();
+        let mut port_asked_at = None;
         loop {
             if let Ok(ca) = std::fs::read(&self.api.ca) {
                 self.cluster = stable_hash(self.set.path("", &self.set.name).bytes().chain(ca));
@@ -123,12 +125,7 @@ impl Watch {
             }
             let entry = self.entry(&snapshot);
             let is_news = entry.census.is_some();
-            if entry != published
-                && RowEntry::new(Topic::Cluster, entry.pack())
-                    .is_some_and(|packed| self.reader.publish_entry(packed, is_news))
-            {
-                published = entry;
-            }
+            published.update(&self.reader, RowEntry::new(Topic::Cluster, entry.pack()), is_news);
             let others = bots.iter().filter(|(name, _)| is_present(name));
             let censuses =
                 others.filter_map(|(_, entry)| entry.census.as_ref()).chain(&self.census);
