@@ -12,6 +12,7 @@ mod documents;
 mod files;
 mod library;
 mod machines;
+mod size;
 mod soak;
 mod steps;
 mod subjects;
@@ -55,7 +56,7 @@ fn main() -> ExitCode {
         }
         _ => {
             eprintln!(
-                "usage: cargo xtask test | tidy | chart | messages | library | ci | upgrade [COMMIT] | cluster [SCENE...] | soak [TIME [PATH]] | bench [cost [PATH]]\n\n  test  all tests: those of `cargo test`, the simulator, and the long ones\n  chart write the table of values in the chart's README\n  messages\n        write the code of the messages in proto/\n  library\n        write the list of all that canary_bot exports, and print its changes\n  tidy  check the arrows between crates, and bans that no lint knows\n  ci    everything that CI runs\n  upgrade\n        a rolling upgrade from the released version, or from COMMIT, and back\n  cluster\n        the chart and faults on a real Kubernetes cluster; it needs root and cgroup v1\n  soak  real bots under faults for an hour or TIME, built or from PATH; it needs root\n        soak simulated [DAYS [SEED]]: the same in the simulator, for 40 days or DAYS\n  bench what real bots cost, held against the budgets; exits with 1 when one is missed\n        bench cost [PATH]: what a measurement costs, beside the canary-bot at PATH"
+                "usage: cargo xtask test | tidy | chart | messages | library | ci | upgrade [COMMIT] | cluster [SCENE...] | soak [TIME [PATH]] | bench [cost [PATH]]\n\n  test  all tests: those of `cargo test`, the simulator, and the long ones\n  chart write the table of values in the chart's README\n  messages\n        write the code of the messages in proto/\n  library\n        write the list of all that canary_bot exports, and print its changes\n  tidy  check the arrows between crates and bans that no lint knows, and print the size\n  ci    everything that CI runs\n  upgrade\n        a rolling upgrade from the released version, or from COMMIT, and back\n  cluster\n        the chart and faults on a real Kubernetes cluster; it needs root and cgroup v1\n  soak  real bots under faults for an hour or TIME, built or from PATH; it needs root\n        soak simulated [DAYS [SEED]]: the same in the simulator, for 40 days or DAYS\n  bench what real bots cost, held against the budgets; exits with 1 when one is missed\n        bench cost [PATH]: what a measurement costs, beside the canary-bot at PATH"
             );
             false
         }

@@ -102,6 +102,7 @@ pub(crate) fn run(root: &Path) -> bool {
     problems.extend(crate::circles::problems(root));
     problems.extend(crate::machines::problems(root));
     problems.extend(crate::subjects::problems(root));
+    problems.extend(crate::size::problems(root));
     problems.extend(scripts(root));
     problems.extend(crate::documents::problems(root));
     problems.extend(crate::chart::problems(root));
