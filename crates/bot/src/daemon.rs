@@ -10,6 +10,7 @@ mod join_targets;
 pub(crate) mod kept;
 pub(crate) mod log;
 pub(crate) mod networks;
+mod panics;
 pub(crate) mod published;
 pub(crate) mod setup;
 pub(crate) mod small_files;
@@ -67,9 +68,21 @@ struct Signals {
     interrupt: Signal,
 }
 
-/// Runs the bot until a signal arrives, or until it ends by itself. If no address is configured,
-/// the bot starts again when the address of this host changes.
+/// Runs the bot until a signal arrives, until it ends by itself, or until a thread panics.
 pub(crate) async fn run(
+    settings: Settings,
+    files: Option<ConfigFiles>,
+) -> Result<Ended, DaemonError> {
+    let mut panicked = panics::watch();
+    tokio::select! {
+        biased;
+        Some(thread) = panicked.recv() => Err(DaemonError::Died(thread)),
+        ended = run_at_each_address(settings, files) => ended,
+    }
+}
+
+/// If no address is configured, the bot starts again when the address of this host changes.
+async fn run_at_each_address(
     mut settings: Settings,
     files: Option<ConfigFiles>,
 ) -> Result<Ended, DaemonError> {
@@ -189,9 +202,7 @@ async fn run_at(
     }
     let stop = CancellationToken::new();
     let (reviews, reviewing) = setup::follow(bot.reader(), &again, files);
-    run_apart("settings", stop.clone().run_until_cancelled_owned(reviewing))
-        .map(drop)
-        .map_err(DaemonError::Thread)?;
+    run_apart("settings", stop.clone().run_until_cancelled_owned(reviewing))?;
     let serving = api_source::serve_with_reviews(
         bot.reader(),
         api,
@@ -201,20 +212,18 @@ async fn run_at(
         further,
         stop.clone(),
     );
-    let mut serving = run_apart("api", serving).map_err(DaemonError::Thread)?;
-    let mut watching =
-        run_apart("secrets", secrets.watch(hangup, stop.clone())).map_err(DaemonError::Thread)?;
-    let _feeding = run_apart("watchdog", systemd::feed(bot.reader(), stop.clone()))
-        .map_err(DaemonError::Thread)?;
+    let mut serving = run_apart("api", serving)?;
+    run_apart("secrets", secrets.watch(hangup, stop.clone()))?;
+    run_apart("watchdog", systemd::feed(bot.reader(), stop.clone()))?;
     if cluster.is_there() {
         let following =
             stop.clone().run_until_cancelled_owned(cluster.clone().follow(bot.reader()));
-        run_apart("kubernetes", following).map(drop).map_err(DaemonError::Thread)?;
+        run_apart("kubernetes", following)?;
     }
     systemd::ready();
     let storing = join_targets::store(again.clone(), bot.reader());
     let storing = stop.clone().run_until_cancelled_owned(storing);
-    run_apart("join targets", storing).map(drop).map_err(DaemonError::Thread)?;
+    run_apart("join targets", storing)?;
     let moved_further = addresses.clone().changed(again.clone());
     let moved = address::changed(again, bot.reader());
     let moving = stop.clone().run_until_cancelled_owned(async {
@@ -223,7 +232,7 @@ async fn run_at(
             () = moved_further => None,
         }
     });
-    let mut moving = run_apart("address", moving).map_err(DaemonError::Thread)?;
+    let mut moving = run_apart("address", moving)?;
     let leave = async |bot: Bot, bots: Vec<Bot>| {
         let will_return = systemd::will_return();
         info!(will_return, "leaving the mesh");
@@ -234,11 +243,10 @@ async fn run_at(
         _ = signals.terminate.recv() => leave(bot, bots).await,
         _ = signals.interrupt.recv() => leave(bot, bots).await,
         end = bot.ended() => end,
-        () = networks::any_ended(&mut bots) => return Err(DaemonError::Died("network")),
-        _ = &mut serving => return Err(DaemonError::Died("api")),
-        _ = &mut watching => return Err(DaemonError::Died("secrets")),
+        () = networks::any_ended(&mut bots) => return Err(DaemonError::Died("network".to_owned())),
+        _ = &mut serving => return Err(DaemonError::Died("api".to_owned())),
         moved = &mut moving => {
-            let address = moved.ok().flatten().ok_or(DaemonError::Died("address"))?;
+            let address = moved.ok().flatten().ok_or(DaemonError::Died("address".to_owned()))?;
             if let Some(address) = address {
             warn!(from = %me.target, to = %address, "this host has another address: the bot starts again there");
             }
@@ -317,25 +325,20 @@ fn mode_name(mode: Mode) -> &'static str {
     }
 }
 
-/// Runs a task on its own thread, so that it cannot delay a measurement. The receiver returns an
-/// error if the task fails.
-pub(crate) fn run_apart<T: Send + 'static>(
+/// Runs a task on its own thread, so that it cannot delay a measurement. If the thread fails, the
+/// bot ends, whether or not the caller keeps the receiver.
+fn run_apart<T: Send + 'static>(
     name: &str,
     task: impl Future<Output = T> + Send + 'static,
-) -> io::Result<oneshot::Receiver<T>> {
+) -> Result<oneshot::Receiver<T>, DaemonError> {
     let (done, ended) = oneshot::channel();
-    std::thread::Builder::new().name(name.to_owned()).spawn(move || {
-        let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-            Ok(runtime) => runtime,
-            Err(error) => {
-                error!(%error, "cannot start a thread's runtime");
-                return;
-            }
-        };
+    let started = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.expect("the limit of open files allows the runtime of a thread");
         // The receiver is gone if the process no longer waits for this task.
         let _ = done.send(runtime.block_on(task));
-    })?;
-    Ok(ended)
+    });
+    started.map(|_| ended).map_err(DaemonError::Thread)
 }
 
 /// From now on, each SIGUSR1 raises the log level, or lowers it again.
@@ -408,3 +411,6 @@ fn return_free_memory() {
         unsafe { libc::mallopt(libc::M_TRIM_THRESHOLD, FREE_BYTES_MAX) };
     }
 }
+
+#[cfg(test)]
+mod tests;

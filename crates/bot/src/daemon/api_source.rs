@@ -89,8 +89,6 @@ pub(crate) async fn serve(
 ) {
     let driver = Arc::clone(&explained.driver);
     let facts = kept::follow(reader.clone(), guard.tls.clone(), driver.files.clone());
-    let facts = stop.clone().run_until_cancelled_owned(facts);
-    canary_net::spawn(async { facts.await.unwrap_or_default() });
     let mut source = ReaderSource::new(reader, explained, &content.history);
     source.reviews = reviews;
     let (mut archives, mut tasks) = (Vec::from_iter(source.archive.clone()), JoinSet::new());
@@ -107,6 +105,7 @@ pub(crate) async fn serve(
         archives.extend(own.archive.clone());
         source.networks.push((network.name, NetworkSource::Own(Arc::new(own))));
     }
+    tasks.spawn(facts);
     for archive in &archives {
         tasks.spawn(Arc::clone(archive).follow_marks());
         tasks.spawn(Arc::clone(archive).complete_copies());

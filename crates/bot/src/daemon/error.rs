@@ -33,7 +33,7 @@ pub(crate) enum DaemonError {
     #[error(
         "the thread {0} ended by a fault of its own; the log above says where. Please report it"
     )]
-    Died(&'static str),
+    Died(String),
     #[error("the bot failed by a fault of its own; the log above says where. Please report it")]
     Failed,
 }

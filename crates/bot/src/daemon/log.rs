@@ -121,9 +121,6 @@ pub(crate) fn start(settings: LogSettings) -> io::Result<Logs> {
         .with(lines)
         .with(Repeated(Rates::new(LINES_PER_CALL_SITE)))
         .init();
-    std::panic::set_hook(Box::new(
-        |panic| tracing::error!(%panic, "a part of this bot failed; please report it"),
-    ));
     Ok(Logs(queue))
 }
 
