@@ -329,6 +329,16 @@ impl Server {
         Ok(verdict)
     }
 
+    /// The network that the answers are about, such as `main network`. `None` if the bot has only
+    /// one. Only the verdict of the present lists the networks.
+    pub(crate) async fn network_name(&self) -> Option<String> {
+        let verdict: Verdict = self.get("/api/v2/verdict").await.ok()?;
+        match verdict.network {
+            Some(name) => Some(format!("network {}", printable(&name))),
+            None => (!verdict.networks.is_empty()).then(|| "main network".to_owned()),
+        }
+    }
+
     /// The error for a response that has another structure.
     pub(crate) fn unreadable(&self, why: impl fmt::Display) -> AskError {
         AskError::Answer { url: self.url(), why: printable(&why.to_string()) }

@@ -42,6 +42,8 @@ pub(crate) struct Status {
     breaks: Vec<Break>,
     /// Whether this is the state at an earlier time.
     is_past: bool,
+    /// Follows each count, and names its network. Empty if the bot has only one.
+    of_network: String,
 }
 
 impl Status {
@@ -54,7 +56,9 @@ impl Status {
         let pulse: Option<Pulse> =
             if at.is_none() { server.get("/api/v2/pulse").await.ok() } else { None };
         let breaks = pulse.map(|pulse| pulse.breaks).unwrap_or_default();
-        Ok(Self { verdict, incidents, breaks, is_past: at.is_some() })
+        let network = server.network_name().await;
+        let of_network = network.map(|network| format!(" ({network})")).unwrap_or_default();
+        Ok(Self { verdict, incidents, breaks, is_past: at.is_some(), of_network })
     }
 
     pub(crate) fn verdict(&self) -> &Verdict {
@@ -172,6 +176,7 @@ impl Status {
         if unused > 0 {
             counts += &format!(", {unused} without a pair to test");
         }
+        counts += &self.of_network;
         writeln!(out, "rules      {}", if reach.rules.is_empty() { "none" } else { &counts })?;
         for problem in reach.problems.iter().filter(|problem| !verdict.contains(*problem)) {
             writeln!(out, "problem    {}", printable(problem))?;
@@ -184,11 +189,12 @@ impl Status {
             (&self.verdict.shape, &self.incidents.shape);
         writeln!(out, "{}\n", printable(&verdict.verdict))?;
         let (NodeCounts { known, visible }, node) = (&verdict.nodes, printable(&verdict.node));
-        writeln!(out, "nodes      {known} known, {visible} visible from {node}")?;
+        let of_network = &self.of_network;
+        writeln!(out, "nodes      {known} known, {visible} visible from {node}{of_network}")?;
         let PairCounts { ok, failed, unknown } = verdict.pairs;
-        writeln!(out, "pairs      {ok} ok, {failed} failed, {unknown} unknown")?;
+        writeln!(out, "pairs      {ok} ok, {failed} failed, {unknown} unknown{of_network}")?;
         if let Some(coverage) = &verdict.coverage {
-            writeln!(out, "coverage   {}", printable(&coverage.summary))?;
+            writeln!(out, "coverage   {}{of_network}", printable(&coverage.summary))?;
         }
         self.write_rules(out)?;
         for network in verdict.networks.iter().filter(|_| verdict.network.is_none()) {

@@ -40,7 +40,7 @@ async fn load(server: &Server, metric: &str, at: Option<&str>) -> Result<Loaded,
     let Incidents { incidents, .. } = server.get(&incidents).await?;
     let grid = Grid::of(server, metric, at).await?;
     let services = Services::of(server, &verdict).await?;
-    Ok(Loaded::new(&verdict, &incidents, grid, services).of_past(at.is_some()))
+    Ok(Loaded::new(&verdict, &incidents, grid, services))
 }
 
 /// Prints the content of the screen once.

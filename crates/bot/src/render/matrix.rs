@@ -62,6 +62,8 @@ pub(crate) struct Grid {
     pub(crate) rows: Vec<Vec<Cell>>,
     /// The earlier time that it shows. `None` for the present.
     pub(crate) past: Option<String>,
+    /// The network that it shows. `None` if the bot has only one.
+    pub(crate) network: Option<String>,
     /// The zone of each node. Empty if zones are not known.
     pub(crate) zones: Vec<Option<String>>,
     /// The pairs whose value is a latency that is higher than usual.
@@ -106,6 +108,7 @@ impl Grid {
             names,
             rows,
             past: at.map(|_| format!("{} UTC{away}", time(&head.as_of))),
+            network: server.network_name().await,
             zones: head.nodes.iter().map(|node| node.labels.get("zone").cloned()).collect(),
             slower,
         })
@@ -220,6 +223,7 @@ impl Grid {
             names: nodes.iter().map(|node| self.names[*node].clone()).collect(),
             rows: nodes.iter().map(|source| cells(*source).collect()).collect(),
             past: self.past.clone(),
+            network: self.network.clone(),
             ..Self::default()
         }
     }
@@ -421,7 +425,9 @@ impl Grid {
         });
         let past = past.unwrap_or_default();
         let rules = if self.is_sparse() { RULES_LEGEND } else { "" };
-        format!("{}{}\n{rules}{past}{left_out}", blocks.join("\n"), self.legend())
+        let title = self.network.as_ref().map(|network| format!("pairs of the {network}\n"));
+        let title = title.unwrap_or_default();
+        format!("{title}{}{}\n{rules}{past}{left_out}", blocks.join("\n"), self.legend())
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::SystemTime;
 
-use canary_api::json::{CheckCounts, Incident, Verdict};
+use canary_api::json::{CheckCounts, Incident, NodeCounts, Verdict};
 use canary_core::Wall;
 use canary_history::when;
 use ratatui::Frame;
@@ -104,15 +104,19 @@ impl Loaded {
                 format!("; checks: {ok} ok, {failed} failed, {not_measured} not measured")
             }
         };
+        let past = grid.past.as_ref().and(when::parse(&verdict.as_of, Wall::default()).ok());
+        let NodeCounts { known, visible } = verdict.nodes;
+        let view = match past {
+            Some(at) => format!("as it was at {} UTC", when::date_time(at)),
+            None => format!("{} sees {visible} of {known} nodes", printable(&verdict.node)),
+        };
+        let network = grid.network.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
         Self {
             verdict: sentence,
             severity: verdict.severity.clone(),
             is_green: verdict.green == Some(true) && !is_outdated && measured == all,
             counts: format!(
-                "{} sees {} of {} nodes; pairs: {ok} ok, {failed} failed, {unknown} unknown{stale}{checks}",
-                printable(&verdict.node),
-                verdict.nodes.visible,
-                verdict.nodes.known,
+                "{network}{view}; pairs: {ok} ok, {failed} failed, {unknown} unknown{stale}{checks}"
             ),
             incidents: unmeasured.into_iter().chain(incidents).collect(),
             zones: zones.unwrap_or_default(),
@@ -121,18 +125,8 @@ impl Loaded {
             row_names: Names::fitted(names(), usize::from(NAME_MAX)),
             grid,
             services,
-            past: None,
+            past,
         }
-    }
-
-    /// Notes whether the answers are about an earlier time.
-    pub(super) fn of_past(mut self, is_past: bool) -> Self {
-        self.past = when::parse(&self.as_of, Wall::default()).ok().filter(|_| is_past);
-        if let Some(at) = self.past {
-            let pairs = self.counts.rsplit("; ").next().unwrap_or_default();
-            self.counts = format!("as it was at {} UTC; {pairs}", when::date_time(at));
-        }
-        self
     }
 }
 

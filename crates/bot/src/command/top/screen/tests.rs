@@ -10,6 +10,11 @@ use serde_json::json;
 use super::*;
 
 fn loaded(failing: bool) -> Loaded {
+    loaded_with(failing, Grid::default())
+}
+
+/// `grid` says which time and network the matrix is about.
+fn loaded_with(failing: bool, grid: Grid) -> Loaded {
     let cell = |from: usize, to: usize| match to {
         _ if to == from => Cell::Itself,
         1 if failing => Cell::Failed("refused".to_owned()),
@@ -17,14 +22,15 @@ fn loaded(failing: bool) -> Loaded {
     };
     let rows = [0, 1, 2].map(|from| [0, 1, 2].map(|to| cell(from, to)).into()).into();
     let names = ["duck", "goose", "owl"].map(str::to_owned).into();
-    let grid = Grid { metric: "total".to_owned(), names, rows, ..Grid::default() };
+    let grid = Grid { metric: "total".to_owned(), names, rows, ..grid };
+    let as_of = if grid.past.is_some() { "2023-11-14T22:13:20.000Z" } else { "" };
     let sentence = if failing {
         "goose has been unreachable for all 2 others since 10:42:03 UTC (connection refused): the bot is down, the host is up."
     } else {
         "All 3 nodes reach each other."
     };
     let verdict = json!({ "verdict": sentence, "severity": failing.then_some("critical"), "node": "owl",
-        "healthy": !failing, "green": !failing, "as_of": "", "isolated": false,
+        "healthy": !failing, "green": !failing, "as_of": as_of, "isolated": false,
         "nodes": { "known": 3, "visible": 3 - usize::from(failing) }, "pairs": { "ok": 6, "failed": 0, "unknown": 0 },
         "coverage": { "expected_nodes": 3, "expected_pairs": 6, "measured_pairs": 6, "not_measured": {}, "summary": "" },
         "incidents": { "critical": usize::from(failing), "warning": 0 } });
@@ -122,13 +128,19 @@ fn a_cut_between_large_zones_is_in_sight() {
 
 #[test]
 fn an_earlier_time_is_named_and_only_keys_change_it() {
-    let earlier = Loaded { as_of: "2023-11-14T22:13:20.000Z".to_owned(), ..loaded(false) };
-    let mut screen = Screen::new(earlier.of_past(true), false);
+    let earlier = loaded_with(false, Grid { past: Some(String::new()), ..Grid::default() });
+    let mut screen = Screen::new(earlier, false);
     let status = "total; as it was at 2023-11-14 22:13:20 UTC; pairs: 6 ok";
     assert_drawn(&screen, status);
     assert!(screen.is_paused());
     assert_eq!(press(&mut screen, &['[', '.', 'm'].map(KeyCode::Char)), KeyAction::Load);
     assert_eq!((screen.at().unwrap().as_str(), screen.metric()), ("1699999945000", "loss"));
+}
+
+#[test]
+fn the_counts_name_their_network() {
+    let grid = Grid { network: Some("network storage".to_owned()), ..Grid::default() };
+    assert_drawn(&Screen::new(loaded_with(false, grid), false), "network storage: owl sees 3 of 3");
 }
 
 #[test]
