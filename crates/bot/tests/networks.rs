@@ -7,14 +7,15 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::lab::{Lab, inside, ip};
 use crate::support::pki::Directory;
-use crate::support::tools::said;
+use crate::support::tools::{node_with, program, said};
 use crate::support::webhook::Webhook;
 use crate::support::{
-    Bot, TOKEN, beside_others, eventually, get_json, patience, secs, without_settings,
+    Bot, TOKEN, assert_contains, beside_others, eventually, get_json, patience, secs,
+    without_settings,
 };
 
 const LIMIT: Duration = secs(90);
@@ -125,6 +126,46 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     set_address(&lab, 3, "add", "198.19.5.");
     wait_for_green(&bots[..3], "storage", 3);
     eventually!(patience(LIMIT), || bots[3].verdict()["green"] == true, "{}", bots[3].verdict());
+}
+
+#[test]
+fn counts_name_their_network_and_the_page_shows_the_one_with_the_fault() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(4) else { return };
+    (1..=3).for_each(|number| set_address(&lab, number, "add", "198.19.5."));
+    let bots: Vec<_> = (1..=4).map(|number| start(&lab, number, &["--network", STORAGE])).collect();
+    wait_for_green(&bots[..3], "storage", 3);
+    let cases: [(&[&str], &str); 7] = [
+        (&["status"], "unknown (main network)"),
+        (&["status", "--at", "now"], "unknown (main network)"),
+        (&["status", "--network", "storage"], "6 ok, 0 failed, 0 unknown (network storage)"),
+        (&["matrix"], "pairs of the main network"),
+        (&["matrix", "--network", "storage", "--at", "now"], "pairs of the network storage"),
+        (&["top", "--once"], "main network: host-1 sees 4 of 4"),
+        (&["top", "--once", "--network", "storage"], "network storage: host-1 sees 3 of 3"),
+    ];
+    for (command, words) in cases {
+        assert_contains(&bots[0].ask(command).1, &[words]);
+    }
+
+    let (Some(mut node), Some(chrome)) = (node_with("playwright-core"), program("chromium")) else {
+        return;
+    };
+    let pictures = std::env::temp_dir().join(format!("canary-page-{}", std::process::id()));
+    std::fs::create_dir_all(&pictures).unwrap();
+    let address = format!("198.19.5.3/24 dev {}i3", lab.bridge);
+    let urls = bots.iter().map(|bot| json!({ "url": format!("http://{}", bot.api()) }));
+    let plan = json!({
+        "bots": Vec::from_iter(urls),
+        "token": TOKEN,
+        "chrome": chrome.get_program().to_str().unwrap(),
+        "pictures": pictures,
+        "fault": format!("ip -n {} addr del {address}", lab.hosts[2]),
+        "repair": format!("ip -n {} addr add {address}", lab.hosts[2]),
+    });
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/page/networks.mjs");
+    let (has_passed, text) = said(node.args([script, &plan.to_string()]));
+    assert!(has_passed, "{text}\npictures: {}", pictures.display());
 }
 
 #[test]

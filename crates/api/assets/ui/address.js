@@ -23,6 +23,8 @@ export const VIEWS = { matrix: "Matrix", table: "Table" };
 export class Address {
   /** A link opens a page that is live. */
   paused = false;
+  /** The further network that the page shows by itself, because it has the fault. */
+  followed = null;
 
   /** `changed` is called after each change. */
   constructor(changed) {
@@ -40,11 +42,18 @@ export class Address {
     if (!Object.hasOwn(METRICS, this.metric)) this.metric = DEFAULTS.metric;
     if (!Object.hasOwn(VIEWS, this.view)) this.view = DEFAULTS.view;
     if (!Object.hasOwn(SPANS, this.span)) this.span = DEFAULTS.span;
+    if (this.isFixed) this.followed = null;
+  }
+
+  /** Whether the user has chosen a network, or a pair, a node or a time of one. */
+  get isFixed() {
+    return [this.network, this.source, this.node, this.at].some((chosen) => chosen !== null);
   }
 
   /** Changes the selection. `replace` adds no step to go back to. */
   show(changes, { replace = false } = {}) {
     Object.assign(this, changes);
+    if (this.isFixed) this.network ??= this.followed;
     const url = `${location.pathname}${this.query()}`;
     if (url !== location.pathname + location.search)
       history[replace ? "replaceState" : "pushState"](null, "", url);

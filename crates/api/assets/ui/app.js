@@ -35,6 +35,7 @@ class Page {
   follower = new Follower(this.bot, this.address, {
     news: () => this.render(),
     refused: (problem) => this.#refused(problem),
+    moved: () => this.#moved(),
   });
 
   earlier = new Earlier(this);
@@ -104,12 +105,20 @@ class Page {
   /** The selection changed. Another metric has other data. */
   #changed() {
     const { metric } = this.follower.known.matrix ?? {};
-    if (metric !== METRICS[this.address.metric].metric) this.follower.askNow();
+    const isOtherMetric = metric !== METRICS[this.address.metric].metric;
+    if (isOtherMetric || this.follower.mustMove) this.follower.askNow();
     this.earlier.look();
     this.render();
     const hasPanel = this.address.source !== null || this.address.node !== null;
     if (this.#hasPanel && !hasPanel) this.#board.focus();
     this.#hasPanel = hasPanel;
+  }
+
+  /** No data of one network stays in the page of another one. */
+  #moved() {
+    this.#views.forEach((view) => view.clear());
+    this.earlier.clear();
+    this.earlier.look();
   }
 
   #start() {

@@ -1,6 +1,7 @@
 // The bar at the top: which mesh, how old the data is, and why there is no new data.
 
 import { byId, say } from "./dom.js";
+import { networkName } from "./networks.js";
 import { clock, count, date, lasted, time } from "./words.js";
 
 export class Bar {
@@ -23,12 +24,13 @@ export class Bar {
 
   render() {
     const { address, follower } = this.#page;
-    const { problem, verdict, mesh, matrix } = follower.known;
+    const { problem, verdict, mesh, main, matrix } = follower.known;
     const sign = problem ? "? " : verdict?.severity ? "● " : "";
     document.title = `${sign}${verdict ? `${verdict.node} – ` : ""}canary-bot`;
     const nodes = matrix ? count(matrix.n, "node") : "";
     const version = mesh ? `version ${mesh.version}` : "";
-    byId("where").textContent = [mesh?.mesh, nodes, version].filter(Boolean).join(" · ");
+    const parts = [main?.mesh.mesh, networkName(follower.known), nodes, version];
+    byId("where").textContent = parts.filter(Boolean).join(" · ");
     byId("live").textContent = address.paused ? "Paused" : "Live";
     byId("live").setAttribute("aria-pressed", String(!address.paused));
     const isIsolated = Boolean(verdict?.isolated);

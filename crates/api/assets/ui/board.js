@@ -5,6 +5,7 @@ import { byId, Card, choice, element, name, say } from "./dom.js";
 import { hasPast } from "./earlier.js";
 import { Grid } from "./grid.js";
 import { METRICS } from "./matrix.js";
+import { networkName } from "./networks.js";
 import { groupKey, labelKeys, ordered, select } from "./selection.js";
 import { table } from "./table.js";
 import { count, value as spelled } from "./words.js";
@@ -85,7 +86,9 @@ export class Board {
     // Until its data has arrived, another metric is not shown.
     const isShown = METRICS[address.metric].metric === metric;
     const { label, about, past = about } = METRICS[isShown ? address.metric : metric];
-    byId("matrix-title").textContent = `${label}, ${count(n, "node")}`;
+    const network = networkName(this.#page.follower.known);
+    const where = network && ` on the ${network}`;
+    byId("matrix-title").textContent = `${label}, ${count(n, "node")}${where}`;
     const unit = ["loss", "packets"].includes(metric) ? "" : "ms, ";
     const way = this.#view.pair ? "a cell is a required pair, " : `from row to column, ${unit}`;
     byId("matrix-about").textContent = `${way}${at ? past : about}`;

@@ -18,6 +18,9 @@ function parsed(text) {
 }
 
 export class Bot {
+  /** The further network that requests are about, unless their options name a `network`. */
+  network = null;
+
   /** `Authorization` belongs to a proxy that asks the browser for a password. */
   #header = "Canary-Authorization";
 
@@ -76,7 +79,7 @@ export class Bot {
     throw diagnose({ response, refusal });
   }
 
-  async #fetch(path, ended, { arrived, ...options }) {
+  async #fetch(path, ended, { arrived, network = this.network, ...options }) {
     const stop = new AbortController();
     const end = () => stop.abort();
     let isLate = false;
@@ -93,7 +96,6 @@ export class Bot {
     wait();
     // The address of the page may contain a password for a proxy. Browsers refuse such requests.
     const url = new URL(path, `${location.origin}${location.pathname}`);
-    const network = new URLSearchParams(location.search).get("network");
     if (network) url.searchParams.set("network", network);
     const fixed = { cache: "no-cache", credentials: "same-origin", redirect: "manual" };
     const parts = [];

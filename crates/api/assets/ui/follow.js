@@ -4,6 +4,7 @@
 
 import { diagnose, Problem } from "./errors.js";
 import { isLossy, METRICS, ofNetwork } from "./matrix.js";
+import { networkToShow } from "./networks.js";
 import { isMinor } from "./pulse.js";
 import { Recent } from "./recent.js";
 import { SPANS } from "./timeline.js";
@@ -28,6 +29,8 @@ const nothing = () => ({
   mesh: null,
   verdict: null,
   incidents: [],
+  /** The answers about the main network. Its incidents include those of all others. */
+  main: null,
   events: [],
   others: [],
   /** Services outside the mesh. */
@@ -66,11 +69,15 @@ export class Follower {
   /** How far the clock of the mesh is ahead of the user's, in milliseconds. */
   #ahead = 0;
 
-  /** `on.news()` follows each new answer, `on.refused(problem)` a wrong token. */
+  /**
+   * `on.news()` follows each new answer, `on.refused(problem)` a wrong token, and `on.moved()` the
+   * change to another network.
+   */
   constructor(bot, address, on) {
     this.#bot = bot;
     this.#address = address;
     this.#on = on;
+    bot.network = networkToShow(address);
     document.addEventListener("visibilitychange", () => {
       on.news();
       if (!document.hidden && (!address.paused || this.known.problem)) this.askNow();
@@ -103,6 +110,11 @@ export class Follower {
     return Boolean(this.known.problem) || (!this.#address.paused && age > VERDICT_AGE_MAX);
   }
 
+  /** Whether the selection needs another network than the one that is shown. */
+  get mustMove() {
+    return networkToShow(this.#address, this.known.main) !== this.#bot.network;
+  }
+
   start() {
     this.stop();
     this.#session = new AbortController();
@@ -114,6 +126,10 @@ export class Follower {
     this.#session?.abort();
     this.#session = null;
     this.#wake();
+    this.#forget();
+  }
+
+  #forget() {
     this.#after = 0;
     this.#askedAt = {};
     this.known = nothing();
@@ -182,14 +198,40 @@ export class Follower {
     }
   }
 
-  async #look(signal, isWanted) {
-    const { known } = this;
+  async #askAbout(network, signal) {
     const [mesh, { incidents }] = await Promise.all([
-      this.#bot.json("mesh", "verdict", signal),
-      this.#bot.json("incidents", "incidents", signal),
+      this.#bot.json("mesh", "verdict", signal, { network }),
+      this.#bot.json("incidents", "incidents", signal, { network }),
     ]);
     // The user may have signed out in the meantime.
     signal.throwIfAborted();
+    return { mesh, verdict: mesh.verdict, incidents };
+  }
+
+  /** Asks about the network that the page must show, and changes to it. */
+  async #askAboutShown(signal) {
+    const main = await this.#askAbout(null, signal);
+    const network = networkToShow(this.#address, main);
+    const shown = network === null ? main : await this.#askAbout(network, signal);
+    this.#address.followed = this.#address.isFixed ? null : network;
+    if (network !== this.#bot.network) {
+      this.#bot.network = network;
+      this.#forget();
+      this.#on.moved();
+    }
+    this.known.main = main;
+    if (network === null) return main;
+    // Only the headlines of the main network name the network of an incident.
+    const headlines = new Map(main.incidents.map(({ id, headline }) => [id, headline]));
+    const incidents = shown.incidents.map((incident) => {
+      return { ...incident, network, headline: headlines.get(incident.id) ?? incident.headline };
+    });
+    return { ...shown, incidents };
+  }
+
+  async #look(signal, isWanted) {
+    const { mesh, incidents } = await this.#askAboutShown(signal);
+    const { known } = this;
     // During an upgrade, a proxy may ask a bot of an earlier release.
     if (!mesh.verdict.coverage)
       throw new Problem("bot", "A bot of an earlier release answered.", "The page keeps trying.");

@@ -4,6 +4,7 @@ import { linksTo } from "./others.js";
 import { byId, copy, element, say } from "./dom.js";
 import { worst } from "./headline.js";
 import { median } from "./matrix.js";
+import { elsewhere, networkName } from "./networks.js";
 import { clock, count, date, duration, lasted, moment, sentence, time } from "./words.js";
 
 const MARKS = { critical: "✖", warning: "▲", healthy: "✔", unsure: "?", planned: "◆" };
@@ -32,7 +33,7 @@ export class VerdictView {
   }
 
   render() {
-    const { address, shown } = this.#page;
+    const { address, shown, follower } = this.#page;
     const { verdict } = shown;
     byId("verdict").hidden = !verdict;
     if (!verdict) return;
@@ -45,7 +46,7 @@ export class VerdictView {
     byId("verdict-text").title = verdict.verdict;
     // Numbers and times change all the time. The sentence of the bot does not, so it is read aloud.
     say(byId("verdict-said"), level === "unsure" ? text : verdict.verdict);
-    say(byId("verdict-more"), ...more);
+    say(byId("verdict-more"), ...more, ...(shown.at ? [] : elsewhere(follower.known)));
     say(byId("counts"), ...this.#counts());
     const [first] = this.#open();
     byId("lit").hidden = !first?.pairs.sources.length;
@@ -164,7 +165,8 @@ export class VerdictView {
       counts.lossy && `${count(counts.lossy, "pair")} with loss`,
       at || unmeasured ? part : `All ${all} measured`,
     ];
-    return [parts.filter(Boolean).join(". "), "."];
+    const network = networkName(this.#page.follower.known);
+    return [network && `On the ${network}: `, parts.filter(Boolean).join(". "), "."];
   }
 
   /** The verdict as a text for a chat, with a link to what the user sees. */
@@ -172,7 +174,8 @@ export class VerdictView {
     const { address, shown } = this.#page;
     const { verdict } = shown;
     const [first] = this.#open();
-    const query = address.query(first ? { incident: first.id } : {});
+    const network = address.network ?? address.followed;
+    const query = address.query({ network, incident: first?.id ?? address.incident });
     const text = (id) => byId(id).textContent;
     const seen = shown.at ? "The mesh as it was" : `Seen from ${verdict.node}`;
     const when = `at ${date(verdict.as_of)} ${clock(verdict.as_of)}:`;

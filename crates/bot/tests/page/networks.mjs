@@ -1,0 +1,89 @@
+// Tests the page of bots with a further network: `node networks.mjs PLAN`. The last bot has no
+// address in it. The plan has the commands that cause a fault there, and that repair it.
+
+import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
+import {
+  accessible,
+  bots,
+  browser,
+  home,
+  open,
+  pictures,
+  step,
+  text,
+  token,
+  until,
+  wrong,
+} from "./browser.mjs";
+
+const { fault, repair } = JSON.parse(process.argv[2]);
+const HEADLINE = "host-3 is unreachable on the network storage";
+
+async function opened(bot, query) {
+  const page = await open();
+  await page.goto(`${bot.url}/${query}#token=${token}`);
+  return page;
+}
+
+async function shows(page, network, counts = "") {
+  await until(page, "matrix-title", `on the ${network}`);
+  await until(page, "counts", `On the ${network}: `);
+  await until(page, "counts", counts);
+}
+
+const unattended = await opened(home, "");
+let link;
+
+await step("an open page changes to the network with the fault", async () => {
+  await shows(unattended, "main network", "4 of 4 nodes");
+  execSync(fault);
+  await shows(unattended, "network storage", "failed");
+  await until(unattended, "verdict-text", HEADLINE);
+  const id = await unattended.getAttribute("#incidents .incident", "data-key");
+  link = `?incident=${id}&network=storage`;
+  await accessible(unattended, "a further network");
+  await unattended.screenshot({ path: `${pictures}/network-fault.png` });
+});
+
+await step("the link of an alert shows its pairs, and the user can leave it", async () => {
+  const page = await opened(home, link);
+  await shows(page, "network storage", "failed");
+  assert.equal(await page.getAttribute("#lit", "aria-pressed"), "true");
+  await page.click("#networks a");
+  await shows(page, "main network", "4 of 4 nodes");
+  assert.ok((await text(page, "verdict-text")).includes(HEADLINE));
+  await page.screenshot({ path: `${pictures}/network-chosen.png` });
+  await page.click("#verdict-more a");
+  await shows(page, "network storage");
+  await page.context().close();
+});
+
+await step("a selected node belongs to the network in which it was selected", async () => {
+  const page = await opened(home, "");
+  await shows(page, "network storage");
+  await page.focus("#grid");
+  await page.keyboard.press("ArrowRight");
+  await page.keyboard.press("n");
+  await page.waitForURL(/network=storage&node=/);
+  await page.goto(`${home.url}/?node=host-3`);
+  await shows(page, "main network");
+  await page.context().close();
+});
+
+await step("on a host without that network, the link shows the main one", async () => {
+  const page = await opened(bots.at(-1), link);
+  await shows(page, "main network", "4 of 4 nodes");
+  await until(page, "verdict-text", "network storage");
+  assert.ok(await page.isHidden("#broken"));
+  await page.screenshot({ path: `${pictures}/network-absent.png` });
+  await page.context().close();
+});
+
+await step("after the repair, the open page returns to the main network", async () => {
+  execSync(repair);
+  await shows(unattended, "main network", "4 of 4 nodes");
+});
+
+assert.deepEqual(wrong, []);
+await browser.close();
