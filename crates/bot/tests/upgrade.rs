@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 
 use crate::support::pki::{Authority, Directory, mutual};
 use crate::support::tools::{said, skip};
+use crate::support::webhook::Webhook;
 use crate::support::{
     Bot, Plan, TOKEN, beside_others, counted, eventually, failures, get_json, patience, plans,
-    plans_with, secs, wait,
+    plans_with, secs, settle, throughout, wait,
 };
 use serde_json::{Value, json};
 
@@ -26,6 +27,11 @@ const STEP: Duration = secs(30);
 /// Measurements of every pair after which a false alarm would have been raised: one a second, and a
 /// bot states an incident after at most 15 s.
 const ROUNDS: usize = 15;
+
+/// How long an alert or its end may take. Each takes less than a minute.
+const MESSAGE: Duration = secs(150);
+/// After this time a restarted bot would have sent an alert again, or ended it as forgotten.
+const REPEATED_WITHIN: Duration = secs(100);
 
 /// Events of an upgrade, and of a host that is short of time. All others are false alarms. A target
 /// that restarts refuses joins for a moment; later every target has to admit every bot.
@@ -348,4 +354,94 @@ fn a_mesh_with_a_token_is_upgraded_and_rolled_back() {
     let directory = Directory::new();
     let token = directory.write("mesh-token", "a-secret-of-the-mesh\n");
     upgrade_and_roll_back("mesh token", plans_with(BOTS, &["--mesh-token-file", &token]), None);
+}
+
+/// The event and the id of each message, without the warnings that a busy machine may cause.
+fn messages(receiver: &Webhook) -> Vec<[String; 2]> {
+    let mut messages: Vec<[String; 2]> = Vec::new();
+    for message in receiver.got.lock().unwrap().iter() {
+        let incident = &message["incident"];
+        let is_known = messages.iter().any(|[_, id]| incident["id"] == *id);
+        if is_known || incident["severity"] != "warning" {
+            let fields = [&message["event"], &incident["id"]];
+            messages.push(fields.map(|field| field.as_str().unwrap().to_owned()));
+        }
+    }
+    messages
+}
+
+/// Replaces all living bots while the alert about a dead one is open, and then starts that one.
+fn upgrade_during_an_alert(receivers: usize, directory: Option<&Directory>) {
+    let _turn = beside_others();
+    let Some(released) = released() else { return };
+    if said(Command::new(&released).arg("--version")).1.starts_with("canary-bot 0.1.") {
+        return eprintln!("left out: this case needs the receivers of version 0.2");
+    }
+    let receivers: Vec<_> = (0..receivers).map(|_| Webhook::start()).collect();
+    let mut plans = plans(4);
+    for plan in &mut plans {
+        for receiver in &receivers {
+            plan.add(&["--alert-url", &format!("http://{}/hook", receiver.address)]);
+        }
+        if let Some(directory) = directory {
+            plan.add(&["--data-dir", &directory.path(&plan.name)]);
+        }
+    }
+    let mut bots: Vec<_> =
+        plans.iter().map(|plan| plan.start_by(Command::new(&released))).collect();
+    settle(&bots);
+    let mut dead = bots.pop().unwrap();
+    dead.kill();
+    wait_for_messages(&receivers, 1);
+    let [_, id] = messages(&receivers[0]).remove(0);
+    let opened = ["incident_opened".to_owned(), id.clone()];
+    let closed = ["incident_closed".to_owned(), id.clone()];
+    // A sender that stops at the moment of its delivery cannot tell the others.
+    throughout(STEP / 3, || assert_messages(&receivers, &[&opened]));
+
+    for bot in &mut bots {
+        bot.signal("TERM");
+        assert!(bot.ended(patience(STEP)).is_some(), "{} does not end", bot.name());
+        *bot = bot.plan.start();
+        let has_it = || bot.incidents().iter().any(|incident| incident["id"] == id);
+        eventually!(patience(MESSAGE), has_it, "{} has lost the incident", bot.name());
+    }
+    throughout(REPEATED_WITHIN, || assert_messages(&receivers, &[&opened]));
+
+    let _back = dead.plan.start();
+    wait_for_messages(&receivers, 2);
+    throughout(STEP, || assert_messages(&receivers, &[&opened, &closed]));
+}
+
+fn wait_for_messages(receivers: &[Webhook], count: usize) {
+    for receiver in receivers {
+        let have_come = || messages(receiver).len() >= count;
+        eventually!(patience(MESSAGE), have_come, "a message is lost: {:#?}", receiver.texts());
+    }
+}
+
+fn assert_messages(receivers: &[Webhook], expected: &[&[String; 2]]) {
+    for receiver in receivers {
+        assert_eq!(Vec::from_iter(&messages(receiver)), expected, "{:#?}", receiver.texts());
+    }
+}
+
+#[test]
+fn an_open_alert_is_neither_repeated_nor_lost() {
+    upgrade_during_an_alert(1, None);
+}
+
+#[test]
+fn an_open_alert_is_neither_repeated_nor_lost_with_a_data_directory() {
+    upgrade_during_an_alert(1, Some(&Directory::new()));
+}
+
+#[test]
+fn an_open_alert_is_neither_repeated_nor_lost_for_two_receivers() {
+    upgrade_during_an_alert(2, None);
+}
+
+#[test]
+fn an_open_alert_is_neither_repeated_nor_lost_for_two_receivers_with_a_data_directory() {
+    upgrade_during_an_alert(2, Some(&Directory::new()));
 }
