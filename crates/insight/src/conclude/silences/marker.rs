@@ -79,7 +79,8 @@ impl SilenceMarker {
             let was_planned = before.contains_key(&opening);
             let silences: Vec<_> =
                 self.recent.iter().filter(|one| has_no_later_sign(incident, one, now)).collect();
-            let all = SilencedPart { silences: &silences, snapshot, was_planned };
+            let hidden = &assessment.reach.hidden;
+            let all = SilencedPart { silences: &silences, snapshot, hidden, was_planned };
             if let Some(silence) = all.silence_of(incident) {
                 self.marks.insert(opening, describe(silence, now));
             }
@@ -126,6 +127,8 @@ fn describe(silence: &Silence, now: Now) -> String {
 struct SilencedPart<'a> {
     silences: &'a [&'a Silence],
     snapshot: &'a Snapshot,
+    /// The nodes that only dead ones connect with this bot, sorted.
+    hidden: &'a [NodeName],
     /// Whether the incident was planned in the observation before.
     was_planned: bool,
 }
@@ -203,8 +206,12 @@ impl<'a> SilencedPart<'a> {
         self.entries().any(|entry| covers_node(entry, node))
     }
 
+    /// The nodes that are hidden behind covered ones may be healthy. After the repair they are heard
+    /// again, a moment before the incident ends.
     fn has_group(&self, group: &Group) -> bool {
-        group.nodes.iter().all(|node| self.has_name(node))
+        let mut seen = group.nodes.iter().filter(|node| self.hidden.binary_search(node).is_err());
+        group.nodes.iter().any(|node| self.has_name(node))
+            && (self.was_planned || seen.all(|node| self.has_name(node)))
     }
 
     fn has_name(&self, name: &NodeName) -> bool {
