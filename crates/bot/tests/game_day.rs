@@ -90,8 +90,8 @@ fn an_outage_that_heals_to_a_loss_is_one_alert_until_the_repair() {
     if !cut(&company.lab, &[5], &[1, 2, 3, 4]) {
         return;
     }
-    let is_told = || company.has_text("Critical: host-5");
-    eventually!(patience(MINUTE), is_told, "{:#?}", company.pager.texts());
+    let is_reported = || company.has_text("Critical: host-5");
+    eventually!(patience(MINUTE), is_reported, "{:#?}", company.pager.texts());
     let loss = "iptables -w -R INPUT 1 -m statistic --mode random --probability 0.2 -j DROP";
     let source = company.lab.address(5);
     for host in 1..=4 {

@@ -10,6 +10,7 @@
 //! | `scope`, `matching` | the harm of an alert, and the incidents that belong to it |
 //! | `alert`, `ledger`, `peers`, `share` | the record, and its way through the rows |
 //! | `drafts`, `watch` | when an alert opens, and when it is raised and ended |
+//! | `message`, `labels` | the contents of a message |
 //! | `turn`, `sender`, `deliveries` | which bot sends, and its attempts |
 //! | `outbox` | all of this for one receiver, with its file |
 
@@ -17,6 +18,7 @@ mod alert;
 pub(crate) mod deliveries;
 mod drafts;
 mod filter;
+mod labels;
 mod ledger;
 mod matching;
 mod message;
@@ -40,8 +42,9 @@ use canary_core::{InnerTopic, Now, SentAlert, SentAlerts, Snapshot, Time};
 use self::alert::Alert;
 use self::deliveries::DeliveryEntry;
 pub use self::filter::AlertFilter;
+pub use self::labels::AlertLabels;
 use self::ledger::revision;
-pub use self::message::{AlertLabels, DueAlert, MessageKind};
+pub use self::message::{DueAlert, MessageKind};
 use self::outbox::Outbox;
 pub use self::outbox::Receiver;
 use self::peers::{Sign, put_alert};

@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use canary_core::{Reader, Wall, put_varint};
 
-use super::message::{AlertLabels, DueAlert};
+use super::labels::AlertLabels;
 use super::scope::Scope;
-use crate::types::incident::{Course, Culprit, Id, IncidentState, Kind, Severity, Subkind, packed};
+use crate::types::incident::{Culprit, Id, IncidentState, Kind, Severity, Subkind, packed};
 
-/// The most names of one group of a culprit, and the longest headline, in a row.
+/// The most names of one group of a culprit in a row.
 const NAMES_MAX: usize = 12;
-const HEADLINE_CHARS_MAX: usize = 200;
 
 /// An alert that a receiver has got. Its times are of the clock of this bot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,9 +39,9 @@ pub(super) struct Alert {
 /// Lets a bot end an alert whose incident it has not seen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Subject {
-    kind: Kind,
-    subkind: Option<Subkind>,
-    culprit: Culprit,
+    pub(super) kind: Kind,
+    pub(super) subkind: Option<Subkind>,
+    pub(super) culprit: Culprit,
     /// In the past tense.
     pub(super) headline: String,
     pub(super) labels: AlertLabels,
@@ -63,25 +62,6 @@ impl Alert {
             scope: Scope::default(),
             subject: None,
         }
-    }
-
-    /// Takes all that its opening has said.
-    pub(super) fn describe(&mut self, opening: &DueAlert) {
-        let DueAlert { incident, members, labels, .. } = opening;
-        let headline = opening.fault().headline(crate::Tense::Past);
-        self.severity.get_or_insert(opening.severity);
-        self.since = incident.since;
-        self.is_outage = incident.course == Course::Outage;
-        for member in members {
-            self.scope.add(&Scope::of(member));
-        }
-        self.subject = Some(Subject {
-            kind: incident.kind,
-            subkind: incident.subkind,
-            culprit: incident.culprit.clone(),
-            headline: headline.chars().take(HEADLINE_CHARS_MAX).collect(),
-            labels: labels.clone(),
-        });
     }
 
     /// Notes a further message.

@@ -7,9 +7,10 @@ use std::time::Duration;
 use canary_core::Time;
 
 use super::alert::Alert;
+use super::labels::AlertLabels;
 use super::ledger::Ledger;
 use super::matching::Harm;
-use super::message::{AlertLabels, DueAlert, MessageKind};
+use super::message::{DueAlert, MessageKind};
 use super::round::{Round, is_current};
 use super::scope::near_side;
 use super::sender::Outcome;
@@ -37,7 +38,7 @@ impl Draft {
 
     /// A bot that was cut off has seen the fault differently from all others. Any message about pairs
     /// since it began has also told this.
-    fn is_told_by_others(&self, ledger: &Ledger) -> bool {
+    fn is_reported_by_others(&self, ledger: &Ledger) -> bool {
         let mut later = ledger.alerts().filter(|alert| alert.sent_at >= self.members[0].since);
         self.isolation > Isolation::Half && later.any(|alert| alert.scope.has_pairs())
     }
@@ -64,7 +65,7 @@ impl Drafts {
         ledger: &Ledger,
         round: &Round<'_>,
     ) -> Vec<DueAlert> {
-        free.retain(|harm| harm.incident.silence.is_none() && !is_told(harm, ledger, round));
+        free.retain(|harm| harm.incident.silence.is_none() && !is_reported(harm, ledger, round));
         let mut before = std::mem::take(&mut self.all);
         let mut messages = Vec::new();
         while let Some(members) = take_group(&mut free, round) {
@@ -78,7 +79,7 @@ impl Drafts {
                 let isolation = Isolation::since(draft.members[0].since, round);
                 draft.isolation = draft.isolation.max(isolation);
             }
-            if is_current(&draft.members[0]) || !draft.is_told_by_others(ledger) {
+            if is_current(&draft.members[0]) || !draft.is_reported_by_others(ledger) {
                 messages.extend(opening(&draft, ledger, round));
             }
             self.all.push(draft);
@@ -110,10 +111,10 @@ impl Drafts {
         let due_since = wall(draft.due_since, round.now);
         let mut recent =
             ledger.alerts().filter(|alert| alert.is_open || alert.sent_at >= due_since);
-        let is_told = draft.is_told_by_others(ledger)
+        let is_reported = draft.is_reported_by_others(ledger)
             || recent.any(|alert| round.matcher.find(&harm, alert).is_some());
         let is_continued = self.all.iter().any(|other| other.has(first.id) || latest.is_replaced);
-        if is_told || is_continued || latest.silence.is_some() {
+        if is_reported || is_continued || latest.silence.is_some() {
             return None;
         }
         let mut message = None;
@@ -153,7 +154,7 @@ fn new_draft(members: Vec<Arc<IncidentState>>, now: Time) -> Draft {
 }
 
 /// Whether an alert that has ended was about this incident. It needs a new one only if it goes on.
-fn is_told(harm: &Harm, ledger: &Ledger, round: &Round<'_>) -> bool {
+fn is_reported(harm: &Harm, ledger: &Ledger, round: &Round<'_>) -> bool {
     let incident = &harm.incident;
     let wait = round.matcher.filter.wait.max(ALERT_QUIET_MIN);
     ledger.alerts().any(|alert| {
@@ -184,7 +185,7 @@ fn take_group(free: &mut Vec<Harm>, round: &Round<'_>) -> Option<Vec<Arc<Inciden
     }
     let first = Arc::clone(&free[position].incident);
     let mut alert = Alert::new(first.id, round.now.wall);
-    alert.describe(&DueAlert::new(first, MessageKind::Opened));
+    DueAlert::new(first, MessageKind::Opened).describe(&mut alert);
     let members = free.extract_if(.., |harm| round.matcher.find(harm, &alert).is_some());
     let mut members: Vec<_> = members.map(|harm| harm.incident).collect();
     members.retain(|member| is_current(member) || member.id == alert.id);

@@ -1,4 +1,4 @@
-//! The record of what one receiver was told. Every bot has a copy, which it merges with its file and
+//! The record of the messages that one receiver got. Every bot has a copy, which it merges with its file and
 //! with the rows of the others. For each alert, the latest message wins.
 
 use std::cmp::Reverse;

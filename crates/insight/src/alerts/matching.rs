@@ -97,7 +97,7 @@ impl Matcher {
         }
         let is_together = self.began_at(harm, alert.since);
         let is_older = !is_together && incident.since < alert.since;
-        // Without this, a lasting warning would keep the alert of a pager open for ever.
+        // Without this, a lasting warning would keep the alert of a pager open without end.
         if is_older && incident.severity < self.filter.severity_min {
             return None;
         }

@@ -3,15 +3,19 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use canary_core::{NodeName, Snapshot, Wall};
+use canary_core::{Snapshot, Wall};
 
-use super::alert::Alert;
+use super::alert::{Alert, Subject};
 use super::filter::AlertFilter;
+use super::labels::AlertLabels;
 use super::scope::Scope;
 use crate::find::cluster::pod_network_id;
-use crate::types::incident::{Culprit, Group, IncidentState, Severity};
+use crate::types::incident::{Course, Culprit, IncidentState, Severity};
 use crate::wording::Tense;
 use crate::wording::alerts::{self as wording, Fault};
+
+/// The longest headline in the record of an alert.
+const HEADLINE_CHARS_MAX: usize = 200;
 
 /// The kind of a message about an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,8 +114,26 @@ impl DueAlert {
         }
     }
 
+    /// Writes all that an opening says into the record of its alert.
+    pub(super) fn describe(&self, alert: &mut Alert) {
+        let Self { incident, members, labels, .. } = self;
+        alert.severity.get_or_insert(self.severity);
+        alert.since = incident.since;
+        alert.is_outage = incident.course == Course::Outage;
+        for member in members {
+            alert.scope.add(&Scope::of(member));
+        }
+        alert.subject = Some(Subject {
+            kind: incident.kind,
+            subkind: incident.subkind,
+            culprit: incident.culprit.clone(),
+            headline: self.fault().headline(Tense::Past).chars().take(HEADLINE_CHARS_MAX).collect(),
+            labels: labels.clone(),
+        });
+    }
+
     /// The fault of a message that has members.
-    pub(super) fn fault(&self) -> Fault<'_> {
+    fn fault(&self) -> Fault<'_> {
         Fault { members: &self.members, culprit: &self.incident.culprit }
     }
 
@@ -173,44 +195,4 @@ fn common_culprit(members: &[Arc<IncidentState>]) -> Option<Culprit> {
     let are_all_targets = members.iter().all(|member| matches!(member.culprit, Culprit::Target(_)));
     (are_all_targets && targets.len() > 1)
         .then(|| Culprit::Target(Vec::from_iter(targets).join(", ")))
-}
-
-/// The place of a fault, by which Alertmanager routes its alert. With other labels, it would be
-/// another alert.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct AlertLabels {
-    /// The blamed nodes, with commas between them. It may be empty.
-    pub node: String,
-    /// Their zones, or the blamed zones, in the same form.
-    pub zone: String,
-}
-
-impl AlertLabels {
-    pub(super) fn of(culprit: &Culprit, snapshot: &Snapshot) -> Self {
-        let (nodes, groups): (Vec<&NodeName>, Vec<&Group>) = match culprit {
-            Culprit::Node(node) => (vec![node], vec![]),
-            Culprit::Path { source, target, .. } => (vec![source, target], vec![]),
-            Culprit::Nodes(group) => (vec![], vec![group]),
-            Culprit::Groups { from, to, .. } => (vec![], vec![from, to]),
-            Culprit::Target(_) => (vec![], vec![]),
-        };
-        let of_nodes = nodes.iter().filter_map(|node| label_of(node, "zone", snapshot));
-        let of_groups =
-            groups.iter().filter_map(|group| group.label.as_ref()?.strip_prefix("zone="));
-        Self {
-            node: joined(nodes.iter().map(|node| node.as_str()).collect()),
-            zone: joined(of_nodes.chain(of_groups).filter(|zone| *zone != "*").collect()),
-        }
-    }
-}
-
-fn label_of<'a>(node: &NodeName, key: &str, snapshot: &'a Snapshot) -> Option<&'a str> {
-    if *node == snapshot.me.name {
-        return snapshot.me.labels.value(key);
-    }
-    snapshot.member(node)?.record.labels.value(key)
-}
-
-fn joined(values: BTreeSet<&str>) -> String {
-    Vec::from_iter(values).join(",")
 }

@@ -89,7 +89,7 @@ impl Outbox {
             let mut alert =
                 Alert { version: 0, sent_at: Wall::default(), ..Alert::new(incident.id, now.wall) };
             if incident.culprit != Culprit::unknown() {
-                alert.describe(&DueAlert::new(Arc::new(incident), MessageKind::Opened));
+                DueAlert::new(Arc::new(incident), MessageKind::Opened).describe(&mut alert);
                 alert.sent_at = alert.since;
                 // The file has the first severity, which may have been raised since.
                 alert.severity.take_if(|severity| *severity == Severity::Warning);

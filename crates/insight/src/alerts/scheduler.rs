@@ -183,7 +183,7 @@ impl AlertScheduler {
             let version = known.map_or(0, |ended| ended.version);
             let mut alert = Alert { version, ..Alert::new(id, sent_at) };
             alert.advance(true, sent_at);
-            alert.describe(message);
+            message.describe(&mut alert);
             alert.until = message.incident.closed.unwrap_or(sent_at);
             self.drafts.remove(message);
             self.watches.insert(key, Watch::opened(&alert, message, now));

@@ -109,7 +109,7 @@ pub(super) struct Sender {
     failures: u32,
     paused_until: Time,
     prepare_at: Time,
-    /// Since when the other bots are told that this one is about to send.
+    /// Since when this bot has published that it is about to send.
     announced_at: Option<Time>,
     /// Makes the pauses of the bots differ.
     pub(super) seed: u64,

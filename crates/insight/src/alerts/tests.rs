@@ -23,6 +23,7 @@ use crate::types::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind
 use crate::{Coverage, Sight};
 
 mod groups;
+mod restarts;
 mod silences;
 
 const FAULT: Id = Id(7);
@@ -638,75 +639,4 @@ fn a_failure_of_all_pods_causes_one_message_and_one_more_for_each_long_turn() {
     play.show(false);
     play.pass(600);
     assert!(matches!(play.take()[..], [(_, Ended)]));
-}
-
-#[test]
-fn an_alert_is_sent_once_and_gets_its_end_whichever_bots_restart() {
-    // The pause between two restarts, whether the bots have files, and whether the fault lasts.
-    for (pause, has_files, lasts) in
-        [(8, false, false), (8, false, true), (8, true, false), (0, true, false), (0, true, true)]
-    {
-        let mut play = Play::new(5, false);
-        play.show(true);
-        play.pass(400);
-        let files: Vec<_> = (0..5).map(|bot| play.file(bot)).collect();
-        for (bot, file) in files.into_iter().enumerate() {
-            play.restart(bot, if has_files { file } else { Vec::new() });
-            play.pass(pause);
-        }
-        play.pass(40);
-        play.show(lasts);
-        play.pass(35);
-        let expected = if lasts { &[Opened][..] } else { &[Opened, Ended] };
-        assert_eq!(play.kinds(), expected, "{pause} {has_files} {lasts}");
-        play.pass(400);
-        assert_eq!(play.kinds(), [], "{pause} {has_files} {lasts}");
-    }
-}
-
-#[test]
-fn an_alert_of_bots_that_were_cut_off_gets_its_end_after_their_restart() {
-    for cut_off in 1..=3 {
-        let mut play = Play::new(5, false);
-        play.bots[..cut_off].iter_mut().for_each(|bot| bot.sees = true);
-        // No row leaves them, so the others know nothing of the alert.
-        play.bots[cut_off..].iter_mut().for_each(|bot| bot.side = None);
-        play.pass(60);
-        let files: Vec<_> = (0..cut_off).map(|bot| play.file(bot)).collect();
-        files.into_iter().enumerate().for_each(|(bot, file)| play.restart(bot, file));
-        play.bots.iter_mut().for_each(|bot| bot.side = Some(0));
-        play.pass(600);
-        assert_eq!(play.kinds(), [Opened, Ended], "{cut_off}");
-    }
-}
-
-#[test]
-fn an_outdated_file_does_not_hide_a_fault_that_begins_after_the_restart() {
-    let mut play = Play::new(1, false);
-    play.show(true);
-    play.pass(60);
-    play.restart(0, play.file(0));
-    play.pass(30);
-    let since = play.now().wall;
-    let new =
-        [Arc::new(Incident { since, ..Incident::clone(&incident(true, Severity::Critical)) })];
-    let messages = [play.next(&new, &[]), play.next(&new, &[])].concat();
-    assert_eq!(Vec::from_iter(messages.iter().map(|message| message.kind)), [Ended, Opened]);
-}
-
-#[test]
-fn a_bot_that_was_off_while_an_alert_ended_does_not_end_it_again() {
-    let mut play = Play::new(3, false);
-    play.show(true);
-    play.pass(60);
-    let file = play.file(0);
-    play.bots[0].side = None;
-    play.show(false);
-    play.pass(60);
-    play.seconds += 24 * 3600;
-    play.pass(2);
-    play.restart(0, file);
-    play.bots[0].side = Some(0);
-    play.pass(600);
-    assert_eq!(play.kinds(), [Opened, Ended]);
 }

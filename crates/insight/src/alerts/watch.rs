@@ -174,11 +174,8 @@ impl Watch {
             .severity
             .get_or_insert(round.matcher.filter.severity(first).unwrap_or(first.severity));
         if alert.subject.is_none() {
-            alert.describe(&DueAlert::about(
-                self.members.clone(),
-                MessageKind::Opened,
-                round.snapshot,
-            ));
+            DueAlert::about(self.members.clone(), MessageKind::Opened, round.snapshot)
+                .describe(alert);
         }
         for Harm { incident, scope } in members {
             if round.matcher.has_id(incident, alert) {
@@ -322,7 +319,7 @@ fn is_whole(members: &[Harm], alert: &Alert, round: &Round<'_>) -> bool {
 }
 
 /// Whether a finding that is no incident yet shows that the pairs of an alert are not healthy. Such
-/// findings alone do not keep it open for ever.
+/// findings alone keep it open only for some minutes.
 fn is_sign(finding: &WaitingFinding, alert: &Alert, now: Now) -> bool {
     let is_harmless = finding.holds.iter().any(|hold| {
         matches!(hold, Hold::TooMild | Hold::MayBeOver | Hold::MayBeRepaired | Hold::HostsBusy)
