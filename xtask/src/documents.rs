@@ -37,10 +37,10 @@ const FOLDERS: &[&str] =
     &["crates/", "docs/", "proto/", "fuzz/", "xtask/", ".ci/", "examples/", "charts/", "deploy/"];
 
 /// Flags of third-party programs: cargo with its tests and benchmarks, kubectl, helm, systemctl,
-/// iptables and Prometheus.
+/// iptables, rpm and Prometheus.
 const FOREIGN_FLAGS: &str = "--bench --bins --example --lib --locked --nocapture --release --show \
                              --test --workspace --from-literal --reuse-values --set --wait --now --web \
-                             --api-versions --field-selector --dport --length --patch-file";
+                             --api-versions --field-selector --dport --length --patch-file --nosignature";
 
 pub(crate) fn problems(root: &Path) -> Vec<String> {
     let mut problems = documents_name_what_exists(root);

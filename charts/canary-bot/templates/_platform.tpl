@@ -30,6 +30,18 @@ requiredDuringSchedulingIgnoredDuringExecution:
 {{- toYaml $security }}
 {{- end }}
 
+{{/*
+The resources of the container. Autopilot evicts a pod that uses more disk than it requests, and the histories of all
+networks take up to 512 MB. Other clusters get no such request: a kubelet that does not count its disk would refuse the pod.
+*/}}
+{{- define "canary-bot.resources" -}}
+{{- $resources := deepCopy (default dict .Values.resources) }}
+{{- if and (.Capabilities.APIVersions.Has "auto.gke.io/v1") (not (contains "ephemeral-storage" (toJson $resources))) }}
+{{- $_ := set $resources "requests" (set (default dict $resources.requests) "ephemeral-storage" "600Mi") }}
+{{- end }}
+{{- toYaml $resources }}
+{{- end }}
+
 {{/* The mode of the files of Secrets. Without an fsGroup they belong to root, and only the pod sees them. */}}
 {{- define "canary-bot.secretMode" -}}
 {{- if or (get (default dict .Values.podSecurityContext) "fsGroup") (include "canary-bot.isOpenShift" .) }}0440{{ else }}0444{{ end }}

@@ -35,7 +35,10 @@ spec:
   {{- $pings := contains "ping:" (lower (toJson (list .Values.checks .Values.mesh))) }}
   {{- /* Kubernetes lists this setting as safe. It concerns only the network of the pod. */}}
   {{- if and $pings (not .Values.hostNetwork) (not (contains "ping_group_range" (toJson $sysctls))) }}
-  {{- $_ := set $security "sysctls" (append $sysctls (dict "name" "net.ipv4.ping_group_range" "value" "0 2147483647")) }}
+  {{- /* A node in a user namespace has 65,536 groups, and refuses a larger range. OpenShift assigns larger ids. */}}
+  {{- $last := max 65535 (get $security "runAsGroup") (get (default dict .Values.securityContext) "runAsGroup") }}
+  {{- if include "canary-bot.isOpenShift" . }}{{ $last = 2147483647 }}{{ end }}
+  {{- $_ := set $security "sysctls" (append $sysctls (dict "name" "net.ipv4.ping_group_range" "value" (printf "0 %d" $last))) }}
   {{- end }}
   {{- with $security }}
   securityContext:
@@ -108,7 +111,7 @@ spec:
         {{- include "canary-bot.readiness" . | nindent 8 }}
         periodSeconds: 5
         timeoutSeconds: 3
-      {{- with .Values.resources }}
+      {{- with include "canary-bot.resources" . | fromYaml }}
       resources:
         {{- toYaml . | nindent 8 }}
       {{- end }}

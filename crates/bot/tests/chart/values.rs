@@ -70,6 +70,15 @@ fn the_defaults_fit_platforms_with_restrictive_rules() {
             "65532",
         ),
         ("--api-versions auto.gke.io/v1", "key: kubernetes.io/os", "key: type"),
+        ("--api-versions auto.gke.io/v1", "ephemeral-storage: 600Mi", "ephemeral-storage: 1Gi"),
+        (
+            "--api-versions auto.gke.io/v1 --set resources.limits.ephemeral-storage=1Gi",
+            "ephemeral-storage: 1Gi",
+            "600Mi",
+        ),
+        ("--set checks={ping:nas}", "value: 0 65535", "2147483647"),
+        ("--set checks={ping:nas},podSecurityContext.runAsGroup=70000", "value: 0 70000", "65535"),
+        ("--set checks={ping:nas} --api-versions security.openshift.io/v1", "2147483647", "65535"),
         ("--set rbac.namespaced=true", "CANARY_DNS_SERVICE: \"none\"", "ClusterRole"),
         ("--set auth.token=x,podSecurityContext.fsGroup=null", "defaultMode: 0444", "0440"),
     ] {
