@@ -9,7 +9,9 @@ use std::time::Duration;
 use canary_core::Wall;
 
 use crate::model::harm::{Activity, Harm, REPEATS_MIN};
-use crate::model::limits::{ALERT_QUIET_MAX, ALERT_QUIET_MIN, REPAIR_KNOWN_WITHIN};
+use crate::model::limits::{
+    ALERT_QUIET_MAX, ALERT_QUIET_MIN, CLOSE_AFTER_MAX, REPAIR_KNOWN_WITHIN,
+};
 use crate::types::incident::{Course, IncidentState, Severity};
 
 /// The incidents that one receiver wants.
@@ -86,8 +88,13 @@ impl AlertFilter {
         if self.is_at_once() || *course == Course::Setup {
             return Duration::ZERO;
         }
-        let lasted = if outages.len() >= REPEATS_MIN {
-            last_sign.since(outages[0].start)
+        let mut waves = outages.chunk_by(|one, next| next.start.since(one.end) < CLOSE_AFTER_MAX);
+        let lasted = if let Some(series) =
+            self.series(incident).filter(|_| !self.has_lasted(incident))
+        {
+            series.span
+        } else if let Some(close) = waves.next_back().filter(|close| close.len() >= REPEATS_MIN) {
+            last_sign.since(close[0].start)
         } else if *course == Course::Impairment && incident.severity == Severity::Warning {
             last_sign.since(incident.since)
         } else {

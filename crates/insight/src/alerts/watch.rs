@@ -126,8 +126,9 @@ impl Watch {
         let awaits_successor = replaced_at > Some(round.now.wall.back(ALERT_REPLACED));
         // The clock may have been set back.
         self.quiet_until = self.quiet_until.min(later(round.now.wall, ALERT_QUIET_MAX));
-        if round.assessment.waiting.iter().any(|finding| is_sign(finding, alert, round.now)) {
-            self.quiet_until = self.quiet_until.max(later(round.now.wall, self.quiet_time));
+        for finding in round.assessment.waiting.iter().filter(|one| is_sign(one, alert, round.now))
+        {
+            self.quiet_until = self.quiet_until.max(later(finding.last_sign, self.quiet_time));
         }
         let lasts = is_whole || is_hidden || round.now.wall < self.quiet_until || awaits_successor;
         self.lasts = lasts;

@@ -248,6 +248,7 @@ impl TrackedFinding {
             pairs: self.finding.pairs.clone(),
             network: None,
             found_at: wall(self.found_at, now),
+            last_sign: self.last_sign,
             holds,
         })
     }

@@ -94,6 +94,8 @@ pub struct WaitingFinding {
     pub network: Option<String>,
     /// When this bot found it.
     pub found_at: Wall,
+    /// Until when it is known to have lasted.
+    pub last_sign: Wall,
     /// Why it waits. There is at least one reason.
     pub holds: Vec<Hold>,
 }
@@ -109,6 +111,7 @@ impl WaitingFinding {
             pairs: incident.pairs.clone(),
             network: None,
             found_at: incident.opened,
+            last_sign: incident.last_sign,
             holds: vec![Hold::TooNew],
         }
     }
