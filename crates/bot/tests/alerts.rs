@@ -171,7 +171,7 @@ fn with_several_receivers_a_bot_that_never_saw_an_incident_ends_its_alert_by_the
     let all_have = |messages| webhooks.iter().all(|webhook| of_check(webhook) == messages);
     let has_stored = |plan: &Plan| {
         let files = std::fs::read_dir(directory.path(&plan.name)).into_iter().flatten().flatten();
-        files.filter(|file| file.file_name().to_string_lossy().starts_with("ledger-")).count() >= 2
+        files.filter(|file| file.file_name().to_string_lossy().starts_with("alerts-")).count() >= 2
     };
     eventually!(patience(MINUTE), || all_have(1) && has_stored(&plans[0]), "{:?}", webhooks[0].got);
     first.signal("TERM");

@@ -78,8 +78,13 @@ fn a_dead_switch_is_one_page_and_its_hosts_share_one_more() {
 
     let texts = company.pager.texts();
     assert_eq!(company.alerts().len(), 2, "{texts:#?}");
-    let first = texts.iter().find(|text| text.starts_with("Critical")).unwrap();
-    assert!(first.starts_with("Critical: host-4 and host-5 "), "{texts:#?}");
+    let names_both = |text: &String| {
+        let headline = text.split(". ").next().unwrap_or_default();
+        headline.starts_with("Critical")
+            && headline.contains("host-4")
+            && headline.contains("host-5")
+    };
+    assert!(texts.iter().any(names_both), "{texts:#?}");
     assert!(company.ends().iter().all(|end| end.contains("It lasted")), "{texts:#?}");
 }
 

@@ -67,7 +67,7 @@ impl Outbox {
 
     /// It stays the same if other receivers are added or removed.
     pub(super) fn file_name(&self) -> String {
-        format!("ledger-{:016x}", self.receiver.file_id)
+        format!("alerts-ledger-{:016x}", self.receiver.file_id)
     }
 
     /// A damaged file is ignored.

@@ -21,6 +21,7 @@ use crate::types::assessment::WaitingFinding;
 use crate::types::facts::Hold;
 use crate::types::finding::wall;
 use crate::types::incident::{Confidence, Course, Id, IncidentState, Severity};
+use crate::wording::alerts::add_unknown_end;
 
 /// An alert ends if no bot has known its fault for this time. By then a restarted bot has found it.
 const UNKNOWN_MAX: Duration = RESUMED_WITHIN.saturating_add(CLOSE_AFTER);
@@ -266,11 +267,12 @@ impl Watch {
     }
 
     fn end(&self, entry: &Entry, round: &Round<'_>) -> DueAlert {
+        let mut end = DueAlert::of_alert(&entry.alert, self.worst.clone(), MessageKind::Ended);
         let mut until = entry.alert.until;
         if entry.sign.max(entry.sign_of_others) == Sign::Unknown || self.is_restored {
             until = until.max(wall(self.known_at, round.now));
+            add_unknown_end(Arc::make_mut(&mut end.incident));
         }
-        let mut end = DueAlert::of_alert(&entry.alert, self.worst.clone(), MessageKind::Ended);
         end.close(until, &self.members);
         end.with_series(round.matcher.filter)
     }

@@ -113,9 +113,14 @@ fn harm(incident: &IncidentState, tense: Tense) -> String {
 /// Describes a fault that this bot has not seen, and returns its headline.
 pub(crate) fn describe_unseen(recorded: Option<&str>, incident: &mut IncidentState) -> String {
     let headline = recorded.map_or_else(|| format!("Incident {}", incident.id), str::to_owned);
-    incident.text.summary =
-        format!("{headline}. No bot reports it now: it is over, or its check or rule was removed.");
+    incident.text.summary = format!("{headline}.");
     headline
+}
+
+/// Says why an alert ends although no bot has seen a repair.
+pub(crate) fn add_unknown_end(incident: &mut IncidentState) {
+    let why = " No bot reports it now: it is over, or its check or rule was removed.";
+    incident.text.summary.push_str(why);
 }
 
 /// Says that an incident is one of several short outages.
