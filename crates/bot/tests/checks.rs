@@ -323,3 +323,24 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
     );
     only(&bots, &[format!("switch ({}) has failed for all 3 hosts", lab.address(4))]);
 }
+
+#[test]
+fn the_script_of_the_debian_package_lets_the_service_measure_by_ping() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(2) else { return };
+    let postinst = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/deb/postinst");
+    // `ip netns exec` makes a mount namespace. The group is one of the dynamic users of systemd.
+    let script = format!(
+        "mount -t tmpfs none /run && mkdir -p /run/systemd/system && mount -t tmpfs none /etc && \
+         mkdir /etc/canary-bot && touch /etc/canary-bot/api-token && /bin/sh {postinst} configure 0.1 && \
+         umount /etc && exec setpriv --regid 61184 --clear-groups \"$@\""
+    );
+    let mut command = std::process::Command::new("ip");
+    command.args(["netns", "exec", &lab.hosts[0], "sh", "-c", &script, "sh"]);
+    command.arg(env!("CARGO_BIN_EXE_canary-bot"));
+    let mut plan = crate::support::Plan::at("host-1", lab.address(1));
+    plan.add(&["--check", &format!("ping:{}", lab.address(2))]);
+    let bot = plan.start_by(command);
+    let works = || states(&bot).values().any(|state| state == "ok 1");
+    eventually!(patience(MINUTE), works, "{}", bot.ask(&["checks"]).1);
+}

@@ -97,6 +97,7 @@ fn a_value_that_cannot_be_meant_is_named_with_its_remedy_in_every_source() {
         ("ca-cert-path", "-----BEGIN CERTIFICATE-----", 2, "a text that is no path"),
         ("token", "first-token and-more", 2, "character 12 of a token is white space"),
         ("token", "first-token-of-mine-1 ; geheimnis-of-mine-2", 2, "write several tokens as "),
+        ("token-file", "/run/credentials/none.service/token", 2, "turn on nesting"),
         ("token-file", "~/token", 2, "~ and variables are not expanded here"),
         ("ca-cert-path", "$HOME/ca.pem", 2, "~ and variables are not expanded here"),
         ("token-file", "./nothing/token", 2, "/nothing/token cannot be read"),

@@ -16,6 +16,14 @@ pub(crate) const TOKEN_FILE_BYTES_MAX: u64 = 128 * 1024;
 /// shorter part of a text does not count as a token: a password may contain a comma.
 pub(crate) const TOKEN_LENGTH_MIN: usize = 16;
 
+const NO_CREDENTIALS: &str =
+    "; systemd has passed no credentials: in an LXC or Incus container, turn on nesting";
+
+/// Whether a path is that of a credential of systemd, and the service has none at all.
+fn lacks_credentials(path: &Path) -> bool {
+    path.starts_with("/run/credentials") && !path.parent().is_some_and(Path::exists)
+}
+
 /// Who presents the tokens. This decides how quotes and commas in them are read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Purpose {
@@ -86,6 +94,9 @@ impl TokenSource {
                 .any(|start| path.to_string_lossy().starts_with(start))
                 || path.parent().is_some_and(Path::is_dir);
             let (named, advice) = match std::path::absolute(path) {
+                Ok(path) if lacks_credentials(&path) => {
+                    (path.display().to_string(), NO_CREDENTIALS)
+                }
                 Ok(path) if is_path => (path.display().to_string(), ""),
                 _ => ("the file of tokens".to_owned(), "; write its whole path, not the token"),
             };
