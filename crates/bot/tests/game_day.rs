@@ -72,7 +72,7 @@ fn a_dead_switch_is_one_page_and_its_hosts_share_one_more() {
         let messages = company.alerts().concat();
         ["host-4", "host-5"].iter().all(|host| messages.iter().any(|one| one["node"] == *host))
     };
-    eventually!(patience(MINUTE * 2), have_told, "{:#?}", company.pager.texts());
+    eventually!(patience(MINUTE * 3), have_told, "{:#?}", company.pager.texts());
     company.repair(&[1, 2, 3, 4, 5]);
     eventually!(patience(MINUTE * 2), || company.ends().len() >= 2, "{:#?}", company.pager.texts());
 

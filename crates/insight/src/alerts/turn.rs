@@ -17,8 +17,9 @@ use crate::types::incident::{Culprit, Id, IncidentState};
 const RETRIED_AFTER: Duration = Duration::from_secs(5);
 /// The longest pause after one that it refused. It doubles each time: the settings are probably wrong.
 const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(600);
-/// How long a side of a cut waits for a larger one. The sides find a fault within this time.
-const DEFERRED_BY: Duration = Duration::from_secs(10);
+/// How long a side of a cut waits for a larger one, which may need the turn of its second bot. A cut
+/// of under a minute then gives no second alert.
+const DEFERRED_BY: Duration = Duration::from_secs(25);
 /// The turn of a bot that is alive for the others, and can never learn what they have sent.
 const LONG_TURN: Duration = Duration::from_secs(300);
 
@@ -95,7 +96,8 @@ impl Isolation {
     pub(super) fn delay(self, has_pauses: bool) -> Duration {
         match self {
             Self::None => Duration::ZERO,
-            Self::Half | Self::Minority => DEFERRED_BY,
+            Self::Half => ALERT_TURN,
+            Self::Minority => DEFERRED_BY,
             Self::Alone if has_pauses => ALERT_TURN * ALERT_TURNS_MAX as u32,
             Self::Alone => DEFERRED_BY * 2,
         }
