@@ -338,7 +338,7 @@ fn the_script_of_the_debian_package_lets_the_service_measure_by_ping() {
     let mut command = std::process::Command::new("ip");
     command.args(["netns", "exec", &lab.hosts[0], "sh", "-c", &script, "sh"]);
     command.arg(env!("CARGO_BIN_EXE_canary-bot"));
-    let mut plan = crate::support::Plan::at("host-1", lab.address(1));
+    let mut plan = Plan::at("host-1", lab.address(1));
     plan.add(&["--check", &format!("ping:{}", lab.address(2))]);
     let bot = plan.start_by(command);
     let works = || states(&bot).values().any(|state| state == "ok 1");
