@@ -86,7 +86,10 @@ impl DueAlert {
         };
         let incident = Arc::make_mut(&mut message.incident);
         incident.id = alert.id;
-        incident.since = alert.since;
+        // Any other message is about the present form of the fault.
+        if kind == MessageKind::Ended {
+            incident.since = alert.since;
+        }
         message.severity = alert.severity.unwrap_or(message.severity);
         message.labels = alert.subject.as_ref().map(|of| of.labels.clone()).unwrap_or_default();
         message
