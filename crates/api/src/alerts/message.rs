@@ -43,10 +43,11 @@ impl<'a> Reporter<'a> {
         if mesh.is_empty() { String::new() } else { format!(" in {mesh}") }
     }
 
-    /// The link to the first incident of a message on the page.
+    /// The link to an incident of a message on the page: the one with its id, or else the first.
     pub(super) fn link(&self, message: &DueAlert) -> Option<String> {
         let page = self.page.as_ref()?;
-        let incident = message.members.first().unwrap_or(&message.incident);
+        let own = message.members.iter().find(|member| member.id == message.incident.id);
+        let incident = own.or(message.members.first()).unwrap_or(&message.incident);
         Some(match &incident.network {
             _ if incident.id == TEST => page.clone(),
             Some(network) => format!("{page}?incident={}&network={network}", incident.id),

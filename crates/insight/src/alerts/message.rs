@@ -150,7 +150,7 @@ impl DueAlert {
         if self.kind == MessageKind::Opened {
             wording::add_late(incident);
         }
-        wording::add_rest(incident, rest);
+        wording::add_rest(&mut self.headline, rest);
     }
 
     /// So many bots come before this one.

@@ -273,9 +273,17 @@ impl Watch {
             until = until.max(wall(self.known_at, round.now));
             add_unknown_end(Arc::make_mut(&mut end.incident));
         }
-        end.close(until, &self.members);
+        end.close(until, &rest(&entry.alert, round));
         end.with_series(round.matcher.filter)
     }
+}
+
+/// The incidents that still harm a part of the scope of an alert. They may have their own by now.
+fn rest(alert: &Alert, round: &Round<'_>) -> Vec<Arc<IncidentState>> {
+    let current = round.assessment.open.iter().filter(|incident| is_current(incident));
+    let harms = current.map(|incident| Harm::new(incident, round.snapshot));
+    let parts = harms.filter(|harm| round.matcher.find(harm, alert).is_some());
+    parts.map(|harm| harm.incident).collect()
 }
 
 /// The first signs of a loss may come much later.

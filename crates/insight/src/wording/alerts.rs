@@ -70,7 +70,7 @@ impl Fault<'_> {
         if others.is_empty() {
             return text;
         }
-        let named = others.iter().take(NAMES_LISTED).map(|other| other.headline(Tense::Past));
+        let named = others.iter().take(NAMES_LISTED).map(|other| other.headline(Tense::Present));
         text.summary += &format!(" At the same time: {}", Vec::from_iter(named).join("; "));
         match others.len().saturating_sub(NAMES_LISTED) {
             0 => text.summary.push('.'),
@@ -138,11 +138,10 @@ pub(crate) fn add_late(incident: &mut IncidentState) {
     incident.text.summary.push_str(" It is over; no bot could report it while it lasted.");
 }
 
-/// Names the small part of a fault that outlasts its alert.
-pub(crate) fn add_rest(incident: &mut IncidentState, rest: &[Arc<IncidentState>]) {
-    let rest: Vec<_> = rest.iter().filter(|part| !part.seems_over).collect();
+/// Names the parts of a fault that outlast its alert, so that its end is no false all-clear.
+pub(crate) fn add_rest(headline: &mut String, rest: &[Arc<IncidentState>]) {
     if !rest.is_empty() {
-        let headlines = list(rest.iter().map(|part| part.headline(Tense::Present)));
-        incident.text.summary += &format!(" A part of it remains: {headlines}.");
+        let parts = list(rest.iter().map(|part| part.headline(Tense::Present)));
+        *headline += &format!(" (not over: {parts})");
     }
 }

@@ -10,13 +10,18 @@ use crate::types::incident::{Course, IncidentState};
 struct Pager {
     play: Play,
     scheduler: AlertScheduler,
+    /// Those of all messages.
+    headlines: Vec<String>,
 }
 
 impl Pager {
     fn new(severity_min: Severity) -> Self {
         let filter = AlertFilter { severity_min, ..AlertFilter::default() };
-        let mut pager =
-            Self { play: Play::new(1, false), scheduler: AlertScheduler::new(1, filter, false) };
+        let mut pager = Self {
+            play: Play::new(1, false),
+            scheduler: AlertScheduler::new(1, filter, false),
+            headlines: Vec::new(),
+        };
         pager.pass(20, &[]);
         pager
     }
@@ -51,6 +56,7 @@ impl Pager {
             for message in self.scheduler.due(&self.play.snapshot(0), &assessment) {
                 self.scheduler.sent(&message, now.time);
                 sent.push((message.incident.id.0, message.kind));
+                self.headlines.push(message.headline);
             }
         }
         sent
@@ -65,6 +71,20 @@ fn hosts_that_fail_together_are_one_alert_and_the_last_one_gets_its_own() {
     assert_eq!(pager.pass(60, &[&first, &third]), []);
     assert_eq!(pager.pass(60, &[&first]), [(1, Ended), (1, Opened)]);
     assert_eq!(pager.pass(60, &[]), [(1, Ended)]);
+    assert_eq!(pager.headlines[0], "bot-1, bot-2, bot-3 are unreachable");
+}
+
+#[test]
+fn the_end_of_an_alert_names_the_part_that_still_fails() {
+    for remaining in [0, 1] {
+        let mut pager = Pager::new(Severity::Warning);
+        let hosts = [pager.outage(1, 0..1), pager.outage(2, 1..2)];
+        pager.pass(60, &[&hosts[0], &hosts[1]]);
+        assert_eq!(pager.pass(60, &[&hosts[remaining]]).len(), 2);
+        let end =
+            format!("bot-0 and bot-1 were unreachable (not over: bot-{remaining} is unreachable)");
+        assert!(pager.headlines.contains(&end), "{:?}", pager.headlines);
+    }
 }
 
 #[test]
