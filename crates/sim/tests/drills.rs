@@ -15,7 +15,8 @@ fn the_pager_is_right_in_all_stories() {
 #[test]
 fn drills_that_once_broke_a_promise_keep_it() {
     // A silenced tier hides the one behind it. A cut seems to explain a check that failed before it.
-    for seed in [1011, 13] {
+    // A receiver is slow to answer several ends. A part of a cut is reported late.
+    for seed in [1011, 13, 500_007, 500_056] {
         let drill = Drill::draw(seed);
         let outcome = drill.play();
         assert!(outcome.violations.is_empty(), "{}\n{}", drill.replay(), outcome.script.join("\n"));

@@ -12,7 +12,7 @@ use super::ledger::Ledger;
 use super::matching::Harm;
 use super::message::{DueAlert, MessageKind};
 use super::round::{Round, is_current};
-use super::scope::near_side;
+use super::scope::{Scope, near_side};
 use super::sender::Outcome;
 use super::turn::{Isolation, Turn, cut_off_id, deferral};
 use crate::find::cluster::pod_network_id;
@@ -112,8 +112,14 @@ impl Drafts {
         let mut recent =
             ledger.alerts().filter(|alert| alert.is_open || alert.sent_at >= due_since);
         let is_reported = draft.is_reported_by_others(ledger)
-            || recent.any(|alert| round.matcher.find(&harm, alert).is_some());
-        let is_continued = self.all.iter().any(|other| other.has(first.id) || latest.is_replaced);
+            || recent.any(|alert| {
+                round.matcher.find(&harm, alert).is_some()
+                    || harm.scope.is_mostly_within(&alert.scope)
+            });
+        let is_continued = self.all.iter().any(|other| {
+            let is_part = harm.scope.is_mostly_within(&Scope::of(&other.members[0]));
+            other.has(first.id) || latest.is_replaced || is_part
+        });
         if is_reported || is_continued || latest.silence.is_some() {
             return None;
         }

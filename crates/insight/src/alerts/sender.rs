@@ -105,6 +105,8 @@ pub(super) struct Sender {
     has_connected: bool,
     /// Whether to test that a failure to connect is over, although no message is due.
     is_test_due: bool,
+    /// Whether the latest answer was late. The next one probably is, too.
+    is_slow: bool,
     /// How many attempts in a row have failed.
     failures: u32,
     paused_until: Time,
@@ -202,7 +204,10 @@ impl Sender {
     pub(super) fn answer(&mut self, answer: Answer, now: Time) {
         let Some(Running { request, since }) = self.running.take() else { return };
         match request {
-            Request::Send(message) => self.record_delivery(message, answer, now),
+            Request::Send(message) => {
+                self.is_slow = now.since(since) >= ANSWER_LATE;
+                self.record_delivery(message, answer, now);
+            }
             Request::Connect => self.record_connection(answer, now),
             Request::Prepare => self.record_preparation(answer),
         }
@@ -293,7 +298,7 @@ impl Sender {
             _ => return self.announced_at.is_some() && now >= self.paused_until,
         };
         match self.failure {
-            None => self.announced_at.is_some() || now.since(*since) >= ANSWER_LATE,
+            None => self.announced_at.is_some() || self.is_slow || now.since(*since) >= ANSWER_LATE,
             Some(DeliveryFailure::NoAnswer) => false,
             // The other bots are about to try again, too.
             Some(_) => now > *since,
