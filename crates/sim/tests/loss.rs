@@ -1,4 +1,4 @@
-//! Plays heavy packet loss in small companies, also after other faults, and checks whom the bots blame.
+//! Plays heavy packet loss in small companies, also after other faults, and checks the culprit.
 
 #![allow(clippy::unwrap_used)]
 

@@ -8,7 +8,7 @@ use super::share::Share;
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::incident::{Id, packed};
 
-/// What a bot knows about the fault of an open alert.
+/// The state of the fault of an open alert, as one bot knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Sign {
     /// It has not seen the fault, perhaps because it has just started.
@@ -72,7 +72,7 @@ impl<'a> Peer<'a> {
     }
 }
 
-/// What the other bots say about their attempts to reach the receiver.
+/// The reports of the other bots about their attempts to reach the receiver.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PeerAttempts {
     /// Whether one is about to send, or waits for an answer.

@@ -60,7 +60,7 @@ impl Undelivered {
     }
 }
 
-/// What became of a message.
+/// The result of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Accepted,
@@ -167,7 +167,7 @@ impl Sender {
         self.outcomes.extend(self.queue.drain(..).map(|message| (message, outcome)));
     }
 
-    /// What became of the messages since the latest call.
+    /// Returns the messages that have got a result since the latest call, with their results.
     pub(super) fn take_outcomes(&mut self) -> Vec<(DueAlert, Outcome)> {
         std::mem::take(&mut self.outcomes)
     }

@@ -34,7 +34,7 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 /// the first ones may not reach the receiver.
 const REPEATERS: usize = 2;
 
-/// What this bot has seen of the fault of an open alert.
+/// This bot's observations of the fault of an open alert.
 #[derive(Debug)]
 pub(super) struct Watch {
     /// Its open incidents, the most important first.

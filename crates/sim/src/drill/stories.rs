@@ -11,7 +11,7 @@ use super::{Drill, Origin};
 pub struct Story {
     /// For the command line.
     pub name: &'static str,
-    /// What happens, in one line.
+    /// A summary of the story in one line.
     pub about: &'static str,
     company: fn() -> Company,
     steps: fn() -> Vec<Step>,

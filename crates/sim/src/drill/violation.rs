@@ -74,7 +74,7 @@ impl Kind {
 /// Something wrong in the messages that a receiver got.
 #[derive(Clone, Debug)]
 pub struct Violation {
-    /// What is wrong.
+    /// The kind of mistake.
     pub kind: Kind,
     /// In seconds since the bots started.
     pub at: usize,

@@ -1,6 +1,6 @@
 //! The incidents that this bot has measured in a further network.
 //!
-//! Each is held for some seconds, in which the main network may explain it. Once it is open there, it
+//! Each waits some seconds, because the main network may explain it. Once it is open there, it
 //! stays open until it ends in its own network.
 
 use std::time::Duration;

@@ -37,7 +37,7 @@ pub(super) fn works(by: &CheckedBy) -> bool {
     by.results.iter().any(|(_, result)| !result.state.is_failed())
 }
 
-/// What the latest reading of all results has shown.
+/// The findings from the latest reading of all results.
 #[derive(Debug, Default)]
 pub(super) struct LastingProblems {
     expiring: Vec<Finding>,
