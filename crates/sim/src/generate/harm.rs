@@ -14,12 +14,12 @@ const FAILING_CRITICAL: f64 = 0.5;
 const FAILING_WARNING: f64 = 0.05;
 /// From this loss of packets, a fault needs a message.
 const LOSS_HARMFUL: f64 = 0.02;
-/// Up to this loss, it must have none.
+/// Up to this loss, it must have none, unless its lines lose no packets by themselves.
 const LOSS_HARMLESS: f64 = 0.01;
-/// A delay hurts if it doubles the round trip. From this round trip on, it must also add
-/// [`DELAY_HARMFUL`].
-const WAN_ROUND_TRIP_MIN: Duration = Duration::from_millis(5);
-const DELAY_HARMFUL: Duration = Duration::from_millis(30);
+/// The same on such clean lines.
+const LOSS_HARMLESS_IF_CLEAN: f64 = 0.005;
+/// Inside a data centre, a packet takes less than this.
+const LOCAL_DELAY_MAX: Duration = Duration::from_millis(1);
 /// How often a connection sends its first packet before the application gives up.
 const CONNECT_TRIES: i32 = 3;
 
@@ -44,12 +44,13 @@ pub(super) struct Harm {
 impl Harm {
     pub(super) fn new(case: &Case, fault: &Planted) -> Self {
         let active = case.share(fault.location) * fault.duty();
+        let harmless = harmless_loss(case, fault);
         let mut harm = match fault.effect {
             Some(Effect::Drop(loss)) => {
                 let lost = 1.0 - (1.0 - loss).powi(directions(fault));
-                Self::of_loss(loss * active, lost.powi(CONNECT_TRIES) * active)
+                Self::of_loss(loss * active, lost.powi(CONNECT_TRIES) * active, harmless)
             }
-            Some(Effect::Block(_)) => Self::of_loss(active, active),
+            Some(Effect::Block(_)) => Self::of_loss(active, active, harmless),
             Some(Effect::Delay(delay)) => Self::warning(delay_need(case, fault, delay, active)),
             // Spikes leave the median as it is.
             Some(Effect::Spikes(delay)) => Self::warning(delay_need(case, fault, delay, 0.0)),
@@ -73,10 +74,10 @@ impl Harm {
     }
 
     /// From the shares of the packets that are lost, and of the connections that fail.
-    fn of_loss(lost: f64, failing: f64) -> Self {
+    fn of_loss(lost: f64, failing: f64, harmless: f64) -> Self {
         let need = match lost {
             LOSS_HARMFUL.. => Need::Message,
-            ..=LOSS_HARMLESS => Need::Nothing,
+            _ if lost <= harmless => Need::Nothing,
             _ => Need::Optional,
         };
         let severity = match failing {
@@ -90,7 +91,19 @@ impl Harm {
 
 /// Whether a fault must become an incident. On a LAN each one must, and on a WAN only lasting harm.
 pub(super) fn needs_incident(case: &Case, fault: &Planted) -> bool {
-    case.link.delay * 2 < WAN_ROUND_TRIP_MIN || Harm::new(case, fault).need == Need::Message
+    case.link.delay < LOCAL_DELAY_MAX || Harm::new(case, fault).need == Need::Message
+}
+
+/// The loss that no application feels on the paths of a fault.
+fn harmless_loss(case: &Case, fault: &Planted) -> f64 {
+    for from in 0..case.hosts() {
+        for to in (0..case.hosts()).filter(|to| case.covers(fault.location, from, *to)) {
+            if case.link.loss == 0.0 && case.lines.are_clean(from, to) {
+                return LOSS_HARMLESS_IF_CLEAN;
+            }
+        }
+    }
+    LOSS_HARMLESS
 }
 
 /// How many directions of a round trip a fault affects.
@@ -98,7 +111,7 @@ fn directions(fault: &Planted) -> i32 {
     if matches!(fault.location, Location::FromHost(_) | Location::ToHost(_)) { 1 } else { 2 }
 }
 
-/// A delay needs a message if it hurts most requests of most of its pairs. It affects the share
+/// A delay needs a message if it doubles most round trips of most of its pairs. It affects the share
 /// `active` of the requests.
 fn delay_need(case: &Case, fault: &Planted, delay: Duration, active: f64) -> Need {
     let added = delay * directions(fault).unsigned_abs();
@@ -108,7 +121,7 @@ fn delay_need(case: &Case, fault: &Planted, delay: Duration, active: f64) -> Nee
         for to in (0..case.hosts()).filter(|to| case.covers(fault.location, from, *to)) {
             let usual = case.link.delay * 2 + case.lines.usual_round_trip(from, to);
             pairs += 1;
-            if added >= usual && (usual < WAN_ROUND_TRIP_MIN || added >= DELAY_HARMFUL) {
+            if added >= usual {
                 hurt += 1;
             }
         }

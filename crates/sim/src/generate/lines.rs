@@ -48,6 +48,16 @@ impl Lines {
         Self { uplinks, of_site }
     }
 
+    /// Whether the uplinks between two sites lose no packets.
+    pub(super) fn are_clean(&self, one: usize, other: usize) -> bool {
+        match [self.of_site.get(one), self.of_site.get(other)] {
+            [Some(one), Some(other)] if one != other => {
+                self.uplinks[*one].is_clean() && self.uplinks[*other].is_clean()
+            }
+            _ => true,
+        }
+    }
+
     /// The time that the uplinks usually add to a round trip between two sites.
     pub(super) fn usual_round_trip(&self, one: usize, other: usize) -> Duration {
         match [self.of_site.get(one), self.of_site.get(other)] {

@@ -93,6 +93,11 @@ impl Line {
         Self { round_trip: self.round_trip + round_trip, ..self }
     }
 
+    /// Whether it loses no packets.
+    pub fn is_clean(&self) -> bool {
+        self.burst_share == 0.0
+    }
+
     /// The median of its round trips.
     pub fn usual_round_trip(&self) -> Duration {
         self.round_trip + self.queueing(0.0)
