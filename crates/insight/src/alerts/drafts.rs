@@ -16,7 +16,7 @@ use super::scope::{Scope, near_side};
 use super::sender::Outcome;
 use super::turn::{Isolation, Turn, cut_off_id, deferral};
 use crate::find::cluster::pod_network_id;
-use crate::model::limits::ALERT_QUIET_MIN;
+use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN};
 use crate::types::finding::wall;
 use crate::types::incident::{Id, IncidentState, Severity};
 
@@ -214,8 +214,9 @@ fn opening(draft: &Draft, ledger: &Ledger, round: &Round<'_>) -> Option<DueAlert
     let deferred = deferral(first, round.snapshot, *due_since, round.forgets);
     let filter = round.matcher.filter;
     let mut delay = isolation.delay(!filter.has_lasted(first));
-    if turn.has_failed() && first.is_open() {
-        delay = Duration::ZERO;
+    if turn.has_failed() {
+        // After a repair, the others need one turn to say what they have sent.
+        delay = if first.is_open() { Duration::ZERO } else { delay.min(ALERT_TURN) };
     }
     if !turn.has_come(rank, delay, round.now.time) || round.now.time < *due_since + deferred {
         return None;
