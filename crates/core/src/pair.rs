@@ -299,7 +299,7 @@ impl Pair {
         match &mut attempt {
             Attempt::Ok(timing) if result.packets.are_large() => {
                 self.record_large_packets(result.detail, begun);
-                self.record_latency(timing);
+                self.record_latency(timing, now.time);
                 // If a path now only carries smaller packets, the kernel detects this by losing a
                 // few. Such a loss is not a fault, so it is not counted.
                 if let Some(kernel) = &mut timing.kernel {
@@ -307,7 +307,7 @@ impl Pair {
                 }
             }
             Attempt::Ok(timing) => {
-                self.record_latency(timing);
+                self.record_latency(timing, now.time);
                 self.record_directions(timing, ordered_at, usual_before);
             }
             Attempt::Failed(_) => self.record_failure(begun),
@@ -336,12 +336,12 @@ impl Pair {
         }
     }
 
-    fn record_latency(&mut self, timing: &Timing) {
+    fn record_latency(&mut self, timing: &Timing, now: Time) {
         let total = timing.total();
         self.usual_max = total.max(self.usual_max - self.usual_max / 16);
         if !timing.has_retransmissions() {
             self.lossless_total = Some(total);
-            self.usual.measured(total);
+            self.usual.measured(total, now);
         }
     }
 

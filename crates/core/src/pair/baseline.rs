@@ -1,11 +1,16 @@
 //! The usual latency of a pair: a median over ten minutes, which ignores slow periods, and the tail
 //! above it. The source computes it and publishes it with its row. So all bots agree on it, and a
-//! restarted bot at once knows the usual latencies of all other nodes.
+//! restarted bot at once knows the usual latencies of all other nodes. A return to a latency that was
+//! usual within the last day is not slow.
+
+mod highest;
 
 use std::time::Duration;
 
+use self::highest::Highest;
 use crate::limits::SLOW_MIN;
 use crate::row::latency_code::LatencyCode;
+use crate::util::time::Time;
 
 /// Number of attempts of which the median is taken. A host that stalls for a moment spoils only one
 /// or two of them.
@@ -91,6 +96,7 @@ pub(crate) struct Usual {
     /// That excess in the first windows, as latency codes. The first `tails_seen` are in use.
     first_tails: [u16; KNOWN_FROM as usize],
     tails_seen: u8,
+    highest: Highest,
 }
 
 impl Default for Usual {
@@ -108,6 +114,7 @@ impl Default for Usual {
             tail: Duration::ZERO,
             first_tails: [0; KNOWN_FROM as usize],
             tails_seen: 0,
+            highest: Highest::default(),
         }
     }
 }
@@ -132,7 +139,7 @@ fn decode(code: u16) -> Duration {
 
 impl Usual {
     /// Adds an answered attempt in which no packet was lost.
-    pub(crate) fn measured(&mut self, total: Duration) {
+    pub(crate) fn measured(&mut self, total: Duration, now: Time) {
         let code = LatencyCode::encode(total);
         if let Some(usual) = self.usual {
             if !is_unusual(total, usual.decode(), self.spread) {
@@ -142,7 +149,7 @@ impl Usual {
             // A running sum of evidence that never falls below zero (CUSUM, Page 1954). Noise
             // cancels out, a change adds up. A high sum decays faster, because the slow period may
             // be over.
-            self.cusum = if is_slow(code, usual) {
+            self.cusum = if is_slow(code, usual) && self.is_exceeded_lately(total) {
                 self.cusum.saturating_add(CUSUM_RISE).min(CUSUM_MAX)
             } else {
                 self.cusum.saturating_sub(CUSUM_FALL.max(self.cusum / 4))
@@ -154,21 +161,21 @@ impl Usual {
             self.filled = 0;
             let mut window = self.window;
             let median = median(&mut window);
-            if self.usual.is_none() {
-                self.learn_spread(window[1], window[WINDOW - 2]);
-            }
             if !self.is_exceeded(decode(median)) {
+                self.learn_spread(window[1], window[WINDOW - 2]);
                 self.learn_tail(decode(window[WINDOW - 1]) - decode(median));
             }
-            self.add_median(median);
+            self.add_median(median, now);
         }
     }
 
     /// Estimates the first spread from the middle of a window, because unusual attempts cannot be
-    /// recognised yet.
+    /// recognised yet. It does the same after a restart.
     fn learn_spread(&mut self, low: u16, high: u16) {
-        let windows = u32::from(self.kept);
-        self.spread = (self.spread * windows + decode(high) - decode(low)) / (windows + 1);
+        if self.tails_seen < KNOWN_FROM {
+            let windows = u32::from(self.tails_seen);
+            self.spread = (self.spread * windows + decode(high) - decode(low)) / (windows + 1);
+        }
     }
 
     /// Begins with the median of the first windows, because a host is often busy when its bot starts.
@@ -189,6 +196,14 @@ impl Usual {
     /// Whether a latency is above the median by more than the pair usually varies.
     fn is_exceeded(&self, total: Duration) -> bool {
         self.usual.is_some_and(|usual| is_unusual(total, usual.decode(), self.spread))
+            && self.is_exceeded_lately(total)
+    }
+
+    /// Whether a latency is above all that were usual within the last day.
+    fn is_exceeded_lately(&self, total: Duration) -> bool {
+        self.highest
+            .latency()
+            .is_none_or(|highest| is_unusual(total, highest.decode(), self.spread))
     }
 
     /// The usual latency with its tail, if this one is unusual and above it.
@@ -200,15 +215,22 @@ impl Usual {
     }
 
     /// The latency that applications are used to. On a radio link it is far above the median.
-    pub(crate) fn with_tail(&self) -> Option<LatencyCode> {
+    fn with_tail(&self) -> Option<LatencyCode> {
         Some(LatencyCode::encode(self.usual?.decode() + self.tail / TAIL_PART))
     }
 
-    fn add_median(&mut self, median_now: u16) {
+    /// The latency to store for the next run. After a shorter route it is the former one, which the
+    /// next run remembers in its turn.
+    pub(crate) fn to_store(&self) -> Option<LatencyCode> {
+        self.with_tail().max(self.highest.latency())
+    }
+
+    fn add_median(&mut self, median_now: u16, now: Time) {
         if self.is_exceeded(decode(median_now)) {
             self.slow_medians += 1;
             if self.slow_medians >= SLOW_MEDIANS_MAX {
-                *self = Self::default();
+                self.highest.bar_harmful(self.usual, now);
+                *self = Self { highest: self.highest, ..Self::default() };
             }
             return;
         }
@@ -219,6 +241,7 @@ impl Usual {
         if self.kept >= KNOWN_FROM {
             let mut medians = self.medians;
             self.usual = LatencyCode::from_raw(median(&mut medians[..usize::from(self.kept)]));
+            self.highest.update(self.usual, now);
         }
     }
 
@@ -256,7 +279,14 @@ mod tests {
 
     fn measure(usual: &mut Usual, millis: u64, minutes: u64) {
         // Each pair is measured every 3 s.
-        (0..minutes * 20).for_each(|_| usual.measured(Duration::from_millis(millis)));
+        (0..minutes * 20).for_each(|_| usual.measured(Duration::from_millis(millis), tick()));
+    }
+
+    /// The time of the next attempt of this test.
+    fn tick() -> Time {
+        thread_local!(static NOW: std::cell::Cell<Time> = const { std::cell::Cell::new(Time::ZERO) });
+        NOW.set(NOW.get() + Duration::from_secs(3));
+        NOW.get()
     }
 
     fn known(usual: &Usual) -> Option<u128> {
@@ -266,7 +296,7 @@ mod tests {
     #[test]
     fn the_usual_latency_is_known_within_a_minute_and_ignores_slow_periods() {
         let mut pair = Usual::default();
-        pair.measured(Duration::from_millis(2));
+        pair.measured(Duration::from_millis(2), tick());
         assert!(!pair.is_known());
         measure(&mut pair, 2, 1);
         assert_eq!((known(&pair), pair.slower()), (Some(2), None));
@@ -279,10 +309,44 @@ mod tests {
         assert_eq!((known(&pair), pair.slower()), (Some(80), None));
     }
 
+    #[test]
+    fn a_return_to_a_latency_of_the_last_day_is_not_slow_unless_that_did_harm() {
+        // The latencies with their minutes, and whether 160 ms are slow after them.
+        let table: [(&[(u64, u64)], bool); 6] = [
+            (&[(160, 2), (50, 6)], false),
+            (&[(160, 2), (50, 23 * 60)], false),
+            (&[(160, 2), (50, 25 * 60)], true),
+            (&[(100, 10), (160, 3 * 60), (50, 60)], false),
+            (&[(50, 10), (160, 3 * 60), (50, 60)], true),
+            (&[(50, 10), (160, 30 * 60), (50, 60)], false),
+        ];
+        for (periods, is_slow) in table {
+            let mut pair = Usual::default();
+            for &(millis, minutes) in periods {
+                measure(&mut pair, millis, minutes);
+            }
+            assert_eq!(known(&pair), Some(50));
+            let mut restarted = Usual::default();
+            restarted.resume(pair.to_store().unwrap());
+            measure(&mut restarted, 50, 10);
+            for pair in [pair, restarted] {
+                assert_eq!(
+                    pair.exceeded(Duration::from_millis(160)).is_some(),
+                    is_slow,
+                    "{periods:?}"
+                );
+                assert!(pair.exceeded(Duration::from_millis(400)).is_some(), "{periods:?}");
+            }
+        }
+    }
+
     /// Every fifth attempt takes `spike_millis`, and all others 6 ms.
     fn measure_spikes(usual: &mut Usual, spike_millis: u64, minutes: u64) -> u128 {
         for attempt in 0..minutes * 20 {
-            usual.measured(Duration::from_millis(if attempt % 5 == 0 { spike_millis } else { 6 }));
+            usual.measured(
+                Duration::from_millis(if attempt % 5 == 0 { spike_millis } else { 6 }),
+                tick(),
+            );
         }
         (usual.with_tail().unwrap().decode().as_micros() + 500) / 1000
     }

@@ -227,7 +227,7 @@ impl DelayTracker {
             .filter(|usual| is_slow(LatencyCode::encode(total), *usual))
             .map(|usual| micros(total.saturating_sub(usual.decode())));
         if slower_by.is_none() {
-            self.usual.measured(request);
+            self.usual.measured(request, at);
             if self.latest.is_none()
                 && let Some(previous) = self.newer
             {

@@ -1,0 +1,47 @@
+//! The highest latency that was usual for a pair within the last day.
+
+use std::time::Duration;
+
+use super::is_unusual;
+use crate::limits::SLOW_MIN;
+use crate::row::latency_code::LatencyCode;
+use crate::util::time::Time;
+
+/// Routes follow the load of a day.
+const REMEMBERED: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Highest {
+    latency: Option<LatencyCode>,
+    /// When it was last usual.
+    seen_at: Time,
+    /// A higher latency did harm before it became usual. It is not remembered until `barred_until`.
+    harmless_max: Option<LatencyCode>,
+    barred_until: Time,
+}
+
+impl Highest {
+    pub(super) fn latency(&self) -> Option<LatencyCode> {
+        self.latency
+    }
+
+    /// Takes the latency that is usual now.
+    pub(super) fn update(&mut self, usual: Option<LatencyCode>, now: Time) {
+        if now.since(self.seen_at) > REMEMBERED {
+            self.latency = None;
+        }
+        let is_barred = now < self.barred_until && usual > self.harmless_max;
+        let Some(usual) = usual.filter(|_| !is_barred) else { return };
+        let highest = self.latency.map_or(usual, |highest| highest.max(usual));
+        self.latency = Some(highest);
+        if !is_unusual(highest.decode(), usual.decode(), Duration::ZERO) {
+            self.seen_at = now;
+        }
+    }
+
+    /// Call this when a pair has been slower than `usual` for so long that it learns its latency again.
+    pub(super) fn bar_harmful(&mut self, usual: Option<LatencyCode>, now: Time) {
+        self.harmless_max = usual.map(|usual| LatencyCode::encode(usual.decode() * 2 + SLOW_MIN));
+        self.barred_until = now + REMEMBERED;
+    }
+}
