@@ -15,6 +15,7 @@ use crate::find::diagnosis::Diagnosis;
 use crate::find::networks::{MainNetwork, MeasuredNetwork};
 use crate::find::published::PublishedIncident;
 use crate::find::pulse::Pulses;
+use crate::find::pulse::usual_loss::UsualLoss;
 use crate::find::reach::Reach;
 use crate::find::reported::clocks::Clocks;
 use crate::find::reported::{silent_joiners, unheard};
@@ -99,6 +100,11 @@ impl Insight {
     /// The findings and incidents up to the latest observation.
     pub(crate) fn tracker(&self) -> &Tracker {
         &self.tracker
+    }
+
+    /// The usual loss of the paths of this bot.
+    pub(crate) fn usual_loss(&mut self) -> &mut UsualLoss {
+        &mut self.pulses.usual_loss
     }
 
     /// Finds the problems of the main network, and adds those of all others.

@@ -17,7 +17,9 @@ use std::sync::Arc;
 
 use canary_core::{NodeName, Now, Snapshot, Time, Wall};
 
-use self::lists::{RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList};
+use self::lists::{
+    LossList, RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList, USUAL_LOSS_FILE,
+};
 pub use self::networks::NetworkSetting;
 use self::networks::Networks;
 use self::publisher::{Listing, Publisher};
@@ -48,6 +50,7 @@ pub struct Monitor {
     publisher: Publisher,
     silences: SilenceList,
     restarts: RestartList,
+    losses: LossList,
     alerts: Alerts,
     /// The input of the alerts.
     latest: Option<Arc<Assessment>>,
@@ -65,6 +68,7 @@ impl Monitor {
             publisher: Publisher::default(),
             silences: SilenceList::default(),
             restarts: RestartList::default(),
+            losses: LossList::default(),
             alerts: Alerts::new(receivers),
             latest: None,
             outputs: Vec::new(),
@@ -73,7 +77,7 @@ impl Monitor {
 
     /// The names of the files that it stores.
     pub fn files(&self) -> Vec<String> {
-        let lists = [SILENCES_FILE, RESTARTS_FILE].map(str::to_owned);
+        let lists = [SILENCES_FILE, RESTARTS_FILE, USUAL_LOSS_FILE].map(str::to_owned);
         lists.into_iter().chain(self.alerts.files()).collect()
     }
 
@@ -82,6 +86,7 @@ impl Monitor {
         match name {
             SILENCES_FILE => self.silences.restore(text, now),
             RESTARTS_FILE => self.restarts.restore(text, now),
+            USUAL_LOSS_FILE => *self.insight.usual_loss() = LossList::restore(text),
             _ => self.alerts.restore(name, text, now),
         }
     }
@@ -134,6 +139,7 @@ impl Monitor {
         }));
         let further = self.networks.views(measured, &assessment.networks);
         self.outputs.extend(self.silences.store(assessment.now));
+        self.losses.write(self.insight.usual_loss(), main.now.time, &mut self.outputs);
         let assessment = Arc::new(assessment);
         self.latest = Some(with_further_findings(&assessment, &further));
         Observation { main: NetworkView { assessment, pulse: self.insight.pulse() }, further }

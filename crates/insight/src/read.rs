@@ -14,6 +14,7 @@ pub(crate) mod block;
 pub(crate) mod counts;
 pub(crate) mod failures;
 pub(crate) mod groups;
+pub(crate) mod long_paths;
 pub(crate) mod lost;
 pub(crate) mod matrix;
 pub(crate) mod outages;

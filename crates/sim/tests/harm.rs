@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use canary_core::{Config, Labels};
 use canary_insight::pulse::FactKind;
-use canary_insight::{MessageKind, Severity};
+use canary_insight::{MessageKind, Observation, Severity};
 use canary_sim::bots::{Bots, Message, Pager};
-use canary_sim::{Effect, HostId, Impairment, Line, Link, World};
+use canary_sim::{Clock, Effect, HostId, Impairment, Line, Link, World};
 
 use Told::{Critical, Resolved, Warning};
 
@@ -58,22 +58,34 @@ fn longer(by_millis: u64) -> Option<Effect> {
     Some(Effect::Delay(millis(by_millis) / 2))
 }
 
+fn loss(share: f64) -> Option<Effect> {
+    Some(Effect::Drop(share))
+}
+
 const CUT: Option<Effect> = Some(Effect::Drop(1.0));
 
 impl Mesh {
     /// Zone b is behind this line.
     fn new(line: Line) -> Self {
+        Self::with_zones([0, 0, 0, 1, 1, 1], [Line::LOCAL, line, line])
+    }
+
+    /// Each host is in the zone with this number, and each zone is behind its line.
+    fn with_zones(zones: [usize; HOSTS], lines: [Line; 3]) -> Self {
         let mut world = World::new(7, Config::default(), Link::default());
         world.start_pulses(7);
-        world.add_uplink(Line::LOCAL, 1);
-        world.add_uplink(line, 2);
+        for (seed, line) in (1..).zip(lines) {
+            world.add_uplink(line, seed);
+        }
         let mut bots = Bots::new(vec![Pager::new(1)]);
         for host in 0..HOSTS {
-            let zone = ["a", "b"][host / 3];
+            let zone = ["a", "b", "c"][zones[host]];
             let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();
             let seeds = world.seeds_of(HostId(host));
             let id = world.add_labelled(&format!("{zone}{host}"), labels, &seeds);
-            world.set_uplink(id, host / 3);
+            world.set_uplink(id, zones[host]);
+            world.set_clock(id, Clock { ahead_micros: 0, drift_ppm: 0 });
+            bots.give_directory(id);
             bots.attach(&world, id);
         }
         let notices = BTreeSet::new();
@@ -100,7 +112,17 @@ impl Mesh {
 
     /// Lets time pass while the packets between the zones suffer an effect.
     fn pass(&mut self, seconds: u64, effect: Option<Effect>) -> &mut Self {
-        let row = |from: usize| (0..=HOSTS).map(|to| from / 3 != to / 3).collect();
+        self.pass_where(seconds, effect, |from, to| from / 3 != to / 3)
+    }
+
+    /// The same for the packets from some hosts to some others.
+    fn pass_where(
+        &mut self,
+        seconds: u64,
+        effect: Option<Effect>,
+        is_hit: fn(usize, usize) -> bool,
+    ) -> &mut Self {
+        let row = |from: usize| (0..=HOSTS).map(|to| from != to && is_hit(from, to)).collect();
         let impairment =
             |effect| Impairment { packets: (0..=HOSTS).map(row).collect(), effect, share: 1.0 };
         self.world.impair(effect.map(impairment).into_iter().collect());
@@ -114,7 +136,9 @@ impl Mesh {
             }
             let mut green = 0;
             for host in self.world.ids() {
-                let view = &self.bots.observation(host).unwrap().main;
+                let Some(Observation { main: view, .. }) = self.bots.observation(host) else {
+                    continue;
+                };
                 green += usize::from(view.assessment.is_green);
                 let notices = view.pulse.facts.iter().filter(|fact| fact.kind == FactKind::Latency);
                 self.notices.extend(notices.map(|fact| fact.text.clone()));
@@ -130,6 +154,25 @@ impl Mesh {
             self.pass(cut, CUT).pass(pause, None);
         }
         self
+    }
+
+    /// Stops all bots, and starts them with their data directories.
+    fn restart(&mut self) -> &mut Self {
+        for host in (0..HOSTS).map(HostId) {
+            self.bots.stop(&mut self.world, host);
+        }
+        self.pass(5, None);
+        for host in (0..HOSTS).map(HostId) {
+            let seeds = self.world.seeds_of(host);
+            self.bots.start(&mut self.world, host, &seeds);
+        }
+        self
+    }
+
+    #[track_caller]
+    fn assert_first_says(&self, words: &[&str]) {
+        let (_, _, summary) = &self.messages[0];
+        assert!(words.iter().all(|word| summary.contains(word)), "{summary}");
     }
 
     fn receive(&mut self, message: &Message) {
@@ -182,7 +225,9 @@ fn a_longer_route_is_a_notice_with_the_figures_of_ping() {
 
 #[test]
 fn the_greater_a_delay_the_sooner_it_is_a_warning() {
-    for (usual, added, within) in [(8, 50, 200..300), (8, 390, 60..110), (0, 20, 30..50)] {
+    for (usual, added, within) in
+        [(8, 25, 180..250), (8, 50, 130..190), (8, 390, 60..110), (0, 20, 30..50)]
+    {
         let mut mesh = Mesh::settled(line(usual));
         mesh.pass(330, longer(added)).pass(400, None);
         mesh.assert_told(&[(Warning, within), (Resolved, 330..730)]);
@@ -206,12 +251,71 @@ fn a_line_that_is_congested_again_after_a_pause_is_one_warning() {
 
 #[test]
 fn a_loss_is_a_warning_by_its_size_even_from_the_first_minute() {
-    let mut mesh = Mesh::settled(line(38));
-    mesh.pass(900, Some(Effect::Drop(0.01))).assert_told(&[]);
     let mut mesh = Mesh::new(line(38));
     mesh.pass(400, Some(Effect::Drop(0.05))).assert_told(&[(Warning, 0..150)]);
     let (_, _, summary) = &mesh.messages[0];
     assert!(summary.contains("new connections takes over a second"), "{summary}");
+}
+
+#[test]
+fn a_low_loss_is_a_warning_on_a_line_that_lost_nothing_before() {
+    let mut mesh = Mesh::settled(line(13));
+    mesh.pass_where(1500, loss(0.012), |from, to| from < 3 && to >= 3).pass(700, None);
+    mesh.assert_told(&[(Warning, 180..300), (Resolved, 1500..2200)]);
+    mesh.assert_first_says(&["from zone=a to zone=b", "estimated 10 Mbit/s"]);
+    assert!(mesh.disagreed <= 30, "{} s", mesh.disagreed);
+}
+
+#[test]
+fn a_low_loss_is_placed_on_the_line_between_two_of_three_zones() {
+    let mut mesh = Mesh::with_zones([0, 0, 1, 1, 2, 2], [line(20); 3]);
+    mesh.pass(WARM_UP, None).pass_where(400, loss(0.01), |from, to| from / 2 + to / 2 == 1);
+    mesh.assert_told(&[(Warning, 180..330)]);
+    mesh.assert_first_says(&["between zone=a and zone=b"]);
+}
+
+#[test]
+fn the_usual_loss_of_a_line_outlasts_a_restart_of_all_bots() {
+    let mut clean = Mesh::settled(line(38));
+    clean.pass(100, None).restart().pass(400, loss(0.01)).assert_told(&[(Warning, 280..450)]);
+    let mut lossy = Mesh::new(line(38));
+    lossy.pass(600, loss(0.01)).restart().pass(600, loss(0.01)).assert_told(&[]);
+}
+
+#[test]
+fn a_low_loss_for_two_minutes_is_no_warning_on_a_long_line() {
+    let mut mesh = Mesh::settled(line(13));
+    mesh.pass(120, loss(0.012)).pass(400, None).assert_told(&[]);
+    assert_eq!(mesh.not_green, 0);
+}
+
+#[test]
+fn a_slow_host_is_the_culprit_even_if_only_its_neighbours_suffer() {
+    for far in [line(20), line(200), Line::IN_USE.longer_by(millis(20)), Line::BUSY_SATELLITE] {
+        let mut mesh = Mesh::settled(far);
+        mesh.pass_where(300, Some(Effect::Delay(millis(8))), |from, _| from == 1);
+        mesh.assert_told(&[(Warning, 30..90)]);
+        mesh.assert_first_says(&["a1 has been slow"]);
+    }
+}
+
+#[test]
+fn paths_that_change_without_harm_tell_an_uplink_from_the_line_between_two_zones() {
+    let uplink: fn(usize, usize) -> bool = |from, to| (from < 2) != (to < 2);
+    let between: fn(usize, usize) -> bool = |from, to| from / 2 + to / 2 == 1;
+    for (is_hit, words) in [(uplink, "and the other 4"), (between, "and zone=b")] {
+        let mut mesh = Mesh::with_zones([0, 0, 1, 1, 2, 2], [line(4), line(4), line(80)]);
+        mesh.pass(WARM_UP, None).pass_where(330, longer(25), is_hit);
+        mesh.assert_told(&[(Warning, 150..300)]);
+        mesh.assert_first_says(&["zone=a", words]);
+    }
+}
+
+#[test]
+fn a_return_to_a_longer_route_is_no_fault() {
+    let mut mesh = Mesh::new(line(50));
+    mesh.pass(WARM_UP, longer(110)).pass(700, None).pass(400, longer(110)).assert_told(&[]);
+    mesh.pass(300, longer(400)).assert_told(&[(Warning, 1100..1400)]);
 }
 
 #[test]
@@ -237,7 +341,7 @@ fn an_outage_is_shown_at_once_and_sent_only_if_it_lasts() {
 #[test]
 fn breaks_of_a_wan_are_a_warning_if_they_fill_enough_time() {
     let mut mesh = Mesh::settled(line(18));
-    mesh.repeat(6, 1, 240).assert_told(&[]);
+    mesh.repeat(6, 1, 240).repeat(3, 2, 150).assert_told(&[]);
     let mut mesh = Mesh::settled(line(18));
     mesh.repeat(12, 2, 23).assert_told(&[(Warning, 50..200)]);
 }

@@ -51,6 +51,8 @@ pub enum InnerTopic {
     Alerts = Topic::Calm as u32 + 1,
     /// The open incidents that the source has found.
     Incidents,
+    /// The usual loss of the paths on which the source sends beats.
+    UsualLoss,
 }
 
 impl InnerTopic {

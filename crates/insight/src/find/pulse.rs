@@ -15,6 +15,7 @@ mod idle;
 mod lasting;
 mod locate;
 mod sources;
+pub(crate) mod usual_loss;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -25,8 +26,10 @@ use canary_core::{Now, Snapshot, Time};
 use self::breaks::Breaks;
 use self::explanations::Explanations;
 use self::graph::ConnectionGraph;
+use self::lasting::LastingSearch;
 use self::locate::Locator;
 use self::sources::PulseSources;
+use self::usual_loss::UsualLoss;
 use crate::read::matrix::Matrix;
 use crate::track::Tracker;
 use crate::types::facts::pulse::LastingFault;
@@ -43,6 +46,7 @@ pub(crate) struct Pulses {
     sources: PulseSources,
     breaks: Breaks,
     lasting: Vec<LastingFault>,
+    pub(crate) usual_loss: UsualLoss,
     explanations: Explanations,
     /// All earlier times are judged.
     judged: Option<Time>,
@@ -103,7 +107,14 @@ impl Pulses {
         let graph = ConnectionGraph::new(&self.sources);
         let locator = Locator::new(&graph);
         let watched = self.breaks.find(&locator, &period, now);
-        self.lasting = lasting::find(&locator, &self.explanations, &self.lasting, matrix, snapshot);
+        let search = LastingSearch {
+            locator: &locator,
+            explanations: &self.explanations,
+            before: &self.lasting,
+            matrix,
+            snapshot,
+        };
+        self.lasting = search.find(&mut self.usual_loss);
         self.findings = findings::repeated_breaks(
             self.breaks.recent(),
             &self.explanations,

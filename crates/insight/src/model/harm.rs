@@ -2,7 +2,8 @@
 //!
 //! The searches find out whether something has changed, and where. This file decides whether
 //! applications feel it: their new connections fail, wait for a lost packet, or take longer than
-//! usual. The *size* of a harm is 1 at the limit of what a working path may do.
+//! usual. The *size* of a harm is 1 at the limit of what a working path may do. That limit follows
+//! from the record of the path: its usual round trip and its usual loss.
 //!
 //! | harm | result |
 //! |---|---|
@@ -16,12 +17,31 @@ use canary_core::limits::SLOW_MIN;
 
 use crate::model::{MODEL, nats};
 
-/// From this usual round trip on, a path is a WAN. Its queues and radio links are shared.
-const WAN_ROUND_TRIP_MIN: Duration = Duration::from_millis(5);
-/// A round trip on a WAN must double, and grow by this much. Working lines vary by less.
-const WAN_DELAY_MIN: Duration = Duration::from_millis(30);
-/// On a LAN it must double beyond this noise of the hosts. A probe has two round trips.
-const LAN_NOISE: Duration = Duration::from_micros(SLOW_MIN.as_micros() as u64 / 2);
+/// Up to this usual round trip, a path stays inside a data centre.
+const SHORT: Duration = Duration::from_millis(2);
+/// From this one on, it has queues or radio links that others share. Between the two, all limits
+/// change evenly.
+const LONG: Duration = Duration::from_millis(7);
+/// How long a harm of size 1 must last on a long path. A download fills a line for a minute, and a
+/// radio link has short breaks.
+const LASTING_MAX: Duration = Duration::from_secs(300);
+/// A round trip must double beyond this noise of the hosts. A probe has two round trips.
+const HOST_NOISE: Duration = Duration::from_micros(SLOW_MIN.as_micros() as u64 / 2);
+/// The largest size of a delay. However long the queue of a download is, it passes.
+const DELAY_SIZE_MAX: f64 = 16.0;
+/// No working path loses a greater share of its packets.
+pub(crate) const LOSS_MAX: f64 = 0.014;
+/// A path that loses none may begin to lose this share: TCP finds its rate in this way.
+const LOSS_OF_CLEAN_PATH: f64 = 0.005;
+/// Beyond that, a path may lose so many times its usual share.
+const USUAL_LOSS_TIMES: f64 = 2.0;
+/// No other host fills the cable of one host, so it should lose none.
+const LOSS_OF_CABLE: f64 = 0.001;
+/// A lower loss is not worth a notice, on a short path and on a long one.
+const NOTICED_LOSS_SHORT: f64 = 0.002;
+const NOTICED_LOSS_LONG: f64 = 0.007;
+/// The bits of a full TCP segment, times the constant in the formula of Mathis and others (1997).
+const TRANSFER_BITS: f64 = 1448.0 * 8.0 * 1.22;
 /// The share of connections that may fail on a working path.
 const FAILING_MAX: f64 = 0.01;
 /// If connections fail, and this share of all fails or stalls, the incident is critical.
@@ -42,46 +62,76 @@ const OUTAGE_SIZE: f64 = 1.0 / FAILING_MAX;
 /// An incident ends when its harm is below this size, so that one near the limit does not flap.
 const FADED: f64 = 0.9;
 
-/// The limits of a working path. They do not depend on its past, so a path that has always lost
-/// packets is still bad.
-#[derive(Clone, Copy, Debug, PartialEq)]
+/// The limits of a working path.
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Tolerance {
+    /// Its usual round trip, if that is known.
+    round_trip: Option<Duration>,
     /// The share of the packets that it may lose.
-    pub(crate) loss: f64,
-    /// How long a harm of size 1 must last. One of size 100, an outage, needs a tenth of that.
-    lasting: Duration,
+    loss: f64,
+}
+
+/// A path without a record has the widest limits.
+impl Default for Tolerance {
+    fn default() -> Self {
+        Self { round_trip: None, loss: LOSS_MAX }
+    }
 }
 
 impl Tolerance {
-    /// Paths that many hosts share lose some packets: TCP finds its rate in this way.
-    pub(crate) const LAN: Self = Self { loss: 0.014, lasting: MODEL.lasts };
-    /// The link of one host to its neighbours should lose none.
-    pub(crate) const OWN_LINK: Self = Self { loss: 0.002, ..Self::LAN };
-    /// A download fills a line for a minute, and a radio link has short breaks.
-    pub(crate) const WAN: Self = Self { lasting: Duration::from_secs(300), ..Self::LAN };
-
     /// The tolerance of a fault from the usual round trips of some of its paths. It lies on all of
-    /// them, so the short ones decide. While none is known, it waits as on a WAN.
+    /// them, so the short ones decide.
     pub(crate) fn new(round_trips: impl Iterator<Item = Duration>) -> Self {
         let mut round_trips: Vec<_> = round_trips.collect();
         round_trips.sort_unstable();
-        match round_trips.get(round_trips.len() / 8) {
-            Some(short) if *short < WAN_ROUND_TRIP_MIN => Self::LAN,
-            _ => Self::WAN,
-        }
+        Self { round_trip: round_trips.get(round_trips.len() / 8).copied(), ..Self::default() }
     }
 
-    /// How long a harm of this size must last.
+    /// The tolerance of the same paths, if they have `lost` so many of `all` packets in the past. One
+    /// further packet counts as lost, because a short record proves little.
+    pub(crate) fn with_record(self, lost: f64, all: f64) -> Self {
+        let usual = (lost + 1.0) / (all + 1.0 / LOSS_MAX);
+        Self { loss: LOSS_MAX.min(LOSS_OF_CLEAN_PATH + USUAL_LOSS_TIMES * usual), ..self }
+    }
+
+    /// The tolerance of a fault of one host that has neighbours. If they are near, only its cable
+    /// is not shared with them.
+    pub(crate) fn of_one_host(self) -> Self {
+        Self { loss: self.between(LOSS_OF_CABLE, self.loss), ..self }
+    }
+
+    /// The position of the paths on the curve: 0 if they are short, and 1 if they are long.
+    pub(crate) fn length(self) -> f64 {
+        let round_trip = self.round_trip.unwrap_or(LONG).clamp(SHORT, LONG);
+        (round_trip - SHORT).div_duration_f64(LONG - SHORT)
+    }
+
+    fn between(self, short: f64, long: f64) -> f64 {
+        short + (long - short) * self.length()
+    }
+
+    /// The lowest loss that is worth a notice.
+    pub(crate) fn noticed_loss(self) -> f64 {
+        self.between(NOTICED_LOSS_SHORT, NOTICED_LOSS_LONG)
+    }
+
+    /// How long a harm of this size must last. An outage needs a tenth of the time of size 1.
     pub(crate) fn lasting_for(self, size: f64) -> Duration {
-        self.lasting.div_f64(size.clamp(1.0, OUTAGE_SIZE).sqrt())
+        let seconds = self.between(MODEL.lasts.as_secs_f64(), LASTING_MAX.as_secs_f64());
+        Duration::from_secs_f64(seconds / size.clamp(1.0, OUTAGE_SIZE).sqrt())
+    }
+
+    /// An estimate of the speed of one TCP connection at this loss. `None` on a short path, where
+    /// timeouts decide, and not the round trip.
+    pub(crate) fn transfer_bits_per_second(self, loss: f64) -> Option<f64> {
+        let round_trip = self.round_trip.filter(|round_trip| *round_trip > SHORT)?;
+        Some(TRANSFER_BITS / round_trip.as_secs_f64() / loss.sqrt())
     }
 }
 
 /// The size of the harm of one round trip that `took` longer than `usual`.
 pub(crate) fn slowness(took: Duration, usual: Duration) -> f64 {
-    let is_lan = usual < WAN_ROUND_TRIP_MIN;
-    let delay_max = if is_lan { usual + LAN_NOISE } else { usual.max(WAN_DELAY_MIN) };
-    took.saturating_sub(usual).div_duration_f64(delay_max)
+    took.saturating_sub(usual).div_duration_f64(usual + HOST_NOISE)
 }
 
 /// When a fault was active.
@@ -184,7 +234,7 @@ impl Harm {
     /// Whether it is clearly beyond the limits of a working path.
     pub(crate) fn exceeds(&self, tolerance: Tolerance) -> bool {
         self.slowness >= self.attempts
-            || self.clearly_exceeds(self.stalled + self.failed, self.stalled_max(tolerance))
+            || self.clearly_exceeds(self.stalled + self.failed, self.stalled_at(tolerance.loss))
             || self.clearly_exceeds(self.failed, FAILING_MAX)
     }
 
@@ -193,12 +243,16 @@ impl Harm {
         self.activity.episodes == 1 && self.is_critical()
     }
 
-    /// A fault that keeps coming back also lasts through its pauses, with its average size.
+    /// A fault that keeps coming back also lasts through its pauses, with its average size. The
+    /// shorter the path, the less it may do that.
     pub(crate) fn has_lasted(&self, tolerance: Tolerance) -> bool {
         let Activity { active, span, episodes } = self.activity;
         let size = self.size(tolerance);
         let average = size * self.activity.share();
-        let is_series = episodes as usize >= REPEATS_MIN && average >= 1.0;
+        // Working lines have a few breaks, and chance puts some close together.
+        let repeats = f64::from(episodes) - (REPEATS_MIN - 1) as f64;
+        let is_series =
+            repeats > 0.0 && average * repeats / f64::from(episodes) >= tolerance.length();
         active >= tolerance.lasting_for(size) || is_series && span >= tolerance.lasting_for(average)
     }
 
@@ -207,23 +261,25 @@ impl Harm {
         self.size(tolerance) < FADED
     }
 
-    fn size(&self, tolerance: Tolerance) -> f64 {
+    /// Its size, which is 1 at the limit.
+    pub(crate) fn size(&self, tolerance: Tolerance) -> f64 {
         self.share(self.failed) / FAILING_MAX
             + self.size_of_loss(tolerance)
-            + self.slowness / self.attempts.max(1.0)
+            + DELAY_SIZE_MAX.min(self.slowness / self.attempts.max(1.0))
     }
 
-    /// Beyond the limit, twice the loss does 16 times the harm: retransmissions get lost as well, and
+    /// Beyond [`LOSS_MAX`], twice the loss does 16 times the harm: retransmissions get lost as well, and
     /// each wait is twice as long. Connections recover in a pause, so only the average counts for this.
     fn size_of_loss(&self, tolerance: Tolerance) -> f64 {
-        let while_active = self.share(self.stalled) / self.stalled_max(tolerance);
+        let stalled = self.share(self.stalled);
+        let while_active = stalled / self.stalled_at(LOSS_MAX);
         let average = while_active * self.activity.share();
-        while_active * average.max(1.0).powi(3)
+        f64::max(stalled / self.stalled_at(tolerance.loss), while_active * average.powi(3))
     }
 
-    /// The share of the connections that stall on a working path at most.
-    fn stalled_max(&self, tolerance: Tolerance) -> f64 {
-        1.0 - (1.0 - tolerance.loss).powf(self.packets.max(1.0))
+    /// The share of the connections that stall at a loss of packets.
+    fn stalled_at(&self, loss: f64) -> f64 {
+        1.0 - (1.0 - loss).powf(self.packets.max(1.0))
     }
 
     /// Whether so many connections are more than a share of all, beyond chance.

@@ -1,19 +1,24 @@
-//! Decides when the lists of silences and of restarts are published and stored.
+//! Decides when the lists of silences, of restarts and of usual losses are published and stored.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use canary_core::{Instance, Now, RowEntry, Snapshot, Topic};
+use canary_core::{InnerTopic, Instance, Now, RowEntry, Snapshot, Time, Topic};
 
 use crate::conclude::silences::{Silence, Silences};
+use crate::find::pulse::usual_loss::UsualLoss;
 use crate::find::restarts::Restarts;
 use crate::types::finding::apart;
 use crate::types::output::{Latest, Output};
 
 pub(super) const SILENCES_FILE: &str = "silences";
 pub(super) const RESTARTS_FILE: &str = "restarts";
+pub(super) const USUAL_LOSS_FILE: &str = "usual-loss";
+/// The bounds of the pause between two versions of the usual loss.
+const USUAL_LOSS_PAUSE_MIN: Duration = Duration::from_secs(5);
+const USUAL_LOSS_PAUSE_MAX: Duration = Duration::from_secs(600);
 /// The file of silences has a time of the wall clock. It is written again if that clock jumps by more.
 const CLOCK_JUMP_MAX: Duration = Duration::from_secs(5);
 
@@ -86,6 +91,31 @@ impl RestartList {
             let text = STANDARD.encode(&packed);
             outputs.push(Output::File { name: RESTARTS_FILE.to_owned(), text });
             outputs.extend(Output::entry(RowEntry::new(Topic::Restarts, packed), false));
+        }
+    }
+}
+
+/// The usual loss of the paths of one bot.
+#[derive(Debug, Default)]
+pub(super) struct LossList {
+    due: Time,
+    published: Latest<Vec<u8>>,
+}
+
+impl LossList {
+    pub(super) fn restore(text: &str) -> UsualLoss {
+        UsualLoss::unpack(&STANDARD.decode(text.trim()).unwrap_or_default())
+    }
+
+    /// Publishes and stores the records whenever the shortest one has grown by a half.
+    pub(super) fn write(&mut self, usual: &UsualLoss, now: Time, outputs: &mut Vec<Output>) {
+        let Some(shortest) = usual.shortest().filter(|_| now >= self.due) else { return };
+        self.due = now + (shortest / 2).clamp(USUAL_LOSS_PAUSE_MIN, USUAL_LOSS_PAUSE_MAX);
+        if self.published.replace(usual.pack()) {
+            let packed = self.published.value().clone();
+            let text = STANDARD.encode(&packed);
+            outputs.push(Output::File { name: USUAL_LOSS_FILE.to_owned(), text });
+            outputs.extend(Output::entry(InnerTopic::UsualLoss.entry(packed), false));
         }
     }
 }

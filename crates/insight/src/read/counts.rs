@@ -13,6 +13,7 @@ use crate::model::limits::FITTED_CAUSES_MAX;
 use crate::model::{Layer, MODEL, STEPS};
 use crate::read::attempts::{FlawedAttempt, FrameAttempts};
 use crate::read::block::Block;
+use crate::read::long_paths::LongPaths;
 use crate::read::matrix::Index;
 use crate::read::outages::{IgnoredTime, KnownOutages};
 use crate::read::{Evidence, empty};
@@ -83,6 +84,8 @@ pub(crate) struct AttemptCounts<'a> {
     pub(crate) measured: Vec<FixedBitSet>,
     /// By source: its gaps. Each target is in one of them at most.
     pub(crate) gaps: Vec<Vec<Gap>>,
+    /// The paths that do not count, because they are too long to suffer.
+    pub(crate) long_paths: LongPaths,
     old_bots: FixedBitSet,
     /// How often an old bot is measured, as a share of how often other nodes are.
     old_bot_weight: f32,
@@ -115,6 +118,7 @@ impl<'a> AttemptCounts<'a> {
             per_pair: Vec::new(),
             measured: vec![FixedBitSet::new(); matrix.len()],
             gaps: vec![Vec::new(); matrix.len()],
+            long_paths: LongPaths::default(),
             old_bots: empty(matrix),
             old_bot_weight: 1.0,
             bad: vec![Vec::new(); matrix.len()],
@@ -123,10 +127,7 @@ impl<'a> AttemptCounts<'a> {
         counts.find_measured_pairs(broken);
         counts.find_gaps(outages);
         for source in evidence.witnesses.ones() {
-            counts.bad[source] = counts.targets_and_steps(source, evidence.layer);
-            if evidence.layer == Layer::Slow {
-                counts.untimed[source] = counts.targets_and_steps(source, Layer::Lossy);
-            }
+            counts.read_flaws(source);
         }
         if counts.bad.iter().all(Vec::is_empty) {
             return None;
@@ -142,6 +143,22 @@ impl<'a> AttemptCounts<'a> {
             }
         }
         Some(counts)
+    }
+
+    /// Leaves out the attempts of paths that are too long to suffer from a delay.
+    pub(crate) fn leave_out(&mut self, long_paths: LongPaths) {
+        long_paths.remove_from(&mut self.measured);
+        self.long_paths = long_paths;
+        for source in self.evidence.witnesses.ones() {
+            self.read_flaws(source);
+        }
+    }
+
+    fn read_flaws(&mut self, source: Index) {
+        self.bad[source] = self.targets_and_steps(source, self.evidence.layer);
+        if self.evidence.layer == Layer::Slow {
+            self.untimed[source] = self.targets_and_steps(source, Layer::Lossy);
+        }
     }
 
     /// The same counts, as if no attempt had gone wrong before a step.

@@ -153,6 +153,14 @@ fn records(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<Record>> {
     std::iter::once(&snapshot.me).chain(snapshot.nodes().map(|view| &view.record))
 }
 
+/// The row of this bot or of another node.
+pub(crate) fn row_of<'a>(name: &NodeName, snapshot: &'a Snapshot) -> Option<&'a Row> {
+    if *name == snapshot.me.name {
+        return snapshot.own_row.as_deref();
+    }
+    snapshot.member(name)?.row.as_deref()
+}
+
 /// Whether an attempt failed before its target was up again. That shows nothing about the path.
 fn is_of_restart(flawed: &FlawedAttempt, restarted_at: &[Time]) -> bool {
     flawed.failure().is_some()
@@ -423,17 +431,32 @@ impl Matrix {
         }
     }
 
-    /// The tolerance of a fault on these paths. `host` is its culprit, if that is one node.
+    /// The tolerance of a fault on these paths, by their usual round trips.
     pub(crate) fn tolerance<'a>(
         &self,
         paths: impl Iterator<Item = [&'a NodeName; 2]>,
-        host: Option<&NodeName>,
         snapshot: &Snapshot,
     ) -> Tolerance {
-        let of_paths =
-            Tolerance::new(paths.filter_map(|path| self.usual_round_trip(path, snapshot)));
-        let has_neighbours = host.is_some_and(|host| !self.is_alone_in_zone(host));
-        if has_neighbours && of_paths == Tolerance::LAN { Tolerance::OWN_LINK } else { of_paths }
+        Tolerance::new(paths.filter_map(|path| self.usual_round_trip(path, snapshot)))
+    }
+
+    /// The latest round trip from a source to each node that has answered it.
+    pub(crate) fn round_trips_from(
+        &self,
+        source: Index,
+        snapshot: &Snapshot,
+    ) -> Option<BTreeMap<Index, Duration>> {
+        let node = self.node(source)?;
+        let row = row_of(node.name(), snapshot)?;
+        let positions = self.positions.get(&row.roster()?.id())?;
+        let mut round_trips = BTreeMap::new();
+        for news in row.news(0) {
+            if let State::Ok { total, request, .. } = news.cell.state {
+                let target = *positions.get(news.place)? as Index;
+                round_trips.insert(target, node.row_data.round_trip(total, request));
+            }
+        }
+        Some(round_trips)
     }
 
     /// The usual round trip of a pair, if it is known. A source only publishes it with a slow
@@ -450,18 +473,15 @@ impl Matrix {
                 return Some(usual.decode() / data.round_trips());
             }
         }
-        let row = match snapshot.member(source) {
-            Some(member) if *source != snapshot.me.name => &member.row,
-            _ => &snapshot.own_row,
-        };
-        let State::Ok { total, request, .. } = row.as_ref()?.cell_of(target)?.state else {
+        let State::Ok { total, request, .. } = row_of(source, snapshot)?.cell_of(target)?.state
+        else {
             return None;
         };
         Some(data.round_trip(total, request))
     }
 
     /// Whether a node is the only one of its zone, so that all its paths lead to other zones.
-    fn is_alone_in_zone(&self, name: &NodeName) -> bool {
+    pub(crate) fn is_alone_in_zone(&self, name: &NodeName) -> bool {
         let node = self.index(name).and_then(|index| self.node(index));
         let Some(zone) = node.and_then(|node| node.record.labels.value(ZONE)) else { return false };
         self.nodes().filter(|(_, node)| node.record.labels.value(ZONE) == Some(zone)).count() == 1

@@ -117,7 +117,10 @@ impl Headline<'_> {
             Subkind::ShortBreaks => format!("Connections {way} {have} short breaks"),
             Subkind::ConnectionsCut => format!("Open connections {way} {are} cut"),
             Subkind::MachinePaused => format!("{who} {is} paused again and again"),
-            Subkind::BeatsLost => format!("{who} {} packets", tense.verb("loses", "lost")),
+            Subkind::BeatsLost if matches!(self.culprit, Culprit::Node(_)) => {
+                format!("{who} {} packets", tense.verb("loses", "lost"))
+            }
+            Subkind::BeatsLost => format!("Packets {way} {are} lost"),
             Subkind::TransfersSlow => format!("Transfers {way} {are} slow"),
             Subkind::ClockWrong => format!("The clock of {who} {is} wrong"),
             Subkind::NamesNotResolved if matches!(self.culprit, Culprit::Groups { .. }) => {

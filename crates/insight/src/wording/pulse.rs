@@ -7,6 +7,7 @@ use canary_core::NodeName;
 use canary_core::pulse::{Counter, Hindrance, IdleLimit, Rise};
 
 use super::phrase::{capitalized, clock, count, exact_clock, grouped, list};
+use super::rates::transfer_speed;
 use super::sentence::Draft;
 use crate::types::facts::pulse::{
     Break, BreakKind, Direction, IdleRoute, LastingFault, Location, PulseRemark, PulseSymptom,
@@ -31,6 +32,16 @@ fn way(location: &Location, direction: Direction) -> String {
         (_, Direction::To) => format!("to {name}"),
         (Location::Node(_), _) => format!("of {name}"),
         (Location::Group(..), _) => format!("between {name} and the other nodes"),
+    }
+}
+
+/// The same for a fault that lasts. It may be on the line between two groups with a label.
+fn way_of(fault: &LastingFault) -> String {
+    match (&fault.labels, fault.direction) {
+        (None, _) => way(&fault.location, fault.direction),
+        (Some([one, other]), Direction::Both) => format!("between {one} and {other}"),
+        (Some([one, other]), Direction::From) => format!("from {one} to {other}"),
+        (Some([one, other]), Direction::To) => format!("from {other} to {one}"),
     }
 }
 
@@ -117,7 +128,7 @@ pub(super) fn describe_repeats(latest: &Break) -> Draft {
 
 /// An incident about a fault that lasts.
 pub(super) fn describe_lasting(fault: &LastingFault) -> Draft {
-    let way = way(&fault.location, fault.direction);
+    let way = way_of(fault);
     let head = match fault.symptom {
         PulseSymptom::Loss => format!("about {} have been lost", lost_packets(fault)),
         PulseSymptom::BurstsFail => format!("bursts {way} have lost packets"),
@@ -128,6 +139,9 @@ pub(super) fn describe_lasting(fault: &LastingFault) -> Draft {
     let mut draft = Draft::new(head, lasting_advice(fault.symptom));
     if fault.symptom == PulseSymptom::Loss {
         draft.loss = Some(lost_packets(fault));
+        if let Some(harm) = transfer_speed(fault.share, fault.tolerance) {
+            draft.prepend(harm);
+        }
     }
     draft.with_evidence(format!(
         "the pulse measures this on {} {way}",
@@ -137,7 +151,7 @@ pub(super) fn describe_lasting(fault: &LastingFault) -> Draft {
 
 /// The same fault as a fact.
 pub(crate) fn lasting_fact(fault: &LastingFault) -> String {
-    let way = way(&fault.location, fault.direction);
+    let way = way_of(fault);
     let head = match fault.symptom {
         PulseSymptom::Loss => format!("about {} are lost", lost_packets(fault)),
         PulseSymptom::BurstsFail => format!("bursts {way} lose packets"),
@@ -148,7 +162,7 @@ pub(crate) fn lasting_fact(fault: &LastingFault) -> String {
 
 fn lost_packets(fault: &LastingFault) -> String {
     let decimals = usize::from(fault.share < WHOLE_PERCENT_MIN);
-    let way = way(&fault.location, fault.direction);
+    let way = way_of(fault);
     format!("{:.decimals$} % of the packets {way}", fault.share * 100.0)
 }
 

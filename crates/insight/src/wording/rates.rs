@@ -3,6 +3,7 @@
 
 use super::phrase::{nearest, rounded_latency};
 use super::sentence::{Clause, Draft};
+use crate::model::harm::Tolerance;
 use crate::types::facts::pairs::{BadPairs, CulpritFacts};
 use crate::types::incident::Way;
 
@@ -11,6 +12,8 @@ const MOSTLY: f64 = 0.6;
 /// The losses that a sentence can name, in per cent.
 const LOSS_STEPS: [f64; 13] =
     [0.3, 0.5, 1.0, 2.0, 3.0, 5.0, 10.0, 15.0, 20.0, 30.0, 40.0, 50.0, 75.0];
+/// The speeds that it can name, in Mbit/s.
+const SPEED_STEPS: [f64; 10] = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0];
 
 /// The advice if only the connections in one direction suffer. A link would harm both.
 pub(super) const LOOK_AT_FILTER: &str =
@@ -60,7 +63,17 @@ pub(super) fn packets_lost(
     if let Some(harm) = long_connections(facts) {
         draft.prepend(harm);
     }
+    if let Some(harm) = transfer_speed(percent / 100.0, facts.summary.tolerance) {
+        draft.prepend(harm);
+    }
     draft
+}
+
+/// Such as `one transfer reaches only an estimated 10 Mbit/s`. `None` on a short path.
+pub(super) fn transfer_speed(loss: f64, tolerance: Tolerance) -> Option<String> {
+    let megabits = tolerance.transfer_bits_per_second(loss)? / 1e6;
+    let megabits = nearest(&SPEED_STEPS, |step| step.ln() - megabits.ln());
+    Some(format!("one transfer reaches only an estimated {megabits} Mbit/s"))
 }
 
 /// Such as `1 in 9 new connections from duck takes over a second`. `None` if none does.

@@ -8,7 +8,7 @@ use crate::model::harm::{Harm, SAMPLED_PATHS, Tolerance};
 use crate::model::{MODEL, STEPS, nats};
 use crate::read::block::{Block, Direction};
 use crate::read::counts::AttemptCounts;
-use crate::read::matrix::{Index, NodeState};
+use crate::read::matrix::Index;
 
 /// The effect of one cause on applications.
 pub(super) struct Effect {
@@ -104,7 +104,9 @@ impl Tally {
         let paths = sample.filter_map(|&[source, target]| {
             Some([matrix.node(source)?.name(), matrix.node(target)?.name()])
         });
+        let tolerance = matrix.tolerance(paths, snapshot);
         let host = found.cause.node().and_then(|host| matrix.node(host));
-        matrix.tolerance(paths, host.map(NodeState::name), snapshot)
+        let has_neighbours = host.is_some_and(|host| !matrix.is_alone_in_zone(host.name()));
+        if has_neighbours { tolerance.of_one_host() } else { tolerance }
     }
 }

@@ -17,6 +17,7 @@ use crate::read::attempts::FlawedAttempt;
 use crate::read::block::Block;
 use crate::read::counts::{AttemptCounts, SlowAttempts};
 use crate::read::groups::LabelGroups;
+use crate::read::long_paths::LongPaths;
 use crate::read::matrix::{Index, Matrix};
 use crate::read::outages::KnownOutages;
 use crate::track::{Fate, Tracker};
@@ -127,7 +128,11 @@ impl IntermittentLayers {
                 broken,
                 known,
             );
-            let Some(counts) = &counts else { continue };
+            let Some(mut counts) = counts else { continue };
+            if layer == Layer::Slow {
+                counts.leave_out(LongPaths::find(matrix, snapshot));
+            }
+            let counts = &counts;
             let groups = &LabelGroups::from_labels(evidence);
             let incumbents = &incumbents(layer, &before, matrix, tracker);
             let worse = if layer == Layer::Slow { &delays_by_loss[..] } else { &[] };

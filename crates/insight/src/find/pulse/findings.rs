@@ -6,7 +6,7 @@ use std::sync::Arc;
 use canary_core::{NodeName, Snapshot, Time};
 
 use super::explanations::{Explanations, REPEATS_WITHIN};
-use crate::model::harm::{Activity, Harm, REPEATS_MIN, Tolerance};
+use crate::model::harm::{Activity, Harm, REPEATS_MIN};
 use crate::model::{Layer, MODEL};
 use crate::read::matrix::Matrix;
 use crate::types::facts::pulse::{Break, BreakKind, Location, PulseRemark};
@@ -32,7 +32,11 @@ pub(super) fn finding(
                 Culprit::Path { source: source.clone(), target: target.clone(), both_ways: true };
             (Kind::PathLossy, path, between(&named[..1], &named[1..]))
         }
-        Location::Group(..) | Location::Sides(_) => {
+        Location::Sides(sides) => {
+            let pairs = between(&sides[0], &sides[1]);
+            (Kind::GroupLossy, line(sides, &statement), pairs)
+        }
+        Location::Group(..) => {
             let from = Group { label: location.label(), is_rest: false, nodes: named.to_vec() };
             let to = Group { label: None, is_rest: true, nodes: rest.clone() };
             (Kind::GroupLossy, Culprit::Groups { from, to, both_ways: true }, between(named, &rest))
@@ -50,6 +54,18 @@ pub(super) fn finding(
         pairs,
         ..Finding::new(kind, culprit, statement)
     }
+}
+
+/// The line between two groups.
+fn line(sides: &[Vec<NodeName>; 2], statement: &Statement) -> Culprit {
+    let mut groups = sides.clone().map(|nodes| Group { label: None, is_rest: false, nodes });
+    if let Statement::LastingPulse(fault) = statement {
+        for (group, label) in groups.iter_mut().zip(fault.labels.iter().flatten()) {
+            group.label = Some(label.clone());
+        }
+    }
+    let [from, to] = groups;
+    Culprit::Groups { from, to, both_ways: true }
 }
 
 /// The expected nodes that are not in a sorted list, sorted by name.
@@ -146,21 +162,19 @@ fn series_finding(
     Some(finding)
 }
 
-/// A LAN has no breaks, so any series is a fault. On a WAN, its latest breaks must do lasting harm.
+/// Whether the latest breaks of a series do lasting harm. On a short path, any series does.
 fn does_harm(series: &[Arc<Break>], matrix: &Matrix, snapshot: &Snapshot) -> bool {
     let Some(latest) = series.last() else { return false };
-    let paths = latest.pairs.iter().map(<[_; 2]>::each_ref);
-    if latest.kind != BreakKind::Stalled
-        || matrix.tolerance(paths, None, snapshot) != Tolerance::WAN
-    {
+    if latest.kind != BreakKind::Stalled {
         return true;
     }
+    let tolerance = matrix.tolerance(latest.pairs.iter().map(<[_; 2]>::each_ref), snapshot);
     let mut activity = Activity::default();
     series.iter().rev().any(|one| {
         activity.active += one.length;
         activity.span = (latest.time + latest.length).since(one.time);
         activity.episodes += 1;
-        Harm::of_breaks(activity).has_lasted(Tolerance::WAN)
+        Harm::of_breaks(activity).has_lasted(tolerance)
     })
 }
 

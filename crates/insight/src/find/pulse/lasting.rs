@@ -4,6 +4,7 @@
 //! the locations that explain them are the faults. Results from the time of an incident of the
 //! probes do not count. Each fault is shown as a fact, and some also become findings.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::pulse::{BEAT, Bursts};
@@ -12,21 +13,18 @@ use canary_core::{Snapshot, Time};
 use super::explanations::Explanations;
 use super::findings::finding;
 use super::graph::{ConnectionGraph, Edge};
-use super::locate::{LocatedCause, Locator, OneWay, RATE_MAX, Trials};
-use super::sources::BeatCount;
+use super::locate::{LocatedCause, Locator, RATE_MAX, Subject, Trials};
+use super::sources::{BeatCount, kept_since};
+use super::usual_loss::{self, BeatSum, UsualLoss};
 use crate::find::search::fit::{Fit, TimedCount};
 use crate::model::MODEL;
-use crate::model::harm::{SAMPLED_PATHS, Tolerance};
+use crate::model::harm::{Harm, SAMPLED_PATHS, Tolerance};
 use crate::read::matrix::Matrix;
 use crate::types::facts::pulse::{FactKind, LastingFault, Location, PulseSymptom};
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, wall};
 use crate::types::incident::Subkind;
 
-/// A lower loss is not reported: it harms no path, and the window is too short for it.
-const LOSS_MIN: f64 = Tolerance::OWN_LINK.loss;
-/// A lower loss is usual on a WAN, and not worth a notice.
-const WAN_LOSS_MIN: f64 = Tolerance::WAN.loss / 2.0;
 /// From this loss on, bursts are not judged: single packets are lost too, and the probes find the
 /// cause.
 const LOSS_OF_PROBES: f64 = 0.02;
@@ -38,66 +36,137 @@ const USUAL_BURST_MIN: Duration = Duration::from_micros(500);
 const CAUSES_MAX: usize = 4;
 /// The probes say more about a fault that both can see, so they get this time to name it.
 const PROBES_FIRST: Duration = Duration::from_secs(20);
+/// They also see all paths of a group, and the pulse only a few. So a loss of a group lasts at least
+/// this long, and counts as at most of this size.
+const GROUP_LASTS_MIN: Duration = Duration::from_secs(40);
+const GROUP_SIZE_MAX: f64 = 2.0;
 
-/// The faults that no incident of the probes explains. Those found `before` need less evidence.
-pub(super) fn find(
-    locator: &Locator<'_>,
-    explanations: &Explanations,
-    before: &[LastingFault],
-    matrix: &Matrix,
-    snapshot: &Snapshot,
-) -> Vec<LastingFault> {
-    let results = UnexplainedResults::new(locator.graph, explanations);
-    let mut faults = Vec::new();
-    for symptom in [PulseSymptom::BurstsFail, PulseSymptom::BurstsSlow] {
-        for cause in causes(locator, results.burst_trials(symptom)) {
-            let is_clear = cause.rate >= RATE_MAX && cause.value >= MODEL.opens;
-            if is_clear || is_among(before, symptom, &cause.location) {
-                let tolerance = tolerance(&cause, locator.graph, matrix, snapshot);
-                faults.push(LastingFault::new(symptom, cause, tolerance));
+/// The search of one judgement.
+pub(super) struct LastingSearch<'a> {
+    pub(super) locator: &'a Locator<'a>,
+    pub(super) explanations: &'a Explanations,
+    /// The faults of the previous judgement. They need less evidence.
+    pub(super) before: &'a [LastingFault],
+    pub(super) matrix: &'a Matrix,
+    pub(super) snapshot: &'a Snapshot,
+}
+
+impl LastingSearch<'_> {
+    /// The faults that no incident of the probes explains. The record learns the beats of this bot
+    /// that no fault has harmed.
+    pub(super) fn find(&self, usual: &mut UsualLoss) -> Vec<LastingFault> {
+        let graph = self.locator.graph;
+        let results = UnexplainedResults::new(graph, self.explanations, kept_since(self.snapshot));
+        let mut faults = Vec::new();
+        for symptom in [PulseSymptom::BurstsFail, PulseSymptom::BurstsSlow] {
+            for cause in causes(self.locator, results.burst_trials(symptom), Subject::Connections) {
+                faults.extend(self.burst_fault(symptom, &cause));
             }
         }
-    }
-    for cause in causes(locator, results.loss_trials()) {
-        let counts: Vec<_> = cause.edges.iter().flat_map(|edge| results.counts(*edge)).collect();
-        let Some(loss) = present_loss(&counts) else { continue };
-        let tolerance = tolerance(&cause, locator.graph, matrix, snapshot);
-        let loss_min = if tolerance == Tolerance::WAN { WAN_LOSS_MIN } else { LOSS_MIN };
-        let is_clear =
-            loss.rate >= loss_min && cause.lead >= MODEL.lead_sure && cause.value >= MODEL.opens;
-        if is_clear || is_among(before, PulseSymptom::Loss, &cause.location) {
-            faults.push(LastingFault {
-                share: loss.rate,
-                since: Some(loss.since),
-                latest: Some(loss.latest),
-                hold: loss_hold(&cause, &counts, snapshot),
-                ..LastingFault::new(PulseSymptom::Loss, cause, tolerance)
-            });
+        let mut harmed = BTreeSet::new();
+        for cause in causes(self.locator, results.loss_trials(), Subject::Beats) {
+            let Some(fault) = self.loss_fault(&cause, &results) else { continue };
+            if fault.does_harm {
+                harmed.extend(cause.edges);
+            }
+            faults.push(fault);
         }
+        let now = self.snapshot.now.time;
+        for (index, edge) in graph.direct.iter().enumerate() {
+            if *graph.name(edge.from) == self.snapshot.me.name {
+                let record = usual.of_path(graph.name(edge.to), now);
+                if harmed.contains(&index) {
+                    record.skip_until(now);
+                }
+                record.learn(results.all_counts(index), now);
+            }
+        }
+        faults
     }
-    faults
+
+    fn burst_fault(&self, symptom: PulseSymptom, cause: &LocatedCause) -> Option<LastingFault> {
+        let is_clear = cause.rate >= RATE_MAX && cause.value >= MODEL.opens;
+        if !is_clear && !is_among(self.before, symptom, &cause.location) {
+            return None;
+        }
+        let graph = self.locator.graph;
+        let fault = LastingFault::new(symptom, cause, self.tolerance(cause, &cause.edges));
+        // The longer a path is, the slower may be its narrowest link.
+        let times = cause.edges.iter().filter_map(|edge| burst_time(&graph.direct[*edge]));
+        let time = times.max().unwrap_or_default().mul_f64(1.0 - fault.tolerance.length());
+        let is_slow_host = self.has_neighbours(cause) && time > slow_burst_time(graph);
+        Some(LastingFault {
+            does_harm: symptom == PulseSymptom::BurstsFail || is_slow_host,
+            ..fault
+        })
+    }
+
+    fn loss_fault(
+        &self,
+        cause: &LocatedCause,
+        results: &UnexplainedResults<'_>,
+    ) -> Option<LastingFault> {
+        let recent: Vec<_> = cause.edges.iter().flat_map(|edge| results.counts(*edge)).collect();
+        let loss = present_loss(&recent)?;
+        let mut lossy = cause.edges.clone();
+        lossy.retain(|edge| results.counts(*edge).any(|count| count.lost > 0.0));
+        let tolerance = self.tolerance(cause, &lossy);
+        let is_clear = loss.rate >= tolerance.noticed_loss()
+            && cause.lead >= MODEL.lead_sure
+            && cause.value >= MODEL.opens;
+        if !is_clear && !is_among(self.before, PulseSymptom::Loss, &cause.location) {
+            return None;
+        }
+        let counts = cause.edges.iter().flat_map(|edge| results.all_counts(*edge));
+        let fit = fit_loss(counts, cause.rate_elsewhere, self.snapshot);
+        let harm = Harm {
+            attempts: fit.all / BEAT.as_secs_f64(),
+            stalled: fit.bad,
+            activity: fit.activity(),
+            ..Harm::default()
+        };
+        let began = self.snapshot.now.time.back(fit.quiet() + harm.activity.span);
+        Some(LastingFault {
+            share: loss.rate,
+            since: Some(loss.since.min(began)),
+            latest: Some(loss.latest),
+            does_harm: !fit.is_over() && !harm.has_faded(tolerance),
+            hold: loss_hold(&cause.location, &fit, &harm, tolerance),
+            ..LastingFault::new(PulseSymptom::Loss, cause, tolerance)
+        })
+    }
+
+    /// The limits of a cause, by the records of the connections that `suffer`.
+    fn tolerance(&self, cause: &LocatedCause, suffer: &[usize]) -> Tolerance {
+        let graph = self.locator.graph;
+        let mut paths = Vec::new();
+        for edge in suffer.iter().step_by(suffer.len() / SAMPLED_PATHS + 1) {
+            paths.push(graph.direct[*edge].ends().map(|node| graph.name(node)));
+        }
+        let usual = usual_loss::published(&paths, self.snapshot);
+        let by_length = self.matrix.tolerance(paths.into_iter(), self.snapshot);
+        let tolerance = by_length.with_record(usual.lost, usual.beats);
+        if self.has_neighbours(cause) { tolerance.of_one_host() } else { tolerance }
+    }
+
+    /// Whether a cause is one host, and others share its zone.
+    fn has_neighbours(&self, cause: &LocatedCause) -> bool {
+        matches!(&cause.location, Location::Node(host) if !self.matrix.is_alone_in_zone(host))
+    }
 }
 
-fn tolerance(
-    cause: &LocatedCause,
-    graph: &ConnectionGraph<'_>,
-    matrix: &Matrix,
-    snapshot: &Snapshot,
-) -> Tolerance {
-    let sample = cause.edges.iter().step_by(cause.edges.len() / SAMPLED_PATHS + 1);
-    let pairs = sample.map(|edge| [graph.direct[*edge].from, graph.direct[*edge].to]);
-    let host = if let Location::Node(host) = &cause.location { Some(host) } else { None };
-    matrix.tolerance(pairs.map(|pair| pair.map(|node| graph.name(node))), host, snapshot)
-}
-
-fn loss_hold(cause: &LocatedCause, counts: &[&BeatCount], snapshot: &Snapshot) -> Option<Hold> {
-    // A healthy network may lose as much on all connections.
-    if cause.contrast < MODEL.opens {
+fn loss_hold(location: &Location, fit: &Fit, harm: &Harm, tolerance: Tolerance) -> Option<Hold> {
+    let size = harm.size(tolerance);
+    let lasts_min = match location {
+        Location::Node(_) => tolerance.lasting_for(size),
+        _ => tolerance.lasting_for(size.min(GROUP_SIZE_MAX)).max(GROUP_LASTS_MIN),
+    };
+    if !harm.exceeds(tolerance) {
         Some(Hold::TooMild)
-    } else if !goes_on(counts, cause.rate_elsewhere, snapshot) {
+    } else if fit.nats < MODEL.opens || !fit.goes_on() {
         Some(Hold::MayBeChance)
     } else {
-        None
+        (harm.activity.active < lasts_min).then_some(Hold::NotLasting)
     }
 }
 
@@ -110,15 +179,26 @@ struct UnexplainedResults<'a> {
     graph: &'a ConnectionGraph<'a>,
     /// For each direct connection, the end of its latest incident.
     explained_until: Vec<Time>,
+    /// Only the results from this time on choose a location.
+    recent_since: Time,
 }
 
 impl<'a> UnexplainedResults<'a> {
-    fn new(graph: &'a ConnectionGraph<'a>, explanations: &Explanations) -> Self {
+    fn new(
+        graph: &'a ConnectionGraph<'a>,
+        explanations: &Explanations,
+        recent_since: Time,
+    ) -> Self {
         let pairs = graph.direct.iter().map(|edge| [graph.name(edge.from), graph.name(edge.to)]);
-        Self { graph, explained_until: pairs.map(|pair| explanations.until(pair)).collect() }
+        let explained_until = pairs.map(|pair| explanations.until(pair)).collect();
+        Self { graph, explained_until, recent_since }
     }
 
     fn counts(&self, edge: usize) -> impl Iterator<Item = &'a BeatCount> {
+        self.all_counts(edge).filter(|count| count.period.end >= self.recent_since)
+    }
+
+    fn all_counts(&self, edge: usize) -> impl Iterator<Item = &'a BeatCount> {
         let explained_until = self.explained_until[edge];
         let counts = self.graph.direct[edge].counts.iter();
         counts.filter(move |count| count.period.start > explained_until)
@@ -133,7 +213,7 @@ impl<'a> UnexplainedResults<'a> {
 
     /// The latest bursts of a connection together are one trial.
     fn burst_trials(&self, symptom: PulseSymptom) -> Vec<Trials> {
-        let slow_above = usual_burst_time(self.graph) * SLOW_BURST_FACTOR;
+        let slow_above = slow_burst_time(self.graph);
         let mut trials = vec![Trials::NONE; self.graph.direct.len()];
         for (index, edge) in self.graph.direct.iter().enumerate() {
             let Some(chance) = self.burst_chance(index) else { continue };
@@ -154,7 +234,7 @@ impl<'a> UnexplainedResults<'a> {
         let latest = BeatSum::new(edge.counts.iter().rev().take(Bursts::COUNT));
         let loss = latest.lost / latest.beats.max(1.0);
         // Bursts from the time of an incident belong to it.
-        let is_explained = self.counts(index).count() < edge.counts.len().min(Bursts::COUNT);
+        let is_explained = self.all_counts(index).count() < edge.counts.len().min(Bursts::COUNT);
         if !self.graph.is_open(edge) || loss >= LOSS_OF_PROBES || is_explained {
             return None;
         }
@@ -163,41 +243,25 @@ impl<'a> UnexplainedResults<'a> {
     }
 }
 
-/// The lower quartile of all connections, which stays low even if most of them are slow.
-fn usual_burst_time(graph: &ConnectionGraph<'_>) -> Duration {
+/// A slow burst takes longer than this. The lower quartile of all connections is the usual time: it
+/// stays low even if most of them are slow.
+fn slow_burst_time(graph: &ConnectionGraph<'_>) -> Duration {
     let mut times: Vec<_> = graph.direct.iter().filter_map(burst_time).collect();
     times.sort_unstable();
     let quartile = times.get(times.len() / 4).copied().unwrap_or_default();
-    quartile.max(USUAL_BURST_MIN)
+    quartile.max(USUAL_BURST_MIN) * SLOW_BURST_FACTOR
 }
 
 fn burst_time(edge: &Edge<'_>) -> Option<Duration> {
     if let Bursts::Take(excess) = edge.connection.bursts { Some(excess) } else { None }
 }
 
-/// The beats of several counts together.
-struct BeatSum {
-    lost: f64,
-    beats: f64,
-}
-
-impl BeatSum {
-    fn new<'a>(counts: impl Iterator<Item = &'a BeatCount>) -> Self {
-        let mut sum = Self { lost: 0.0, beats: 0.0 };
-        for count in counts {
-            sum.lost += count.lost;
-            sum.beats += count.beats;
-        }
-        sum
-    }
-}
-
 /// The best causes, each given the earlier ones. A cause that fits only some of its connections,
 /// such as one of several parallel links, ends the list: any node could be blamed for a part of it.
-fn causes(locator: &Locator<'_>, mut trials: Vec<Trials>) -> Vec<LocatedCause> {
+fn causes(locator: &Locator<'_>, mut trials: Vec<Trials>, subject: Subject) -> Vec<LocatedCause> {
     let mut causes = Vec::new();
     while causes.len() < CAUSES_MAX
-        && let Some(cause) = locator.best(&trials, OneWay::Possible)
+        && let Some(cause) = locator.best(&trials, subject)
         && cause.is_even
     {
         // A shared cause is the background of further ones. The connections of any other cause are
@@ -237,25 +301,29 @@ fn present_loss(counts: &[&BeatCount]) -> Option<PresentLoss> {
     (has_lasted && !is_over).then_some(PresentLoss { since: first.start, latest: last.start, rate })
 }
 
-/// Whether the test of the probes finds a loss beyond `usual_loss` that goes on. The beats of one
-/// second count as one attempt, so that the rates are those of probes.
-fn goes_on(counts: &[&BeatCount], usual_loss: f64, snapshot: &Snapshot) -> bool {
+/// When more than `usual_loss` was lost, by the test of the probes. The beats of one second count as
+/// one attempt, so that the rates are those of probes.
+fn fit_loss<'a>(
+    counts: impl Iterator<Item = &'a BeatCount>,
+    usual_loss: f64,
+    snapshot: &Snapshot,
+) -> Fit {
     let beat_seconds = BEAT.as_secs_f64();
-    let attempts = counts.iter().map(|count| TimedCount {
+    let attempts = counts.map(|count| TimedCount {
         at: count.period.end,
         bad: count.lost,
         all: count.beats * beat_seconds,
     });
     let chance = MODEL.pulse_by_chance_max.min(usual_loss / beat_seconds);
-    let fit = Fit::from_counts(attempts, chance, snapshot.publish_interval, snapshot.now.time);
-    fit.nats >= MODEL.opens && fit.goes_on()
+    Fit::from_counts(attempts, chance, snapshot.publish_interval, snapshot.now.time)
 }
 
 impl LastingFault {
-    fn new(symptom: PulseSymptom, cause: LocatedCause, tolerance: Tolerance) -> Self {
+    fn new(symptom: PulseSymptom, cause: &LocatedCause, tolerance: Tolerance) -> Self {
         Self {
             symptom,
-            location: cause.location,
+            location: cause.location.clone(),
+            labels: cause.labels.clone(),
             direction: cause.direction,
             share: cause.rate,
             path_count: cause.edges.len(),
@@ -263,6 +331,7 @@ impl LastingFault {
             latest: None,
             has_rival: cause.lead < MODEL.lead_sure,
             tolerance,
+            does_harm: false,
             hold: None,
         }
     }
@@ -274,8 +343,8 @@ impl LastingFault {
         }
     }
 
-    /// `None` if a working path may be as bad. A loss on other paths than those of one host is left to
-    /// the probes, which see all of them.
+    /// `None` if a working path may be as bad. A loss on one path is left to the probes, because its
+    /// few connections may all take the same one of several parallel links.
     pub(super) fn finding(&self, snapshot: &Snapshot) -> Option<Finding> {
         if let Location::Node(name) = &self.location
             && *name != snapshot.me.name
@@ -283,20 +352,18 @@ impl LastingFault {
         {
             return None;
         }
-        let is_host = matches!(self.location, Location::Node(_));
-        let is_own_link = self.tolerance == Tolerance::OWN_LINK;
-        let size =
-            if self.symptom == PulseSymptom::Loss { self.share / self.tolerance.loss } else { 1.0 };
-        let subkind = match self.symptom {
-            PulseSymptom::Loss if is_own_link || is_host && size >= 1.0 => Subkind::BeatsLost,
-            PulseSymptom::BurstsSlow if is_own_link => Subkind::TransfersSlow,
-            PulseSymptom::BurstsFail => Subkind::TransfersSlow,
-            PulseSymptom::Loss | PulseSymptom::BurstsSlow => return None,
+        if !self.does_harm {
+            return None;
+        }
+        let (subkind, lasts_min) = match (self.symptom, &self.location) {
+            (PulseSymptom::Loss, Location::Path(_)) if snapshot.nodes().count() > 1 => return None,
+            (PulseSymptom::Loss, _) => (Subkind::BeatsLost, PROBES_FIRST),
+            _ => (Subkind::TransfersSlow, PROBES_FIRST.max(self.tolerance.lasting_for(1.0))),
         };
         let mut found = Finding {
             since: self.since.map(|since| wall(since, snapshot.now)),
             last_sign: self.latest.map(|latest| wall(latest, snapshot.now)),
-            lasts_min: PROBES_FIRST.max(self.tolerance.lasting_for(size)),
+            lasts_min,
             holds: Vec::from_iter(self.hold),
             ..finding(subkind, &self.location, Statement::LastingPulse(self.clone()), snapshot)
         };

@@ -9,8 +9,8 @@ mod trials;
 
 use std::cell::OnceCell;
 
-use self::candidates::CandidateLocation;
 pub(super) use self::candidates::node_price;
+use self::candidates::{CandidateLocation, LocationShape};
 use self::trials::TrialSum;
 pub(super) use self::trials::{RATE_MAX, Trials};
 use super::graph::ConnectionGraph;
@@ -20,17 +20,34 @@ use crate::types::facts::pulse::{Direction, Location};
 /// A single bad result is always left to chance.
 const BAD_RESULTS_MIN: f64 = 2.0;
 
-/// Whether a fault may affect only the connections from a location, or only those to it.
+/// The results that are explained. The more there are, the finer is the location that they show.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum OneWay {
-    Possible,
-    Impossible,
+pub(super) enum Subject {
+    /// One stall. It affects both directions.
+    Stall,
+    /// One result of each connection: a cut, or its bursts. It may affect only one direction.
+    Connections,
+    /// Single beats. They also show the line between two groups.
+    Beats,
+}
+
+impl Subject {
+    fn shows(self, candidate: &CandidateLocation<'_>) -> bool {
+        let is_line = matches!(candidate.shape, LocationShape::Line { .. });
+        match self {
+            Self::Stall => !is_line && candidate.direction == Direction::Both,
+            Self::Connections => !is_line,
+            Self::Beats => true,
+        }
+    }
 }
 
 /// The best explanation.
 #[derive(Debug)]
 pub(super) struct LocatedCause {
     pub(super) location: Location,
+    /// The labels of its two sides, if it is a line between groups.
+    pub(super) labels: Option<[String; 2]>,
     pub(super) direction: Direction,
     /// Its connections that have a result, as sorted indexes of the direct ones.
     pub(super) edges: Vec<usize>,
@@ -42,8 +59,6 @@ pub(super) struct LocatedCause {
     pub(super) lead: f64,
     /// The share of the results of all other connections that are bad.
     pub(super) rate_elsewhere: f64,
-    /// The evidence that these two shares differ, in nats.
-    pub(super) contrast: f64,
     /// Whether about as many of its connections are affected as its rate predicts.
     pub(super) is_even: bool,
 }
@@ -67,14 +82,14 @@ impl<'a> Locator<'a> {
 
     /// Explains the results of the direct connections, which have the same order as these. `None`
     /// if chance explains them.
-    pub(super) fn best(&self, trials: &[Trials], one_way: OneWay) -> Option<LocatedCause> {
+    pub(super) fn best(&self, trials: &[Trials], subject: Subject) -> Option<LocatedCause> {
         let total = TrialSum::new(trials.iter());
         if total.bad < BAD_RESULTS_MIN {
             return None;
         }
         let named = self.named.get_or_init(|| candidates::named(self.graph));
         let unnamed = candidates::unnamed_group(self.graph, trials);
-        let ranking = rank(named.iter().chain(&unnamed), trials, one_way);
+        let ranking = rank(named.iter().chain(&unnamed), trials, subject);
         let best = ranking.first().filter(|best| best.value >= MODEL.explains)?;
 
         let mut edges = best.candidate.edges.clone();
@@ -88,13 +103,12 @@ impl<'a> Locator<'a> {
         });
         Some(LocatedCause {
             location: best.candidate.shape.to_location(self.graph),
+            labels: best.candidate.shape.labels(),
             direction: best.candidate.direction,
             rate: inside.rate(),
             value: best.value,
             lead: best.value - rival.map_or(0.0, |rival| rival.value),
             rate_elsewhere: elsewhere.limited_rate(),
-            contrast: inside.best_likelihood() + elsewhere.best_likelihood()
-                - total.best_likelihood(),
             is_even: is_even(&edges, trials, inside.rate()),
             edges,
         })
@@ -105,12 +119,12 @@ impl<'a> Locator<'a> {
 fn rank<'a>(
     candidates: impl Iterator<Item = &'a CandidateLocation<'a>>,
     trials: &[Trials],
-    one_way: OneWay,
+    subject: Subject,
 ) -> Vec<RatedLocation<'a>> {
     let by_chance: Vec<_> = trials.iter().map(Trials::likelihood_by_chance).collect();
     let mut ranking = Vec::new();
     for candidate in candidates {
-        if one_way == OneWay::Impossible && candidate.direction != Direction::Both {
+        if !subject.shows(candidate) {
             continue;
         }
         let sum = TrialSum::new(select(trials, &candidate.edges));

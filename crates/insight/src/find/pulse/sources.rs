@@ -12,9 +12,10 @@ use std::time::Duration;
 use canary_core::pulse::{Connection, Counter, Entry, Pause, Rise, Stall};
 use canary_core::{NodeName, Now, Record, Row, Snapshot, Status, Time, Topic, Version, Wall};
 
+use crate::model::MODEL;
 use crate::types::finding::wall;
 
-/// How far back beats and stalls count. At a loss of 0.5 %, a host loses 18 beats in it.
+/// How far back beats and stalls show a location. At a loss of 0.5 %, a host loses 18 beats in it.
 pub(super) const WINDOW: Duration = Duration::from_secs(120);
 /// An entry is overdue after two publish intervals and this time, which covers a long stall.
 const ENTRY_DELAY_MAX: Duration = Duration::from_secs(15);
@@ -101,7 +102,7 @@ fn overdue_after(snapshot: &Snapshot) -> Duration {
 }
 
 /// Older data is forgotten. It must outlast the wait for an overdue entry.
-fn kept_since(snapshot: &Snapshot) -> Time {
+pub(super) fn kept_since(snapshot: &Snapshot) -> Time {
     snapshot.now.time.back(WINDOW.max(overdue_after(snapshot) * 3 / 2))
 }
 
@@ -261,7 +262,7 @@ impl PulseSource {
         self.connections.retain(|history| history.connection.until >= kept_since);
         self.connections.drain(excess(self.connections.len()));
         for history in &mut self.connections {
-            history.forget(kept_since);
+            history.forget(kept_since, now.time);
         }
     }
 }
@@ -274,11 +275,12 @@ impl ConnectionHistory {
             && self.connection.is_service == reported.is_service
     }
 
-    fn forget(&mut self, kept_since: Time) {
+    /// Beats are kept for longer, because they show for how long a loss has lasted.
+    fn forget(&mut self, kept_since: Time, now: Time) {
         let stalls = &mut self.connection.stalls;
         stalls.retain(|stall| stall.at >= kept_since);
         stalls.drain(excess(stalls.len()));
-        self.counts.retain(|count| count.period.end >= kept_since);
+        self.counts.retain(|count| count.period.end >= kept_since.min(now.back(MODEL.window)));
         self.counts.drain(excess(self.counts.len()));
     }
 }

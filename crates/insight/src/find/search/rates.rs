@@ -176,7 +176,8 @@ impl RateSearch<'_> {
     fn test(&self, cause: Cause, background: &Background) -> FittedCause {
         let block = cause.block(self.counts.evidence);
         let fit = background.fit(self.counts, &block);
-        let value = fit.nats - cause.price(self.counts.evidence, self.groups);
+        let nats = fit.nats + self.counts.long_paths.nats_for(&block).min(fit.nats);
+        let value = nats - cause.price(self.counts.evidence, self.groups);
         FittedCause { cause, block, fit, value, lead: value, rival: None, is_within_another: false }
     }
 

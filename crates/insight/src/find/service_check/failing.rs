@@ -86,8 +86,9 @@ impl<'a> FailingCheck<'a> {
         let harm = column.harm();
         let is_outage = !column.comes_and_goes || is_down(by);
         Some(Self {
-            hold: Hold::for_harm(&harm, Tolerance::WAN)
-                .filter(|_| !is_outage && is_line_suspect(check, by, failure)),
+            hold: Hold::for_harm(&harm, tolerance(check, by))
+                // Other failures do not happen on a working path at all.
+                .filter(|_| !is_outage && failure == Failure::Timeout),
             fails_often: !is_impaired && (is_outage || harm.is_critical()),
             check,
             column,
@@ -203,15 +204,14 @@ fn is_down(by: &CheckedBy) -> bool {
     2 * lasting.count() > by.results.len()
 }
 
-/// Whether a WAN may cause the failures: they are timeouts, and the good results take long. Other
-/// failures do not happen on a working path at all.
-fn is_line_suspect(check: &ServiceCheck, by: &CheckedBy, failure: Failure) -> bool {
+/// The limits of the paths to a target, by the time that its good results take.
+fn tolerance(check: &ServiceCheck, by: &CheckedBy) -> Tolerance {
     let round_trips = if check.kind() == CheckKind::Http { URL_ROUND_TRIPS } else { 1 };
     let good = by.results.iter().filter_map(|(_, result)| match result.state {
         CheckState::Ok(Some(latency)) => Some(latency / round_trips),
         _ => None,
     });
-    failure == Failure::Timeout && Tolerance::new(good) == Tolerance::WAN
+    Tolerance::new(good)
 }
 
 fn has_host(hosts: &[FailingHost<'_>], name: &NodeName) -> bool {

@@ -7,7 +7,7 @@ use canary_core::{Failure, FailureDetail, NodeName, PortShare, Status, Time};
 use super::quorum::Quorum;
 use super::route::FaultyRoute;
 use crate::model::Layer;
-use crate::model::harm::Harm;
+use crate::model::harm::{Harm, Tolerance};
 use crate::types::incident::{Culprit, Way};
 
 /// All that the sentence about a cause in the matrix needs.
@@ -46,6 +46,8 @@ pub(crate) struct FailureSummary {
     pub(crate) rates: FlawRates,
     /// The effect of these attempts on applications.
     pub(crate) harm: Harm,
+    /// The limits of their paths.
+    pub(crate) tolerance: Tolerance,
     /// The index of a source on the side whose attempts go wrong, if those of the other side do not.
     pub(crate) harmed_source: Option<usize>,
 }

@@ -219,6 +219,8 @@ pub(crate) enum PulseSymptom {
 pub(crate) struct LastingFault {
     pub(crate) symptom: PulseSymptom,
     pub(crate) location: Location,
+    /// The labels of its two sides, if it has such.
+    pub(crate) labels: Option<[String; 2]>,
     pub(crate) direction: Direction,
     /// The share of the beats that are lost, or of the connections whose bursts are bad.
     pub(crate) share: f64,
@@ -232,6 +234,8 @@ pub(crate) struct LastingFault {
     pub(crate) has_rival: bool,
     /// The limits of its paths.
     pub(crate) tolerance: Tolerance,
+    /// Whether it goes on, and is worse than a working path may be.
+    pub(crate) does_harm: bool,
     /// Why it must not open an incident now.
     pub(crate) hold: Option<Hold>,
 }

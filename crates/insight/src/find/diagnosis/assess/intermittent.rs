@@ -53,6 +53,7 @@ impl Scene<'_> {
             return None;
         }
         summary.harm = effect.harm;
+        summary.tolerance = effect.tolerance;
         summary.harmed_source = effect.one_way.as_ref().and_then(|pairs| pairs.from.minimum());
         let cause = FlawedCause { scene: self, found, summary, effect, counts };
         match (Lateness::classify(&found.block, &found.fit, counts), found.cause.node()) {

@@ -13,7 +13,7 @@ use canary_core::pulse::{BEAT, Stall, StallKind};
 use super::detected::{AT_ONCE, DetectedBreak, around};
 use super::pauses;
 use crate::find::pulse::graph::{ConnectionGraph, Edge};
-use crate::find::pulse::locate::{LocatedCause, Locator, OneWay, Trials, node_price};
+use crate::find::pulse::locate::{LocatedCause, Locator, Subject, Trials, node_price};
 use crate::find::pulse::sources::WINDOW;
 use crate::model::MODEL;
 use crate::types::facts::pulse::BreakKind;
@@ -149,9 +149,9 @@ fn causes(locator: &Locator<'_>, moment: &[EdgeStall], chances: &[f64]) -> Vec<L
     let mut trials = trials_in(moment, locator.graph, chances);
     // A firewall may track only the connections that are opened from one side.
     let has_cut = moment.iter().any(|one| one.stall.kind == StallKind::Cut);
-    let one_way = if has_cut { OneWay::Possible } else { OneWay::Impossible };
+    let subject = if has_cut { Subject::Connections } else { Subject::Stall };
     let mut causes = Vec::new();
-    while let Some(cause) = locator.best(&trials, one_way)
+    while let Some(cause) = locator.best(&trials, subject)
         && cause.value >= MODEL.opens
     {
         for edge in &cause.edges {

@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use canary_core::NodeName;
+
 use super::trials::Trials;
 use crate::find::pulse::graph::ConnectionGraph;
 use crate::types::facts::pulse::{Direction, Location};
@@ -19,6 +21,7 @@ const DETAIL_PRICE: f64 = 1.0;
 pub(super) enum LocationShape<'a> {
     Node(usize),
     Label { key: &'a str, value: &'a str },
+    Line { key: &'a str, values: [&'a str; 2] },
     Between { key: &'a str },
     Everywhere,
     Path([usize; 2]),
@@ -38,10 +41,10 @@ impl LocationShape<'_> {
         match self {
             Self::Node(node) => Location::Node(graph.name(*node).clone()),
             Self::Label { key, value } => {
-                let records = graph.nodes.iter().map(|node| &node.record);
-                let group = records.filter(|record| record.labels.value(key) == Some(value));
-                let names = group.map(|record| record.name.clone()).collect();
-                Location::Group(Some(format!("{key}={value}")), names)
+                Location::Group(Some(format!("{key}={value}")), nodes_with(key, value, graph))
+            }
+            Self::Line { key, values } => {
+                Location::Sides(values.map(|value| nodes_with(key, value, graph)))
             }
             Self::Between { key } => Location::Between((*key).to_owned()),
             Self::Everywhere => Location::Everywhere,
@@ -51,6 +54,18 @@ impl LocationShape<'_> {
             }
         }
     }
+
+    /// The labels of the two sides of a line.
+    pub(super) fn labels(&self) -> Option<[String; 2]> {
+        let Self::Line { key, values } = self else { return None };
+        Some(values.map(|value| format!("{key}={value}")))
+    }
+}
+
+fn nodes_with(key: &str, value: &str, graph: &ConnectionGraph<'_>) -> Vec<NodeName> {
+    let records = graph.nodes.iter().map(|node| &node.record);
+    let group = records.filter(|record| record.labels.value(key) == Some(value));
+    group.map(|record| record.name.clone()).collect()
 }
 
 /// The price of naming a node.
@@ -111,10 +126,28 @@ impl<'a> CandidateList<'a> {
             if (2..self.graph.nodes.len() - 1).contains(&sizes[value]) {
                 self.add_directed(edge, LocationShape::Label { key, value }, direction);
             }
+            if let Some(other) = self.graph.labels(peer).value(key)
+                && self.rank(key, value) < self.rank(key, other)
+            {
+                self.add_line(edge, key, [value, other], direction);
+            }
             // Between two groups are the connections of either group. Only one end adds the edge.
             if group_count > 2 && direction == Direction::From {
                 self.add(edge, LocationShape::Between { key }, Direction::Both);
             }
+        }
+    }
+
+    /// As in a finding of the probes, the smaller group of a line comes first.
+    fn rank(&self, key: &str, value: &'a str) -> impl PartialOrd + use<'a> {
+        (self.group_sizes[key][value], value)
+    }
+
+    /// Adds a connection to the line between two groups, unless that is all links of one node.
+    fn add_line(&mut self, edge: usize, key: &'a str, values: [&'a str; 2], direction: Direction) {
+        let sizes = &self.group_sizes[key];
+        if sizes.len() > 2 || sizes.values().all(|size| *size > 1) {
+            self.add_directed(edge, LocationShape::Line { key, values }, direction);
         }
     }
 
@@ -136,6 +169,10 @@ impl<'a> CandidateList<'a> {
                 LocationShape::Between { .. } => DETAIL_PRICE,
                 LocationShape::Label { key, .. } => {
                     DETAIL_PRICE + (self.group_sizes[key].len() as f64).ln()
+                }
+                LocationShape::Line { key, .. } => {
+                    let groups = self.group_sizes[key].len() as f64;
+                    DETAIL_PRICE + (groups * (groups - 1.0) / 2.0).ln()
                 }
                 LocationShape::Node(_) => node_price,
                 LocationShape::Path(_) | LocationShape::Nodes(_) => 2.0 * node_price,

@@ -73,9 +73,4 @@ impl TrialSum {
         let Self { bad, all } = self;
         if all > 0.0 { bad * rate.ln() + (all - bad) * (1.0 - rate).ln() } else { 0.0 }
     }
-
-    /// The likelihood at the rate that fits these results best.
-    pub(super) fn best_likelihood(self) -> f64 {
-        self.likelihood(self.limited_rate())
-    }
 }
