@@ -92,7 +92,7 @@ fn the_third_break_opens_one_incident_whatever_the_clocks_say() {
 }
 
 #[test]
-fn a_low_loss_is_an_incident_on_a_host_and_a_fact_between_zones() {
+fn without_a_record_a_low_loss_is_an_incident_on_a_host_and_a_fact_between_zones() {
     let mut mesh = Mesh::start(Link::default());
     mesh.lose(0.005, |_, to| to == 2);
     let verdict = mesh.watch(240).verdict;
@@ -104,7 +104,7 @@ fn a_low_loss_is_an_incident_on_a_host_and_a_fact_between_zones() {
     assert_eq!(changes(&mesh.watch(300)).len(), 2);
     let facts = &mesh.insight.pulse().facts;
     assert!(
-        facts.iter().any(|fact| fact.text.contains("between zone=a and the other nodes are lost")),
+        facts.iter().any(|fact| fact.text.contains("between zone=a and zone=b are lost")),
         "{facts:?}"
     );
 }

@@ -98,7 +98,7 @@ impl RestartList {
 /// The usual loss of the paths of one bot.
 #[derive(Debug, Default)]
 pub(super) struct LossList {
-    due: Time,
+    written_at: Time,
     published: Latest<Vec<u8>>,
 }
 
@@ -109,8 +109,12 @@ impl LossList {
 
     /// Publishes and stores the records whenever the shortest one has grown by a half.
     pub(super) fn write(&mut self, usual: &UsualLoss, now: Time, outputs: &mut Vec<Output>) {
-        let Some(shortest) = usual.shortest().filter(|_| now >= self.due) else { return };
-        self.due = now + (shortest / 2).clamp(USUAL_LOSS_PAUSE_MIN, USUAL_LOSS_PAUSE_MAX);
+        let Some(shortest) = usual.shortest() else { return };
+        let pause = (shortest / 2).clamp(USUAL_LOSS_PAUSE_MIN, USUAL_LOSS_PAUSE_MAX);
+        if now.since(self.written_at) < pause {
+            return;
+        }
+        self.written_at = now;
         if self.published.replace(usual.pack()) {
             let packed = self.published.value().clone();
             let text = STANDARD.encode(&packed);

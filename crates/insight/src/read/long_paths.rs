@@ -17,7 +17,7 @@ use crate::read::empty;
 use crate::read::matrix::{Index, Matrix};
 
 /// Only the attempts of this time are read, so that the paths of a new fault soon count. It is longer
-/// than the pauses of a fault that comes and goes.
+/// than the pauses of a fault that comes and goes. Pairs that are measured seldom get more time.
 const RECENT: Duration = Duration::from_secs(90);
 /// A delay is suspected once a path has so many harmful attempts.
 const ATTEMPTS_MIN: usize = 4;
@@ -124,7 +124,7 @@ impl LongPaths {
 /// The key has the lower index first.
 fn delays_by_path(matrix: &Matrix) -> BTreeMap<[Index; 2], Delays> {
     let mut delays: BTreeMap<_, Delays> = BTreeMap::new();
-    let since = matrix.now().back(RECENT);
+    let since = matrix.now().back(RECENT.max(matrix.pair_interval() * ATTEMPTS_MIN as u32));
     for (source, node) in matrix.witnesses() {
         for flawed in node.row_data.attempts.flawed.iter().filter(|flawed| flawed.at > since) {
             let Some(Flaw::Slow { total, usual }) = flawed.flaw else { continue };

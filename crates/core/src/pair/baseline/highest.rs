@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use super::is_unusual;
 use crate::limits::SLOW_MIN;
 use crate::row::latency_code::LatencyCode;
 use crate::util::time::Time;
 
 /// Routes follow the load of a day.
 const REMEMBERED: Duration = Duration::from_secs(24 * 3600);
+/// A latency is still usual while the usual one is at least this share of it.
+const SAME_SHARE: f64 = 0.95;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Highest {
@@ -34,7 +35,7 @@ impl Highest {
         let Some(usual) = usual.filter(|_| !is_barred) else { return };
         let highest = self.latency.map_or(usual, |highest| highest.max(usual));
         self.latency = Some(highest);
-        if !is_unusual(highest.decode(), usual.decode(), Duration::ZERO) {
+        if usual.decode() >= highest.decode().mul_f64(SAME_SHARE) {
             self.seen_at = now;
         }
     }

@@ -32,8 +32,8 @@ const LOSS_OF_PROBES: f64 = 0.02;
 const SLOW_BURST_FACTOR: u32 = 10;
 /// The usual time of a burst counts as at least this long, so that small delays are never slow.
 const USUAL_BURST_MIN: Duration = Duration::from_micros(500);
-/// The most causes of each symptom.
-const CAUSES_MAX: usize = 4;
+/// The most causes of each symptom. Each line that always loses packets is one.
+const CAUSES_MAX: usize = 12;
 /// The probes say more about a fault that both can see, so they get this time to name it.
 const PROBES_FIRST: Duration = Duration::from_secs(20);
 /// They also see all paths of a group, and the pulse only a few. So a loss of a group lasts at least
@@ -86,7 +86,7 @@ impl LastingSearch<'_> {
 
     fn burst_fault(&self, symptom: PulseSymptom, cause: &LocatedCause) -> Option<LastingFault> {
         let is_clear = cause.rate >= RATE_MAX && cause.value >= MODEL.opens;
-        if !is_clear && !is_among(self.before, symptom, &cause.location) {
+        if !is_clear && !self.before.iter().any(|fault| fault.is_at(symptom, cause)) {
             return None;
         }
         let graph = self.locator.graph;
@@ -110,11 +110,16 @@ impl LastingSearch<'_> {
         let loss = present_loss(&recent)?;
         let mut lossy = cause.edges.clone();
         lossy.retain(|edge| results.counts(*edge).any(|count| count.lost > 0.0));
-        let tolerance = self.tolerance(cause, &lossy);
+        let before = self.before.iter().find(|fault| fault.is_at(PulseSymptom::Loss, cause));
+        // A harm keeps its limits, because new connections have no record from before it.
+        let tolerance = match before {
+            Some(before) if before.does_harm && before.hold.is_none() => before.tolerance,
+            _ => self.tolerance(cause, &lossy),
+        };
         let is_clear = loss.rate >= tolerance.noticed_loss()
             && cause.lead >= MODEL.lead_sure
             && cause.value >= MODEL.opens;
-        if !is_clear && !is_among(self.before, PulseSymptom::Loss, &cause.location) {
+        if !is_clear && before.is_none() {
             return None;
         }
         let counts = cause.edges.iter().flat_map(|edge| results.all_counts(*edge));
@@ -168,10 +173,6 @@ fn loss_hold(location: &Location, fit: &Fit, harm: &Harm, tolerance: Tolerance) 
     } else {
         (harm.activity.active < lasts_min).then_some(Hold::NotLasting)
     }
-}
-
-fn is_among(faults: &[LastingFault], symptom: PulseSymptom, location: &Location) -> bool {
-    faults.iter().any(|fault| fault.symptom == symptom && fault.location == *location)
 }
 
 /// The results of the direct connections, without those that an incident of the probes explains.
@@ -334,6 +335,12 @@ impl LastingFault {
             does_harm: false,
             hold: None,
         }
+    }
+
+    /// Whether it is this symptom at the location of a cause. The nodes of a line may change.
+    fn is_at(&self, symptom: PulseSymptom, cause: &LocatedCause) -> bool {
+        let is_same_line = self.labels.is_some() && self.labels == cause.labels;
+        self.symptom == symptom && (is_same_line || self.location == cause.location)
     }
 
     pub(super) fn fact_kind(&self) -> FactKind {

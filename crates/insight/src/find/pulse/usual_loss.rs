@@ -85,7 +85,9 @@ impl UsualLoss {
         for &[key, lost, beats] in numbers.as_chunks().0.iter().take(PATHS_MAX) {
             let lost = f64::from(f32::from_le_bytes(lost));
             let beats = f64::from(f32::from_le_bytes(beats));
-            if (0.0..=beats).contains(&lost) && beats <= REMEMBERED.div_duration_f64(BEAT) {
+            if (0.0..=beats).contains(&lost)
+                && (1.0..=REMEMBERED.div_duration_f64(BEAT)).contains(&beats)
+            {
                 let record = PathRecord { sum: BeatSum { lost, beats }, ..PathRecord::default() };
                 paths.insert(u32::from_le_bytes(key), record);
             }
@@ -140,4 +142,28 @@ pub(super) fn published(paths: &[[&NodeName; 2]], snapshot: &Snapshot) -> BeatSu
         }
     }
     sum
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_possible_records_are_read() {
+        let table = [
+            (3.0, 1000.0, true),
+            (0.0, 864_000.0, true),
+            (0.0, -0.0, false),
+            (2.0, 1.0, false),
+            (f32::NAN, 1000.0, false),
+            (0.0, f32::INFINITY, false),
+        ];
+        for (lost, beats, is_read) in table {
+            let packed =
+                [7_u32.to_le_bytes(), lost.to_le_bytes(), f32::to_le_bytes(beats)].concat();
+            let expected = if is_read { &packed[..] } else { &[] };
+            assert_eq!(UsualLoss::unpack(&packed).pack(), expected, "{lost} of {beats}");
+            assert!(UsualLoss::unpack(&packed[1..]).pack().is_empty());
+        }
+    }
 }

@@ -85,10 +85,11 @@ impl<'a> FailingCheck<'a> {
         let measured = hosts.len() + spared.len();
         let harm = column.harm();
         let is_outage = !column.comes_and_goes || is_down(by);
+        let tolerance = tolerance(check, by);
+        // A working path causes no other failures, and a short one not even timeouts.
+        let may_be_line = failure == Failure::Timeout && tolerance.length() > 0.0;
         Some(Self {
-            hold: Hold::for_harm(&harm, tolerance(check, by))
-                // Other failures do not happen on a working path at all.
-                .filter(|_| !is_outage && failure == Failure::Timeout),
+            hold: Hold::for_harm(&harm, tolerance).filter(|_| !is_outage && may_be_line),
             fails_often: !is_impaired && (is_outage || harm.is_critical()),
             check,
             column,
