@@ -68,6 +68,15 @@ spec:
             fieldRef:
               fieldPath: status.hostIP
         {{- end }}
+        {{- /* Other programs of the node have the same ports at other addresses, such as its DNS cache. */}}
+        {{- if and .Values.hostNetwork (not (contains "\"MESH_LISTEN_ADDRESS\"" (toJson (list .Values.mesh .Values.addEnv)))) }}
+        - name: MESH_LISTEN_ADDRESS
+          valueFrom:
+            fieldRef:
+              fieldPath: status.hostIP
+        - name: CANARY_API_ON_LOOPBACK
+          value: "true"
+        {{- end }}
         {{- if include "canary-bot.tokenSecret" . }}
         - name: MESH_TOKEN_FILE
           value: /etc/canary-bot/api/token

@@ -9,6 +9,7 @@ pub(crate) mod history;
 mod join_targets;
 pub(crate) mod kept;
 pub(crate) mod log;
+mod loopback;
 pub(crate) mod networks;
 mod panics;
 pub(crate) mod published;
@@ -219,6 +220,11 @@ async fn run_at(
         let following =
             stop.clone().run_until_cancelled_owned(cluster.clone().follow(bot.reader()));
         run_apart("kubernetes", following)?;
+    }
+    let api_ip = api_address.ip();
+    if loopback::is_wanted() && !api_ip.is_unspecified() && !api_ip.is_loopback() {
+        let forwarding = stop.clone().run_until_cancelled_owned(loopback::forward(api_address));
+        run_apart("loopback", forwarding).map(drop).map_err(DaemonError::Thread)?;
     }
     systemd::ready();
     let storing = join_targets::store(again.clone(), bot.reader());

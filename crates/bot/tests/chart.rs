@@ -520,6 +520,33 @@ fn the_pods_of_a_daemon_set_find_each_other_by_the_headless_service_and_measure(
 }
 
 #[test]
+fn a_pod_in_the_network_of_its_node_listens_only_at_the_node_and_on_loopback() {
+    let _turn = alone();
+    if !tools_are_there() || program("setpriv").is_none() {
+        return;
+    }
+    let Some(lab) = Lab::build(1) else { return };
+    let (done, manifests) = render(&["--set", "auth.existingSecret.name=api,hostNetwork=true"]);
+    assert!(done, "{manifests}");
+    let made = std::fs::create_dir("/etc/canary-bot").is_ok();
+    let bot = start_pod(&lab, 1, &parsed(&manifests), &BTreeMap::from([("api", TOKEN)]));
+    let answers = wait(secs(30), || {
+        said(lab.command(1).args(["check", "--server", "http://127.0.0.1:8080"])).0
+    });
+    if made {
+        let _ = std::fs::remove_dir("/etc/canary-bot");
+    }
+    assert!(answers.is_some(), "{}", bot.logged());
+    let (_, sockets) =
+        said(Command::new("ip").args(["netns", "exec", &lab.hosts[0], "ss", "-Hltn"]));
+    let listening: BTreeSet<_> =
+        sockets.lines().filter_map(|line| line.split_whitespace().nth(3)).collect();
+    let node = lab.address(1);
+    let expected = format!("127.0.0.1:8080 {node}:8080 {node}:8081");
+    assert_eq!(listening, expected.split(' ').collect());
+}
+
+#[test]
 fn the_schema_knows_every_variable_of_the_bot_and_no_other() {
     let schema = std::fs::read_to_string(format!("{CHART}/values.schema.json")).unwrap();
     let schema: Value = serde_json::from_str(&schema).unwrap();

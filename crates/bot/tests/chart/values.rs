@@ -79,6 +79,7 @@ fn the_defaults_fit_platforms_with_restrictive_rules() {
         ("--set checks={ping:nas}", "value: 0 65535", "2147483647"),
         ("--set checks={ping:nas},podSecurityContext.runAsGroup=70000", "value: 0 70000", "65535"),
         ("--set checks={ping:nas} --api-versions security.openshift.io/v1", "2147483647", "65535"),
+        ("--set hostNetwork=true,mesh.MESH_LISTEN_ADDRESS=0.0.0.0", "0.0.0.0", "ON_LOOPBACK"),
         ("--set rbac.namespaced=true", "CANARY_DNS_SERVICE: \"none\"", "ClusterRole"),
         ("--set auth.token=x,podSecurityContext.fsGroup=null", "defaultMode: 0444", "0440"),
     ] {
