@@ -1,6 +1,6 @@
 //! Decides which bots ask the API server, how often, and when a node without a bot is a fault.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -49,6 +49,7 @@ pub(super) struct Node {
     is_ready: bool,
     is_starting: bool,
     is_leaving: bool,
+    is_shutting_down: bool,
     /// Whether it is being added, drained or deleted.
     is_changing: bool,
     has_had_bot: bool,
@@ -67,6 +68,7 @@ impl Node {
             is_ready: node.is_ready(),
             is_starting,
             is_leaving,
+            is_shutting_down: node.is_shutting_down(),
             is_changing: is_leaving || is_new && is_starting,
             has_had_bot: bot_seen > created,
         }
@@ -75,6 +77,15 @@ impl Node {
     /// The same node if its stop was not announced.
     pub(super) fn failed(self) -> Self {
         Self { is_leaving: false, is_changing: false, ..self }
+    }
+
+    /// Keeps the announcement of a shutdown for as long as the kubelet is silent.
+    fn follow(&mut self, before: &Self) {
+        if before.is_shutting_down && !self.is_ready && !self.is_starting {
+            self.is_shutting_down = true;
+            self.is_leaving = true;
+            self.is_changing = true;
+        }
     }
 
     /// Whether Kubernetes is still installing the bot. On a node that has had one, a pod that does
@@ -170,6 +181,19 @@ impl Roll {
         }
     }
 
+    /// Drops the nodes for which Kubernetes wants no pod, as under the node selector of a namespace.
+    /// It reports only how many nodes are `wanted`, so this is known once that many are `served`.
+    /// A node that has had a bot stays while it is not ready: its fault may keep the pod away.
+    pub(super) fn drop_unwanted(&mut self, wanted: usize, mut served: BTreeSet<NodeName>) {
+        let with_bot = self.nodes.keys().filter(|name| !self.absences.contains_key(*name));
+        served.extend(with_bot.cloned());
+        if wanted > 0 && served.len() >= wanted {
+            self.nodes
+                .retain(|name, node| served.contains(name) || node.has_had_bot && !node.is_ready);
+            self.absences.retain(|name, _| self.nodes.contains_key(name));
+        }
+    }
+
     pub(super) fn lacks_bots(&self) -> bool {
         !self.absences.is_empty()
     }
@@ -209,7 +233,12 @@ impl Roll {
     }
 
     /// Replaces the nodes. When a node is no longer being added or drained, its bot gets time to start.
-    pub(super) fn replace(&mut self, nodes: BTreeMap<NodeName, Node>) {
+    pub(super) fn replace(&mut self, mut nodes: BTreeMap<NodeName, Node>) {
+        for (name, node) in &mut nodes {
+            if let Some(before) = self.nodes.get(name) {
+                node.follow(before);
+            }
+        }
         let is_changing = |nodes: &BTreeMap<_, Node>, name: &NodeName| {
             nodes.get(name).is_some_and(|node| node.is_changing)
         };

@@ -18,6 +18,9 @@ const LEAVING: [&str; 4] = [
 const STOPPED: [&str; 2] =
     ["node.cloudprovider.kubernetes.io/shutdown", "node.kubernetes.io/out-of-service"];
 
+/// The words with which kubelet announces a graceful shutdown, as of a reclaimed spot node.
+const SHUTTING_DOWN: &str = "node is shutting down";
+
 /// An object of any kind. The kinds have different fields, and those of the others stay empty.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -78,6 +81,7 @@ pub(super) struct Status {
     reason: String,
     container_statuses: Vec<Container>,
     pub(super) desired_number_scheduled: usize,
+    pub(super) number_misscheduled: usize,
     pub(super) number_ready: usize,
 }
 
@@ -88,6 +92,7 @@ struct Fact {
     r#type: String,
     status: String,
     reason: String,
+    message: String,
     address: String,
 }
 
@@ -133,9 +138,15 @@ impl Object {
         self.condition("Ready").is_none_or(|ready| ready.status == "False")
     }
 
-    /// Whether a node is drained, or about to be deleted.
+    /// Whether the kubelet of a node announces a shutdown. The words go when it falls silent.
+    pub(super) fn is_shutting_down(&self) -> bool {
+        self.condition("Ready").is_some_and(|ready| ready.message.contains(SHUTTING_DOWN))
+    }
+
+    /// Whether a node is drained, shuts down, or is about to be deleted.
     pub(super) fn is_leaving(&self) -> bool {
         self.spec.unschedulable
+            || self.is_shutting_down()
             || self.metadata.deletion_timestamp.is_some()
             || self.has_taint(&LEAVING)
     }
@@ -191,8 +202,8 @@ impl Spec {
         self.affinity["nodeAffinity"][required]["nodeSelectorTerms"].as_array()
     }
 
-    /// Whether a DaemonSet with these pods is meant for a node. Taints that Kubernetes sets for a
-    /// fault of the node do not count.
+    /// Whether a DaemonSet with these pods may be meant for a node. Taints that Kubernetes sets for a
+    /// fault of the node do not count. The platform may exclude further nodes.
     pub(super) fn is_meant_for(&self, node: &Object) -> bool {
         let labels = &node.metadata.labels;
         let is_selected = |term: &serde_json::Value| {

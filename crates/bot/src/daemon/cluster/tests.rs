@@ -263,8 +263,10 @@ async fn run_watch(bot: &Bot, ca: &str, lists: &Value, platform: &Sender<Platfor
             let kind = request.split([' ', '?']).nth(1).unwrap().rsplit('/').next().unwrap();
             let status = if kind == "bots" || lists[kind].is_array() { 200 } else { 403 };
             let template = json!({"spec": {"tolerations": [{"operator": "Exists"}]}});
+            let counts = json!({"desiredNumberScheduled": lists["desired"].as_u64().unwrap_or(0)});
+            let spec = json!({"template": template});
             let body =
-                json!({"metadata": {}, "spec": {"template": template}, "items": lists[kind]});
+                json!({"metadata": {}, "spec": spec, "status": counts, "items": lists[kind]});
             let length = body.to_string().len();
             let answer =
                 format!("HTTP/1.1 {status} Test\r\nContent-Length: {length}\r\n\r\n{body}");
@@ -386,5 +388,39 @@ async fn a_bot_follows_each_change_of_the_labels_of_its_node() {
         platform.send_modify(|platform| platform.labels = Some(labels));
         let changed = bot.wait_for(|now| now.me.labels.value("zone") == Some(zone));
         until(changed, std::future::pending::<()>()).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_node_without_a_pod_is_expected_only_while_kubernetes_wants_more_pods() {
+    let nodes = ["n1", "n2", "n3"].map(|name| node(name, "True", ""));
+    let pods = [pod("n1", "running", ""), pod("n2", "waiting", "CrashLoopBackOff")];
+    for (desired, expected) in [(2, &["n2"][..]), (3, &["n2", "n3"])] {
+        let lists = json!({"nodes": nodes, "pods": pods, "desired": desired});
+        let bot = start("n1").await;
+        let counted = bot.wait_for(|now| own_entry(now).census.is_some());
+        let platform = Sender::default();
+        let snapshot = until(counted, run_watch(&bot, "ca", &lists, &platform)).await.unwrap();
+        let census = own_entry(&snapshot).census.unwrap();
+        let missing: Vec<_> = census.missing.iter().map(|one| one.node.as_str()).collect();
+        assert_eq!(missing, expected);
+    }
+}
+
+#[test]
+fn a_graceful_shutdown_is_at_most_delayed_until_the_kubelet_is_back() {
+    let mut roll = Roll::default();
+    for (seconds, ready, message, expected) in [
+        (1000, "False", "node is shutting down", Phase::Excused),
+        (1200, "Unknown", "Kubelet stopped posting node status.", Phase::Excused),
+        (2000, "Unknown", "Kubelet stopped posting node status.", Phase::Delayed),
+        (2100, "False", "network plugin is not ready", Phase::Waiting),
+        (2300, "False", "network plugin is not ready", Phase::Overdue),
+    ] {
+        let mut listed = node("n4", ready, "");
+        listed["status"]["conditions"][0]["message"] = message.into();
+        let node = Node::of(&object(listed), Some(at(900).wall), at(seconds).wall);
+        let phase = phase_after(&mut roll, node, pod("n4", "terminated", "Completed"), seconds);
+        assert_eq!(phase, expected, "{seconds}");
     }
 }

@@ -252,14 +252,18 @@ impl Watch {
             self.size = size;
             self.roll.replace(nodes.into_iter().collect());
             self.roll.see(|name| has_bot(snapshot, name), now.time);
+        }
+        self.peers.clear();
+        let mut pods_read = Ok(());
+        if is_due && self.roll.lacks_bots() || visible == 1 {
+            self.roll.pods = None;
+            pods_read = self.read_pods(&set, snapshot, is_due).await;
+        }
+        if is_due {
             self.ours.extend(self.roll.nodes.keys().cloned());
             self.remove_deleted(snapshot).await;
         }
-        self.peers.clear();
-        if is_due && self.roll.lacks_bots() || visible == 1 {
-            self.roll.pods = None;
-            self.read_pods(&set, snapshot, is_due).await?;
-        }
+        pods_read?;
         if is_due {
             self.read_pulls().await;
             self.roll.note_delays(now);
@@ -277,8 +281,13 @@ impl Watch {
         let labels = set.spec.selector["matchLabels"].as_object().into_iter().flatten();
         let labels = labels.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
         let labels = labels.collect::<Vec<_>>().join(",");
+        let mut served = BTreeSet::new();
         let keep = |pod: Object| {
-            let node: NodeName = pod.node().parse().ok().filter(|node| !has_bot(snapshot, node))?;
+            let node: NodeName = pod.node().parse().ok()?;
+            served.insert(node.clone());
+            if has_bot(snapshot, &node) {
+                return None;
+            }
             let target = Target::new(&pod.status.pod_ip, snapshot.me.target.port()).ok();
             Some((node, Pod::of(&pod), target))
         };
@@ -289,6 +298,10 @@ impl Watch {
             pods.iter().filter_map(|(.., target)| target.clone()).take(PEERS_MAX).collect();
         self.roll.pods =
             is_whole.then(|| pods.into_iter().map(|(node, pod, _)| (node, pod)).collect());
+        if is_whole {
+            let wanted = set.status.desired_number_scheduled + set.status.number_misscheduled;
+            self.roll.drop_unwanted(wanted, served);
+        }
         Ok(())
     }
 
