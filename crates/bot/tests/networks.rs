@@ -267,3 +267,20 @@ fn a_host_that_dies_on_all_networks_is_one_incident_and_one_alert() {
     );
     assert_eq!(webhook.texts().iter().filter(about_host).count(), 1, "{:?}", webhook.texts());
 }
+
+#[test]
+fn a_second_address_in_one_subnet_is_an_address_of_the_host() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(1) else { return };
+    assert!(ip(&format!(
+        "-n {} addr add {}/24 dev {}i1",
+        lab.hosts[0],
+        lab.address(7),
+        lab.bridge
+    )));
+    for (number, is_own) in [(7, true), (8, false)] {
+        let address = lab.address(number).to_string();
+        let (_, text) = said(lab.command(1).args(["doctor", "--listen-address", &address]));
+        assert_eq!(!text.contains("is no address of this host"), is_own, "{text}");
+    }
+}

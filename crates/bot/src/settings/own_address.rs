@@ -137,8 +137,8 @@ fn source(towards: SocketAddr) -> Option<IpAddr> {
     Some(socket.local_addr().ok()?.ip())
 }
 
-/// Whether an address belongs to this host: packets to it are sent from it. Binding a socket to it
-/// would prove nothing, because `net.ipv4.ip_nonlocal_bind` allows any address.
+/// Whether an address belongs to this host. Binding a socket to it would prove nothing,
+/// because `net.ipv4.ip_nonlocal_bind` allows any address.
 pub(crate) fn is_here(address: IpAddr) -> bool {
     let is_on_a_link = matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
     // Without a free descriptor nothing can be found out, so the address stays.
@@ -153,5 +153,8 @@ pub(crate) fn is_here(address: IpAddr) -> bool {
     if address.is_loopback() {
         return UdpSocket::bind((address, 0)).is_ok();
     }
+    // Packets to a second address in one subnet are sent from the first.
     source(SocketAddr::new(address, 9)) == Some(address)
+        || canary_node::own_addresses()
+            .is_ok_and(|all| all.iter().any(|own| own.is_lasting && own.network.addr() == address))
 }

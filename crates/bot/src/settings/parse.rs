@@ -98,6 +98,10 @@ pub(crate) fn check_host(host: &str) -> Result<(), String> {
             "{host} has letters that are not ASCII; write the name as DNS has it, which begins with xn--"
         ));
     }
+    let is_numeric = host.bytes().all(|sign| sign.is_ascii_digit() || b".-".contains(&sign));
+    if is_numeric && host.contains('-') && host.matches('.').count() >= 3 {
+        return Err(format!("{host} is a range of addresses; write each address by itself"));
+    }
     let labels: Vec<_> = host.trim_end_matches('.').split('.').collect();
     let is_number = |label: &&str| {
         let (digits, radix) = label.strip_prefix("0x").map_or((*label, 10), |hex| (hex, 16));
@@ -142,11 +146,20 @@ pub(super) fn check(text: &str) -> Result<CheckSetting, String> {
         return Err("it has a user or a password; put them into a file, and add #token-file=PATH to the URL".to_owned());
     }
     let (scheme, rest) = text.split_once(':').unwrap_or_default();
+    let host = rest.split('#').next().unwrap_or(rest);
     match scheme.to_ascii_lowercase().as_str() {
         "tcp" | "closed" | "dns" | "ping" if rest.starts_with("//") => {
             return Err("remove //".to_owned());
         }
         "dns" if rest.contains(':') => return Err("remove the port, and write dns:NAME".to_owned()),
+        "ping" if host.parse::<IpNet>().is_ok() => {
+            return Err(format!("{host} is a network; write each address by itself"));
+        }
+        "ping" if host.contains('%') => {
+            return Err(
+                "an address cannot name an interface; write one that is not link-local".to_owned()
+            );
+        }
         "icmp" => return Err("write ping:HOST".to_owned()),
         _ => {}
     }

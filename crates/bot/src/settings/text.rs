@@ -108,6 +108,7 @@ fn is_next(kind: &str, written: &str, rest: &str) -> bool {
     let next = rest.split(is_separator).next().unwrap_or_default();
     match kind {
         "KEY=VALUE" => has_key(entry) && has_key(rest),
+        "NAME=PREFIX" => !entry.ends_with('=') && !rest.starts_with('='),
         "SOURCE/TARGET" => entry.contains('/') && next.contains('/'),
         // A URL may contain commas and semicolons.
         "URL" | "CHECK" if entry.contains("://") => {
