@@ -344,3 +344,19 @@ fn the_script_of_the_debian_package_lets_the_service_measure_by_ping() {
     let works = || states(&bot).values().any(|state| state == "ok 1");
     eventually!(patience(MINUTE), works, "{}", bot.ask(&["checks"]).1);
 }
+
+#[test]
+fn a_device_answers_ping_if_any_address_of_its_name_does() {
+    use crate::support::lab::{NameServer, ResolverFile};
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(2) else { return };
+    let _server = NameServer::start(&lab, |_| vec![3, 4, 2]);
+    let _file = ResolverFile::write(&lab, &lab.hosts[0], "");
+    let script = "echo 0 0 > /proc/sys/net/ipv4/ping_group_range";
+    let mut shell = std::process::Command::new("ip");
+    shell.args(["netns", "exec", &lab.hosts[0], "sh", "-c", script]);
+    assert!(shell.status().unwrap().success());
+    let bot = lab.start_with(1, &["--check=ping:nas.example.net".to_owned()]);
+    let works = || states(&bot).values().any(|state| state == "ok 1");
+    eventually!(patience(MINUTE), works, "{}", bot.ask(&["checks"]).1);
+}

@@ -101,7 +101,7 @@ pub(crate) async fn connect_with(
 }
 
 /// Sorts addresses so that their families alternate (section 4). Each family keeps its order.
-fn by_turns(addresses: &[SocketAddr]) -> Vec<SocketAddr> {
+pub(crate) fn by_turns(addresses: &[SocketAddr]) -> Vec<SocketAddr> {
     let first_is_v6 = addresses.first().is_some_and(SocketAddr::is_ipv6);
     let (mut one, mut other): (Vec<_>, Vec<_>) =
         addresses.iter().rev().partition(|address| address.is_ipv6() == first_is_v6);

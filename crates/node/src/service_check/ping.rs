@@ -8,11 +8,13 @@ use std::time::Duration;
 
 use canary_core::ping_loss::PingLoss;
 use canary_core::{CheckReport, Failure, Target};
+use futures_util::future::join_all;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout_at};
 
 use super::problem::{MeasureError, works};
+use crate::connect::by_turns;
 
 /// The requests of one measurement, and the pause between them.
 const REQUESTS: u16 = 10;
@@ -21,6 +23,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for each of the two requests that only ask whether a device is there.
 const QUICK_TIMEOUT: Duration = Duration::from_millis(500);
+/// If the first address of a name is silent, so many others are asked.
+const OTHER_ADDRESSES_MAX: usize = 7;
 /// The bytes of data that the program `ping` sends.
 const USUAL_BYTES: u16 = 56;
 const HEADER_BYTES: usize = 8;
@@ -65,19 +69,21 @@ impl Losses {
 }
 
 impl Ping {
-    /// Measures the device at the first address of each family, until one answers.
+    /// Measures the device at its first address, or else at another one that answers.
     pub(super) async fn measure(
         &self,
         addresses: &[SocketAddr],
         losses: &mut Losses,
     ) -> Result<CheckReport, MeasureError> {
-        let first = *addresses.first().ok_or(MeasureError::NotTried)?;
+        let addresses = by_turns(addresses);
+        let (&first, others) = addresses.split_first().ok_or(MeasureError::NotTried)?;
+        let mut address = first;
         let mut times = exchange(first, self.size, REQUESTS, ANSWER_TIMEOUT).await;
         if !times.as_ref().is_ok_and(|times| !times.is_empty())
-            && let Some(other) = addresses.iter().find(|other| other.is_ipv4() != first.is_ipv4())
-            && let Ok(others) = exchange(*other, self.size, REQUESTS, ANSWER_TIMEOUT).await
+            && let Some(other) = answering(others).await
         {
-            times = Ok(others);
+            address = other;
+            times = exchange(other, self.size, REQUESTS, ANSWER_TIMEOUT).await;
         }
         let sent = u32::from(REQUESTS);
         if !matches!(times, Err(PingError::Forbidden)) {
@@ -88,7 +94,7 @@ impl Ping {
         times.sort_unstable();
         let Some(median) = times.get(times.len() / 2) else {
             return Err(match self.size {
-                Some(_) if answers(first).await.is_some() => self.too_large(),
+                Some(_) if answers(address).await.is_some() => self.too_large(),
                 _ => MeasureError::Failed(Failure::Timeout),
             });
         };
@@ -120,6 +126,15 @@ impl Ping {
             format!("{size} bytes of data exceed the MTU of the path"),
         )
     }
+}
+
+/// The first of these addresses that answers. They are asked at the same time.
+async fn answering(addresses: &[SocketAddr]) -> Option<SocketAddr> {
+    let asked = addresses.iter().take(OTHER_ADDRESSES_MAX);
+    let times = join_all(asked.map(|address| exchange(*address, None, 2, ANSWER_TIMEOUT))).await;
+    let position =
+        times.iter().position(|times| times.as_ref().is_ok_and(|all| !all.is_empty()))?;
+    addresses.get(position).copied()
 }
 
 /// The time until an address answers a small request. `None` if it does not, or if this host may
