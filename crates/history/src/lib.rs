@@ -25,6 +25,7 @@ mod needs;
 mod pack;
 mod quality;
 mod recorder;
+mod restarts;
 mod sample;
 mod seconds;
 mod segment;

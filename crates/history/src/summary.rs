@@ -8,6 +8,7 @@ use canary_core::{Failure, LatencyCode, NodeName};
 
 use crate::minute::Minute;
 use crate::pack::{Malformed, Reader, Values as _, put};
+use crate::restarts::PartialMinutes;
 use crate::sample::Sample;
 use crate::seconds::Seconds;
 use crate::segment::{Change, Record, Wanted};
@@ -173,6 +174,7 @@ pub struct Tally {
     /// The minute before the first one. Its end shows how the first one begins.
     before: Minute,
     len: usize,
+    source: Option<NodeName>,
     pairs: BTreeMap<NodeName, Minutes>,
 }
 
@@ -183,6 +185,7 @@ struct Minutes {
     /// The failure at the end of each minute that has one.
     failures: BTreeMap<usize, (Option<Failure>, bool)>,
     changes: Vec<Change>,
+    partial: PartialMinutes,
     pair: OfPair,
 }
 
@@ -190,7 +193,12 @@ impl Tally {
     /// Begins the summary of these minutes. Pass the records of the minute before them, too.
     pub fn new(minutes: &RangeInclusive<Minute>) -> Self {
         let count = minutes.end().0.saturating_sub(minutes.start().0).min(SUMMARY_MINUTES - 1);
-        Self { before: minutes.start().plus(-1), len: count as usize + 2, pairs: BTreeMap::new() }
+        Self {
+            before: minutes.start().plus(-1),
+            len: count as usize + 2,
+            source: None,
+            pairs: BTreeMap::new(),
+        }
     }
 
     fn pair(&mut self, target: &NodeName) -> Option<&mut Minutes> {
@@ -207,8 +215,11 @@ impl Tally {
         match (record, index.filter(|index| *index < self.len)) {
             (Record::Row(row), Some(index)) => {
                 for (target, sample) in &row.samples {
-                    self.pair(target).into_iter().for_each(|pair| pair.add(index, sample));
+                    let Some(pair) = self.pair(target) else { continue };
+                    pair.add(index, sample);
+                    pair.partial.add(row.minute, sample);
                 }
+                self.source = Some(row.source);
             }
             (Record::Change(change), Some(_)) => {
                 if let Some(pair) = self.pair(&change.target.clone()) {
@@ -220,7 +231,12 @@ impl Tally {
     }
 
     /// The summary of all records.
-    pub fn finish(self) -> Summary {
+    pub fn finish(mut self) -> Summary {
+        if let Some(source) = &self.source {
+            for (target, pair) in &mut self.pairs {
+                pair.partial.complete(source, target, &mut pair.changes);
+            }
+        }
         let pairs = self.pairs.into_iter().map(|(target, pair)| (target, pair.finish(self.before)));
         Summary(pairs.collect())
     }

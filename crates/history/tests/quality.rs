@@ -201,3 +201,26 @@ fn the_worst_pair_is_found_among_more_troubled_pairs_than_are_kept() {
     let (nodes, trouble) = quality.worst_pair().unwrap();
     assert_eq!((nodes, trouble.losses), (&["n000", "n199"].map(name), 10));
 }
+
+#[test]
+fn a_failure_ends_when_a_new_run_of_the_bot_measures_a_success() {
+    for begin in [2_000, 50_000] {
+        let mut records =
+            probed(["a", "b"], 2, std::slice::from_ref(&(begin..120_000)), Failure::Timeout);
+        records.pop();
+        for (time, failure) in [(60_000..70_000, Some(Failure::Timeout)), (71_000..120_000, None)] {
+            let minute = BEGIN.plus(1);
+            let unmeasured = !Seconds::of(minute, &(at(time.start)..at(time.end)));
+            let sample = Sample { attempts: 5, failure, unmeasured, ..Sample::default() };
+            let samples = vec![(name("b"), sample)];
+            records.push(Record::Row(Row { source: name("a"), minute, samples }));
+        }
+        let Figures { up, down, .. } = figures([&["a"], &["b"]], 60_000..120_000, &records);
+        assert_eq!((down, up), (10, 49));
+        let history = canary_history::History::of(&records, &name("a"), &name("b"));
+        assert_eq!(
+            history.changes.last().map(|last| (last.at, last.failure)),
+            Some((at(71_000), None))
+        );
+    }
+}

@@ -7,6 +7,7 @@ use canary_core::{Failure, LatencyCode, NodeName, Wall};
 use canary_insight::{Kind, Subkind};
 
 use crate::minute::Minute;
+use crate::restarts::PartialMinutes;
 use crate::sample::Sample;
 use crate::seconds::{self, Seconds};
 use crate::segment::{Change, Record};
@@ -49,11 +50,13 @@ impl History {
     /// Selects the records of one pair.
     pub fn of(records: &[Record], source: &NodeName, target: &NodeName) -> Self {
         let mut history = Self::default();
+        let mut partial = PartialMinutes::default();
         for record in records {
             match record {
                 Record::Row(row) if row.source == *source => {
                     let found = row.samples.binary_search_by(|(name, _)| name.cmp(target));
                     if let Some((_, sample)) = found.ok().and_then(|index| row.samples.get(index)) {
+                        partial.add(row.minute, sample);
                         let merged = |before: &Sample| before.merged(*sample);
                         let sample = history.samples.get(&row.minute).map_or(*sample, merged);
                         history.samples.insert(row.minute, sample);
@@ -65,7 +68,7 @@ impl History {
                 _ => {}
             }
         }
-        history.changes.sort_unstable();
+        partial.complete(source, target, &mut history.changes);
         history.changes.dedup();
         history
     }

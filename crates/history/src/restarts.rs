@@ -1,0 +1,60 @@
+//! Finds the recoveries that no run has recorded. A bot that restarts during a fault does not know
+//! that its pairs have failed, so their first success is no change.
+
+use std::collections::BTreeMap;
+
+use canary_core::{NodeName, Wall};
+
+use crate::minute::Minute;
+use crate::sample::Sample;
+use crate::seconds::Seconds;
+use crate::segment::Change;
+
+/// The minutes of one pair that have a sample for only a part of their time.
+#[derive(Debug, Default)]
+pub(crate) struct PartialMinutes(BTreeMap<Minute, Begins>);
+
+/// When the samples of one minute begin.
+#[derive(Debug, Default)]
+struct Begins {
+    /// The earliest one that ends with a failure.
+    failing: Option<Wall>,
+    /// The latest one that ends with a success.
+    working: Option<Wall>,
+}
+
+impl PartialMinutes {
+    pub(crate) fn add(&mut self, minute: Minute, sample: &Sample) {
+        if sample.unmeasured == Seconds::NONE {
+            return;
+        }
+        let Some(first) = (!sample.unmeasured).periods(minute).next() else { return };
+        let begins = self.0.entry(minute).or_default();
+        match sample.failure {
+            Some(_) => begins.failing = begins.failing.into_iter().chain([first.start]).min(),
+            None => begins.working = begins.working.max(Some(first.start)),
+        }
+    }
+
+    /// Adds the missing recoveries to the changes of the pair, and sorts them.
+    pub(crate) fn complete(&self, source: &NodeName, target: &NodeName, changes: &mut Vec<Change>) {
+        changes.sort_unstable();
+        for begins in self.0.values() {
+            let Some((failing, at)) = begins.failing.zip(begins.working) else { continue };
+            let next = changes.partition_point(|change| change.at < at);
+            let is_recorded =
+                changes.get(next).is_some_and(|of| of.failure.is_none() || of.failed_before);
+            if failing < at && !is_recorded {
+                let recovery = Change {
+                    at,
+                    source: source.clone(),
+                    target: target.clone(),
+                    failure: None,
+                    is_accepted: false,
+                    failed_before: false,
+                };
+                changes.insert(next, recovery);
+            }
+        }
+    }
+}
