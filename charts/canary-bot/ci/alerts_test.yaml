@@ -3,6 +3,15 @@ rule_files:
   - ../files/alerts.yaml
 evaluation_interval: 30s
 tests:
+  # The scrape of a further network repeats an incident of the main job. No second page.
+  - interval: 30s
+    input_series:
+      - series: 'canary_incident_info{job="storage", instance="a", id="1", kind="node_unreachable", severity="critical", culprit="duck", further_network="storage"}'
+        values: "1x10"
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: CanaryNodeUnreachable
+        exp_alerts: []
   # Kubernetes is still installing a bot. No page.
   - interval: 30s
     input_series:

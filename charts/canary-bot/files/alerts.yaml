@@ -1,11 +1,12 @@
 # Alerts on what the bots themselves conclude: one for a cause, however many pairs it breaks, and the same from every bot.
 # severity "critical" is to wake somebody; "warning" is for the day. Runbooks: docs/runbooks.md.
 # Incidents and nodes that `canary-bot silence` covers cause no alerts.
+# The main network has the incidents of all networks, so the scrape of a further one adds none.
 groups:
   - name: canary-bot
     rules:
       - alert: CanaryNodeUnreachable
-        expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{kind=~"bot_down|node_unreachable|inbound_broken"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{further_network="", kind=~"bot_down|node_unreachable|inbound_broken"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 30s
         labels:
           severity: "{{ $labels.severity }}"
@@ -14,7 +15,7 @@ groups:
           description: "Bots of {{ $labels.job }} that say so: {{ $value }}. `canary-bot status` at any of them gives the sentence and the evidence."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodeunreachable
       - alert: CanaryNodeCannotReachOthers
-        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind=~"outbound_broken|host_cut_off"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{further_network="", kind=~"outbound_broken|host_cut_off"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 30s
         labels:
           severity: critical
@@ -23,7 +24,7 @@ groups:
           description: "Bots of {{ $labels.job }} that say so: {{ $value }}. Its outgoing connections, resolver or ports are broken, the host is cut off, or no target admits it."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodecannotreachothers
       - alert: CanaryNodeRefused
-        expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{kind="node_refused"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{further_network="", kind="node_refused"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 1m
         labels:
           severity: "{{ $labels.severity }}"
@@ -32,7 +33,7 @@ groups:
           description: "Bots of {{ $labels.job }} that say so: {{ $value }}. `canary-bot status` at any of them says why: its mesh token, its certificate or its mesh name."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynoderefused
       - alert: CanaryNodeNotBack
-        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind="node_not_back"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{further_network="", kind="node_not_back"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 1m
         labels:
           severity: warning
@@ -41,7 +42,7 @@ groups:
           description: "See whether the host is up, and why its bot does not start."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodenotback
       - alert: CanaryMeshPartitioned
-        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind=~"partition|one_way|names_not_resolved", severity="critical"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{further_network="", kind=~"partition|one_way|names_not_resolved", severity="critical"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 30s
         labels:
           severity: critical
@@ -50,7 +51,7 @@ groups:
           description: "Bots of {{ $labels.job }} that say so: {{ $value }}. The other side may say more: ask a bot there, too."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarymeshpartitioned
       - alert: CanaryConnectionsFailing
-        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind=~"(node|group)_lossy", severity="critical"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{further_network="", kind=~"(node|group)_lossy", severity="critical"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 30s
         labels:
           severity: critical
@@ -59,7 +60,7 @@ groups:
           description: "Bots of {{ $labels.job }} that say so: {{ $value }}. Others work: one of several parallel links is broken (ECMP or LAG), a link flaps, or two machines have one address."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryconnectionsfailing
       - alert: CanaryPathFailing
-        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind="path_failing"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{further_network="", kind="path_failing"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 2m
         labels:
           severity: warning
@@ -68,7 +69,7 @@ groups:
           description: "Look at the path between the two; the sentence of `canary-bot status` says what is known of both."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathfailing
       - alert: CanaryLargePacketsLost
-        expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{kind="large_packets_lost"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{further_network="", kind="large_packets_lost"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 2m
         labels:
           severity: "{{ $labels.severity }}"
@@ -77,7 +78,7 @@ groups:
           description: "Small ones arrive: an MTU black hole, in which TLS and databases hang. Look at the MTU of the links on the path; `canary-bot status` names the size."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarylargepacketslost
       - alert: CanaryCheckFailed
-        expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{kind="check_failed"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit, severity) (group by (job, mesh, culprit, severity, instance) (canary_incident_info{further_network="", kind="check_failed"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 1m
         labels:
           severity: "{{ $labels.severity }}"
@@ -86,7 +87,7 @@ groups:
           description: "`canary-bot checks` at any bot lists the hosts for which it fails, and how."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycheckfailed
       - alert: CanaryForbiddenConnection
-        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{kind="forbidden_connection"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, culprit) (group by (job, mesh, culprit, instance) (canary_incident_info{further_network="", kind="forbidden_connection"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 30s
         labels:
           severity: critical
@@ -95,7 +96,7 @@ groups:
           description: "A never rule forbids it. `canary-bot status` at any bot names the rule and the pairs."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryforbiddenconnection
       - alert: CanaryPathSlow
-        expr: count by (job, mesh, kind, culprit) (group by (job, mesh, kind, culprit, instance) (canary_incident_info{kind=~"(node|group|path)_(slow|lossy)", severity="warning"} unless on (job, mesh, id) canary_incident_planned)) > 0
+        expr: count by (job, mesh, kind, culprit) (group by (job, mesh, kind, culprit, instance) (canary_incident_info{further_network="", kind=~"(node|group|path)_(slow|lossy)", severity="warning"} unless on (job, mesh, id) canary_incident_planned)) > 0
         for: 5m
         labels:
           severity: warning

@@ -100,6 +100,9 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     assert_eq!(bots[0].verdict()["pairs"]["failed"], 0, "the main network is as before");
     let infos = bots[0].series("canary_incident_info");
     assert!(infos.iter().any(|(labels, _)| labels.contains("host-3 on the network storage")));
+    assert!(infos.iter().all(|(labels, _)| !labels.contains("further_network")));
+    let metrics = crate::support::get(bots[0].api(), "/metrics?network=storage").unwrap().body;
+    assert!(metrics.contains("further_network=\"storage\""), "{metrics}");
     assert!(bots[0].ask(&["pairs", "--network", "storage"]).1.contains("failed"));
     wait_for_incident(&bots, summary);
     for field in ["id", "severity", "culprit", "network"] {

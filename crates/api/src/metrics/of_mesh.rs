@@ -151,15 +151,15 @@ pub(super) fn incidents(scrape: &Scrape, out: &mut Exposition) {
         .collect();
     let infos = infos.iter().map(|(incident, id, culprit)| {
         let (kind, severity) = (incident.kind_name(), incident.severity.as_str());
-        (
-            vec![
-                ("id", id.as_str()),
-                ("kind", kind),
-                ("severity", severity),
-                ("culprit", culprit.as_str()),
-            ],
-            1.0,
-        )
+        let mut labels = vec![
+            ("id", id.as_str()),
+            ("kind", kind),
+            ("severity", severity),
+            ("culprit", culprit.as_str()),
+        ];
+        // The main network has the incidents of all networks, so alerts leave these copies out.
+        labels.extend(report.network.as_deref().map(|name| ("further_network", name)));
+        (labels, 1.0)
     });
     gauges(
         out,
