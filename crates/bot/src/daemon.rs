@@ -35,7 +35,7 @@ use tracing::{error, info, warn};
 
 use self::cluster::Kubernetes;
 use self::error::DaemonError;
-use self::networks::Addresses;
+use self::networks::{Addresses, Peers};
 use crate::Content;
 use crate::settings::changes::ConfigFiles;
 use crate::settings::secrets::{Receivers, Secrets, SecretsError};
@@ -58,10 +58,15 @@ enum Stop {
     Ended(Ended),
     /// An address of this host has changed.
     Moved {
-        /// `None` if it is the one in a further network.
-        address: Option<IpAddr>,
+        to: Destination,
         members: MemberList,
     },
+}
+
+/// The address that has changed.
+enum Destination {
+    Main(IpAddr),
+    Further(Addresses),
 }
 
 struct Signals {
@@ -116,9 +121,9 @@ async fn run_at_each_address(
         _ = signals.interrupt.recv() => return Ok(Ended::Well),
     };
     let mut former_members = None;
-    let mut addresses = Addresses::stored(settings.content.history.directory.as_deref());
+    let stored = Addresses::stored(settings.content.history.directory.as_deref());
+    let mut addresses = stored.updated(&settings, &Peers::default());
     loop {
-        addresses = addresses.updated(&settings);
         match run_at(
             settings.clone(),
             files.clone(),
@@ -130,9 +135,13 @@ async fn run_at_each_address(
         .await?
         {
             Stop::Ended(ended) => return Ok(ended),
-            Stop::Moved { address, members } => {
-                if let Some(address) = address {
-                    settings = settings.moved_to(address);
+            Stop::Moved { to, members } => {
+                match to {
+                    Destination::Main(address) => {
+                        settings = settings.moved_to(address);
+                        addresses = addresses.updated(&settings, &Peers::default());
+                    }
+                    Destination::Further(updated) => addresses = updated,
                 }
                 former_members = Some(members);
             }
@@ -224,18 +233,18 @@ async fn run_at(
     let api_ip = api_address.ip();
     if loopback::is_wanted() && !api_ip.is_unspecified() && !api_ip.is_loopback() {
         let forwarding = stop.clone().run_until_cancelled_owned(loopback::forward(api_address));
-        run_apart("loopback", forwarding).map(drop).map_err(DaemonError::Thread)?;
+        run_apart("loopback", forwarding)?;
     }
     systemd::ready();
     let storing = join_targets::store(again.clone(), bot.reader());
     let storing = stop.clone().run_until_cancelled_owned(storing);
     run_apart("join targets", storing)?;
-    let moved_further = addresses.clone().changed(again.clone());
+    let moved_further = addresses.clone().changed(again.clone(), bot.reader());
     let moved = address::changed(again, bot.reader());
     let moving = stop.clone().run_until_cancelled_owned(async {
         tokio::select! {
-            address = moved => Some(address),
-            () = moved_further => None,
+            address = moved => Destination::Main(address),
+            updated = moved_further => Destination::Further(updated),
         }
     });
     let mut moving = run_apart("address", moving)?;
@@ -252,9 +261,9 @@ async fn run_at(
         () = networks::any_ended(&mut bots) => return Err(DaemonError::Died("network".to_owned())),
         _ = &mut serving => return Err(DaemonError::Died("api".to_owned())),
         moved = &mut moving => {
-            let address = moved.ok().flatten().ok_or(DaemonError::Died("address".to_owned()))?;
-            if let Some(address) = address {
-            warn!(from = %me.target, to = %address, "this host has another address: the bot starts again there");
+            let to = moved.ok().flatten().ok_or(DaemonError::Died("address".to_owned()))?;
+            if let Destination::Main(address) = &to {
+                warn!(from = %me.target, to = %address, "this host has another address: the bot starts again there");
             }
             let members = bot.snapshot().member_list();
             // Peers that are still reachable learn that the bot leaves. The others find the new
@@ -262,7 +271,7 @@ async fn run_at(
             say_goodbye(bot, bots, true).await;
             stop.cancel();
             let _ = serving.await;
-            return Ok(Stop::Moved { address, members });
+            return Ok(Stop::Moved { to, members });
         }
     };
     stop.cancel();

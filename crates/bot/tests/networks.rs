@@ -287,3 +287,28 @@ fn a_second_address_in_one_subnet_is_an_address_of_the_host() {
         assert_eq!(!text.contains("is no address of this host"), is_own, "{text}");
     }
 }
+
+#[test]
+fn addresses_that_all_hosts_share_or_that_are_for_containers_are_not_measured() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(4) else { return };
+    (1..=2).for_each(|number| set_address(&lab, number, "add", "198.19.5."));
+    for host in &lab.hosts[..3] {
+        assert!(ip(&format!("-n {host} addr add 198.19.5.100/32 dev lo")));
+    }
+    assert!(inside(&lab.hosts[3], "ip link add docker0 up type bridge"));
+    assert!(inside(&lab.hosts[3], "ip addr add 198.19.5.253/30 dev docker0"));
+    let bots: Vec<_> = (1..=4).map(|number| start(&lab, number, &["--network", STORAGE])).collect();
+    let address_of =
+        || Vec::from_iter(bots.iter().map(|bot| bot.verdict()["networks"][0]["address"].clone()));
+    let expected = ["198.19.5.1".into(), "198.19.5.2".into(), Value::Null, Value::Null];
+    let verdict_of_third = || get_json(bots[2].api(), "/api/v2/verdict").unwrap_or_default();
+    eventually!(
+        patience(LIMIT),
+        || verdict_of_third()["networks"][0]["summary"].to_string().contains("no address"),
+        "{}",
+        verdict_of_third()
+    );
+    wait_for_green(&bots[..2], "storage", 2);
+    assert_eq!(address_of(), expected);
+}

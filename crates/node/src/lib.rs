@@ -36,7 +36,7 @@ pub use connect::meter::Meter;
 pub use discovery::Seed;
 pub use driver::NodeStats;
 pub use history::{Historian, Mark, Recall};
-pub use netlink::{OwnAddress, own_addresses};
+pub use netlink::{InterfaceKind, OwnAddress, interface_kinds, own_addresses};
 pub use old_bots::Protocol;
 pub use prober::{Once, PacketSizes, Prober, TraceError, Unmeasured};
 pub use query::history::RecallError;

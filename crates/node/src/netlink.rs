@@ -1,7 +1,8 @@
-//! Reads the addresses, default routes, neighbours and queues of this host from the kernel
+//! Reads the interfaces, addresses, default routes, neighbours and queues of this host from the kernel
 //! (rtnetlink(7)). The files in `/proc/net` have only the first next hop, and neither the type of a
 //! route nor the state of a neighbour.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read as _};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -16,6 +17,7 @@ const AF_INET6: u8 = 10;
 const NLM_F_REQUEST_DUMP: u16 = 0x301;
 const NLMSG_ERROR: u16 = 2;
 const NLMSG_DONE: u16 = 3;
+const RTM_GETLINK: u16 = 18;
 const RTM_GETADDR: u16 = 22;
 const RTM_GETROUTE: u16 = 26;
 const RTM_GETNEIGH: u16 = 30;
@@ -28,6 +30,10 @@ const RTA_PRIORITY: u16 = 6;
 const RTA_MULTIPATH: u16 = 9;
 const RTA_VIA: u16 = 18;
 const RT_SCOPE_UNIVERSE: u8 = 0;
+const IFF_LOOPBACK: u32 = 8;
+const IFLA_MASTER: u16 = 10;
+const IFLA_LINKINFO: u16 = 18;
+const IFLA_INFO_KIND: u16 = 1;
 const IFA_ADDRESS: u16 = 1;
 const IFA_LOCAL: u16 = 2;
 const IFA_F_TEMPORARY_DADFAILED_DEPRECATED_TENTATIVE: u8 = 0x69;
@@ -63,6 +69,64 @@ pub struct OwnAddress {
     pub network: IpNet,
     /// Whether it can be used now and is meant to stay, unlike a temporary IPv6 address.
     pub is_lasting: bool,
+    /// The index of its interface.
+    pub interface: u32,
+}
+
+/// Where an interface leads. Later ones are more likely to lead to other hosts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum InterfaceKind {
+    /// A bridge whose only ports lead to containers or virtual machines.
+    GuestBridge,
+    /// Loopback, or a dummy interface. Only routes lead to its addresses.
+    Local,
+    /// Any other.
+    External,
+}
+
+/// The kind of each interface, by its index. This blocks.
+///
+/// # Errors
+///
+/// As for [`own_addresses`].
+pub fn interface_kinds() -> io::Result<BTreeMap<u32, InterfaceKind>> {
+    let links = dump(RTM_GETLINK, Link::read)?;
+    let uplinks = links.iter().filter(|link| !matches!(&link.driver[..], b"veth\0" | b"tun\0"));
+    let with_uplink: Vec<_> = uplinks.filter_map(|link| link.master).collect();
+    let mut kinds = BTreeMap::new();
+    for link in &links {
+        let kind = match &link.driver[..] {
+            b"bridge\0" if !with_uplink.contains(&link.index) => InterfaceKind::GuestBridge,
+            b"dummy\0" => InterfaceKind::Local,
+            _ if link.is_loopback => InterfaceKind::Local,
+            _ => InterfaceKind::External,
+        };
+        kinds.insert(link.index, kind);
+    }
+    Ok(kinds)
+}
+
+struct Link {
+    index: u32,
+    is_loopback: bool,
+    /// The index of the bridge whose port it is.
+    master: Option<u32>,
+    /// The name of the driver of a virtual interface, with a zero at its end.
+    driver: Vec<u8>,
+}
+
+impl Link {
+    fn read(message: &[u8]) -> Option<Self> {
+        let attributes = message.get(16..)?;
+        let master = attribute(attributes, IFLA_MASTER).and_then(|master| bytes(master, 0));
+        let info = attribute(attributes, IFLA_LINKINFO).unwrap_or_default();
+        Some(Self {
+            index: u32::from_ne_bytes(bytes(message, 4)?),
+            is_loopback: u32::from_ne_bytes(bytes(message, 8)?) & IFF_LOOPBACK != 0,
+            master: master.map(u32::from_ne_bytes),
+            driver: attribute(info, IFLA_INFO_KIND).unwrap_or_default().to_vec(),
+        })
+    }
 }
 
 /// The addresses of this host, without those of loopback and the link-local ones. This blocks.
@@ -81,7 +145,8 @@ pub fn own_addresses() -> io::Result<Vec<OwnAddress>> {
             IpAddr::V4(address) => !address.is_link_local() && !address.is_loopback(),
             IpAddr::V6(_) => flags & IFA_F_TEMPORARY_DADFAILED_DEPRECATED_TENTATIVE == 0,
         };
-        Some(OwnAddress { network: IpNet::new(address, length).ok()?, is_lasting })
+        let interface = u32::from_ne_bytes(bytes(message, 4)?);
+        Some(OwnAddress { network: IpNet::new(address, length).ok()?, is_lasting, interface })
     })
 }
 
@@ -142,6 +207,7 @@ fn dump<T>(request: u16, read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>
     socket.set_read_timeout(Some(TIMEOUT))?;
     let header = match request {
         RTM_GETADDR => vec![0; 8],
+        RTM_GETLINK => vec![0; 16],
         RTM_GETQDISC => vec![0; 20],
         _ => vec![0; 12],
     };

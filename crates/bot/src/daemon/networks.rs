@@ -1,5 +1,7 @@
 //! Starts the bots of the further networks, and follows their addresses and their peers.
 
+mod choice;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
@@ -11,11 +13,15 @@ use canary_net::Alarm;
 use canary_node::{Bot, Builder, Reader, StartError};
 use tracing::{info, warn};
 
+pub(super) use self::choice::Peers;
+use self::choice::{Candidates, Choice};
 use crate::daemon::small_files::{self, SmallFiles};
 use crate::settings::Settings;
 use crate::settings::networks::Network;
 
 const FILE: &str = "network-addresses";
+/// Begins the line of the file with the address to which the bot returns.
+const HOME: &str = "home:";
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(5);
 const ROLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -38,17 +44,18 @@ impl Addresses {
     }
 
     /// The addresses to use now. This blocks.
-    pub(crate) fn updated(&self, settings: &Settings) -> Self {
-        let main = settings.join.host();
-        let networks: Vec<_> = settings.networks.iter().filter(|of| !of.is_main(&main)).collect();
-        if networks.is_empty() {
-            return Self::default();
+    pub(crate) fn updated(&self, settings: &Settings, peers: &Peers) -> Self {
+        let host = settings.join.host();
+        let main: Vec<_> = host.parse().into_iter().chain([settings.listen.ip()]).collect();
+        let mut updated = Self::default();
+        for network in settings.networks.iter().filter(|of| !of.is_main(&host)) {
+            let home_key = format!("{HOME}{network}");
+            let before = Choice { address: self.of(network), home: self.0.get(&home_key).copied() };
+            let choice = before.next(&Candidates::find(network.prefix, &main, peers), peers);
+            updated.0.extend(choice.address.map(|address| (network.to_string(), address)));
+            updated.0.extend(choice.home.map(|home| (home_key, home)));
         }
-        let own = canary_node::own_addresses().unwrap_or_default();
-        let find = |network: &Network| {
-            Some((network.to_string(), network.address(&own, self.of(network))?))
-        };
-        Self(networks.into_iter().filter_map(find).collect())
+        updated
     }
 
     pub(crate) fn log(&self, settings: &Settings) {
@@ -61,23 +68,30 @@ impl Addresses {
         }
     }
 
-    /// Stores the addresses, and waits until they should be others. This blocks its thread.
-    pub(crate) async fn changed(self, settings: Settings) {
+    /// Stores the addresses, and returns when the bot needs others. This blocks its thread.
+    pub(crate) async fn changed(mut self, settings: Settings, main: Reader) -> Self {
         let directory = settings.content.history.directory.as_deref();
+        let mut stored = Self::stored(directory);
         let mut alarm = Alarm::default();
-        alarm.after(ADDRESS_INTERVAL).await;
-        // The history has created the directory by now.
-        if let Some(path) = directory.filter(|_| Self::stored(directory) != self) {
-            let line = |(network, address)| format!("{network} {address}\n");
-            small_files::replace(&path.join(FILE), &self.0.iter().map(line).collect::<String>());
-        }
-        if settings.networks.is_empty() {
-            return std::future::pending().await;
-        }
-        while self.updated(&settings) == self {
+        loop {
             alarm.after(ADDRESS_INTERVAL).await;
+            // The history has created the directory by now.
+            if let Some(path) = directory.filter(|_| stored != self) {
+                let lines =
+                    self.0.iter().map(|(network, address)| format!("{network} {address}\n"));
+                small_files::replace(&path.join(FILE), &lines.collect::<String>());
+                stored = self.clone();
+            }
+            if settings.networks.is_empty() {
+                return std::future::pending().await;
+            }
+            let updated = self.updated(&settings, &Peers::of(&main.snapshot()));
+            if settings.networks.iter().any(|network| updated.of(network) != self.of(network)) {
+                warn!("this host has another address in a further network: the bot starts again");
+                return updated;
+            }
+            self = updated;
         }
-        warn!("this host has a new address in a further network: the bot starts again");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The further networks of a host, and its address in each.
+//! The further networks of a host.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -6,9 +6,8 @@ use std::str::FromStr;
 
 use canary_insight::roll::NETWORKS_MAX;
 use canary_net::IpNet;
-use canary_node::OwnAddress;
 
-use super::{Parser, own_address, parse};
+use super::{Parser, parse};
 
 const NAME_BYTES_MAX: usize = 20;
 /// Selects the main network in commands and in the API.
@@ -56,19 +55,6 @@ impl fmt::Display for Network {
 }
 
 impl Network {
-    /// The address of this host in the network. It stays the `former` one unless that is gone and
-    /// there is another. So a lost address is a fault, and no goodbye.
-    pub(crate) fn address(&self, own: &[OwnAddress], former: Option<IpAddr>) -> Option<IpAddr> {
-        let lasting = own.iter().filter(|own| own.is_lasting).map(|own| own.network.addr());
-        let usable: Vec<_> = lasting.filter(|address| self.prefix.contains(address)).collect();
-        if former.is_some_and(|former| usable.contains(&former)) {
-            return former;
-        }
-        // A wide prefix also has the bridges of containers, which the default route avoids.
-        let outbound = own_address::of_default_route(self.prefix.addr().is_ipv4());
-        outbound.filter(|address| usable.contains(address)).or(usable.first().copied()).or(former)
-    }
-
     /// Whether it is a whole family of addresses, which the main network at `host` measures already.
     pub(crate) fn is_main(&self, host: &str) -> bool {
         self.prefix.prefix_len() == 0

@@ -88,7 +88,7 @@ fn in_any_network() -> Option<IpAddr> {
 }
 
 /// The address from which this host reaches the first of these addresses that it has a route to.
-fn towards(targets: impl Iterator<Item = IpAddr>) -> Option<IpAddr> {
+pub(crate) fn towards(targets: impl Iterator<Item = IpAddr>) -> Option<IpAddr> {
     let mut sources = targets.filter_map(|target| source(SocketAddr::new(target, 9)));
     sources.find(|address| !address.is_loopback() && !address.is_unspecified()).map(lasting)
 }

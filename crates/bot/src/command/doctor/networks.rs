@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::net::IpAddr;
 
-use canary_api::json::{Node, Nodes, Verdict};
+use canary_api::json::{Network, Node, Nodes, Verdict};
 use canary_net::IpNet;
 
 use super::{FindingWriter, Severity};
@@ -29,6 +29,9 @@ impl<W: Write> FindingWriter<'_, W> {
                 Some(_) => self.add(Severity::Warning, "network", found, None)?,
                 None => self.add(Severity::Note, "network", found, None)?,
             }
+            if let Some(found) = doubt(network, &own) {
+                self.add(Severity::Note, "network", found, None)?;
+            }
         }
         let Ok(Nodes { nodes, .. }) = server.get("/api/v2/nodes").await else { return Ok(()) };
         let set: Vec<IpNet> = networks.iter().filter_map(|of| of.prefix.parse().ok()).collect();
@@ -43,6 +46,25 @@ impl<W: Write> FindingWriter<'_, W> {
         }
         Ok(())
     }
+}
+
+/// Says which address the bot took, if this host has others in the prefix.
+fn doubt(network: &Network, own: &[IpNet]) -> Option<String> {
+    let prefix: IpNet = network.prefix.parse().ok()?;
+    let mut inside = own.iter().map(IpNet::addr).filter(|address| prefix.contains(address));
+    let other = IpNet::from(inside.find(|address| Some(address.to_string()) != network.address)?);
+    let name = &network.name;
+    let choice = match &network.address {
+        Some(address) => {
+            format!("this host has several addresses in {prefix}, and the bot took {address}")
+        }
+        None => format!(
+            "the addresses of this host in {prefix} are on a bridge for containers, or other nodes have them too"
+        ),
+    };
+    Some(format!(
+        "{name}: {choice}; to name one, give this host a prefix such as --network {name}={other}"
+    ))
 }
 
 /// The prefixes of this host in which other hosts have addresses, with the number of all these
