@@ -312,3 +312,20 @@ fn addresses_that_all_hosts_share_or_that_are_for_containers_are_not_measured() 
     wait_for_green(&bots[..2], "storage", 2);
     assert_eq!(address_of(), expected);
 }
+
+#[test]
+fn a_forbidden_pair_is_tested_from_its_network_even_if_no_required_pair_is_there() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    set_address(&lab, 3, "add", "198.19.5.");
+    set_address(&lab, 2, "add", "198.19.5.");
+    // The kernel would send from the main address, which the firewall drops.
+    let route = format!("ip route add 198.19.5.3 dev {}i2 src {}", lab.bridge, lab.address(2));
+    assert!(inside(&lab.hosts[1], &route));
+    assert!(inside(&lab.hosts[2], &format!("iptables -A INPUT -s {} -j DROP", lab.address(2))));
+    let flags = ["--network", STORAGE, "--reach=host-1<->*", "--never=host-2->host-3"];
+    let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
+    let is_named = || summaries(&bots[1]).concat().contains("host-2 can connect to host-3");
+    eventually!(patience(LIMIT), is_named, "{}", bots[1].verdict());
+    assert_eq!(bots[1].incidents()[0]["network"], "storage");
+}

@@ -75,3 +75,42 @@ fn a_flushed_firewall_is_critical_until_it_is_back() {
     assert!(firewall(&lab, 3, &wall));
     all_say(&bots, closed, 60);
 }
+
+#[test]
+fn a_firewall_that_only_answers_handshakes_is_no_breach() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    // Only the handshake passes, and no data.
+    let wall =
+        format!("-A INPUT -s {} -p tcp --dport 8081 --tcp-flags PSH PSH -j DROP", lab.address(1));
+    if !firewall(&lab, 3, &wall) {
+        return;
+    }
+    let flags = [MESH_TOKEN, "--never=host-1->host-3"];
+    let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
+    all_say(&bots, "and 1 forbidden pair is closed", 60);
+}
+
+#[test]
+fn a_private_address_behind_another_nat_is_not_tested() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    // host-2 has the private address of host-3 at its own site.
+    assert!(inside(&lab.hosts[1], "ip addr add 192.168.1.23/32 dev lo"));
+    let public = lab.address(33);
+    // The hub gets the connections of host-3 from another address.
+    if !firewall(
+        &lab,
+        1,
+        &format!("-t nat -A INPUT -s {} -j SNAT --to-source {public}", lab.address(3)),
+    ) {
+        return;
+    }
+    // host-2 is a join target, and should not be the one that admits host-3.
+    assert!(firewall(&lab, 2, &format!("-A INPUT -s {} -j DROP", lab.address(3))));
+    let common = [MESH_TOKEN, "--reach=*->host-1", "--never=host-2->host-3:22"];
+    let own: [&[&str]; 3] = [&[], &[], &["--join-address=192.168.1.23:8081"]];
+    let bots: Vec<_> =
+        (1..).zip(own).map(|(number, own)| start(&lab, number, &[&common, own].concat())).collect();
+    all_say(&bots, "1 forbidden pair cannot be tested", 60);
+}

@@ -2,15 +2,20 @@
 //!
 //! A connection that succeeds is a breach at once. One that fails shows a closed way only if the
 //! target was alive at that time. So it counts when there is later evidence of the target.
+//!
+//! In a further network, a target may have no chain of required pairs to this bot. Then it is no
+//! member, and only the roll of the main mesh shows that it exists and is alive.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::context::Context;
 use crate::context::member::Member;
 use crate::context::members::{ME, Slot};
 use crate::context::output::{ConnectId, Output};
-use crate::identity::Target;
+use crate::identity::{NodeName, Record, Target};
 use crate::limits::{BREACHES_MAX, NEVER_INTERVAL, NEVER_TESTS_PER_SECOND};
 use crate::reach::RuleKind;
 use crate::row::section::reach::{Breach, NeverOutcome};
@@ -26,17 +31,31 @@ pub(crate) struct NeverTests {
     under_way: BTreeMap<ConnectId, Subject>,
     /// Whether a breach began or ended since the latest poll.
     has_news: bool,
+    /// The nodes that the main mesh lists for this network, and when it did.
+    roll: Vec<Arc<Record>>,
+    roll_at: Time,
 }
 
 /// One rule, by its position, and one of its targets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Subject {
     rule: usize,
-    target: Slot,
+    target: NodeName,
 }
 
-#[derive(Debug, Default)]
+/// What is known about a node that may be a target.
+#[derive(Clone, Debug)]
+struct Node {
+    record: Arc<Record>,
+    /// The time of the latest evidence of it. `None` while it is dead.
+    alive_at: Option<Time>,
+    /// Whether its address means nothing at this host.
+    is_behind_other_nat: bool,
+}
+
+#[derive(Debug)]
 struct Test {
+    node: Node,
     /// When the latest connection was ordered.
     ordered_at: Time,
     /// When a connection failed, while there is no later evidence of the target.
@@ -44,11 +63,10 @@ struct Test {
     state: State,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    #[default]
     NotTested,
-    /// Several nodes have the address of the target, so a connection would show nothing about it.
+    /// Other hosts may have the address of the target, so a connection would show nothing about it.
     Ambiguous,
     Closed {
         at: Time,
@@ -68,11 +86,16 @@ pub(crate) struct NeverReport {
 
 impl NeverTests {
     /// Orders the tests that are due, and returns the latest outcomes. Runs once a second.
-    pub(crate) fn poll(&mut self, cx: &mut Context) -> NeverReport {
-        self.follow_members(cx);
+    /// `nat_of` gives the address of the NAT of a member.
+    pub(crate) fn poll(
+        &mut self,
+        nat_of: impl Fn(Slot) -> Option<IpAddr>,
+        cx: &mut Context,
+    ) -> NeverReport {
+        self.follow_nodes(nat_of, cx);
         let shortest = Duration::from_secs((self.tests.len() / NEVER_TESTS_PER_SECOND) as u64);
         let interval = NEVER_INTERVAL.max(shortest);
-        self.accept_failures(cx);
+        self.accept_failures();
         self.order_due(interval, cx);
         let outcomes = self.outcomes(interval, cx);
         NeverReport { outcomes, is_urgent: std::mem::take(&mut self.has_news) }
@@ -93,31 +116,67 @@ impl NeverTests {
         }
     }
 
+    /// Notes the nodes of a further network that are alive in the main mesh.
+    pub(crate) fn follow_roll(&mut self, nodes: &[Arc<Record>], now: Time) {
+        self.roll = nodes.to_vec();
+        self.roll_at = now;
+    }
+
+    /// The expected members, this bot among them, and the other nodes of the roll.
+    fn nodes(&self, nat_of: impl Fn(Slot) -> Option<IpAddr>, cx: &Context) -> Vec<Node> {
+        let own_nat = nat_of(ME);
+        let mut nodes = Vec::new();
+        for (slot, member) in cx.members.all().filter(|(_, member)| member.is_expected()) {
+            let has_other_nat = nat_of(slot).is_some_and(|nat| Some(nat) != own_nat);
+            nodes.push(Node {
+                record: Arc::clone(&member.record),
+                alive_at: member.is_present().then(|| member.liveness.evidence_at()),
+                is_behind_other_nat: has_other_nat
+                    && is_private(&member.record.target)
+                    && !is_dialled_nearby(member, cx),
+            });
+        }
+        for record in &self.roll {
+            if !cx.members.member_named(&record.name).is_some_and(Member::is_expected) {
+                let record = Arc::clone(record);
+                nodes.push(Node {
+                    record,
+                    alive_at: Some(self.roll_at),
+                    is_behind_other_nat: false,
+                });
+            }
+        }
+        nodes.retain(|node| !node.record.target.is_unknown());
+        nodes
+    }
+
     /// Keeps one test for each rule and each of its targets.
-    fn follow_members(&mut self, cx: &Context) {
+    fn follow_nodes(&mut self, nat_of: impl Fn(Slot) -> Option<IpAddr>, cx: &Context) {
         let rules = cx.members.rules();
         let mut before = std::mem::take(&mut self.tests);
         if rules.all().iter().all(|rule| rule.kind() == RuleKind::Reach) {
             return;
         }
-        let is_tested =
-            |member: &Member| member.is_expected() && !member.record.target.is_unknown();
+        let nodes = self.nodes(nat_of, cx);
         let mut holders: BTreeMap<&Target, usize> = BTreeMap::new();
-        for (_, member) in cx.members.all().filter(|(_, member)| is_tested(member)) {
-            *holders.entry(&member.record.target).or_default() += 1;
+        for node in &nodes {
+            *holders.entry(&node.record.target).or_default() += 1;
         }
-        for (target, member) in cx.members.all() {
-            if target == ME || !is_tested(member) {
-                continue;
-            }
-            let matching = rules.matching(&cx.members.me().role, &member.role);
+        let me = cx.members.me();
+        for node in nodes.iter().filter(|node| node.record.name != me.record.name) {
+            let member = cx.members.member_named(&node.record.name).filter(|of| of.is_expected());
+            let matching = match member {
+                Some(member) => rules.matching(&me.role, &member.role),
+                None => rules.matching(&me.role, &rules.role(&node.record)),
+            };
             for rule in matching.filter(|rule| rules.all()[*rule].kind() == RuleKind::Never) {
-                let subject = Subject { rule, target };
-                let mut test = before.remove(&subject).unwrap_or_default();
-                // Only a test ends a breach.
+                let subject = Subject { rule, target: node.record.name.clone() };
+                let mut test = Test::new(node.clone(), before.remove(&subject));
+                // Only a test ends a breach, unless it was one of another host.
                 let is_open = matches!(test.state, State::Open { .. });
-                if holders[&member.record.target] > 1 && !is_open {
-                    test = Test { state: State::Ambiguous, ..Test::default() };
+                if node.is_behind_other_nat || holders[&node.record.target] > 1 && !is_open {
+                    self.has_news |= is_open;
+                    test = Test { state: State::Ambiguous, ..Test::new(node.clone(), None) };
                 } else if test.state == State::Ambiguous {
                     test.state = State::NotTested;
                 }
@@ -127,13 +186,13 @@ impl NeverTests {
     }
 
     /// Counts the failed connections to targets that are known to have outlived them.
-    fn accept_failures(&mut self, cx: &Context) {
-        for (subject, test) in &mut self.tests {
-            let Some(member) = cx.members.get(subject.target) else { continue };
-            if !member.is_present() {
+    fn accept_failures(&mut self) {
+        for test in self.tests.values_mut() {
+            let Some(alive_at) = test.node.alive_at else {
                 test.failed_at = None;
-            }
-            if let Some(at) = test.failed_at.take_if(|at| member.liveness.evidence_at() > *at) {
+                continue;
+            };
+            if let Some(at) = test.failed_at.take_if(|at| alive_at > *at) {
                 self.has_news |= matches!(test.state, State::Open { .. });
                 test.state = State::Closed { at };
             }
@@ -142,25 +201,19 @@ impl NeverTests {
 
     fn order_due(&mut self, interval: Duration, cx: &mut Context) {
         let now = cx.now.time;
-        let is_due = |subject: &Subject, test: &Test| {
-            now.since(test.ordered_at) >= interval
-                && test.state != State::Ambiguous
-                && cx.members.get(subject.target).is_some_and(Member::is_present)
-        };
         let mut due: Vec<_> =
-            self.tests.iter_mut().filter(|(subject, test)| is_due(subject, test)).collect();
+            self.tests.iter_mut().filter(|(_, test)| test.is_due(interval, now)).collect();
         due.sort_by_key(|(_, test)| test.ordered_at);
         for (subject, test) in due.into_iter().take(NEVER_TESTS_PER_SECOND) {
-            let Some(member) = cx.members.get(subject.target) else { continue };
-            let mesh = &member.record.target;
-            let port = cx.members.rules().all()[subject.rule].port().unwrap_or(mesh.port());
-            let Ok(target) = Target::new(mesh.host(), port) else { continue };
+            let node = Arc::clone(&test.node.record);
+            let port = cx.members.rules().all()[subject.rule].port().unwrap_or(node.target.port());
+            let Ok(target) = Target::new(node.target.host(), port) else { continue };
             if !cx.dial_limiter.charge_spare(now) {
                 return;
             }
             let id = ConnectId(cx.outbox.number());
-            cx.outbox.push(Output::Connect { id, target });
-            self.under_way.insert(id, *subject);
+            cx.outbox.push(Output::Connect { id, target, node });
+            self.under_way.insert(id, subject.clone());
             test.ordered_at = now;
         }
     }
@@ -170,7 +223,6 @@ impl NeverTests {
         let mut outcomes: BTreeMap<usize, NeverOutcome> = BTreeMap::new();
         let mut listed = 0;
         for (subject, test) in &self.tests {
-            let Some(member) = cx.members.get(subject.target) else { continue };
             let rule = &cx.members.rules().all()[subject.rule];
             let outcome = outcomes.entry(subject.rule).or_insert_with(|| NeverOutcome {
                 rule: rule.id(),
@@ -184,13 +236,14 @@ impl NeverTests {
                 State::NotTested => {}
                 State::Ambiguous => outcome.ambiguous += 1,
                 State::Closed { at } => {
-                    let is_valid = member.is_present() && cx.now.time.since(at) <= valid_for;
+                    let is_valid =
+                        test.node.alive_at.is_some() && cx.now.time.since(at) <= valid_for;
                     outcome.closed += u32::from(is_valid);
                 }
                 State::Open { since } => {
                     outcome.open += 1;
                     if listed < BREACHES_MAX || outcome.breaches.is_empty() {
-                        outcome.breaches.push(Breach { target: member.record.name.clone(), since });
+                        outcome.breaches.push(Breach { target: subject.target.clone(), since });
                         listed += 1;
                     }
                 }
@@ -198,4 +251,41 @@ impl NeverTests {
         }
         outcomes.into_values().collect()
     }
+}
+
+impl Test {
+    /// The test of a node, which continues the one `before`.
+    fn new(node: Node, before: Option<Self>) -> Self {
+        match before {
+            Some(before) => Self { node, ..before },
+            None => Self { node, ordered_at: Time::ZERO, failed_at: None, state: State::NotTested },
+        }
+    }
+
+    fn is_due(&self, interval: Duration, now: Time) -> bool {
+        now.since(self.ordered_at) >= interval
+            && self.state != State::Ambiguous
+            && self.node.alive_at.is_some()
+    }
+}
+
+/// Whether other sites may have the same address: a private one, or one of a carrier's NAT.
+fn is_private(target: &Target) -> bool {
+    match target.host().parse() {
+        Ok(IpAddr::V4(address)) => {
+            address.is_private() || matches!(address.octets(), [100, 64..128, ..])
+        }
+        Ok(IpAddr::V6(address)) => address.is_unique_local(),
+        Err(_) => false,
+    }
+}
+
+/// Whether this bot, or a node that it dials, must reach a member. Then its address is valid here,
+/// even if it reaches other sites through NAT.
+fn is_dialled_nearby(member: &Member, cx: &Context) -> bool {
+    let mut dialled = cx.members.others().map(|(_, other)| other).filter(|other| other.is_dialled);
+    member.is_dialled
+        || dialled.any(|other| {
+            other.record.name != member.record.name && cx.members.requires(other, member)
+        })
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use canary_core::{
     BurstId, CallError, CallId, CheckReport, ConnectId, Core, Output, PortResult, ProbeId, Record,
-    Request, RequestId, Response, Secured, ServiceCheck, Snapshot, Trace, TraceId,
+    Request, RequestId, Response, Secured, ServiceCheck, Snapshot, Trace, TraceId, addresses,
 };
 use canary_net::tls::{Facts, PeerNames};
 use canary_net::{Alarm, Boxed, RefusedClients};
@@ -400,7 +400,16 @@ impl Driver {
                 }
                 self.parts.core.handle_probe(id, report, clock::now());
             }
-            Ok(Done::Call(id, result)) => self.parts.core.handle_response(id, result, clock::now()),
+            Ok(Done::Call(id, result)) => {
+                if let Some(entry) =
+                    self.parts.links.take_nat_address().and_then(addresses::nat_entry)
+                {
+                    // Only never rules need it soon.
+                    let is_urgent = !self.parts.snapshots.borrow().rules().is_empty();
+                    self.parts.core.handle_entry(entry, is_urgent, clock::now());
+                }
+                self.parts.core.handle_response(id, result, clock::now());
+            }
             Ok(Done::Trace(id, result)) => self.parts.core.handle_trace(id, result, clock::now()),
             Ok(Done::Burst(id, results)) => {
                 self.parts.core.handle_burst(id, &results, clock::now());
@@ -485,11 +494,13 @@ impl Driver {
                     });
                 }
             }
-            Output::Connect { id, target } => {
+            Output::Connect { id, target, node } => {
                 let links = Arc::clone(&self.parts.links);
-                self.run(
-                    async move { Done::Connect(id, is_open(links.untrusted(), &target).await) },
-                );
+                let prober = Arc::clone(&self.parts.prober);
+                self.run(async move {
+                    let is_open = is_open(links.untrusted(), &prober, &target, &node).await;
+                    Done::Connect(id, is_open)
+                });
             }
             Output::NameTaken(holder) => return Some(End::NameTaken(holder)),
             Output::Left => return Some(End::Left),

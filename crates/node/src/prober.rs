@@ -223,7 +223,7 @@ impl Prober {
     /// Measures the further network of this name, in which this host has the address `source`.
     #[must_use]
     pub fn in_network(mut self, name: &str, source: IpAddr) -> Self {
-        self.resolver.via = Some(Via { source, preamble: Preamble::new(name) });
+        self.resolver.via = Some(Via { source, preamble: Some(Preamble::new(name)) });
         self
     }
 

@@ -41,7 +41,7 @@ pub struct RuleState {
     pub broken: usize,
     /// Pairs without a recent result. A forbidden pair is not tested while its target is dead.
     pub not_measured: usize,
-    /// Forbidden pairs that cannot be tested, because several nodes have the same address.
+    /// Forbidden pairs that cannot be tested, because the target is behind another NAT or shares its address.
     pub untestable: usize,
 }
 

@@ -122,6 +122,8 @@ pub enum Output {
         id: ConnectId,
         /// Where to dial. The host is one that a peer claims.
         target: Target,
+        /// The node that should be there.
+        node: Arc<Record>,
     },
     /// Another living node already had our name when this bot started. The bot must not run.
     NameTaken(Arc<Record>),

@@ -57,6 +57,7 @@ impl Core {
     #[doc(hidden)]
     pub fn handle_roll(&mut self, nodes: Vec<Arc<Record>>, now: Now) {
         self.take_input(None, now);
+        self.never_tests.follow_roll(&nodes, now.time);
         self.membership.call_roll(nodes, &mut self.cx);
         self.follow();
     }

@@ -7,6 +7,7 @@ use crate::identity::Record;
 use crate::limits::WATCH_INTERVAL;
 use crate::reach::Rules;
 use crate::reach::shape::Shape;
+use crate::row::addresses;
 use crate::util::time::Now;
 
 static NO_RULES: Rules = Rules::NONE;
@@ -58,7 +59,8 @@ impl Core {
 
     /// Orders the tests that are due, and publishes the latest outcomes.
     pub(super) fn poll_never_tests(&mut self) {
-        let report = self.never_tests.poll(&mut self.cx);
+        let rows = &self.gossip.rows;
+        let report = self.never_tests.poll(|slot| addresses::of_nat(rows.row(slot)?), &mut self.cx);
         self.publisher.publish_never(report.outcomes, report.is_urgent, &mut self.cx);
     }
 }

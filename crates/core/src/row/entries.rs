@@ -53,6 +53,8 @@ pub enum InnerTopic {
     Incidents,
     /// The usual loss of the paths on which the source sends beats.
     UsualLoss,
+    /// The address from which peers get the connections of a source behind NAT.
+    Nat,
 }
 
 impl InnerTopic {

@@ -142,7 +142,7 @@ fn green(nodes: usize, rules: Option<RulesHold>) -> String {
     }
     if untestable > 0 {
         let pairs = count(untestable, "forbidden pair");
-        text += &format!("; {pairs} cannot be tested, because nodes share an address");
+        text += &format!("; {pairs} cannot be tested, because of NAT or a shared address");
     }
     text + "."
 }

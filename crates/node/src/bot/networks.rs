@@ -70,7 +70,7 @@ impl Builder {
             .map_err(|source| StartError::Target { address, source })?;
         let mut builder = Self {
             target: Some(target),
-            via: Some(Via { source: address.ip(), preamble: Preamble::new(name) }),
+            via: Some(Via { source: address.ip(), preamble: Some(Preamble::new(name)) }),
             protocol: Protocol::V2,
             seeds: Vec::new(),
             checks: Vec::new(),

@@ -11,7 +11,8 @@ use tokio::net::TcpStream;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Via {
     pub(crate) source: IpAddr,
-    pub(crate) preamble: Preamble,
+    /// `None` for a connection that sends nothing.
+    pub(crate) preamble: Option<Preamble>,
 }
 
 impl Via {
@@ -35,10 +36,11 @@ impl Via {
 
     /// Writes the preamble. It leaves in one packet with the data that follows.
     pub(crate) fn introduce(self, stream: &TcpStream) -> io::Result<()> {
+        let Some(preamble) = self.preamble else { return Ok(()) };
         #[cfg(target_os = "linux")]
         let flags = libc::MSG_MORE | libc::MSG_NOSIGNAL;
         #[cfg(not(target_os = "linux"))]
         let flags = 0;
-        SockRef::from(stream).send_with_flags(self.preamble.bytes(), flags).map(drop)
+        SockRef::from(stream).send_with_flags(preamble.bytes(), flags).map(drop)
     }
 }

@@ -497,7 +497,12 @@ impl MeshService {
         {
             self.joins.refund(&client);
         }
-        Ok(wire::join_response(&answer).encode_to_bytes())
+        let mut response = wire::join_response(&answer);
+        // The address of a proxy says nothing about the joiner.
+        if let (JoinAnswer::Admitted(_), Some(address)) = (&answer, client.and(address)) {
+            response.caller = address.to_string();
+        }
+        Ok(response.encode_to_bytes())
     }
 
     async fn exchange(&self, call: &Call) -> Result<Bytes, ConnectError> {

@@ -155,6 +155,7 @@
     "mesh.v2.JoinResponse.RESULT_UNSPECIFIED",
     "mesh.v2.JoinResponse.RESULT_YOURSELF",
     "mesh.v2.JoinResponse.Result",
+    "mesh.v2.JoinResponse.caller",
     "mesh.v2.JoinResponse.detail",
     "mesh.v2.JoinResponse.incarnation",
     "mesh.v2.JoinResponse.node",

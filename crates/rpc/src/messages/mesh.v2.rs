@@ -579,6 +579,10 @@ pub struct JoinResponse {
     pub incarnation: u64,
     /// Field 4: `detail`
     pub detail: ::buffa::alloc::string::String,
+    /// The IP address from which the request came. It shows the joiner whether it is behind NAT.
+    ///
+    /// Field 5: `caller`
+    pub caller: ::buffa::alloc::string::String,
 }
 impl ::core::fmt::Debug for JoinResponse {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
@@ -587,6 +591,7 @@ impl ::core::fmt::Debug for JoinResponse {
             .field("node", &self.node)
             .field("incarnation", &self.incarnation)
             .field("detail", &self.detail)
+            .field("caller", &self.caller)
             .finish()
     }
 }
@@ -637,6 +642,9 @@ impl ::buffa::Message for JoinResponse {
         if !self.detail.is_empty() {
             size += 1u64 + ::buffa::types::string_encoded_len(&self.detail) as u64;
         }
+        if !self.caller.is_empty() {
+            size += 1u64 + ::buffa::types::string_encoded_len(&self.caller) as u64;
+        }
         ::buffa::saturate_size(size)
     }
     fn write_to(
@@ -665,6 +673,9 @@ impl ::buffa::Message for JoinResponse {
         }
         if !self.detail.is_empty() {
             ::buffa::types::put_string_field(4u32, &self.detail, buf);
+        }
+        if !self.caller.is_empty() {
+            ::buffa::types::put_string_field(5u32, &self.caller, buf);
         }
     }
     fn merge_field(
@@ -712,6 +723,13 @@ impl ::buffa::Message for JoinResponse {
                 )?;
                 ::buffa::types::merge_string(&mut self.detail, buf)?;
             }
+            5u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::LengthDelimited,
+                )?;
+                ::buffa::types::merge_string(&mut self.caller, buf)?;
+            }
             _ => {
                 ::buffa::encoding::skip_field_depth(tag, buf, ctx.depth())?;
             }
@@ -723,6 +741,7 @@ impl ::buffa::Message for JoinResponse {
         self.node = ::buffa::MessageField::none();
         self.incarnation = 0u64;
         self.detail.clear();
+        self.caller.clear();
     }
 }
 pub mod join_response {

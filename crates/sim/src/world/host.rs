@@ -366,7 +366,7 @@ impl World {
                 }
                 Output::Reply { to, response } => self.reply(id, to, response),
                 Output::Check(check) => self.check(id, check),
-                Output::Connect { id: connect, target } => self.try_port(id, connect, &target),
+                Output::Connect { id: connect, target, .. } => self.try_port(id, connect, &target),
                 Output::NameTaken(_) => host.refused_name = true,
                 Output::Left => host.left = true,
             }

@@ -28,7 +28,7 @@ pub struct NeverOutcome {
     pub port: Option<u16>,
     /// How many living targets did not accept a connection at their latest test.
     pub closed: u32,
-    /// How many targets cannot be tested, because other nodes have the same address.
+    /// How many targets cannot be tested, because other hosts may have the same address.
     pub ambiguous: u32,
     /// How many targets accepted a connection at their latest test.
     pub open: u32,

@@ -30,7 +30,7 @@ pub struct RuleState {
     pub holding: usize,
     /// Pairs that fail or exceed a limit, or that are open and must not be.
     pub broken: usize,
-    /// Pairs of a never rule that cannot be tested, because several nodes have the same address.
+    /// Pairs of a never rule that cannot be tested, because of NAT or a shared address.
     pub untestable: usize,
 }
 
