@@ -168,7 +168,7 @@ async fn run_at(
     let api = canary_net::bind(address).map_err(|source| DaemonError::Api { address, source })?;
     let api_address = api.local_addr().map_err(|source| DaemonError::Api { address, source })?;
     let is_stored = settings.content.history.directory.is_some();
-    let builder = described(&settings, guards.mesh).wait_for_stored_members(is_stored);
+    let builder = described(&settings, guards.mesh.clone()).wait_for_stored_members(is_stored);
     let builder = builder.same_seeds(former_members.is_some() || join_targets::are_same(&settings));
     let builder = builder.platform(cluster.platform());
     let builder =
@@ -211,7 +211,7 @@ async fn run_at(
         );
     }
     let stop = CancellationToken::new();
-    let (reviews, reviewing) = setup::follow(bot.reader(), &again, files);
+    let (reviews, reviewing) = setup::follow(bot.reader(), &again, guards.clone(), files);
     run_apart("settings", stop.clone().run_until_cancelled_owned(reviewing))?;
     let serving = api_source::serve_with_reviews(
         bot.reader(),

@@ -206,3 +206,31 @@ fn only_a_bot_that_stops_for_a_restart_is_expected_by_one_that_starts_later() {
     assert_exit(&forget("bot-01"), 1, &["no node has this name"]);
     eventually!(LIMIT, || forget("bot-02").status.success());
 }
+
+#[test]
+fn a_host_with_other_tokens_is_named_and_a_step_does_not_cut_it_off() {
+    const OLD: &str = "the-old-token-that-is-long-enough-for-a-fingerprint";
+    const NEW: &str = "the-new-token-that-is-long-enough-for-a-fingerprint";
+    let directory = Directory::new();
+    let mut plans = plans(3);
+    let mut files = Vec::new();
+    for (plan, tokens) in plans.iter_mut().zip([&[OLD, NEW][..], &[OLD, NEW], &[OLD]]) {
+        let file = directory.write(&format!("mesh-{}", files.len()), &tokens.join("\n"));
+        let api_token = format!("--token=api-{}", tokens[tokens.len() - 1]);
+        plan.add(&["--mesh-token-file", &file, &api_token]);
+        files.push(file);
+    }
+    let bots = mesh_of(&plans);
+    wait_for(&bots[0], &["no_receiver", "other_mesh_tokens", "other_api_token"]);
+    let (_, status) = bots[0].ask(&["status"]);
+    assert_contains(&status, &["bot-02 has other mesh tokens", "bot-02 has another API token"]);
+
+    let mut step = bot_command();
+    step.args(["token", "use", "mesh"]).env("MESH_MESH_TOKEN_FILE", &files[0]);
+    step.env("MESH_API_ADDRESS", plans[0].address.to_string()).env("MESH_TOKEN", TOKEN);
+    step.env("MESH_API_PORT", plans[0].api().port().to_string());
+    let output = crate::support::tools::run_with_input(&mut step, NEW.as_bytes());
+    if !stderr(&output).contains("run it with sudo") {
+        assert_exit(&output, 1, &["would cut the host off from bot-02;"]);
+    }
+}

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use subtle::{Choice, ConstantTimeEq};
 
@@ -10,6 +11,8 @@ use subtle::{Choice, ConstantTimeEq};
 pub const TOKEN_BYTES_MAX: usize = 1024;
 /// Number of letters and digits in a generated token, as in the Go program.
 const GENERATED_LEN: usize = 64;
+/// The fingerprint of a shorter token would help to guess it.
+const FINGERPRINT_LEN_MIN: usize = 32;
 
 /// A secret that gives access to a port. Only [`Token::reveal`] returns its text.
 #[derive(Clone)]
@@ -176,6 +179,18 @@ impl Tokens {
             .fold(Choice::from(0), |found, token| found | padded(token.0.as_bytes()).ct_eq(&given));
         if bool::from(matches) { Verdict::Valid } else { Verdict::Invalid }
     }
+}
+
+/// A number for each token, by which bots compare them. It is 0 for a token that is short
+/// enough to be guessed. It is part of the protocol.
+pub fn fingerprints(tokens: &Tokens) -> Vec<u32> {
+    let mut all = Vec::new();
+    for token in tokens.0.iter().map(Token::reveal) {
+        let hash = digest(&SHA256, format!("canary-bot fingerprint {token}").as_bytes());
+        let first = hash.as_ref().first_chunk().filter(|_| token.len() >= FINGERPRINT_LEN_MIN);
+        all.push(first.map_or(0, |first| u32::from_be_bytes(*first)));
+    }
+    all
 }
 
 /// A token with its length, padded to a fixed size. So the time of a comparison reveals neither

@@ -10,7 +10,7 @@ use http::{HeaderMap, StatusCode};
 use super::Problem;
 use crate::alerts::receivers_digest;
 use crate::alerts::trial::Receivers;
-use crate::json::{AlertTest, Setup};
+use crate::json::{AlertTest, Setup, TokenGroup};
 use crate::state::Api;
 use crate::token::is_operator;
 
@@ -23,8 +23,17 @@ pub(super) async fn setup(
     Extension(receivers): Extension<Arc<Receivers>>,
 ) -> Json<Setup> {
     let files = api.source.review_files().await;
+    let snapshot = api.source.snapshot();
+    let groups =
+        canary_insight::setup::mesh_tokens(&snapshot).into_iter().map(|(tokens, nodes)| {
+            TokenGroup {
+                fingerprints: tokens.0.to_vec(),
+                nodes: nodes.iter().map(ToString::to_string).collect(),
+            }
+        });
     Json(Setup {
-        node: api.source.snapshot().me.name.to_string(),
+        mesh_tokens: groups.collect(),
+        node: snapshot.me.name.to_string(),
         receivers_digest: receivers_digest(receivers.all.as_ref()),
         config_file: files.path,
         needs_restart: files.needs_restart,

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_api::FileReview;
-use canary_insight::setup::SettingsEntry;
+use canary_insight::setup::{Fingerprints, SettingsEntry};
 use canary_net::Alarm;
+use canary_net::token::fingerprints;
 use canary_node::Reader;
 use tokio::sync::{Notify, watch};
 use tracing::warn;
@@ -13,6 +14,7 @@ use tracing::warn;
 use super::published::Published;
 use crate::settings::Settings;
 use crate::settings::changes::ConfigFiles;
+use crate::settings::secrets::Guards;
 
 /// How often the files are read again.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -40,6 +42,7 @@ impl Reviews {
 pub(crate) fn follow(
     reader: Reader,
     settings: &Settings,
+    guards: Guards,
     files: Option<Arc<ConfigFiles>>,
 ) -> (Reviews, impl Future<Output = ()> + use<>) {
     let (reviewed, latest) = watch::channel(FileReview::default());
@@ -55,7 +58,14 @@ pub(crate) fn follow(
             let review = files.as_ref().map(|files| files.review()).unwrap_or_default();
             let needs_restart = review.needs_restart;
             let would_not_start = !review.errors.is_empty();
-            let entry = SettingsEntry { checks, receivers, needs_restart, would_not_start };
+            let entry = SettingsEntry {
+                checks,
+                receivers,
+                needs_restart,
+                would_not_start,
+                mesh_tokens: Fingerprints::new(&fingerprints(&guards.mesh.tokens.get())),
+                api_tokens: Fingerprints::new(&fingerprints(&guards.api.tokens.get())),
+            };
             if published.update(&reader, entry.pack(), is_urgent) {
                 // Only the first entry can wait for the next frame.
                 is_urgent = true;

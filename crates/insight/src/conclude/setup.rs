@@ -27,6 +27,40 @@ pub struct SettingsEntry {
     pub needs_restart: bool,
     /// Whether the bot would refuse these settings.
     pub would_not_start: bool,
+    /// The tokens of the mesh that are in force. The bot presents the first one.
+    pub mesh_tokens: Option<Fingerprints>,
+    /// The tokens of its API.
+    pub api_tokens: Option<Fingerprints>,
+}
+
+/// The fingerprints of some tokens. 0 stands for no token, or for one that has no fingerprint.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Fingerprints(pub [u32; 4]);
+
+impl Fingerprints {
+    /// `None` if there are too many.
+    pub fn new(all: &[u32]) -> Option<Self> {
+        let mut new = Self::default();
+        new.0.get_mut(..all.len())?.copy_from_slice(all);
+        Some(new)
+    }
+
+    fn pack(tokens: Option<Self>, packed: &mut Vec<u8>) {
+        packed.push(tokens.is_some().into());
+        for fingerprint in tokens.iter().flat_map(|tokens| tokens.0) {
+            put_varint(packed, fingerprint.into());
+        }
+    }
+
+    /// Released bots publish none.
+    fn read(reader: &mut Reader<'_>) -> Option<Self> {
+        reader.byte().ok().filter(|is_known| *is_known == 1)?;
+        let mut read = Self::default();
+        for fingerprint in &mut read.0 {
+            *fingerprint = reader.varint().ok()?.try_into().ok()?;
+        }
+        Some(read)
+    }
 }
 
 impl SettingsEntry {
@@ -41,6 +75,8 @@ impl SettingsEntry {
         put_varint(&mut packed, self.checks.into());
         put_varint(&mut packed, self.receivers.into());
         packed.push(u8::from(self.needs_restart) | u8::from(self.would_not_start) << 1);
+        Fingerprints::pack(self.mesh_tokens, &mut packed);
+        Fingerprints::pack(self.api_tokens, &mut packed);
         RowEntry::new(Topic::Settings, packed)
     }
 
@@ -54,6 +90,8 @@ impl SettingsEntry {
             receivers,
             needs_restart: flags & 1 != 0,
             would_not_start: flags & 2 != 0,
+            mesh_tokens: Fingerprints::read(&mut reader),
+            api_tokens: Fingerprints::read(&mut reader),
         })
     }
 }
@@ -109,6 +147,8 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
             names(&bots, |bot| bot.settings.is_some_and(SettingsEntry::can_restart)),
         ),
         of_receivers(&bots),
+        (ProblemKind::OtherMeshTokens, unusual(&bots, |bot| bot.settings?.mesh_tokens)),
+        (ProblemKind::OtherApiToken, without_usual_api_token(&bots)),
         (ProblemKind::OtherChecks, unusual(&bots, |bot| Some(bot.settings?.checks))),
         (ProblemKind::OtherRules, unusual(&bots, |bot| bot.rules)),
     ];
@@ -119,6 +159,33 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
         problems.push(SetupProblem { kind, nodes, failure });
     }
     problems
+}
+
+/// The other running nodes by their mesh tokens, as far as they publish them.
+pub fn mesh_tokens(snapshot: &Snapshot) -> BTreeMap<Fingerprints, Vec<NodeName>> {
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for member in snapshot.present() {
+        let entry = member.row.as_deref().and_then(SettingsEntry::of);
+        if let Some(tokens) = entry.and_then(|entry| entry.mesh_tokens) {
+            groups.entry(tokens).or_default().push(member.record.name.clone());
+        }
+    }
+    groups
+}
+
+/// The bots that lack the API token that most others share. Each may have one of its own, too.
+fn without_usual_api_token(bots: &[BotSetup<'_>]) -> Vec<NodeName> {
+    let mut counts: BTreeMap<u32, usize> = BTreeMap::new();
+    for tokens in bots.iter().filter_map(|bot| bot.settings?.api_tokens) {
+        for token in tokens.0.into_iter().filter(|token| *token != 0) {
+            *counts.entry(token).or_default() += 1;
+        }
+    }
+    let shared = counts.into_iter().filter(|(_, count)| *count > 1);
+    let Some((usual, _)) = shared.max_by_key(|(_, count)| *count) else { return Vec::new() };
+    names(bots, |bot| {
+        bot.settings.and_then(|of| of.api_tokens).is_some_and(|own| !own.0.contains(&usual))
+    })
 }
 
 fn of_receivers(bots: &[BotSetup<'_>]) -> (ProblemKind, Vec<NodeName>) {

@@ -36,6 +36,14 @@ impl SetupProblem {
                 "{nodes} {has} other receivers of alerts than the rest, or none. \
                  Give all bots the same --alert-url."
             ),
+            ProblemKind::OtherMeshTokens => format!(
+                "{nodes} {has} other mesh tokens than the rest. \
+                 Take each step of `canary-bot token` on all hosts."
+            ),
+            ProblemKind::OtherApiToken => format!(
+                "{nodes} {has} another API token than the rest, which may be a replaced one. \
+                 Run `canary-bot token add api` and `canary-bot token prune api` there."
+            ),
             ProblemKind::OtherChecks => {
                 format!("{nodes} {has} other checks than the rest. Compare --check.")
             }

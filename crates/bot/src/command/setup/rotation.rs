@@ -3,12 +3,13 @@
 //! A bot accepts all tokens of its file, and presents the first one.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use canary_api::json::Node;
+use canary_api::json::{Node, Setup};
 use canary_core::Failure;
 use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
-use canary_net::{Token, with_causes};
+use canary_net::token::fingerprints;
+use canary_net::{Token, Tokens, with_causes};
 use canary_node::Prober;
 
 use super::changes::{Changes, PUBLIC};
@@ -24,9 +25,13 @@ use crate::settings::secrets::Secrets;
 use crate::settings::sources::SettingError;
 use crate::settings::text::{trimmed, unquoted};
 use crate::settings::tokens::{Purpose, TokenSource};
+use crate::text::printable;
 
 /// A bot that is not restarted needs up to five seconds to read its files again.
 const RELOAD_TIME: Duration = Duration::from_secs(6);
+
+/// A bot that has just taken a step needs up to this long to publish that.
+const PUBLISH_TIME: Duration = Duration::from_secs(10);
 
 /// A peer that restarts for the same step may break a handshake, so a refusal must repeat.
 const ATTEMPTS: u32 = 2;
@@ -75,6 +80,9 @@ pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotate
     let service = Service::find().filter(|service| service.was_active);
     let before = local_bot::server(Access::Read).verdict(None).await;
     let has_peer = before.as_ref().is_ok_and(|reply| reply.shape.pairs.ok > 0);
+    if kind == Kind::Mesh && step != Step::Add {
+        check_published(step, &token).await?;
+    }
     // Without shared TLS, only the unit may know how the bot protects its token on the wire.
     let may_cut_off = kind == Kind::Mesh && step != Step::Add && settings.shared.is_some();
     if may_cut_off && (service.is_some() || before.is_ok()) {
@@ -111,6 +119,37 @@ pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotate
     match applied {
         Ok(is_written) => Ok(Rotated { path, is_written, is_restarted }),
         Err(error) => Err(undone(error, changes, service.filter(|_| is_restarted))),
+    }
+}
+
+/// Fails if a running node publishes that it has not taken the step before. This includes nodes
+/// that this host cannot dial.
+async fn check_published(step: Step, token: &Token) -> Result<(), SetupError> {
+    let new = fingerprints(&Tokens::new([token.clone()]));
+    let due = Instant::now() + PUBLISH_TIME;
+    loop {
+        let Ok(setup) = local_bot::server(Access::Read).get::<Setup>(Setup::PATH).await else {
+            return Ok(());
+        };
+        let mut behind = Vec::new();
+        for group in setup.mesh_tokens {
+            let is_ready = match step {
+                Step::Prune => group.fingerprints.starts_with(&new),
+                Step::Add | Step::Use => new.iter().all(|new| group.fingerprints.contains(new)),
+            };
+            if !is_ready {
+                behind.extend(group.nodes.iter().map(|node| printable(node).to_string()));
+            }
+        }
+        if behind.is_empty() {
+            return Ok(());
+        }
+        if Instant::now() >= due {
+            behind.sort_unstable();
+            behind.truncate(REFUSING_MAX);
+            return Err(SetupError::PeersBehind(behind));
+        }
+        tokio::time::sleep(ATTEMPT_PAUSE).await;
     }
 }
 

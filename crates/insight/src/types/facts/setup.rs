@@ -28,6 +28,10 @@ pub enum ProblemKind {
     OneReceiver,
     /// Some bots have other receivers than most, or none.
     OtherReceivers,
+    /// Some bots have other mesh tokens than most, as during a rotation.
+    OtherMeshTokens,
+    /// Some bots lack the API token that most have.
+    OtherApiToken,
     /// Some bots have other checks than most.
     OtherChecks,
     /// Some bots have other rules than most.
@@ -36,13 +40,15 @@ pub enum ProblemKind {
 
 impl ProblemKind {
     /// All kinds.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 10] = [
         Self::DeliveryFails,
         Self::WouldNotStart,
         Self::NeedsRestart,
         Self::NoReceiver,
         Self::OneReceiver,
         Self::OtherReceivers,
+        Self::OtherMeshTokens,
+        Self::OtherApiToken,
         Self::OtherChecks,
         Self::OtherRules,
     ];
@@ -56,6 +62,8 @@ impl ProblemKind {
             Self::NoReceiver => "no_receiver",
             Self::OneReceiver => "one_receiver",
             Self::OtherReceivers => "other_receivers",
+            Self::OtherMeshTokens => "other_mesh_tokens",
+            Self::OtherApiToken => "other_api_token",
             Self::OtherChecks => "other_checks",
             Self::OtherRules => "other_rules",
         }
