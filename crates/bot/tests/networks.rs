@@ -328,4 +328,25 @@ fn a_forbidden_pair_is_tested_from_its_network_even_if_no_required_pair_is_there
     let is_named = || summaries(&bots[1]).concat().contains("host-2 can connect to host-3");
     eventually!(patience(LIMIT), is_named, "{}", bots[1].verdict());
     assert_eq!(bots[1].incidents()[0]["network"], "storage");
+    let (has_passed, text) = bots[2].ask(&["status", "--nodes", "3"]);
+    assert!(!has_passed && text.contains("storage"), "{text}");
+}
+
+#[test]
+fn a_network_or_check_that_measures_nothing_fails_the_acceptance_test() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(2) else { return };
+    let front = format!("--network=front={}/24", lab.address(0));
+    let ping = format!("--check=ping:{}", lab.address(254));
+    let flags = ["--network", STORAGE, &front, &ping];
+    let bots: Vec<_> = (1..=2).map(|number| start(&lab, number, &flags)).collect();
+    let reasons = [
+        "not tested: network 'storage': no host has a usable address in 198.19.5.0/24",
+        "not tested: network 'front': its prefix has only addresses of the main network",
+        "the kernel forbids ping",
+    ];
+    let test = || bots[0].ask(&["status", "--nodes", "2"]);
+    let has_reasons =
+        || matches!(test(), (false, text) if reasons.iter().all(|reason| text.contains(reason)));
+    eventually!(patience(LIMIT), has_reasons, "{}", test().1);
 }

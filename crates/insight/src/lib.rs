@@ -64,7 +64,7 @@ pub use alerts::{
     AlertCounts, AlertFilter, AlertLabels, AlertScheduler, Answer, DueAlert, MessageKind,
     RECEIVERS_MAX, Receiver, ReleasedAlerts, Request, Undelivered,
 };
-pub use conclude::{setup, silences};
+pub use conclude::{declared, setup, silences};
 pub use find::{cluster, pulse, reach, restarts, roll};
 pub use insight::{Insight, assess};
 pub use model::pace::pause_after;

@@ -5,6 +5,7 @@
 
 pub(crate) mod alerts;
 mod cluster;
+mod declared;
 mod doubt;
 mod headline;
 mod hold;

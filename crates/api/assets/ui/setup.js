@@ -1,10 +1,11 @@
-// Reasons why the mesh may send no alert, and settings that differ between hosts.
+// Reasons why the mesh may send no alert, settings that differ between hosts, and what is not tested.
 
 import { Card, element } from "./dom.js";
 
 /**
  * @typedef {{ kind: string, summary: string }} Problem
- * @typedef {{ shown: { verdict: ?{ setup_problems?: Problem[] } } }} Page
+ * @typedef {{ not_tested: { summary: string, is_by_design: boolean }[] }} Declared
+ * @typedef {{ shown: { verdict: ?{ setup_problems?: Problem[], declared?: Declared } } }} Page
  */
 
 /** @param {Problem} problem */
@@ -29,8 +30,12 @@ export class SetupView {
   }
 
   render() {
-    const problems = this.#page.shown.verdict?.setup_problems;
-    if (!problems?.length) return this.clear();
-    this.#card.show(element("h2", { text: "Set-up" }), ...problems.map(line));
+    const { verdict } = this.#page.shown;
+    const lines = (verdict?.setup_problems ?? []).map(line);
+    for (const { summary, is_by_design } of verdict?.declared?.not_tested ?? []) {
+      lines.push(element("p", { class: is_by_design ? "small" : "warn", text: `Not tested: ${summary}` }));
+    }
+    if (lines.length === 0) return this.clear();
+    this.#card.show(element("h2", { text: "Set-up" }), ...lines);
   }
 }

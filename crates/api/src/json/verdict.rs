@@ -50,6 +50,10 @@ pub struct Verdict {
     /// neither `healthy` nor `green`. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub setup_problems: Option<Vec<SetupProblem>>,
+    /// The rules, further networks and checks that people have declared. Absent if there are none,
+    /// and with `at`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub declared: Option<Declared>,
     /// The further network that this verdict is about. Absent for the main network, whose sentence
     /// and incidents include all others.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -63,6 +67,32 @@ pub struct Verdict {
     /// The silence that this sentence names, as in `planned` of an incident. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quoted_silence: Option<String>,
+}
+
+/// Rules, further networks and checks, by state.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Declared {
+    /// How many are measured, and work.
+    pub measured: usize,
+    /// Those that are measured, and fail.
+    pub failing: Vec<Declaration>,
+    /// Those that are not tested, or only in part.
+    pub not_tested: Vec<Declaration>,
+}
+
+/// One rule, further network or check.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Declaration {
+    /// `reach rule`, `never rule`, `network` or `check`.
+    pub kind: String,
+    /// Its text, or the name of the network.
+    pub name: String,
+    /// What is not tested, and why. Null if it fails.
+    pub summary: Option<String>,
+    /// Whether only a change of the network itself would allow a test, as behind NAT.
+    pub is_by_design: bool,
 }
 
 /// A further network. The parameter `network=NAME` selects it on every path.

@@ -8,6 +8,7 @@ use canary_core::{
     EventKind, Failure, FailureDetail, MemberView, NodeName, Outcome, Snapshot, Status, Unmeasured,
     Wall,
 };
+use canary_insight::declared;
 use canary_insight::reach::ReachState;
 use canary_insight::setup::{self, ProblemKind};
 use canary_insight::{
@@ -22,9 +23,9 @@ use super::Problem;
 use crate::HistoryState;
 pub(crate) use crate::json::time;
 use crate::json::{
-    CheckCounts, Coverage, Culprit, Event, ExplainedPairs, Gap, Gone, Group, Incident,
-    IncidentCounts, IncidentParts, Measured, Network, NodeCounts, OrNewer, PairCounts, RuleState,
-    RulesState, SetupProblem, Verdict, WaitingFinding,
+    CheckCounts, Coverage, Culprit, Declaration, Declared, Event, ExplainedPairs, Gap, Gone, Group,
+    Incident, IncidentCounts, IncidentParts, Measured, Network, NodeCounts, OrNewer, PairCounts,
+    RuleState, RulesState, SetupProblem, Verdict, WaitingFinding,
 };
 use crate::pair_matrix::{Cell, MeasuredTime};
 
@@ -109,6 +110,31 @@ impl SetupProblem {
     }
 }
 
+impl Declared {
+    fn of(report: &Assessment, snapshot: &Snapshot) -> Option<Self> {
+        let all = declared::all(report, snapshot);
+        let mut counted = Self::default();
+        for one in &all {
+            let mut shape = Declaration {
+                kind: one.kind.to_owned(),
+                name: one.name.clone(),
+                summary: None,
+                is_by_design: false,
+            };
+            match &one.state {
+                declared::State::Measured => counted.measured += 1,
+                declared::State::Failing => counted.failing.push(shape),
+                declared::State::NotTested(gap) => {
+                    shape.summary = Some(one.summary(gap));
+                    shape.is_by_design = !gap.can_be_closed();
+                    counted.not_tested.push(shape);
+                }
+            }
+        }
+        (!all.is_empty()).then_some(counted)
+    }
+}
+
 impl Verdict {
     pub(crate) fn of(report: &Assessment, snapshot: &Snapshot) -> Self {
         let count = |severity: Severity| {
@@ -144,6 +170,7 @@ impl Verdict {
                 .map(RulesState::of),
             setup_problems: Some(SetupProblem::all(snapshot))
                 .filter(|all| !all.is_empty() && report.network.is_none()),
+            declared: Declared::of(report, snapshot),
             network: report.network.clone(),
             networks: report.networks.iter().cloned().map(Network::of).collect(),
             quoted_incident: report.quoted.map(|id| id.to_string()),

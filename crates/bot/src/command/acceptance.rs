@@ -1,4 +1,4 @@
-//! The acceptance test of a mesh: enough nodes are there, and every rule was measured and holds.
+//! The acceptance test of a mesh: enough nodes are there, and all that is declared was measured.
 
 use canary_api::json::{Incident, Nodes, Pairs, RuleState};
 use canary_insight::{Kind, Subkind};
@@ -29,7 +29,8 @@ pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, 
     }
     if let Some(reach) = &verdict.reach {
         for RuleState { kind, rule, pairs, broken, not_measured, .. } in &reach.rules {
-            if *broken > 0 || *not_measured > 0 {
+            // A newer bot lists the rules that are only not measured with all that is not tested.
+            if *broken > 0 || *not_measured > 0 && verdict.declared.is_none() {
                 missing.push(format!(
                     "{kind} rule '{rule}': {broken} broken and {not_measured} not measured, of {pairs}"
                 ));
@@ -41,6 +42,19 @@ pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, 
     let is_asked = |name: &String| verdict.network.as_ref().is_none_or(|asked| asked == name);
     for network in verdict.networks.iter().filter(|of| !of.green && is_asked(&of.name)) {
         missing.push(format!("network: {}", network.summary));
+    }
+    if let Some(declared) = &verdict.declared {
+        for failing in declared.failing.iter().filter(|of| of.kind == "network") {
+            // This bot may not see the part of the network that fails.
+            if verdict.networks.iter().any(|of| of.name == failing.name && of.green) {
+                missing
+                    .push(format!("network: another bot reports an incident on {}", failing.name));
+            }
+        }
+        let untested = declared.not_tested.iter().filter(|of| !of.is_by_design);
+        missing.extend(
+            untested.filter_map(|of| Some(format!("not tested: {}", of.summary.as_ref()?))),
+        );
     }
     for incident in status.incidents().iter().filter(|incident| blocks(incident)) {
         missing.push(format!("incident {} is open: {}", incident.id, incident.headline));

@@ -233,6 +233,13 @@ impl Status {
         for problem in verdict.setup_problems.iter().flatten() {
             writeln!(out, "set-up     {}", printable(&problem.summary))?;
         }
+        for untested in verdict.declared.iter().flat_map(|declared| &declared.not_tested) {
+            writeln!(
+                out,
+                "not tested {}",
+                printable(untested.summary.as_deref().unwrap_or_default())
+            )?;
+        }
         self.write_breaks(out)?;
         self.write_waiting(out)?;
         if incidents.is_empty() {

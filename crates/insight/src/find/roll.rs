@@ -24,17 +24,22 @@ const PUBLISHED_AFTER: Duration = Duration::from_secs(6);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Part {
     network: String,
-    target: Target,
+    pub(crate) target: Target,
     incarnation: Incarnation,
     instance: Instance,
     /// Whether it lists an incident of that network that it has found itself.
     pub(crate) has_incident: bool,
     pub(crate) contact: Contact,
+    /// How many of its forbidden pairs are closed or cannot be tested. Released bots do not say.
+    pub(crate) closed_pairs: Option<usize>,
 }
 
 impl Part {
-    /// The part of this bot. `me` is its record in that network.
-    pub(crate) fn new(network: &str, me: &Record, contact: Contact, has_incident: bool) -> Self {
+    /// The part of this bot. `own` is its snapshot of that network.
+    pub(crate) fn new(network: &str, own: &Snapshot, contact: Contact, has_incident: bool) -> Self {
+        let me = &own.me;
+        let outcomes = own.own_row.as_ref().and_then(|row| row.reach()).unwrap_or_default().never;
+        let closed = outcomes.iter().map(|of| (of.closed + of.ambiguous) as usize);
         Self {
             network: network.to_owned(),
             target: me.target.clone(),
@@ -42,6 +47,7 @@ impl Part {
             instance: me.instance,
             has_incident,
             contact,
+            closed_pairs: Some(closed.sum()),
         }
     }
 
@@ -54,7 +60,11 @@ impl Part {
     fn line(&self) -> String {
         let Self { network, target, incarnation, instance, has_incident, .. } = self;
         let contact = self.contact.word();
-        format!("{network} {target} {} {} {has_incident} {contact}\n", incarnation.0, instance.0)
+        let closed = self.closed_pairs.unwrap_or(0);
+        format!(
+            "{network} {target} {} {} {has_incident} {contact} {closed}\n",
+            incarnation.0, instance.0
+        )
     }
 
     fn parse(line: &str) -> Option<Self> {
@@ -66,6 +76,7 @@ impl Part {
             instance: Instance(words.next()?.parse().ok()?),
             has_incident: words.next()?.parse().ok()?,
             contact: Contact::parse(words.next()?),
+            closed_pairs: words.next().and_then(|word| word.parse().ok()),
         })
     }
 

@@ -80,7 +80,7 @@ impl Networks {
         let mut parts = Vec::new();
         for MeasuredNetwork { name, snapshot, contact, .. } in measured {
             let has_incident = own.iter().any(|one| one.network.as_deref() == Some(name));
-            parts.push(Part::new(name, &snapshot.me, *contact, has_incident));
+            parts.push(Part::new(name, snapshot, *contact, has_incident));
         }
         if !self.published.replace(parts) {
             return None;

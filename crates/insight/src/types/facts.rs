@@ -5,6 +5,7 @@
 
 pub(crate) mod cluster;
 pub(crate) mod coverage;
+pub(crate) mod declared;
 mod doubt;
 mod hold;
 pub(crate) mod networks;

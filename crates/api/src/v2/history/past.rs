@@ -422,6 +422,7 @@ impl Past {
             checks: None,
             reach: None,
             setup_problems: None,
+            declared: None,
             network: None,
             networks: Vec::new(),
             quoted_incident: self.open.first().map(|first| first.incident.id.clone()),
