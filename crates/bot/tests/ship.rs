@@ -12,7 +12,8 @@ use std::process::{Command, Stdio};
 use crate::support::pki::Directory;
 use crate::support::tools::{Running, program, said, skip};
 use crate::support::{
-    Bot, TOKEN, beside_others, bot_command, eventually, free_port_at, get, mesh, plans, secs, wait,
+    Bot, TOKEN, beside_others, bot_command, eventually, free_port_at, get, mesh, mesh_of, plans,
+    plans_with, secs, wait,
 };
 use serde_json::Value;
 
@@ -466,7 +467,9 @@ fn every_query_of_every_dashboard_returns_data_of_bots_alone_with_classic_and_wi
     if program("prometheus").is_none() {
         return;
     }
-    let mut bots = mesh(4);
+    let service = std::net::TcpListener::bind((LOOPBACK, 0)).unwrap();
+    let check = format!("--check=tcp:{}", service.local_addr().unwrap());
+    let mut bots = mesh_of(&plans_with(4, &["--reach=*<->*", &check]));
     let addresses: Vec<_> = bots.iter().map(Bot::api).collect();
     let folders = [Directory::new(), Directory::new()];
     let running = [(0, false), (1, true)]
