@@ -8,7 +8,7 @@ use canary_core::{Failure, LatencyCode, NodeName};
 
 use crate::minute::Minute;
 use crate::pack::{Malformed, Reader, Values as _, put};
-use crate::restarts::PartialMinutes;
+use crate::partial_minutes::PartialMinutes;
 use crate::sample::Sample;
 use crate::seconds::Seconds;
 use crate::segment::{Change, Record, Wanted};

@@ -1,4 +1,5 @@
-// Reasons why the mesh may send no alert, settings that differ between hosts, and what is not tested.
+// Reasons why the mesh may send no alert, settings that differ between hosts, and what is not
+// tested.
 
 import { Card, element } from "./dom.js";
 
@@ -33,7 +34,8 @@ export class SetupView {
     const { verdict } = this.#page.shown;
     const lines = (verdict?.setup_problems ?? []).map(line);
     for (const { summary, is_by_design } of verdict?.declared?.not_tested ?? []) {
-      lines.push(element("p", { class: is_by_design ? "small" : "warn", text: `Not tested: ${summary}` }));
+      const text = `Not tested: ${summary}`;
+      lines.push(element("p", { class: is_by_design ? "small" : "warn", text }));
     }
     if (lines.length === 0) return this.clear();
     this.#card.show(element("h2", { text: "Set-up" }), ...lines);

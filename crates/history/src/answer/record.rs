@@ -7,7 +7,7 @@ use canary_core::{Failure, LatencyCode, NodeName, Wall};
 use canary_insight::{Kind, Subkind};
 
 use crate::minute::Minute;
-use crate::restarts::PartialMinutes;
+use crate::partial_minutes::PartialMinutes;
 use crate::sample::Sample;
 use crate::seconds::{self, Seconds};
 use crate::segment::{Change, Record};
