@@ -122,7 +122,7 @@ async fn run_at_each_address(
     };
     let mut former_members = None;
     let stored = Addresses::stored(settings.content.history.directory.as_deref());
-    let mut addresses = stored.updated(&settings, &Peers::default());
+    let mut addresses = stored.updated(&settings, &Peers::default()).await;
     loop {
         match run_at(
             settings.clone(),
@@ -139,7 +139,7 @@ async fn run_at_each_address(
                 match to {
                     Destination::Main(address) => {
                         settings = settings.moved_to(address);
-                        addresses = addresses.updated(&settings, &Peers::default());
+                        addresses = addresses.updated(&settings, &Peers::default()).await;
                     }
                     Destination::Further(updated) => addresses = updated,
                 }

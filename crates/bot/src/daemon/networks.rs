@@ -1,5 +1,6 @@
 //! Starts the bots of the further networks, and follows their addresses and their peers.
 
+mod candidates;
 mod choice;
 
 use std::collections::BTreeMap;
@@ -13,47 +14,64 @@ use canary_net::Alarm;
 use canary_node::{Bot, Builder, Reader, StartError};
 use tracing::{info, warn};
 
-pub(super) use self::choice::Peers;
-use self::choice::{Candidates, Choice};
+pub(super) use self::candidates::Peers;
+use self::choice::Choice;
 use crate::daemon::small_files::{self, SmallFiles};
 use crate::settings::Settings;
 use crate::settings::networks::Network;
 
 const FILE: &str = "network-addresses";
-/// Begins the line of the file with the address to which the bot returns.
-const HOME: &str = "home:";
+/// Begins a line of the file with an address to which the bot returns. Released bots ignore it.
+const FORMER: &str = "former:";
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(5);
 const ROLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The latest address of this host for each `--network`, by the text of the setting.
+/// The address of this host for each `--network`, by the text of the setting.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Addresses(BTreeMap<String, IpAddr>);
+pub(crate) struct Addresses(BTreeMap<String, Choice>);
 
 impl Addresses {
     /// Those of the previous run.
     pub(crate) fn stored(directory: Option<&Path>) -> Self {
-        let read = |line: &str| {
-            let (network, address) = line.split_once(' ')?;
-            Some((network.to_owned(), address.parse().ok()?))
-        };
-        Self(SmallFiles::new(directory).read(FILE).lines().filter_map(read).collect())
+        let mut stored = Self::default();
+        for line in SmallFiles::new(directory).read(FILE).lines() {
+            let Some((key, address)) = line.split_once(' ') else { continue };
+            let Ok(address) = address.parse() else { continue };
+            match key.strip_prefix(FORMER) {
+                Some(key) => stored.0.entry(key.to_owned()).or_default().former.push(address),
+                None => stored.0.entry(key.to_owned()).or_default().address = Some(address),
+            }
+        }
+        stored
+    }
+
+    /// The text of the file.
+    fn text(&self) -> String {
+        let mut text = String::new();
+        for (network, Choice { address, former }) in &self.0 {
+            text.extend(address.map(|address| format!("{network} {address}\n")));
+            text.extend(former.iter().map(|address| format!("{FORMER}{network} {address}\n")));
+        }
+        text
     }
 
     pub(crate) fn of(&self, network: &Network) -> Option<IpAddr> {
-        self.0.get(&network.to_string()).copied()
+        self.0.get(&network.to_string())?.address
     }
 
     /// The addresses to use now. This blocks.
-    pub(crate) fn updated(&self, settings: &Settings, peers: &Peers) -> Self {
+    pub(crate) async fn updated(&self, settings: &Settings, peers: &Peers) -> Self {
         let host = settings.join.host();
         let main: Vec<_> = host.parse().into_iter().chain([settings.listen.ip()]).collect();
         let mut updated = Self::default();
         for network in settings.networks.iter().filter(|of| !of.is_main(&host)) {
-            let home_key = format!("{HOME}{network}");
-            let before = Choice { address: self.of(network), home: self.0.get(&home_key).copied() };
-            let choice = before.next(&Candidates::find(network.prefix, &main, peers), peers);
-            updated.0.extend(choice.address.map(|address| (network.to_string(), address)));
-            updated.0.extend(choice.home.map(|home| (home_key, home)));
+            let mut choice = self.0.get(&network.to_string()).cloned().unwrap_or_default();
+            let mut found = candidates::find(network.prefix, &main, peers);
+            if !choice.is_settled() {
+                candidates::try_all(&mut found, network.prefix, peers).await;
+            }
+            choice.update(&found, peers);
+            updated.0.insert(network.to_string(), choice);
         }
         updated
     }
@@ -71,21 +89,20 @@ impl Addresses {
     /// Stores the addresses, and returns when the bot needs others. This blocks its thread.
     pub(crate) async fn changed(mut self, settings: Settings, main: Reader) -> Self {
         let directory = settings.content.history.directory.as_deref();
-        let mut stored = Self::stored(directory);
+        let mut stored = Self::stored(directory).text();
         let mut alarm = Alarm::default();
         loop {
             alarm.after(ADDRESS_INTERVAL).await;
             // The history has created the directory by now.
-            if let Some(path) = directory.filter(|_| stored != self) {
-                let lines =
-                    self.0.iter().map(|(network, address)| format!("{network} {address}\n"));
-                small_files::replace(&path.join(FILE), &lines.collect::<String>());
-                stored = self.clone();
+            if let Some(path) = directory.filter(|_| stored != self.text()) {
+                stored = self.text();
+                small_files::replace(&path.join(FILE), &stored);
             }
             if settings.networks.is_empty() {
                 return std::future::pending().await;
             }
-            let updated = self.updated(&settings, &Peers::of(&main.snapshot()));
+            let peers = Peers::of(&main.snapshot());
+            let updated = self.updated(&settings, &peers).await;
             if settings.networks.iter().any(|network| updated.of(network) != self.of(network)) {
                 warn!("this host has another address in a further network: the bot starts again");
                 return updated;
