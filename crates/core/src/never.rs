@@ -21,6 +21,11 @@ use crate::reach::RuleKind;
 use crate::row::section::reach::{Breach, NeverOutcome};
 use crate::util::time::Time;
 
+/// The main mesh may list a node for so long after its death.
+const ROLL_DELAY: Duration = Duration::from_secs(8);
+/// The tests of a node outlast a reboot. The roll does not show whether it has left for good.
+const ROLL_KEPT: Duration = Duration::from_secs(300);
+
 /// A closed way counts for so many intervals: one test may be discarded, and one may be late.
 const INTERVALS_VALID: u32 = 3;
 
@@ -31,9 +36,16 @@ pub(crate) struct NeverTests {
     under_way: BTreeMap<ConnectId, Subject>,
     /// Whether a breach began or ended since the latest poll.
     has_news: bool,
-    /// The nodes that the main mesh lists for this network, and when it did.
-    roll: Vec<Arc<Record>>,
+    /// The nodes that the main mesh lists for this network, or has listed recently.
+    roll: BTreeMap<NodeName, Listed>,
+    /// The time of the latest roll.
     roll_at: Time,
+}
+
+#[derive(Debug)]
+struct Listed {
+    record: Arc<Record>,
+    at: Time,
 }
 
 /// One rule, by its position, and one of its targets.
@@ -43,7 +55,7 @@ struct Subject {
     target: NodeName,
 }
 
-/// What is known about a node that may be a target.
+/// A node that may be a target.
 #[derive(Clone, Debug)]
 struct Node {
     record: Arc<Record>,
@@ -118,7 +130,10 @@ impl NeverTests {
 
     /// Notes the nodes of a further network that are alive in the main mesh.
     pub(crate) fn follow_roll(&mut self, nodes: &[Arc<Record>], now: Time) {
-        self.roll = nodes.to_vec();
+        self.roll.retain(|_, listed| now.since(listed.at) < ROLL_KEPT);
+        for record in nodes {
+            self.roll.insert(record.name.clone(), Listed { record: Arc::clone(record), at: now });
+        }
         self.roll_at = now;
     }
 
@@ -136,12 +151,13 @@ impl NeverTests {
                     && !is_dialled_nearby(member, cx),
             });
         }
-        for record in &self.roll {
-            if !cx.members.member_named(&record.name).is_some_and(Member::is_expected) {
-                let record = Arc::clone(record);
+        for Listed { record, at } in self.roll.values() {
+            let is_listed_now = *at == self.roll_at;
+            let member = cx.members.member_named(&record.name);
+            if member.is_none_or(|member| is_listed_now && !member.is_expected()) {
                 nodes.push(Node {
-                    record,
-                    alive_at: Some(self.roll_at),
+                    record: Arc::clone(record),
+                    alive_at: is_listed_now.then(|| at.back(ROLL_DELAY)),
                     is_behind_other_nat: false,
                 });
             }

@@ -142,6 +142,7 @@ pub(crate) struct Driver {
     unpublished_from: u64,
     /// When the last sweep ran.
     swept_at: Instant,
+    has_published_nat: bool,
     alarm: Alarm,
 }
 
@@ -168,6 +169,7 @@ impl Driver {
             pause: SNAPSHOT_INTERVAL,
             unpublished_from: 0,
             swept_at: Instant::now(),
+            has_published_nat: false,
             alarm: Alarm::default(),
         }
     }
@@ -389,6 +391,15 @@ impl Driver {
         self.parts.core.handle_secured(Secured { expires: own.unwrap_or(soonest), ..presented });
     }
 
+    /// Publishes the address of the NAT of this host when a peer has reported it.
+    fn publish_nat(&mut self) {
+        let address = self.parts.links.nat_address().filter(|_| !self.has_published_nat);
+        if let Some(entry) = address.and_then(addresses::nat_entry) {
+            self.parts.core.handle_entry(entry, true, clock::now());
+            self.has_published_nat = true;
+        }
+    }
+
     fn done(&mut self, done: Result<Done, JoinError>) {
         match done {
             Ok(Done::Probe(id, Probed { report, secured, failed })) => {
@@ -401,13 +412,7 @@ impl Driver {
                 self.parts.core.handle_probe(id, report, clock::now());
             }
             Ok(Done::Call(id, result)) => {
-                if let Some(entry) =
-                    self.parts.links.take_nat_address().and_then(addresses::nat_entry)
-                {
-                    // Only never rules need it soon.
-                    let is_urgent = !self.parts.snapshots.borrow().rules().is_empty();
-                    self.parts.core.handle_entry(entry, is_urgent, clock::now());
-                }
+                self.publish_nat();
                 self.parts.core.handle_response(id, result, clock::now());
             }
             Ok(Done::Trace(id, result)) => self.parts.core.handle_trace(id, result, clock::now()),

@@ -2,9 +2,10 @@
 
 use std::collections::HashMap;
 use std::future::Future;
-use std::net::IpAddr;
+use std::io::ErrorKind;
+use std::net::{IpAddr, UdpSocket};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use buffa::Message;
@@ -109,8 +110,8 @@ pub(crate) struct Links {
     /// The start of each unfinished TLS handshake. Its certificates may be lost as large packets.
     hung: Mutex<HashMap<Target, Instant>>,
     malformed: AtomicU64,
-    /// The address of the NAT of this host, until it is published.
-    nat_address: Mutex<Option<IpAddr>>,
+    /// The first report counts, so that a site with several uplinks has one address.
+    nat_address: OnceLock<IpAddr>,
 }
 
 impl Links {
@@ -130,7 +131,7 @@ impl Links {
             links: Mutex::default(),
             hung: Mutex::default(),
             malformed: AtomicU64::new(0),
-            nat_address: Mutex::default(),
+            nat_address: OnceLock::new(),
         }
     }
 
@@ -330,31 +331,30 @@ impl Links {
         self.traffic.count(kind, Direction::In, answer.len());
         Ok(match kind {
             Kind::Identify => read(&answer).and_then(wire::record).map(Response::Identify),
-            Kind::Join => {
+            Kind::Join => read(&answer).and_then(wire::join_answer).map(Response::Join),
+            Kind::Exchange => {
                 let response = read(&answer).inspect(|response| self.note_caller(response));
-                response.and_then(wire::join_answer).map(Response::Join)
+                response.and_then(wire::exchange_answer)
             }
-            Kind::Exchange => read(&answer).and_then(wire::exchange_answer),
             _ => read(&answer).map(|answer| Response::IndirectProbe(wire::answer(&answer))),
         })
     }
 
     /// Notes the address from which a peer got our request, if it is none of this host.
-    fn note_caller(&self, response: &pb::JoinResponse) {
+    fn note_caller(&self, response: &pb::ExchangeResponse) {
         let Ok(seen) = response.caller.parse::<IpAddr>() else { return };
-        if seen.is_loopback() || response.caller == self.snapshot.borrow().me.target.host() {
-            return;
-        }
-        if crate::netlink::own_addresses()
-            .is_ok_and(|all| all.iter().all(|own| own.network.addr() != seen))
+        if self.nat_address.get().is_none()
+            && response.caller != self.snapshot.borrow().me.target.host()
+            && UdpSocket::bind((seen, 0))
+                .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
         {
-            *canary_net::lock(&self.nat_address) = Some(seen);
+            self.nat_address.get_or_init(|| seen);
         }
     }
 
-    /// The address of the NAT of this host, if a peer has reported one since the latest call.
-    pub(crate) fn take_nat_address(&self) -> Option<IpAddr> {
-        canary_net::lock(&self.nat_address).take()
+    /// The address of the NAT of this host, once a peer has reported one.
+    pub(crate) fn nat_address(&self) -> Option<IpAddr> {
+        self.nat_address.get().copied()
     }
 
     /// Whether a member with this target has answered this bot.

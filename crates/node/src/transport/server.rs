@@ -1,6 +1,7 @@
 //! The service of the mesh port. It answers probes and requests for the details of a pair itself,
 //! and forwards all other requests to the driver.
 
+use std::net::IpAddr;
 use std::os::fd::BorrowedFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -497,12 +498,7 @@ impl MeshService {
         {
             self.joins.refund(&client);
         }
-        let mut response = wire::join_response(&answer);
-        // The address of a proxy says nothing about the joiner.
-        if let (JoinAnswer::Admitted(_), Some(address)) = (&answer, client.and(address)) {
-            response.caller = address.to_string();
-        }
-        Ok(response.encode_to_bytes())
+        Ok(wire::join_response(&answer).encode_to_bytes())
     }
 
     async fn exchange(&self, call: &Call) -> Result<Bytes, ConnectError> {
@@ -511,7 +507,16 @@ impl MeshService {
             request.gossip.into_option().ok_or_else(|| malformed("the gossip is missing"))?;
         let request = Request::Exchange(Box::new(wire::exchange(gossip)));
         let response = self.ask_driver(&call.context, request).await?;
-        Ok(wire::exchange_response(&response).ok_or_else(unexpected)?.encode_to_bytes())
+        let mut response = wire::exchange_response(&response).ok_or_else(unexpected)?;
+        response.caller = self.caller(call).map(|caller| caller.to_string()).unwrap_or_default();
+        Ok(response.encode_to_bytes())
+    }
+
+    /// The address of a caller. That of a proxy says nothing about it.
+    fn caller(&self, call: &Call) -> Option<IpAddr> {
+        let address = call.context.extensions().get::<Peer>()?.0.ip().to_canonical();
+        let is_proxy = self.proxies.iter().any(|proxy| proxy.contains(&address));
+        (!is_proxy).then_some(address)
     }
 
     async fn indirect_probe(&self, call: &Call) -> Result<Bytes, ConnectError> {

@@ -393,7 +393,7 @@ pub(super) fn exchange_response(response: &Response) -> Option<pb::ExchangeRespo
         | Response::Busy
         | Response::Unknown => return None,
     };
-    Some(pb::ExchangeResponse { result: Some(result) })
+    Some(pb::ExchangeResponse { result: Some(result), caller: String::new() })
 }
 
 pub(super) fn exchange_answer(response: pb::ExchangeResponse) -> Result<Response, Malformed> {

@@ -579,10 +579,6 @@ pub struct JoinResponse {
     pub incarnation: u64,
     /// Field 4: `detail`
     pub detail: ::buffa::alloc::string::String,
-    /// The IP address from which the request came. It shows the joiner whether it is behind NAT.
-    ///
-    /// Field 5: `caller`
-    pub caller: ::buffa::alloc::string::String,
 }
 impl ::core::fmt::Debug for JoinResponse {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
@@ -591,7 +587,6 @@ impl ::core::fmt::Debug for JoinResponse {
             .field("node", &self.node)
             .field("incarnation", &self.incarnation)
             .field("detail", &self.detail)
-            .field("caller", &self.caller)
             .finish()
     }
 }
@@ -642,9 +637,6 @@ impl ::buffa::Message for JoinResponse {
         if !self.detail.is_empty() {
             size += 1u64 + ::buffa::types::string_encoded_len(&self.detail) as u64;
         }
-        if !self.caller.is_empty() {
-            size += 1u64 + ::buffa::types::string_encoded_len(&self.caller) as u64;
-        }
         ::buffa::saturate_size(size)
     }
     fn write_to(
@@ -673,9 +665,6 @@ impl ::buffa::Message for JoinResponse {
         }
         if !self.detail.is_empty() {
             ::buffa::types::put_string_field(4u32, &self.detail, buf);
-        }
-        if !self.caller.is_empty() {
-            ::buffa::types::put_string_field(5u32, &self.caller, buf);
         }
     }
     fn merge_field(
@@ -723,13 +712,6 @@ impl ::buffa::Message for JoinResponse {
                 )?;
                 ::buffa::types::merge_string(&mut self.detail, buf)?;
             }
-            5u32 => {
-                ::buffa::encoding::check_wire_type(
-                    tag,
-                    ::buffa::encoding::WireType::LengthDelimited,
-                )?;
-                ::buffa::types::merge_string(&mut self.caller, buf)?;
-            }
             _ => {
                 ::buffa::encoding::skip_field_depth(tag, buf, ctx.depth())?;
             }
@@ -741,7 +723,6 @@ impl ::buffa::Message for JoinResponse {
         self.node = ::buffa::MessageField::none();
         self.incarnation = 0u64;
         self.detail.clear();
-        self.caller.clear();
     }
 }
 pub mod join_response {
@@ -2547,11 +2528,18 @@ impl ::buffa::Message for ExchangeRequest {
 }
 #[derive(Clone, PartialEq, Default)]
 pub struct ExchangeResponse {
+    /// The IP address from which the request came. It shows the caller whether it is behind NAT.
+    ///
+    /// Field 4: `caller`
+    pub caller: ::buffa::alloc::string::String,
     pub result: ::core::option::Option<__buffa::oneof::exchange_response::Result>,
 }
 impl ::core::fmt::Debug for ExchangeResponse {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-        f.debug_struct("ExchangeResponse").field("result", &self.result).finish()
+        f.debug_struct("ExchangeResponse")
+            .field("caller", &self.caller)
+            .field("result", &self.result)
+            .finish()
     }
 }
 impl ExchangeResponse {
@@ -2609,6 +2597,9 @@ impl ::buffa::Message for ExchangeResponse {
                 }
             }
         }
+        if !self.caller.is_empty() {
+            size += 1u64 + ::buffa::types::string_encoded_len(&self.caller) as u64;
+        }
         ::buffa::saturate_size(size)
     }
     fn write_to(
@@ -2645,6 +2636,9 @@ impl ::buffa::Message for ExchangeResponse {
                     x.write_to(__cache, buf);
                 }
             }
+        }
+        if !self.caller.is_empty() {
+            ::buffa::types::put_string_field(4u32, &self.caller, buf);
         }
     }
     fn merge_field(
@@ -2720,6 +2714,13 @@ impl ::buffa::Message for ExchangeResponse {
                     );
                 }
             }
+            4u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::LengthDelimited,
+                )?;
+                ::buffa::types::merge_string(&mut self.caller, buf)?;
+            }
             _ => {
                 ::buffa::encoding::skip_field_depth(tag, buf, ctx.depth())?;
             }
@@ -2728,6 +2729,7 @@ impl ::buffa::Message for ExchangeResponse {
     }
     fn clear(&mut self) {
         self.result = ::core::option::Option::None;
+        self.caller.clear();
     }
 }
 pub mod exchange_response {

@@ -10,7 +10,7 @@ use crate::model::limits::{OPEN_MAX, RESUMED_WITHIN};
 use crate::read::removals::is_removed;
 use crate::types::facts::networks::Origin;
 use crate::types::finding::Finding;
-use crate::types::incident::Pairs;
+use crate::types::incident::{Culprit, IncidentState, Subkind};
 
 /// The incidents of the bots whose results this one does not get. It also follows those that it has
 /// taken over already, until it has found them itself.
@@ -37,7 +37,7 @@ pub(super) fn candidates<'a>(
         }
     }
     for state in main.tracker.taken_over().filter(|state| !taken.contains(&state.id)) {
-        if lacks_witness(&state.pairs, main.snapshot) {
+        if lacks_witness(state, main.snapshot) {
             let finding = Finding::of_network(state.clone(), Origin::OtherBot);
             candidates.push(Candidate { finding, by: &main.snapshot.me.name, is_alone: true });
         }
@@ -45,10 +45,16 @@ pub(super) fn candidates<'a>(
     candidates
 }
 
-/// Whether all bots of these pairs are away, or have only just come back. A missing row is no repair.
-fn lacks_witness(pairs: &Pairs, main: &Snapshot) -> bool {
-    let nodes = pairs.sources.iter().chain(&pairs.targets);
-    let mut members = nodes.filter_map(|name| main.member(name));
+/// Whether all bots that can see an incident are away, or have only just come back. A missing row is
+/// no repair.
+fn lacks_witness(incident: &IncidentState, main: &Snapshot) -> bool {
+    let is_breach = incident.subkind == Some(Subkind::ForbiddenConnection);
+    let nodes: Vec<_> = match &incident.culprit {
+        Culprit::Path { source, .. } if is_breach => vec![source],
+        Culprit::Groups { from, .. } if is_breach => from.nodes.iter().collect(),
+        _ => incident.pairs.sources.iter().chain(&incident.pairs.targets).collect(),
+    };
+    let mut members = nodes.into_iter().filter_map(|name| main.member(name));
     !members.clone().any(|member| is_witness(member, main))
         && members.any(|member| member.known && !is_removed(member, main))
 }
