@@ -124,6 +124,19 @@ life_crowd() {
     is_green && return "$status"
 }
 
+# The cloud reclaims a spot node, and keeps its Node object for longer than a bot may be missing. A node here has no
+# systemd, from which kubelet learns of a shutdown. So the scene takes the steps of kubelet: the status, then the pods.
+scene_spot_node() { without_incident spot_node; }
+spot_node() {
+    local status=0 condition='{"type": "Ready", "status": "False", "reason": "KubeletNotReady", "message": "node is shutting down"}'
+    cluster stop n4 kubelet && kubectl patch node n4 --subresource status -p "{\"status\": {\"conditions\": [$condition]}}" >/dev/null &&
+        on n4 kill "$(on n4 pgrep -o -f '^/canary-bot run')" && within 30 eval '! on n4 pgrep -f "^/canary-bot run" >/dev/null' || return
+    cluster off n4 && says 60 n1 "$excused" && kubectl wait --for=condition=Ready=Unknown node/n4 --timeout 180s >/dev/null &&
+        throughout 110 verdict_is n1 "$excused" || status=1
+    cluster on n4 && is_green && return "$status"
+}
+excused='n4 is being added, drained or deleted'
+
 # An account with rights in one namespace installs the chart with a random user id, under the Pod Security level `restricted`.
 scene_restricted() {
     local id=$((1000000000 + RANDOM * 10000)) tenant=(-n tenant --kube-as-user tenant) status=0

@@ -79,9 +79,10 @@ impl Node {
         Self { is_leaving: false, is_changing: false, ..self }
     }
 
-    /// Keeps the announcement of a shutdown for as long as the kubelet is silent.
-    fn follow(&mut self, before: &Self) {
-        if before.is_shutting_down && !self.is_ready && !self.is_starting {
+    /// Notes that the node has announced a shutdown, or that its bot has stopped normally. That
+    /// holds for as long as its kubelet is silent.
+    pub(super) fn note_shutdown(&mut self) {
+        if !self.is_ready && !self.is_starting {
             self.is_shutting_down = true;
             self.is_leaving = true;
             self.is_changing = true;
@@ -152,6 +153,8 @@ pub(super) struct Roll {
     /// The pod on each node without a bot. `None` if the pods could not be listed.
     pub(super) pods: Option<BTreeMap<NodeName, Pod>>,
     absences: BTreeMap<NodeName, Absence>,
+    /// The nodes for which Kubernetes wants no pod.
+    unwanted: BTreeSet<NodeName>,
 }
 
 impl Roll {
@@ -182,16 +185,22 @@ impl Roll {
     }
 
     /// Drops the nodes for which Kubernetes wants no pod, as under the node selector of a namespace.
-    /// It reports only how many nodes are `wanted`, so this is known once that many are `served`.
+    /// It reports only how many nodes are `wanted`, so this is known once that many have a pod.
     /// A node that has had a bot stays while it is not ready: its fault may keep the pod away.
-    pub(super) fn drop_unwanted(&mut self, wanted: usize, mut served: BTreeSet<NodeName>) {
-        let with_bot = self.nodes.keys().filter(|name| !self.absences.contains_key(*name));
-        served.extend(with_bot.cloned());
-        if wanted > 0 && served.len() >= wanted {
-            self.nodes
-                .retain(|name, node| served.contains(name) || node.has_had_bot && !node.is_ready);
-            self.absences.retain(|name, _| self.nodes.contains_key(name));
+    pub(super) fn drop_unwanted(&mut self, wanted: usize, with_pod: &BTreeSet<NodeName>) {
+        let mut without: BTreeSet<_> =
+            self.absences.keys().filter(|name| !with_pod.contains(*name)).cloned().collect();
+        if self.nodes.len() - without.len() < wanted {
+            // A pod is missing, so only the earlier knowledge shows which nodes need none.
+            without.retain(|name| self.unwanted.contains(name));
         }
+        if wanted == 0 || self.nodes.len() - without.len() < wanted {
+            without.clear();
+        }
+        self.nodes
+            .retain(|name, node| !without.contains(name) || node.has_had_bot && !node.is_ready);
+        self.absences.retain(|name, _| self.nodes.contains_key(name));
+        self.unwanted = without;
     }
 
     pub(super) fn lacks_bots(&self) -> bool {
@@ -235,8 +244,8 @@ impl Roll {
     /// Replaces the nodes. When a node is no longer being added or drained, its bot gets time to start.
     pub(super) fn replace(&mut self, mut nodes: BTreeMap<NodeName, Node>) {
         for (name, node) in &mut nodes {
-            if let Some(before) = self.nodes.get(name) {
-                node.follow(before);
+            if self.nodes.get(name).is_some_and(|before| before.is_shutting_down) {
+                node.note_shutdown();
             }
         }
         let is_changing = |nodes: &BTreeMap<_, Node>, name: &NodeName| {

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+use std::collections::BTreeMap;
+
 use canary_core::{NodeName, Now, Time, Wall};
 use canary_insight::cluster::{Entry, Phase, State};
 use serde_json::{Value, json};
@@ -422,5 +424,26 @@ fn a_graceful_shutdown_is_at_most_delayed_until_the_kubelet_is_back() {
         let node = Node::of(&object(listed), Some(at(900).wall), at(seconds).wall);
         let phase = phase_after(&mut roll, node, pod("n4", "terminated", "Completed"), seconds);
         assert_eq!(phase, expected, "{seconds}");
+    }
+}
+
+#[test]
+fn a_pod_that_goes_missing_does_not_bring_back_the_nodes_that_need_none() {
+    let mut roll = Roll::default();
+    for (wanted, with_pod, expected) in
+        [(2, "n1 n2", "n1 n2"), (2, "n1", "n1 n2"), (3, "n1", "n1 n2 n3")]
+    {
+        let mut nodes = BTreeMap::new();
+        for name in ["n1", "n2", "n3"] {
+            let listed = object(node(name, "True", ""));
+            nodes.insert(name.parse().unwrap(), Node::of(&listed, None, at(1000).wall));
+        }
+        roll.replace(nodes);
+        roll.see(|_| false, at(1000).time);
+        roll.drop_unwanted(
+            wanted,
+            &with_pod.split(' ').map(|name| name.parse().unwrap()).collect(),
+        );
+        assert_eq!(Vec::from_iter(roll.nodes.keys().map(|name| name.as_str())).join(" "), expected);
     }
 }

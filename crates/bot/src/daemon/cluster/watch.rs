@@ -244,7 +244,11 @@ impl Watch {
                 // A pod stays on a node that gets a taint.
                 let has_bot = has_bot(snapshot, &name)
                     && (name == snapshot.me.name || self.ours.contains(&name));
-                let node = Node::of(&node, seen, now.wall);
+                let mut node = Node::of(&node, seen, now.wall);
+                // The announcement may have come and gone between two lists.
+                if bot.is_some_and(|bot| bot.status == Status::Left) {
+                    node.note_shutdown();
+                }
                 let node = if has_failed && is_stopped { node.failed() } else { node };
                 (is_expected || has_bot).then_some((name, node))
             };
@@ -281,10 +285,10 @@ impl Watch {
         let labels = set.spec.selector["matchLabels"].as_object().into_iter().flatten();
         let labels = labels.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
         let labels = labels.collect::<Vec<_>>().join(",");
-        let mut served = BTreeSet::new();
+        let mut with_pod = BTreeSet::new();
         let keep = |pod: Object| {
             let node: NodeName = pod.node().parse().ok()?;
-            served.insert(node.clone());
+            with_pod.insert(node.clone());
             if has_bot(snapshot, &node) {
                 return None;
             }
@@ -300,7 +304,7 @@ impl Watch {
             is_whole.then(|| pods.into_iter().map(|(node, pod, _)| (node, pod)).collect());
         if is_whole {
             let wanted = set.status.desired_number_scheduled + set.status.number_misscheduled;
-            self.roll.drop_unwanted(wanted, served);
+            self.roll.drop_unwanted(wanted, &with_pod);
         }
         Ok(())
     }
