@@ -217,13 +217,15 @@ fn a_host_with_other_tokens_is_named_and_a_step_does_not_cut_it_off() {
     for (plan, tokens) in plans.iter_mut().zip([&[OLD, NEW][..], &[OLD, NEW], &[OLD]]) {
         let file = directory.write(&format!("mesh-{}", files.len()), &tokens.join("\n"));
         let api_token = format!("--token=api-{}", tokens[tokens.len() - 1]);
-        plan.add(&["--mesh-token-file", &file, &api_token]);
+        // As after the installation of a package, each host also has a token of its own.
+        let own_token = format!("--token=own-{}-{OLD}", files.len());
+        plan.add(&["--mesh-token-file", &file, &own_token, &api_token]);
         files.push(file);
     }
     let bots = mesh_of(&plans);
-    wait_for(&bots[0], &["no_receiver", "other_mesh_tokens", "other_api_token"]);
+    wait_for(&bots[0], &["no_receiver", "other_mesh_tokens", "other_api_tokens"]);
     let (_, status) = bots[0].ask(&["status"]);
-    assert_contains(&status, &["bot-02 has other mesh tokens", "bot-02 has another API token"]);
+    assert_contains(&status, &["bot-02 has other mesh tokens", "bot-02 has other API tokens"]);
 
     let mut step = bot_command();
     step.args(["token", "use", "mesh"]).env("MESH_MESH_TOKEN_FILE", &files[0]);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct SetupProblem {
     /// `delivery_fails`, `would_not_start`, `needs_restart`, `no_receiver`, `one_receiver`,
-    /// `other_receivers`, `other_mesh_tokens`, `other_api_token` or `other_checks`.
+    /// `other_receivers`, `other_mesh_tokens`, `other_api_tokens` or `other_checks`.
     pub kind: String,
     /// The problem and its remedy. It names some of the nodes.
     pub summary: String,
@@ -29,7 +29,7 @@ pub struct Setup {
     pub needs_restart: bool,
     /// Why the bot would not start with these files, with its own user and variables.
     pub errors: Vec<String>,
-    /// The other running nodes, by their mesh tokens. Nodes of earlier releases are left out.
+    /// The other expected nodes, by their mesh tokens.
     #[serde(default)]
     pub mesh_tokens: Vec<TokenGroup>,
 }
@@ -38,8 +38,9 @@ pub struct Setup {
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct TokenGroup {
-    /// A fingerprint of each token, or 0. The nodes present the first token.
-    pub fingerprints: Vec<u32>,
+    /// A fingerprint of each token, or 0. The nodes present the first token. Null for nodes that
+    /// are dead, have just started, run an earlier release, or are not known here yet.
+    pub fingerprints: Option<Vec<u32>>,
     pub nodes: Vec<String>,
 }
 

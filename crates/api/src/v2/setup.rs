@@ -24,15 +24,15 @@ pub(super) async fn setup(
 ) -> Json<Setup> {
     let files = api.source.review_files().await;
     let snapshot = api.source.snapshot();
-    let groups =
-        canary_insight::setup::mesh_tokens(&snapshot).into_iter().map(|(tokens, nodes)| {
-            TokenGroup {
-                fingerprints: tokens.0.to_vec(),
-                nodes: nodes.iter().map(ToString::to_string).collect(),
-            }
+    let mut mesh_tokens = Vec::new();
+    for (tokens, nodes) in canary_insight::setup::mesh_tokens(&snapshot) {
+        mesh_tokens.push(TokenGroup {
+            fingerprints: tokens.map(|tokens| tokens.0.to_vec()),
+            nodes: nodes.iter().map(ToString::to_string).collect(),
         });
+    }
     Json(Setup {
-        mesh_tokens: groups.collect(),
+        mesh_tokens,
         node: snapshot.me.name.to_string(),
         receivers_digest: receivers_digest(receivers.all.as_ref()),
         config_file: files.path,

@@ -7,7 +7,7 @@ use canary_api::FileReview;
 use canary_insight::setup::{Fingerprints, SettingsEntry};
 use canary_net::Alarm;
 use canary_net::token::fingerprints;
-use canary_node::Reader;
+use canary_node::{Check, Reader};
 use tokio::sync::{Notify, watch};
 use tracing::warn;
 
@@ -49,6 +49,8 @@ pub(crate) fn follow(
     let reviews = Reviews { wanted: Arc::default(), latest };
     let wanted = Arc::clone(&reviews.wanted);
     let checks = settings.checks_digest();
+    let has_named_checks =
+        settings.checks.iter().any(|of| !matches!(of.check(), Some(Check::Host)));
     let receivers = canary_api::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
     let task = async move {
         let mut published = Published::default();
@@ -63,6 +65,7 @@ pub(crate) fn follow(
                 receivers,
                 needs_restart,
                 would_not_start,
+                has_named_checks,
                 mesh_tokens: Fingerprints::new(&fingerprints(&guards.mesh.tokens.get())),
                 api_tokens: Fingerprints::new(&fingerprints(&guards.api.tokens.get())),
             };

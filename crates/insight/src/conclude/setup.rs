@@ -27,6 +27,8 @@ pub struct SettingsEntry {
     pub needs_restart: bool,
     /// Whether the bot would refuse these settings.
     pub would_not_start: bool,
+    /// Whether it has other checks than `host`.
+    pub has_named_checks: bool,
     /// The tokens of the mesh that are in force. The bot presents the first one.
     pub mesh_tokens: Option<Fingerprints>,
     /// The tokens of its API.
@@ -74,13 +76,14 @@ impl SettingsEntry {
         let mut packed = Vec::new();
         put_varint(&mut packed, self.checks.into());
         put_varint(&mut packed, self.receivers.into());
-        packed.push(u8::from(self.needs_restart) | u8::from(self.would_not_start) << 1);
+        let files = u8::from(self.needs_restart) | u8::from(self.would_not_start) << 1;
+        packed.push(files | u8::from(self.has_named_checks) << 2);
         Fingerprints::pack(self.mesh_tokens, &mut packed);
         Fingerprints::pack(self.api_tokens, &mut packed);
         RowEntry::new(Topic::Settings, packed)
     }
 
-    fn of(row: &Row) -> Option<Self> {
+    pub(super) fn of(row: &Row) -> Option<Self> {
         let mut reader = Reader(row.entry(Topic::Settings, Time::ZERO)?.0);
         let checks = reader.varint().ok()?.try_into().ok()?;
         let receivers = reader.varint().ok()?.try_into().ok()?;
@@ -90,6 +93,7 @@ impl SettingsEntry {
             receivers,
             needs_restart: flags & 1 != 0,
             would_not_start: flags & 2 != 0,
+            has_named_checks: flags & 4 != 0,
             mesh_tokens: Fingerprints::read(&mut reader),
             api_tokens: Fingerprints::read(&mut reader),
         })
@@ -124,6 +128,10 @@ impl<'a> BotSetup<'a> {
             failure: DeliveryEntry::of(row, now).and_then(|entry| entry.failure),
         }
     }
+
+    fn api_tokens(&self) -> Option<Vec<u32>> {
+        Some(self.settings?.api_tokens?.0.into_iter().filter(|token| *token != 0).collect())
+    }
 }
 
 /// All problems, the most serious first.
@@ -148,7 +156,7 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
         ),
         of_receivers(&bots),
         (ProblemKind::OtherMeshTokens, unusual(&bots, |bot| bot.settings?.mesh_tokens)),
-        (ProblemKind::OtherApiToken, without_usual_api_token(&bots)),
+        (ProblemKind::OtherApiTokens, with_other_api_tokens(&bots)),
         (ProblemKind::OtherChecks, unusual(&bots, |bot| Some(bot.settings?.checks))),
         (ProblemKind::OtherRules, unusual(&bots, |bot| bot.rules)),
     ];
@@ -161,30 +169,38 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
     problems
 }
 
-/// The other running nodes by their mesh tokens, as far as they publish them.
-pub fn mesh_tokens(snapshot: &Snapshot) -> BTreeMap<Fingerprints, Vec<NodeName>> {
+/// The other expected nodes by their mesh tokens. Those of a dead node or a released bot are not
+/// known. Neither are those of the nodes that this bot has yet to learn of.
+pub fn mesh_tokens(snapshot: &Snapshot) -> BTreeMap<Option<Fingerprints>, Vec<NodeName>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for member in snapshot.present() {
-        let entry = member.row.as_deref().and_then(SettingsEntry::of);
-        if let Some(tokens) = entry.and_then(|entry| entry.mesh_tokens) {
-            groups.entry(tokens).or_default().push(member.record.name.clone());
-        }
+    if !snapshot.settled {
+        groups.insert(None, Vec::new());
+    }
+    for member in snapshot.nodes().filter(|member| member.expected) {
+        let row = member.row.as_deref().filter(|_| member.status.is_present());
+        let tokens = row.and_then(SettingsEntry::of).and_then(|entry| entry.mesh_tokens);
+        groups.entry(tokens).or_default().push(member.record.name.clone());
     }
     groups
 }
 
-/// The bots that lack the API token that most others share. Each may have one of its own, too.
-fn without_usual_api_token(bots: &[BotSetup<'_>]) -> Vec<NodeName> {
-    let mut counts: BTreeMap<u32, usize> = BTreeMap::new();
-    for tokens in bots.iter().filter_map(|bot| bot.settings?.api_tokens) {
-        for token in tokens.0.into_iter().filter(|token| *token != 0) {
-            *counts.entry(token).or_default() += 1;
-        }
+/// The bots that accept other API tokens than most. Nothing is compared if no two share a token.
+fn with_other_api_tokens(bots: &[BotSetup<'_>]) -> Vec<NodeName> {
+    let mut holders: BTreeMap<u32, usize> = BTreeMap::new();
+    for token in bots.iter().filter_map(BotSetup::api_tokens).flatten() {
+        *holders.entry(token).or_default() += 1;
     }
-    let shared = counts.into_iter().filter(|(_, count)| *count > 1);
-    let Some((usual, _)) = shared.max_by_key(|(_, count)| *count) else { return Vec::new() };
-    names(bots, |bot| {
-        bot.settings.and_then(|of| of.api_tokens).is_some_and(|own| !own.0.contains(&usual))
+    if holders.values().all(|count| *count == 1) {
+        return Vec::new();
+    }
+    unusual(bots, |bot| {
+        let mut tokens = bot.api_tokens()?;
+        // A package gives each host a first token of its own.
+        if tokens.len() > 1 && holders[&tokens[0]] == 1 {
+            tokens.remove(0);
+        }
+        tokens.sort_unstable();
+        Some(tokens)
     })
 }
 

@@ -40,9 +40,9 @@ impl SetupProblem {
                 "{nodes} {has} other mesh tokens than the rest. \
                  Take each step of `canary-bot token` on all hosts."
             ),
-            ProblemKind::OtherApiToken => format!(
-                "{nodes} {has} another API token than the rest, which may be a replaced one. \
-                 Run `canary-bot token add api` and `canary-bot token prune api` there."
+            ProblemKind::OtherApiTokens => format!(
+                "{nodes} {has} other API tokens than the rest, and may accept a replaced one. \
+                 Take each step of `canary-bot token` on all hosts."
             ),
             ProblemKind::OtherChecks => {
                 format!("{nodes} {has} other checks than the rest. Compare --check.")

@@ -35,7 +35,7 @@ pub(crate) enum SetupError {
     #[error("{0} was not written by init or join, so it is not replaced; move it away")]
     Foreign(PathBuf),
     #[error(
-        "this host has another mesh token: it is behind, or the invitation is outdated or of another mesh. A member needs no invitation, and hosts that were installed again need that of the members: sudo canary-bot init --print-invitation prints it on a member. If the invitation is the current one, this host has missed a rotation: run canary-bot token add, use and prune here with the new mesh token. Only if this host is in the wrong mesh, stop its bot, remove {0}, and run this command again"
+        "this host has missed a rotation of the mesh token, or the invitation is outdated, or of another mesh than this host. A member needs no invitation, and hosts that were installed again need that of the members: sudo canary-bot init --print-invitation prints it on a member. If the invitation is the current one, run canary-bot token add, use and prune here with the new mesh token. Only if this host is in the wrong mesh, stop its bot, remove {0}, and run this command again"
     )]
     OtherMesh(&'static str),
     #[error("this host has no route to other hosts; set up its network, or give --listen-address")]

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use canary_api::json::{Node, Setup};
+use canary_api::json::{Node, Setup, TokenGroup};
 use canary_core::Failure;
 use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
 use canary_net::token::fingerprints;
@@ -30,7 +30,7 @@ use crate::text::printable;
 /// A bot that is not restarted needs up to five seconds to read its files again.
 const RELOAD_TIME: Duration = Duration::from_secs(6);
 
-/// A bot that has just taken a step needs up to this long to publish that.
+/// After a step, the restarted bot and its peers need up to this long to learn of each other.
 const PUBLISH_TIME: Duration = Duration::from_secs(10);
 
 /// A peer that restarts for the same step may break a handshake, so a refusal must repeat.
@@ -132,22 +132,19 @@ async fn check_published(step: Step, token: &Token) -> Result<(), SetupError> {
             return Ok(());
         };
         let mut behind = Vec::new();
-        for group in setup.mesh_tokens {
-            let is_ready = match step {
-                Step::Prune => group.fingerprints.starts_with(&new),
-                Step::Add | Step::Use => new.iter().all(|new| group.fingerprints.contains(new)),
-            };
-            if !is_ready {
-                behind.extend(group.nodes.iter().map(|node| printable(node).to_string()));
+        let mut are_all_known = true;
+        for TokenGroup { fingerprints, nodes } in setup.mesh_tokens {
+            match fingerprints {
+                Some(theirs) if theirs.starts_with(&new) => {}
+                Some(theirs) if step == Step::Use && theirs.contains(&new[0]) => {}
+                Some(_) => behind.extend(nodes.iter().map(|node| printable(node).to_string())),
+                None => are_all_known = false,
             }
         }
-        if behind.is_empty() {
-            return Ok(());
-        }
-        if Instant::now() >= due {
+        if behind.is_empty() && are_all_known || Instant::now() >= due {
             behind.sort_unstable();
             behind.truncate(REFUSING_MAX);
-            return Err(SetupError::PeersBehind(behind));
+            return if behind.is_empty() { Ok(()) } else { Err(SetupError::PeersBehind(behind)) };
         }
         tokio::time::sleep(ATTEMPT_PAUSE).await;
     }

@@ -30,8 +30,8 @@ pub enum ProblemKind {
     OtherReceivers,
     /// Some bots have other mesh tokens than most, as during a rotation.
     OtherMeshTokens,
-    /// Some bots lack the API token that most have.
-    OtherApiToken,
+    /// Some bots accept other API tokens than most.
+    OtherApiTokens,
     /// Some bots have other checks than most.
     OtherChecks,
     /// Some bots have other rules than most.
@@ -48,7 +48,7 @@ impl ProblemKind {
         Self::OneReceiver,
         Self::OtherReceivers,
         Self::OtherMeshTokens,
-        Self::OtherApiToken,
+        Self::OtherApiTokens,
         Self::OtherChecks,
         Self::OtherRules,
     ];
@@ -63,7 +63,7 @@ impl ProblemKind {
             Self::OneReceiver => "one_receiver",
             Self::OtherReceivers => "other_receivers",
             Self::OtherMeshTokens => "other_mesh_tokens",
-            Self::OtherApiToken => "other_api_token",
+            Self::OtherApiTokens => "other_api_tokens",
             Self::OtherChecks => "other_checks",
             Self::OtherRules => "other_rules",
         }
