@@ -324,12 +324,19 @@ fn a_forbidden_pair_is_tested_from_its_network_even_if_no_required_pair_is_there
     assert!(inside(&lab.hosts[1], &route));
     assert!(inside(&lab.hosts[2], &format!("iptables -A INPUT -s {} -j DROP", lab.address(2))));
     let flags = ["--network", STORAGE, "--reach=host-1<->*", "--never=host-2->host-3"];
-    let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
-    let is_named = || summaries(&bots[1]).concat().contains("host-2 can connect to host-3");
-    eventually!(patience(LIMIT), is_named, "{}", bots[1].verdict());
+    let mut bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
+    let summary = "On the network storage: host-2 can connect to host-3";
+    wait_for_incident(&bots, summary);
     assert_eq!(bots[1].incidents()[0]["network"], "storage");
     let (has_passed, text) = bots[2].ask(&["status", "--nodes", "3"]);
     assert!(!has_passed && text.contains("storage"), "{text}");
+
+    bots[1].signal("TERM");
+    assert!(bots[1].ended(LIMIT).is_some());
+    bots[1] = start(&lab, 2, &flags);
+    wait_for_incident(&bots, summary);
+    let events = get_json(bots[0].api(), "/api/v2/events").unwrap().to_string();
+    assert!(!events.contains("incident_closed"), "a restart is no repair: {events}");
 }
 
 #[test]
@@ -341,8 +348,8 @@ fn a_network_or_check_that_measures_nothing_fails_the_acceptance_test() {
     let flags = ["--network", STORAGE, &front, &ping];
     let bots: Vec<_> = (1..=2).map(|number| start(&lab, number, &flags)).collect();
     let reasons = [
-        "not tested: network 'storage': no host has a usable address in 198.19.5.0/24",
-        "not tested: network 'front': its prefix has only addresses of the main network",
+        "The network storage is not tested: no host has a usable address in 198.19.5.0/24",
+        "The network front is not tested: its prefix has only addresses of the main network",
         "the kernel forbids ping",
     ];
     let test = || bots[0].ask(&["status", "--nodes", "2"]);

@@ -5,7 +5,7 @@
 
 pub(crate) mod alerts;
 mod cluster;
-mod declared;
+pub(crate) mod declared;
 mod doubt;
 mod headline;
 mod hold;

@@ -5,7 +5,7 @@ import { Card, element } from "./dom.js";
 
 /**
  * @typedef {{ kind: string, summary: string }} Problem
- * @typedef {{ not_tested: { summary: string, is_by_design: boolean }[] }} Declared
+ * @typedef {{ not_tested: { kind: string, summary: string, is_by_design: boolean }[] }} Declared
  * @typedef {{ shown: { verdict: ?{ setup_problems?: Problem[], declared?: Declared } } }} Page
  */
 
@@ -33,7 +33,9 @@ export class SetupView {
   render() {
     const { verdict } = this.#page.shown;
     const lines = (verdict?.setup_problems ?? []).map(line);
-    for (const { summary, is_by_design } of verdict?.declared?.not_tested ?? []) {
+    for (const { kind, summary, is_by_design } of verdict?.declared?.not_tested ?? []) {
+      // The card of the networks says that.
+      if (kind === "network") continue;
       const text = `Not tested: ${summary}`;
       lines.push(element("p", { class: is_by_design ? "small" : "warn", text }));
     }

@@ -81,13 +81,20 @@ pub struct Declared {
     pub not_tested: Vec<Declaration>,
 }
 
+impl Declared {
+    /// The rules and checks that are not tested. The summary of a network says that itself.
+    pub fn untested_rules_and_checks(&self) -> impl Iterator<Item = &Declaration> {
+        self.not_tested.iter().filter(|of| of.kind != "network")
+    }
+}
+
 /// One rule, further network or check.
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Declaration {
-    /// `reach rule`, `never rule`, `network` or `check`.
+    /// `reach rule`, `never rule`, `network`, `check`, or `checks of` for all checks of one node.
     pub kind: String,
-    /// Its text, or the name of the network.
+    /// Its text, or the name of the network or node.
     pub name: String,
     /// What is not tested, and why. Null if it fails.
     pub summary: Option<String>,
@@ -103,7 +110,7 @@ pub struct Network {
     pub prefix: String,
     /// The address of the answering bot in it. Null if its host takes no part.
     pub address: Option<String>,
-    /// Whether the answering bot knows of no problem in it.
+    /// Whether it is tested, and the answering bot knows of no problem in it.
     pub green: bool,
     /// Its state in one sentence.
     pub summary: String,

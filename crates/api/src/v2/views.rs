@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use canary_core::reach::Need;
 use canary_core::{
-    EventKind, Failure, FailureDetail, MemberView, NodeName, Outcome, Snapshot, Status, Unmeasured,
-    Wall,
+    CheckedBy, EventKind, Failure, FailureDetail, MemberView, NodeName, Outcome, ServiceCheck,
+    Snapshot, Status, Unmeasured, Wall,
 };
 use canary_insight::declared;
 use canary_insight::reach::ReachState;
@@ -35,9 +35,8 @@ const GONE_FOR: Duration = Duration::from_secs(24 * 3600);
 const GONE_MAX: usize = 16;
 
 impl CheckCounts {
-    fn of(snapshot: &Snapshot) -> Option<Self> {
+    fn of(checks: &BTreeMap<ServiceCheck, CheckedBy>) -> Option<Self> {
         let mut counts = Self::default();
-        let checks = snapshot.checks();
         for by in checks.values() {
             let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
             match by.results.is_empty() {
@@ -111,10 +110,9 @@ impl SetupProblem {
 }
 
 impl Declared {
-    fn of(report: &Assessment, snapshot: &Snapshot) -> Option<Self> {
-        let all = declared::all(report, snapshot);
+    fn of(all: &[declared::Declared]) -> Option<Self> {
         let mut counted = Self::default();
-        for one in &all {
+        for one in all {
             let mut shape = Declaration {
                 kind: one.kind.to_owned(),
                 name: one.name.clone(),
@@ -137,6 +135,7 @@ impl Declared {
 
 impl Verdict {
     pub(crate) fn of(report: &Assessment, snapshot: &Snapshot) -> Self {
+        let checks = snapshot.checks();
         let count = |severity: Severity| {
             report.open.iter().filter(|incident| incident.severity == severity).count()
         };
@@ -164,13 +163,13 @@ impl Verdict {
             incidents: IncidentCounts { critical, warning },
             left: Some(Gone::all(snapshot)),
             history_problem: None,
-            checks: CheckCounts::of(snapshot),
+            checks: CheckCounts::of(&checks),
             reach: Some(&*report.reach)
                 .filter(|reach| **reach != ReachState::default())
                 .map(RulesState::of),
             setup_problems: Some(SetupProblem::all(snapshot))
                 .filter(|all| !all.is_empty() && report.network.is_none()),
-            declared: Declared::of(report, snapshot),
+            declared: Declared::of(&declared::all(report, &checks, snapshot)),
             network: report.network.clone(),
             networks: report.networks.iter().cloned().map(Network::of).collect(),
             quoted_incident: report.quoted.map(|id| id.to_string()),
@@ -185,7 +184,7 @@ impl Verdict {
 }
 
 impl Network {
-    fn of(NetworkState { name, prefix, address, is_green, summary }: NetworkState) -> Self {
+    fn of(NetworkState { name, prefix, address, is_green, summary, .. }: NetworkState) -> Self {
         Self { name, prefix, address, green: is_green, summary }
     }
 }

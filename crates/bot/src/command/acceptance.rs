@@ -51,7 +51,7 @@ pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, 
                     .push(format!("network: another bot reports an incident on {}", failing.name));
             }
         }
-        let untested = declared.not_tested.iter().filter(|of| !of.is_by_design);
+        let untested = declared.untested_rules_and_checks().filter(|of| !of.is_by_design);
         missing.extend(
             untested.filter_map(|of| Some(format!("not tested: {}", of.summary.as_ref()?))),
         );

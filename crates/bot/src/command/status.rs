@@ -22,6 +22,8 @@ use crate::url::query;
 
 /// The most nodes in the state `left` that are listed.
 const LEFT_MAX: usize = 5;
+/// The same for the rules and checks that are not tested.
+const UNTESTED_MAX: usize = 5;
 /// The clocks of the bot and of this host may differ by this much before the difference is shown. In
 /// a large mesh, a verdict is up to 30 s old.
 const CLOCKS_APART: Duration = Duration::from_secs(60);
@@ -116,6 +118,23 @@ impl Status {
             }
             _ => writeln!(out, "{line}"),
         })
+    }
+
+    fn write_untested(&self, out: &mut impl Write) -> io::Result<()> {
+        let verdict = self.verdict();
+        let Some(declared) = &verdict.declared else { return Ok(()) };
+        // The lines about the rules have those without a pair.
+        let rules = verdict.reach.iter().flat_map(|reach| &reach.rules);
+        let unused: Vec<_> = rules.filter(|of| of.pairs == 0).map(|of| &of.rule).collect();
+        let shown = declared.untested_rules_and_checks().filter(|of| !unused.contains(&&of.name));
+        let mut all = shown.filter_map(|of| of.summary.as_deref());
+        for summary in all.by_ref().take(UNTESTED_MAX) {
+            writeln!(out, "not tested {}", printable(summary))?;
+        }
+        match all.count() {
+            0 => Ok(()),
+            more => writeln!(out, "not tested {more} more: canary-bot checks, canary-bot reach"),
+        }
     }
 
     /// Writes the latest break of each place, unless an incident has it as evidence. A pause of only
@@ -233,13 +252,7 @@ impl Status {
         for problem in verdict.setup_problems.iter().flatten() {
             writeln!(out, "set-up     {}", printable(&problem.summary))?;
         }
-        for untested in verdict.declared.iter().flat_map(|declared| &declared.not_tested) {
-            writeln!(
-                out,
-                "not tested {}",
-                printable(untested.summary.as_deref().unwrap_or_default())
-            )?;
-        }
+        self.write_untested(out)?;
         self.write_breaks(out)?;
         self.write_waiting(out)?;
         if incidents.is_empty() {

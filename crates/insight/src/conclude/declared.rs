@@ -2,12 +2,14 @@
 //! stands beside the verdict, so that no green rests on it.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use canary_core::reach::{Role, RuleKind};
+use canary_core::reach::{Need, Role, RuleKind, Rules};
 use canary_core::{CheckKind, CheckedBy, Record, Row, ServiceCheck, Snapshot, Status};
 
+use super::setup::SettingsEntry;
 use crate::find::roll::Part;
-use crate::types::assessment::{Assessment, NetworkState};
+use crate::types::assessment::Assessment;
 pub use crate::types::facts::declared::{Declared, Gap, State};
 use crate::types::facts::reach::RuleState;
 
@@ -16,24 +18,41 @@ const NAMED_CHECKS: [CheckKind; 5] =
     [CheckKind::Dns, CheckKind::Tcp, CheckKind::Closed, CheckKind::Http, CheckKind::Ping];
 /// In a large mesh, nearly all nodes leave a check to others. So many are asked for a reason.
 const REASONS_READ_MAX: usize = 8;
+/// After this time, the row of a new node lists its checks.
+const NEW_FOR: Duration = Duration::from_secs(60);
 
 /// All that is declared for the network of this report. That of the main network includes the others.
-pub fn all(report: &Assessment, snapshot: &Snapshot) -> Vec<Declared> {
+pub fn all(
+    report: &Assessment,
+    checks: &BTreeMap<ServiceCheck, CheckedBy>,
+    snapshot: &Snapshot,
+) -> Vec<Declared> {
     let mut all: Vec<_> = report.reach.rules.iter().map(of_rule).collect();
-    for network in report.networks.iter().filter(|_| report.network.is_none()) {
-        let state = of_network(network, snapshot);
+    let asked = report.network.as_ref();
+    for network in report.networks.iter().filter(|of| asked.is_none_or(|name| *name == of.name)) {
+        let state = network.state.clone();
         all.push(Declared { kind: "network", name: network.name.clone(), state });
     }
-    for (check, by) in
-        snapshot.checks().iter().filter(|(check, _)| NAMED_CHECKS.contains(&check.kind()))
-    {
+    for (check, by) in checks.iter().filter(|(check, _)| NAMED_CHECKS.contains(&check.kind())) {
         all.push(Declared {
             kind: "check",
             name: check.to_string(),
             state: of_check(check, by, snapshot),
         });
     }
+    let new = snapshot.present().filter(|of| snapshot.now.time.since(of.since) < NEW_FOR);
+    for node in new.map(|member| &member.record).chain([&snapshot.me]) {
+        if row_of(node, snapshot).is_some_and(lacks_checks) {
+            let state = State::NotTested(Gap::JustStarted);
+            all.push(Declared { kind: "checks of", name: node.name.to_string(), state });
+        }
+    }
     all
+}
+
+/// Whether a bot has checks that its row does not list yet.
+fn lacks_checks(row: &Row) -> bool {
+    SettingsEntry::of(row).is_some_and(|of| of.has_named_checks) && row.checks().is_none()
 }
 
 fn of_rule(of: &RuleState) -> Declared {
@@ -55,69 +74,59 @@ struct Host<'a> {
     is_present: bool,
 }
 
-fn of_network(network: &NetworkState, main: &Snapshot) -> State {
-    let is_main =
-        network.prefix.ends_with("/0") && network.address.as_deref() == Some(main.me.target.host());
-    if is_main {
-        return State::Measured;
-    }
+/// The state of a further network, by the parts that the nodes of the `main` mesh publish.
+pub(crate) fn of_network(name: &str, prefix: &str, main: &Snapshot) -> State {
     let mut hosts = Vec::new();
-    hosts.extend(Part::own(main, &network.name).map(|part| Host {
-        node: &main.me,
-        part,
-        is_present: true,
-    }));
+    if let Some(part) = Part::own(main, name) {
+        hosts.push(Host { node: &main.me, part, is_present: true });
+    }
     for member in main.nodes().filter(|member| member.status != Status::Left) {
-        let is_present = member.status.is_present();
-        hosts.extend(Part::of(member, &network.name).map(|part| Host {
-            node: &member.record,
-            part,
-            is_present,
-        }));
+        if let Some(part) = Part::of(member, name) {
+            hosts.push(Host { node: &member.record, part, is_present: member.status.is_present() });
+        }
     }
-    if hosts.len() < 2 {
-        return State::NotTested(Gap::TooFewHosts {
-            prefix: network.prefix.clone(),
-            hosts: hosts.len(),
-        });
-    }
-    if hosts.iter().all(|host| host.part.target.host() == host.node.target.host()) {
-        return State::NotTested(Gap::OnlyMainAddresses);
-    }
-    hosts.retain(|host| host.is_present);
-    if hosts.iter().any(|host| host.part.has_incident) {
+    if hosts.iter().any(|host| host.is_present && host.part.has_incident) {
         return State::Failing;
     }
-    match not_known_closed(&hosts, main) {
-        0 => State::Measured,
-        pairs => State::NotTested(Gap::NotKnownClosed(pairs)),
-    }
+    let gap = if hosts.len() < 2 {
+        Some(Gap::TooFewHosts { prefix: prefix.to_owned(), hosts: hosts.len() })
+    } else if hosts.iter().all(|host| host.part.target.host() == host.node.target.host()) {
+        Some(Gap::OnlyMainAddresses)
+    } else {
+        gap_in_rules(&hosts, main.rules())
+    };
+    gap.map_or(State::Measured, State::NotTested)
 }
 
-/// The forbidden pairs between these hosts that their sources have not found closed. No required
-/// pair may lead to a source in that network, so the count travels on the main one.
-fn not_known_closed(hosts: &[Host<'_>], main: &Snapshot) -> usize {
-    let rules = main.rules();
-    if rules.all().iter().all(|rule| rule.kind() == RuleKind::Reach) {
-        return 0;
-    }
+/// Compares the rules about these hosts with their tests. No required pair may lead to a source in
+/// their network, so its count of closed pairs travels on the main one.
+fn gap_in_rules(hosts: &[Host<'_>], rules: &Rules) -> Option<Gap> {
     let mut roles: BTreeMap<Role, Vec<&Host<'_>>> = BTreeMap::new();
     for host in hosts {
         roles.entry(rules.role(host.node)).or_default().push(host);
     }
-    let mut missing = 0;
+    let mut has_pair = false;
+    let mut untested = 0;
     for (role, sources) in &roles {
         let mut forbidden = 0;
         for (other, targets) in &roles {
-            let never = rules
-                .matching(role, other)
-                .filter(|rule| rules.all()[*rule].kind() == RuleKind::Never);
-            forbidden += never.count() * (targets.len() - usize::from(role == other));
+            let itself = usize::from(role == other);
+            let matching = rules.matching(role, other).map(|position| &rules.all()[position]);
+            let never = matching.filter(|rule| rule.kind() == RuleKind::Never).count();
+            let applies = never > 0 || rules.need(role, other) == Need::Required;
+            has_pair |= applies && targets.len() > itself;
+            let present = targets.iter().filter(|target| target.is_present).count();
+            forbidden += never * present.saturating_sub(itself);
         }
-        let counts = sources.iter().filter_map(|source| source.part.closed_pairs);
-        missing += counts.map(|closed| forbidden.saturating_sub(closed)).sum::<usize>();
+        for source in sources.iter().filter(|source| source.is_present) {
+            untested += source.part.closed_pairs.map_or(0, |of| forbidden.saturating_sub(of));
+        }
     }
-    missing
+    match untested {
+        _ if !has_pair => Some(Gap::NoRule),
+        0 => None,
+        pairs => Some(Gap::NotKnownClosed(pairs)),
+    }
 }
 
 fn of_check(check: &ServiceCheck, by: &CheckedBy, snapshot: &Snapshot) -> State {
@@ -131,11 +140,7 @@ fn of_check(check: &ServiceCheck, by: &CheckedBy, snapshot: &Snapshot) -> State 
         let reason = row_of(node, snapshot)?.check_note(check)?.reason?;
         Some(format!("{}: {reason}", node.name))
     });
-    State::NotTested(match reason {
-        Some(reason) => Gap::Reported(reason),
-        None if check.kind() == CheckKind::Closed => Gap::NotTried,
-        None => Gap::NoResult,
-    })
+    State::NotTested(reason.map_or(Gap::NoResult, Gap::Reported))
 }
 
 fn row_of<'a>(node: &Record, snapshot: &'a Snapshot) -> Option<&'a Row> {

@@ -51,6 +51,15 @@ impl Part {
         }
     }
 
+    /// Whether parts differ from those `before` in more than their counts. In a large mesh, the
+    /// counts change every second after a start.
+    pub(crate) fn is_news(parts: &[Self], before: &[Self]) -> bool {
+        let mut pairs = parts.iter().zip(before);
+        parts.len() != before.len()
+            || pairs
+                .any(|(now, old)| *old != Self { closed_pairs: old.closed_pairs, ..now.clone() })
+    }
+
     /// The entry of a row: one line for each network. Later releases may add words.
     pub(crate) fn pack(parts: &[Self]) -> Option<RowEntry> {
         let lines: String = parts.iter().map(Self::line).collect();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use canary_core::{Now, Snapshot, Wall};
 
+use crate::conclude::declared::{self, State};
 use crate::conclude::silences::Silence;
 use crate::find::networks::{MainNetwork, MeasuredNetwork};
 use crate::find::roll::Part;
@@ -14,6 +15,7 @@ use crate::insight::{Insight, Surroundings};
 use crate::types::assessment::{NetworkState, NetworkView};
 use crate::types::incident::{Id, IncidentState};
 use crate::types::output::{Latest, Output};
+use crate::wording;
 
 /// One further network, as the settings of a bot have it.
 #[derive(Clone, Debug)]
@@ -82,10 +84,11 @@ impl Networks {
             let has_incident = own.iter().any(|one| one.network.as_deref() == Some(name));
             parts.push(Part::new(name, snapshot, *contact, has_incident));
         }
+        let is_urgent = Part::is_news(&parts, self.published.value());
         if !self.published.replace(parts) {
             return None;
         }
-        Output::entry(Part::pack(self.published.value()), true)
+        Output::entry(Part::pack(self.published.value()), is_urgent)
     }
 
     /// Each network in brief.
@@ -97,7 +100,7 @@ impl Networks {
         let mut states = Vec::new();
         for NetworkSetting { name, prefix, is_main } in self.settings.iter().cloned() {
             let own = measured.iter().find(|own| own.name == name);
-            let summary = match own {
+            let mut summary = match own {
                 Some(own) => own.assessment.verdict.clone(),
                 None if is_main => format!("The network {name} is the main one."),
                 None => {
@@ -106,8 +109,14 @@ impl Networks {
             };
             let snapshot = own.map(|own| own.snapshot).or(is_main.then_some(main));
             let address = snapshot.map(|snapshot| snapshot.me.target.host().to_owned());
-            let is_green = own.is_none_or(|own| own.assessment.is_green);
-            states.push(NetworkState { name, prefix, address, is_green, summary });
+            let mut is_green = own.is_none_or(|own| own.assessment.is_green);
+            let state =
+                if is_main { State::Measured } else { declared::of_network(&name, &prefix, main) };
+            if is_green && let State::NotTested(gap) = &state {
+                is_green = false;
+                summary = wording::declared::of_network(&name, gap);
+            }
+            states.push(NetworkState { name, prefix, address, is_green, summary, state });
         }
         states
     }

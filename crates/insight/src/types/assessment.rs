@@ -6,6 +6,7 @@ use canary_core::{Now, Wall};
 
 use crate::types::facts::Hold;
 use crate::types::facts::coverage::{Coverage, Sight};
+use crate::types::facts::declared::State;
 use crate::types::facts::pulse::View;
 use crate::types::facts::reach::ReachState;
 use crate::types::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Pairs, Subkind};
@@ -68,6 +69,8 @@ pub struct NetworkState {
     pub is_green: bool,
     /// Its state in one sentence.
     pub summary: String,
+    /// How far the whole mesh measures it.
+    pub state: State,
 }
 
 impl Assessment {

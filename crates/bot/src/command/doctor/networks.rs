@@ -26,8 +26,8 @@ impl<W: Write> FindingWriter<'_, W> {
                     self.problem("network", found, "bring its interface up")?;
                 }
                 Some(_) if network.green => self.ok("network", found)?,
-                Some(_) => self.add(Severity::Warning, "network", found, None)?,
-                None => self.add(Severity::Note, "network", found, None)?,
+                None if network.green => self.add(Severity::Note, "network", found, None)?,
+                _ => self.add(Severity::Warning, "network", found, None)?,
             }
             if let Some(found) = doubt(network, &own) {
                 self.add(Severity::Note, "network", found, None)?;

@@ -3,9 +3,9 @@
 /// One rule, network or check, and how far it is measured.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Declared {
-    /// `reach rule`, `never rule`, `network` or `check`.
+    /// `reach rule`, `never rule`, `network`, `check`, or `checks of` for all checks of one node.
     pub kind: &'static str,
-    /// Its text, or the name of the network.
+    /// Its text, or the name of the network or node.
     pub name: String,
     /// Its state.
     pub state: State,
@@ -40,12 +40,14 @@ pub enum Gap {
     },
     /// All hosts measure a network from their main address.
     OnlyMainAddresses,
+    /// No rule applies to a pair of the hosts in a network.
+    NoRule,
     /// So many forbidden pairs of a network are not known to be closed.
     NotKnownClosed(usize),
+    /// A bot has not published its checks yet.
+    JustStarted,
     /// No bot has a recent result of a check.
     NoResult,
-    /// No bot has been able to try a port that must be closed, as without a route.
-    NotTried,
     /// A bot says why it cannot measure a check.
     Reported(String),
 }
@@ -53,6 +55,6 @@ pub enum Gap {
 impl Gap {
     /// Whether time or a setting can close it. The others follow from the design of the network.
     pub fn can_be_closed(&self) -> bool {
-        !matches!(self, Self::NoPair | Self::Untestable(_) | Self::NotTried)
+        !matches!(self, Self::NoPair | Self::Untestable(_))
     }
 }
