@@ -5,17 +5,20 @@ use std::time::Duration;
 
 use canary_api::FileReview;
 use canary_insight::setup::{Fingerprints, SettingsEntry};
-use canary_net::Alarm;
 use canary_net::token::fingerprints;
+use canary_net::{Alarm, Tokens};
 use canary_node::{Check, Reader};
 use tokio::sync::{Notify, watch};
 use tracing::warn;
 
 use super::published::Published;
+use super::small_files::SmallFiles;
 use crate::settings::Settings;
 use crate::settings::changes::ConfigFiles;
 use crate::settings::secrets::Guards;
 
+/// The file with the fingerprint of the latest API token that was the only one of this bot.
+const SOLE_TOKEN: &str = "api-token-fingerprint";
 /// How often the files are read again.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// How long a request waits for a new review. A lost mount may block it.
@@ -52,9 +55,11 @@ pub(crate) fn follow(
     let has_named_checks =
         settings.checks.iter().any(|of| !matches!(of.check(), Some(Check::Host)));
     let receivers = canary_api::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
+    let stored = SmallFiles::new(settings.content.history.directory.as_deref());
     let task = async move {
         let mut published = Published::default();
         let mut is_urgent = false;
+        let mut sole_token = stored.read(SOLE_TOKEN).parse().unwrap_or(0);
         let mut alarm = Alarm::default();
         loop {
             let review = files.as_ref().map(|files| files.review()).unwrap_or_default();
@@ -67,7 +72,7 @@ pub(crate) fn follow(
                 would_not_start,
                 has_named_checks,
                 mesh_tokens: Fingerprints::new(&fingerprints(&guards.mesh.tokens.get())),
-                api_tokens: Fingerprints::new(&fingerprints(&guards.api.tokens.get())),
+                api_tokens: api_tokens(&guards.api.tokens.get(), &mut sole_token, &stored),
             };
             if published.update(&reader, entry.pack(), is_urgent) {
                 // Only the first entry can wait for the next frame.
@@ -82,6 +87,19 @@ pub(crate) fn follow(
         }
     };
     (reviews, task)
+}
+
+/// Other bots ignore a first token that only this host has, because a package makes one. A token
+/// that has been the `sole` one here is none of those, so it goes last.
+fn api_tokens(tokens: &Tokens, sole: &mut u32, stored: &SmallFiles) -> Option<Fingerprints> {
+    let mut all = fingerprints(tokens);
+    if all.first() == Some(sole) {
+        all.rotate_left(1);
+    } else if let [only] = all[..] {
+        *sole = only;
+        stored.write(SOLE_TOKEN, only.to_string());
+    }
+    Fingerprints::new(&all)
 }
 
 fn log(review: &FileReview) {
