@@ -444,6 +444,6 @@ fn a_pod_that_goes_missing_does_not_bring_back_the_nodes_that_need_none() {
             wanted,
             &with_pod.split(' ').map(|name| name.parse().unwrap()).collect(),
         );
-        assert_eq!(Vec::from_iter(roll.nodes.keys().map(|name| name.as_str())).join(" "), expected);
+        assert_eq!(Vec::from_iter(roll.nodes.keys().map(NodeName::as_str)).join(" "), expected);
     }
 }
